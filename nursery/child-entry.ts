@@ -114,8 +114,8 @@ function fingerprint(library: string): string {
     [
       '*.ts',
       'package-lock.json',
-      'scripts/{boot-bundle,lean-modules,library-script}.ts',
-      'scripts/lean/*.ts',
+      'scripts/boot-bundle.ts',
+      'scripts/bundle/*.ts',
       '{node,rpc,discovery,telemetry,nursery,cli}/**/*.ts',
     ],
     { cwd: library },

@@ -2,19 +2,19 @@
 // small file for each module of the library, so that whatever a user's module imports of greenroom is that same chunk. The
 // command starts from it too: cli/main.mjs loads little of itself, and the library when a subcommand looks into a mesh. So does
 // a program that is started with `--import greenroom/bundled`.
-//
-//   node scripts/boot-bundle.ts dist .js dist/boot     what `npm run build` does after tsc
 import { globSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { rolldown } from 'rolldown'
-import { COMMAND_PACKAGES, leanCode, leanModules } from './lean-modules.ts'
-import { libraryScript } from './library-script.ts'
+import { libraryScript } from './bundle/library-script.ts'
+import { runtimeCode } from './bundle/runtime-code.ts'
 
 /** Modules of the library that a child may meet; the command is none of them. */
 const LIBRARY = ['index', '{node,rpc,discovery,telemetry,nursery}/**/*']
 /** Where the command starts; what it imports lazily becomes files of their own. */
 const COMMAND = 'cli/main'
+/** Packages that only the command uses. They stay out of the library's chunk, so the command starts without it. */
+const COMMAND_PACKAGES = /[\\/]node_modules[\\/]commander[\\/]/
 /** What telemetry stands on: a program and the library must have the same copy of the first one. */
 const OF_TELEMETRY = [/^@opentelemetry\//, '@libp2p/prometheus-metrics', 'prom-client']
 
@@ -51,7 +51,7 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   const bundle = await rolldown({
     input: Object.fromEntries([...modules, COMMAND].map((name) => [name, join(from, name + extension)])),
     platform: 'node',
-    plugins: [leanModules(), libraryScript()],
+    plugins: [libraryScript()],
     // an optional native addon of msgpackr: to look for it costs a start four milliseconds where it is missing
     transform: { define: { 'process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED': '"true"' } },
     // loaded by few, and by them from where it is installed
@@ -82,7 +82,7 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   } finally {
     await bundle.close()
   }
-  writeFileSync(join(to, `${KEEP_COMPILED}.mjs`), leanCode(`${KEEP_COMPILED}.ts`))
+  writeFileSync(join(to, `${KEEP_COMPILED}.mjs`), runtimeCode('keep-compiled.ts'))
   writeFileSync(join(to, 'bundled.mjs'), bundledFile(pathToFileURL(resolve(from)).href, modules, extension, to))
   writeFileSync(join(to, 'bundled.d.mts'), 'export {}\n')
   writeFileSync(join(to, 'boot.mjs'), BOOT)
@@ -139,11 +139,4 @@ function licenseOf(folder: string): string {
   const texts = readdirSync(folder).filter((file) => /^(licen[cs]e|notice|copying)/i.test(file))
   const words = texts.map((file) => readFileSync(join(folder, file), 'utf8').trim())
   return [`${name} ${version} (${license ?? 'see below'})`, ...words, ''].join('\n\n')
-}
-
-if (import.meta.main) {
-  const [from, extension, to] = process.argv.slice(2)
-  if (from === undefined || (extension !== '.ts' && extension !== '.js') || to === undefined)
-    throw new Error('usage: node scripts/boot-bundle.ts <folder> .ts|.js <folder to write into>')
-  await writeBootBundle(resolve(from), extension, resolve(to))
 }

@@ -105,11 +105,7 @@ if (selection.includes('tests')) console.log(`${counts.passed} passed, ${counts.
 process.exitCode = interrupted ? 130 : failed.length > 0 ? 1 : 0
 
 async function build(): Promise<CommandResult> {
-  // what tsc does not write any more must not be published
-  rmSync(join(root, 'dist'), { recursive: true, force: true })
-  const compiled = await runCommand('tsc', ['-p', 'tsconfig.build.json'], toolLimit)
-  if (!compiled.ok) return compiled
-  return await runCommand('node', ['scripts/boot-bundle.ts', 'dist', '.js', 'dist/boot'], toolLimit)
+  return await runCommand('node', ['scripts/build.ts'], toolLimit)
 }
 
 /** Packs once what would be published, and lets both judges look at that same file. */

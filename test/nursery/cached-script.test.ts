@@ -22,9 +22,9 @@ describe('the cache of the script that children boot from', () => {
     folder = mkdtempSync(join(tmpdir(), 'greenroom-cached-script-'))
     cache = join(folder, 'compile-cache')
     home = join(folder, 'home')
-    copyFileSync(new URL('../../scripts/lean/cached-script.ts', import.meta.url), join(folder, 'cached-script.ts'))
+    copyFileSync(new URL('../../scripts/bundle/cached-script.ts', import.meta.url), join(folder, 'cached-script.ts'))
     writeFileSync(join(folder, 'library.js'), SCRIPT)
-    copyFileSync(new URL('../../scripts/lean/keep-compiled.ts', import.meta.url), join(folder, 'keep-compiled.ts'))
+    copyFileSync(new URL('../../scripts/bundle/keep-compiled.ts', import.meta.url), join(folder, 'keep-compiled.ts'))
     writeFileSync(
       join(folder, 'boot.mjs'),
       `import './keep-compiled.ts'

@@ -1,24 +1,16 @@
-import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { copyFile, mkdir, mkdtemp, readFile, realpath, rm, symlink, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readFile, realpath, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { checkout as root, execute, INSTALL_MS, installTools, newProject, packedTarball } from '../support/installed.ts'
 
-const root = fileURLToPath(new URL('../..', import.meta.url))
 const tools = join(root, 'node_modules', '.bin')
 
 /** The oldest Node that the scene runs on: `import.meta.main` is new in it. The newest is the project's own. */
 const oldestNode = '24.2.0'
 
-/** The longest that packing and the two installs may take, in milliseconds. */
-const installLimit = 5 * 60_000
-/** The longest that one command may take, in milliseconds. */
-const commandLimit = 4 * 60_000
 /** The longest that the scene may take, in milliseconds. */
-const sceneLimit = 45_000
+const sceneLimit = { timeout: 45_000 }
 
 /** A program as a user without TypeScript writes it. */
 const scene = `import { currentActor, expose, openNursery, run, waitForActor } from 'greenroom'
@@ -101,66 +93,24 @@ await run(() =>
 )
 `
 
-/** The environment of a fresh shell: what npm tells its own scripts would point a second npm at this project. */
-function shellEnvironment(): NodeJS.ProcessEnv {
-  const own =
-    /^(npm_(package_|lifecycle_|command|execpath|node_execpath|config_(local_prefix|loglevel))|INIT_CWD|VITEST|NODE_ENV)/
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !own.test(name)))
-}
-
-async function execute(command: string, args: string[], cwd: string, timeout = commandLimit): Promise<string> {
-  const options = { cwd, timeout, killSignal: 'SIGKILL' as const, env: shellEnvironment(), encoding: 'utf8' as const }
-  try {
-    return (await promisify(execFile)(command, args, options)).stdout
-  } catch (error) {
-    const { stdout, stderr } = error as { stdout?: string; stderr?: string }
-    throw new Error(`${command} ${args.join(' ')} failed\n${stdout ?? ''}\n${stderr ?? ''}`, { cause: error })
-  }
-}
-
-async function npmInstall(folder: string, manifest: object, spec: string): Promise<void> {
-  await mkdir(folder)
-  await writeFile(join(folder, 'package.json'), JSON.stringify({ private: true, ...manifest }))
-  await execute('npm', ['install', '--prefer-offline', '--no-audit', '--no-fund', '--loglevel=error', spec], folder)
-}
-
 describe('the package', () => {
-  let work: string
   let files: string[]
   let project: string
   const binaries: Record<'oldest' | 'own', string> = { oldest: '', own: process.execPath }
 
   beforeAll(async () => {
-    work = await mkdtemp(join(tmpdir(), 'greenroom-pack-'))
-
-    // built apart from dist/, so that neither a stale build is tested nor a build in use is replaced
-    const stage = join(work, 'stage')
-    await mkdir(stage)
-    await execute(join(tools, 'tsc'), ['-p', 'tsconfig.build.json', '--outDir', join(stage, 'dist')], root)
-    await symlink(join(root, 'node_modules'), join(stage, 'node_modules'))
-    const bundle = [join(root, 'scripts', 'boot-bundle.ts'), join(stage, 'dist'), '.js', join(stage, 'dist', 'boot')]
-    await execute(process.execPath, bundle, root)
-    for (const paper of ['package.json', 'README.md', 'LICENSE', 'CHANGELOG.md']) {
-      await copyFile(join(root, paper), join(stage, paper))
-    }
-    // a file beside them must stay out of the package
-    await writeFile(join(stage, 'notes.txt'), 'not for users')
-    const report = await execute('npm', ['pack', '--ignore-scripts', '--json', '--pack-destination', work], stage)
-    const [packed] = JSON.parse(report) as { filename: string; files: { path: string }[] }[]
-    if (packed === undefined) throw new Error(`npm pack reported no package: ${report}`)
-    files = packed.files.map((file) => file.path)
-
-    project = join(work, 'project')
-    await npmInstall(project, { type: 'module' }, join(work, packed.filename))
+    const listing = await execute('tar', ['-tzf', await packedTarball()], root)
+    files = listing
+      .trim()
+      .replaceAll(/^package\//gm, '')
+      .split('\n')
+    project = await newProject()
     await writeFile(join(project, 'scene.js'), scene)
-
-    const oldest = join(work, 'oldest')
-    await npmInstall(oldest, { allowScripts: { node: true } }, `node@${oldestNode}`)
-    binaries.oldest = join(oldest, 'node_modules', 'node', 'bin', 'node')
-  }, installLimit)
+    binaries.oldest = join(await installTools(`node@${oldestNode}`), 'node_modules', 'node', 'bin', 'node')
+  }, INSTALL_MS)
 
   afterAll(async () => {
-    await rm(work, { recursive: true, force: true })
+    await rm(project, { recursive: true, force: true })
   })
 
   test('holds the compiled files and the papers, and nothing else', () => {

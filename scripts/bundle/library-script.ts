@@ -3,7 +3,7 @@ import { isBuiltin } from 'node:module'
 import { Script } from 'node:vm'
 import type { Plugin } from 'rolldown'
 import { parseAst } from 'rolldown/parseAst'
-import { leanCode } from './lean-modules.ts'
+import { runtimeCode } from './runtime-code.ts'
 
 type Program = ReturnType<typeof parseAst>
 type Statement = Program['body'][number]
@@ -12,14 +12,6 @@ type Import = Extract<Statement, { type: 'ImportDeclaration' }>
 /** Files of the bundle: the library's code, and the module that runs it. */
 const SCRIPT = 'library.js'
 const MODULE = 'library.mjs'
-/** What gives packages in CommonJS their `require`: all that they ask for in a start is built in. */
-const RUNTIME = 'rolldown-runtime.mjs'
-const REQUIRE = [
-  /\(\(\)=>([\w$]+)\(import\.meta\.url\)\)\(\)/,
-  'id=>process.getBuiltinModule(id)??$1(import.meta.url)(id)',
-] as const
-/** Built-in modules that few processes use: their functions are looked up when they are called. */
-const SELDOM = new Set(['node:fs/promises', 'node:dns/promises'])
 /** What the script is given by the module that runs it. */
 const GIVEN = ['$meta', '$import', '$builtin', '$modules'] as const
 /** Letters from which on Node keeps a text outside of V8's heap, which a shorter one of nearly a megabyte would fill. */
@@ -49,17 +41,19 @@ export function libraryScript(): Plugin {
         if (chunk.moduleIds.length > 0) for (const name of names) passedOn.set(name, chunk.fileName)
         chunk.code = takingPart(chunk.code, parts.push(names) - 1)
       }
-      const { script, module, changing } = scriptOf(library.code, parts)
+      const { script, module, changing } = scriptOf(toAscii(library.code), parts)
       // a module cannot pass on what a script changes later
       for (const [name, fileName] of passedOn)
         if (changing.has(name)) throw new Error(`${fileName} imports '${changing.get(name)}', which changes`)
       library.code = module
-      const runtime = chunks.find(({ fileName }) => fileName === RUNTIME)
-      if (runtime === undefined || !REQUIRE[0].test(runtime.code)) throw new Error(`${RUNTIME} has another shape`)
-      runtime.code = runtime.code.replace(...REQUIRE)
       this.emitFile({ type: 'asset', fileName: SCRIPT, source: script.padEnd(OUTSIDE_LENGTH) })
     },
   }
+}
+
+/** One character outside Latin-1 would double the memory that the source takes in each process. */
+function toAscii(code: string): string {
+  return code.replaceAll(/[^\0-\x7f]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
 interface LibraryScript {
@@ -142,15 +136,12 @@ function edited(code: string, edits: readonly Edit[]): string {
 }
 
 /** As in `{a: b} = source`; a built-in module is its own default export. */
-function declarationsOf({ specifiers, source: { value: from } }: Import, source: string, builtin: boolean): string[] {
-  const seldom = SELDOM.has(from)
+function declarationsOf({ specifiers }: Import, source: string, builtin: boolean): string[] {
   const whole: string[] = []
   const parts: string[] = []
   for (const specifier of specifiers) {
     const { name } = specifier.local
     if (specifier.type === 'ImportNamespaceSpecifier') whole.push(`${name}=${source}`)
-    else if (specifier.type === 'ImportSpecifier' && seldom)
-      whole.push(`${name}=(...given)=>${source}.${nameOf(specifier.imported)}(...given)`)
     else if (specifier.type === 'ImportSpecifier' && nameOf(specifier.imported) !== 'default')
       parts.push(`${JSON.stringify(nameOf(specifier.imported))}:${name}`)
     else whole.push(`${name}=${builtin ? source : `${source}.default`}`)
@@ -188,7 +179,7 @@ function nameOf(name: { readonly type: string }): string {
 /** The module that runs the script, and gives each chunk its part. */
 function moduleFor(script: string, modules: readonly string[]): string {
   const hash = createHash('sha256').update(script).digest('hex').slice(0, 16)
-  const head = leanCode('cached-script.ts')
+  const head = runtimeCode('cached-script.ts')
   return `${head}
 ${modules.map((from, i) => `import * as m${i} from ${JSON.stringify(from)}`).join('\n')}
 export const ${PART} = runCached('${SCRIPT}', '${hash}')(

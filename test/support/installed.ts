@@ -1,0 +1,147 @@
+// The package as users get it: built, packed and installed outside the checkout.
+import { execFile } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import {
+  copyFile,
+  mkdir,
+  mkdtemp,
+  readdir,
+  realpath,
+  rename,
+  rm,
+  stat,
+  symlink,
+  utimes,
+  writeFile,
+} from 'node:fs/promises'
+import { tmpdir, userInfo } from 'node:os'
+import { delimiter, dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+
+export const checkout = fileURLToPath(new URL('../..', import.meta.url))
+
+/** Timeout in milliseconds for a test or hook that builds or installs. */
+export const INSTALL_MS = 5 * 60_000
+/** Cached folders that were not used for this many milliseconds are removed. */
+const CACHE_MS = 24 * 60 * 60_000
+
+const cache = join(tmpdir(), `greenroom-test-cache-${userInfo().uid}`)
+const PAPERS = ['package.json', 'README.md', 'LICENSE', 'CHANGELOG.md']
+
+/** The environment of a fresh shell. The variables that npm sets for scripts would point another npm at the checkout. */
+export function shellEnvironment(): NodeJS.ProcessEnv {
+  const own =
+    /^(npm_(package_|lifecycle_|command|execpath|node_execpath|config_(local_prefix|loglevel))|INIT_CWD|VITEST|NODE_ENV)/
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !own.test(name)))
+  const path = (env['PATH'] ?? '').split(delimiter).filter((folder) => !folder.startsWith(checkout))
+  return { ...env, PATH: [dirname(process.execPath), ...path].join(delimiter) }
+}
+
+/** Runs a command and returns its stdout. If it fails, the error's message holds all of its output. */
+export async function execute(
+  command: string,
+  args: readonly string[],
+  cwd: string,
+  { timeout = INSTALL_MS, env = {} }: { timeout?: number; env?: NodeJS.ProcessEnv } = {},
+): Promise<string> {
+  try {
+    const options = { cwd, timeout, killSignal: 'SIGKILL' as const, env: { ...shellEnvironment(), ...env } }
+    return (await promisify(execFile)(command, args, options)).stdout
+  } catch (error) {
+    const { stdout, stderr } = error as { stdout?: string; stderr?: string }
+    throw new Error(`${command} ${args.join(' ')} failed\n${stdout ?? ''}\n${stderr ?? ''}`, { cause: error })
+  }
+}
+
+export async function npm(args: readonly string[], cwd: string): Promise<string> {
+  return await execute('npm', [...args, '--prefer-offline', '--no-audit', '--no-fund', '--loglevel=error'], cwd)
+}
+
+/** A folder that is filled once for each key and shared by test files and runs. Callers must not change it. */
+export async function cachedFolder(key: string, fill: (folder: string) => Promise<void>): Promise<string> {
+  await mkdir(cache, { recursive: true, mode: 0o700 })
+  if ((await stat(cache)).uid !== userInfo().uid) throw new Error(`${cache} belongs to another user: set TMPDIR`)
+  const folder = join(await realpath(cache), createHash('sha256').update(key).digest('hex').slice(0, 16))
+  if (!existsSync(folder)) {
+    await removeUnused()
+    const draft = await mkdtemp(`${folder}-`)
+    try {
+      await fill(draft)
+      await rename(draft, folder)
+    } catch (error) {
+      // Another test file may have finished first.
+      if (!existsSync(folder)) throw error
+    } finally {
+      await rm(draft, { recursive: true, force: true })
+    }
+  }
+  await utimes(folder, new Date(), new Date())
+  return folder
+}
+
+async function removeUnused(): Promise<void> {
+  for (const name of await readdir(cache)) {
+    const used = await stat(join(cache, name)).catch(() => undefined)
+    if (used !== undefined && Date.now() - used.mtimeMs > CACHE_MS)
+      await rm(join(cache, name), { recursive: true, force: true })
+  }
+}
+
+/** The tarball of the current sources. It is built apart from dist/, which may be stale or in use. */
+export async function packedTarball(): Promise<string> {
+  const sources = globSync(
+    [...PAPERS, '*.{ts,json}', '{node,rpc,discovery,telemetry,nursery,testing,cli,scripts}/**/*.*'],
+    { cwd: checkout },
+  )
+  const key = sources.toSorted().map((file) => `${file}\n${readFileSync(join(checkout, file), 'latin1')}`)
+  const folder = await cachedFolder(key.join('\n'), async (draft) => {
+    const stage = join(draft, 'stage')
+    await mkdir(stage)
+    await symlink(join(checkout, 'node_modules'), join(stage, 'node_modules'))
+    for (const paper of PAPERS) await copyFile(join(checkout, paper), join(stage, paper))
+    await execute(process.execPath, ['scripts/build.ts', join(stage, 'dist')], checkout)
+    // A test checks that this stays out of the package.
+    await writeFile(join(stage, 'notes.txt'), 'not for users')
+    const name = await npm(['pack', '--ignore-scripts'], stage)
+    await rename(join(stage, name.trim()), join(draft, 'greenroom.tgz'))
+    await rm(stage, { recursive: true })
+  })
+  return join(folder, 'greenroom.tgz')
+}
+
+/**
+ * Makes a temporary project with greenroom and `packages` installed, and returns its folder. The caller removes it.
+ * Dependencies have the versions of our lockfile, so a new release of one does not change what is tested.
+ */
+export async function newProject({
+  manifest = { type: 'module' },
+  packages = [],
+}: { manifest?: object; packages?: readonly string[] } = {}): Promise<string> {
+  const tarball = await packedTarball()
+  const project = await realpath(await mkdtemp(join(tmpdir(), 'greenroom-project-')))
+  const lock = JSON.parse(readFileSync(join(checkout, 'package-lock.json'), 'utf8')) as {
+    packages: Record<string, { dev?: boolean }>
+  }
+  const locked = Object.entries(lock.packages).filter(([path, { dev }]) => path !== '' && dev !== true)
+  await writeFile(join(project, 'package.json'), JSON.stringify({ private: true, ...manifest }))
+  await writeFile(
+    join(project, 'package-lock.json'),
+    JSON.stringify({ lockfileVersion: 3, packages: { '': {}, ...Object.fromEntries(locked) } }),
+  )
+  await npm(['install', tarball, ...packages], project)
+  return project
+}
+
+/**
+ * Installs tools such as `node@22.18.0`, also those for another system, and returns the cached folder that holds their
+ * node_modules.
+ */
+export async function installTools(...specs: string[]): Promise<string> {
+  return await cachedFolder(specs.join(' '), async (folder) => {
+    const allowScripts = Object.fromEntries(specs.map((spec) => [spec.slice(0, spec.lastIndexOf('@')), true]))
+    await writeFile(join(folder, 'package.json'), JSON.stringify({ private: true, allowScripts }))
+    await npm(['install', '--force', ...specs], folder)
+  })
+}
