@@ -56,7 +56,7 @@ export async function startNode(
 ): Promise<Libp2p> {
   const fast = (options.fastPath ?? process.env.GREENROOM_FAST_PATH) !== 'off'
   const encrypter = secretNoise(options.secret, (prologueBytes) =>
-    fast ? fastEncrypter(noise({ prologueBytes })) : noise({ prologueBytes }),
+    fast ? fastEncrypter(({ crypto }) => noise({ prologueBytes, crypto })) : noise({ prologueBytes }),
   )
   const muxer = yamux({
     // More come in than go out: who opens one too many gets an error, while who takes one too many resets it silently.

@@ -1,4 +1,6 @@
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto'
+import type { ICryptoInterface } from '@libp2p/noise'
+import { defaultCrypto } from '@libp2p/noise/crypto'
 import type { ByteList, Bytes } from './private-fields.ts'
 
 /**
@@ -11,15 +13,9 @@ const CIPHER = 'chacha20-poly1305'
 export const TAG_BYTES = 16
 const OPTIONS = { authTagLength: TAG_BYTES }
 
-/** The ciphers of a `Noise` object, as its handshake calls them. */
-export interface NoiseCiphers {
-  encrypt(plaintext: unknown, nonce: Uint8Array, ad: Uint8Array, key: Uint8Array): unknown
-  decrypt(ciphertext: unknown, nonce: Uint8Array, ad: Uint8Array, key: Uint8Array, target?: Uint8Array): unknown
-}
-
 /**
  * One noise frame in parts that need not lie side by side. Handed through the handshake, whose nonces thus advance, to
- * {@link fastCiphers}, which put the result into `parts` and, when they encrypt, the tag beside them.
+ * {@link fastCrypto}, which puts the result into `parts` and, when it encrypts, the tag beside them.
  */
 export class Parts {
   parts: Uint8Array[]
@@ -32,37 +28,38 @@ export class Parts {
   }
 }
 
+const keys = new WeakMap<Uint8Array, KeyObject>()
+
+function keyObject(key: Uint8Array): KeyObject {
+  let object = keys.get(key)
+  if (object === undefined) keys.set(key, (object = createSecretKey(key)))
+  return object
+}
+
 /**
- * ChaCha20-Poly1305 as noise uses it, with the key object made once a key and results in {@link Parts}; what is small goes
- * to the stock ciphers. The bytes on the wire are the same.
+ * For noise's `crypto` option. It is noise's default, but also accepts {@link Parts}, which it passes to the same OpenSSL
+ * cipher without joining them. The bytes on the wire are the same.
  */
-export function fastCiphers(stock: NoiseCiphers): NoiseCiphers {
-  const keys = new WeakMap<Uint8Array, KeyObject>()
-  const keyObject = (key: Uint8Array): KeyObject => {
-    let object = keys.get(key)
-    if (object === undefined) keys.set(key, (object = createSecretKey(key)))
-    return object
-  }
-  return {
-    encrypt: (plaintext, nonce, ad, key) => {
-      if (!(plaintext instanceof Parts)) return stock.encrypt(plaintext, nonce, ad, key)
-      const cipher = createCipheriv(CIPHER, keyObject(key), nonce, OPTIONS)
-      if (ad.byteLength > 0) cipher.setAAD(ad, { plaintextLength: plaintext.byteLength })
-      plaintext.parts = plaintext.parts.map((part) => cipher.update(part))
-      cipher.final()
-      plaintext.tag = cipher.getAuthTag()
-      return plaintext
-    },
-    decrypt: (ciphertext, nonce, ad, key, target) => {
-      if (!(ciphertext instanceof Parts)) return stock.decrypt(ciphertext, nonce, ad, key, target)
-      const decipher = createDecipheriv(CIPHER, keyObject(key), nonce, OPTIONS)
-      decipher.setAuthTag(ciphertext.tag!)
-      if (ad.byteLength > 0) decipher.setAAD(ad, { plaintextLength: ciphertext.byteLength })
-      ciphertext.parts = ciphertext.parts.map((part) => decipher.update(part))
-      decipher.final()
-      return ciphertext
-    },
-  }
+export const fastCrypto: ICryptoInterface = {
+  ...defaultCrypto,
+  chaCha20Poly1305Encrypt: (plaintext, nonce, ad, key) => {
+    if (!(plaintext instanceof Parts)) return defaultCrypto.chaCha20Poly1305Encrypt(plaintext, nonce, ad, key)
+    const cipher = createCipheriv(CIPHER, keyObject(key), nonce, OPTIONS)
+    if (ad.byteLength > 0) cipher.setAAD(ad, { plaintextLength: plaintext.byteLength })
+    plaintext.parts = plaintext.parts.map((part) => cipher.update(part))
+    cipher.final()
+    plaintext.tag = cipher.getAuthTag()
+    return plaintext
+  },
+  chaCha20Poly1305Decrypt: (ciphertext, nonce, ad, key, target) => {
+    if (!(ciphertext instanceof Parts)) return defaultCrypto.chaCha20Poly1305Decrypt(ciphertext, nonce, ad, key, target)
+    const decipher = createDecipheriv(CIPHER, keyObject(key), nonce, OPTIONS)
+    decipher.setAuthTag(ciphertext.tag!)
+    if (ad.byteLength > 0) decipher.setAAD(ad, { plaintextLength: ciphertext.byteLength })
+    ciphertext.parts = ciphertext.parts.map((part) => decipher.update(part))
+    decipher.final()
+    return ciphertext
+  },
 }
 
 /** The parts of a list, or the one array that bytes are. */

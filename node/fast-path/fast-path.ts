@@ -1,6 +1,7 @@
 import type { ConnectionEncrypter, StreamMuxerFactory } from '@libp2p/interface'
+import type { ICryptoInterface } from '@libp2p/noise'
 import { areaLog } from '../log.ts'
-import { fastCiphers, type NoiseCiphers } from './ciphers.ts'
+import { fastCrypto } from './ciphers.ts'
 import { FastConnection } from './fast-connection.ts'
 import { type Muxer, missingField, type NoiseConnection } from './private-fields.ts'
 
@@ -10,15 +11,11 @@ const log = areaLog('node')
 const prepared = new WeakSet<object>()
 
 /** Gives the connections that an encrypter makes the ciphers of the fast path. */
-export function fastEncrypter<C, E extends ConnectionEncrypter>(make: (components: C) => E): (components: C) => E {
+export function fastEncrypter<C, E extends ConnectionEncrypter>(
+  make: (init: { crypto: ICryptoInterface }) => (components: C) => E,
+): (components: C) => E {
   return (components) => {
-    const noise = make(components) as E & { crypto?: Partial<NoiseCiphers> }
-    const { crypto } = noise
-    if (typeof crypto?.encrypt !== 'function' || typeof crypto.decrypt !== 'function') {
-      runStock('noise.crypto')
-      return noise
-    }
-    noise.crypto = { ...crypto, ...fastCiphers(crypto as NoiseCiphers) }
+    const noise = make({ crypto: fastCrypto })(components)
     const secureInbound = noise.secureInbound.bind(noise)
     const secureOutbound = noise.secureOutbound.bind(noise)
     noise.secureInbound = async (...args) => prepare(await secureInbound(...args))

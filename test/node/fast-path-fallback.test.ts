@@ -136,10 +136,9 @@ function muxerWithout(path: readonly string[]): MuxerFactory {
 }
 
 /** An encrypter whose connections do not show a field. */
-function encrypterWithout(path: readonly string[]): Encrypter {
-  return (components) => {
-    const encrypter = noise()(components)
-    if (path[0] === 'crypto') return hiding(encrypter, 'crypto')
+function encrypterWithout(path: readonly string[]): typeof noise {
+  return (init) => (components) => {
+    const encrypter = noise(init)(components)
     for (const method of ['secureInbound', 'secureOutbound'] as const) {
       const secure = encrypter[method].bind(encrypter) as (...args: unknown[]) => Promise<{ connection: object }>
       Object.assign(encrypter, {
@@ -155,22 +154,21 @@ function encrypterWithout(path: readonly string[]): Encrypter {
 
 describe('a connection without such a field runs the stock path, and says so once at debug', () => {
   test.each([
-    ['noise.crypto', encrypterWithout(['crypto']), stockMuxer()],
     ['noise.handshake', encrypterWithout(['handshake']), stockMuxer()],
     ['noise.decoder', encrypterWithout(['decoder']), stockMuxer()],
     ['noise.stream.socket', encrypterWithout(['stream', 'socket']), stockMuxer()],
-    ['muxer.decoder', noise(), muxerWithout(['muxer', 'decoder'])],
-    ['muxer.handleFrame', noise(), muxerWithout(['muxer', 'handleFrame'])],
-    ['muxer._newStream', noise(), muxerWithout(['muxer', '_newStream'])],
-    ['muxer.streamOptions', noise(), muxerWithout(['muxer', 'streamOptions'])],
-    ['stream.state', noise(), muxerWithout(['stream', 'state'])],
-    ['stream.recvWindowCapacity', noise(), muxerWithout(['stream', 'recvWindowCapacity'])],
+    ['muxer.decoder', noise, muxerWithout(['muxer', 'decoder'])],
+    ['muxer.handleFrame', noise, muxerWithout(['muxer', 'handleFrame'])],
+    ['muxer._newStream', noise, muxerWithout(['muxer', '_newStream'])],
+    ['muxer.streamOptions', noise, muxerWithout(['muxer', 'streamOptions'])],
+    ['stream.state', noise, muxerWithout(['stream', 'state'])],
+    ['stream.recvWindowCapacity', noise, muxerWithout(['stream', 'recvWindowCapacity'])],
   ] as const)('%s', async (field, encrypter, muxer) => {
     const lines: string[] = []
     const restore = redirectLogs((line) => lines.push(line))
     setLogLevel('debug')
     const a = await node(fastEncrypter(encrypter), fastMuxer(muxer))
-    const b = await node(fastEncrypter(noise()), fastMuxer(stockMuxer()))
+    const b = await node(fastEncrypter(noise), fastMuxer(stockMuxer()))
     try {
       const arrived: Stream[] = []
       await b.handle(PROTOCOL, (stream) => {
