@@ -1,5 +1,5 @@
 import type { Ed25519PrivateKey } from '@libp2p/interface'
-import { Packr } from 'msgpackr'
+import { Packr } from '../rpc/msgpack.ts'
 import { GreenroomError, InvalidArgument, describeError } from '../node/errors.ts'
 import { MAX_GROUP_BYTES, MAX_GROUPS, MAX_TAG_BYTES, MAX_TAGS, MAX_VERSION_BYTES, type Metadata } from './metadata.ts'
 import { PROOF_BYTES } from './proof.ts'

@@ -1,3 +1,5 @@
+import { isTuned } from './process-tuning.ts'
+
 /** Bytes of buffers that are made until those that nobody uses any more are collected, whatever is going on. */
 export const BYTES_PER_COLLECTION = 4 * 1024 * 1024
 /** The same for a moment in which nothing is waited for but another process. */
@@ -39,6 +41,7 @@ export function emptyYoung(): void {
 
 function collect(): void {
   uncollected = 0
+  if (!isTuned('GREENROOM_EARLY_GC')) return
   collectYoung ??= findCollector()
   collectYoung()
 }

@@ -48,7 +48,8 @@ export interface BootMessage {
   /** Milliseconds from the begin of its end to the parent's SIGTERM. */
   readonly graceMs: number
   readonly modules: readonly BootModule[]
-  readonly statespace: Record<string, unknown>
+  /** Encoded like the arguments of a call. Node's own serialisation would lose URLs, Buffers and the codes of errors. */
+  readonly statespace: Uint8Array
   /** Its tags, groups and version. */
   readonly metadata: Metadata
   readonly logLevel: LogLevel

@@ -6,7 +6,9 @@ import { type Host, startHost } from '../node/host.ts'
 import { type Identity, openIdentity } from '../node/identity.ts'
 import { areaLog, setLogLevel } from '../node/log.ts'
 import { MeshSecrets } from '../node/mesh-secrets.ts'
+import { ownProcess } from '../node/process-tuning.ts'
 import { emptyYoung } from '../node/young-memory.ts'
+import { decode } from '../rpc/codec.ts'
 import { encodeFailure } from '../rpc/error-codec.ts'
 import { LANE_PROTOCOL } from '../rpc/protocol.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
@@ -55,6 +57,7 @@ const parent = openParentChannel({
   },
   onGone: () => void end(new Cancelled('the parent', ORPHANED)),
 })
+if (!parent.isThread) ownProcess()
 // A terminal sends SIGINT, and SIGHUP when it goes away, to the whole process group, and some tools send SIGUSR2 to all
 // of a tree: the root decides, and cancels its tree in order. SIGTERM is not trapped: a handler would make a busy child
 // immune to it.
@@ -101,6 +104,7 @@ async function boot(message: BootMessage): Promise<void> {
     module = undefined
     runtime = await startRuntime({
       ...message,
+      statespace: decode(message.statespace) as Record<string, unknown>,
       secrets,
       listen: 'near',
       identity,

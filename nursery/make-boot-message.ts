@@ -1,12 +1,12 @@
+import { encode } from '../rpc/codec.ts'
+import { transferable } from '../rpc/transferable.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import type { BootMessage } from './boot-message.ts'
 
 /** What whoever wants an actor says of it; the rest is what everything below this process has in common. */
-export type BootRequest = Pick<
-  BootMessage,
-  'name' | 'modules' | 'statespace' | 'metadata' | 'logLevel' | 'graceMs' | 'limits'
-> &
-  Partial<Pick<BootMessage, 'treeKey' | 'stacks' | 'startMethod' | 'warmActors' | 'owner' | 'trace' | 'answer'>>
+export type BootRequest = Pick<BootMessage, 'name' | 'modules' | 'metadata' | 'logLevel' | 'graceMs' | 'limits'> & {
+  readonly statespace: Record<string, unknown>
+} & Partial<Pick<BootMessage, 'treeKey' | 'stacks' | 'startMethod' | 'warmActors' | 'owner' | 'trace' | 'answer'>>
 
 /** The message that makes a process below this one an actor. */
 export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): BootMessage {
@@ -27,7 +27,8 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): Bo
     depth: own.depth + 1,
     graceMs,
     modules,
-    statespace,
+    // Copied, because a thread would be sent all of the encoder's memory.
+    statespace: new Uint8Array(encode(transferable(statespace, 'statespace'))),
     metadata,
     logLevel,
     profile: own.profile,

@@ -3,6 +3,7 @@ import { currentScope } from '../node/cancel-scope.ts'
 import { checkOptions } from '../node/check-options.ts'
 import { isEcho } from '../node/echoes.ts'
 import { Cancelled, InvalidArgument } from '../node/errors.ts'
+import { ownProcess } from '../node/process-tuning.ts'
 import { checkSignal } from '../rpc/call-options.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import { ProcessSignals } from './process-signals.ts'
@@ -35,6 +36,7 @@ export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {
   checkSignal(options.signal)
   const signals = new ProcessSignals()
   const unlisten = passOverStrayEchoes()
+  const disown = ownProcess()
   const outer = currentScope()
   let runtime: ActorRuntime | undefined
   let thrown: unknown
@@ -57,6 +59,7 @@ export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {
   } finally {
     await runtime?.stop('main() has ended')
     unlisten()
+    disown()
     await signals.release(thrown)
   }
 }

@@ -1,3 +1,4 @@
+import { copyValue } from '../rpc/codec.ts'
 import { profiles } from '../discovery/profile.ts'
 import type { Cancelled } from '../node/errors.ts'
 import { ActorDied, describeDeath } from '../node/errors.ts'
@@ -155,7 +156,7 @@ function settlement(): PromiseWithResolvers<void> {
 /** What a restart passes is what the first start did. What cannot be copied is told by the start itself. */
 function snapshot(statespace: Record<string, unknown>): Record<string, unknown> {
   try {
-    return structuredClone(statespace)
+    return copyValue(statespace, 'statespace')
   } catch {
     return statespace
   }

@@ -1,7 +1,8 @@
-import { addExtension, Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE, Unpackr } from 'msgpackr'
 import { ProtocolError } from '../node/errors.ts'
 import { carryErrors } from './error-extension.ts'
 import { fromGraph } from './graph-value.ts'
+import { addExtension, Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE, Unpackr } from './msgpack.ts'
+import { transferable } from './transferable.ts'
 import { ValueGraph } from './value-graph.ts'
 
 /** Bytes of memory that the encoder keeps between values. */
@@ -16,12 +17,8 @@ const packr = new Packr({ moreTypes: true, useToJSON: false })
 // One of its own, so that what peers define never meets what is encoded here. `copyBuffers` keeps decoded bytes from
 // sharing (and pinning) the network chunk that they arrived in.
 const unpackr = new Unpackr({ structuredClone: false, mapsAsObjects: false, copyBuffers: true })
-// As for `structuredClone`, a Buffer is bytes: what arrives is no Buffer.
-addExtension({
-  Class: Buffer,
-  write: (bytes: Buffer) => new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength),
-})
-carryErrors(packr)
+let encoding = false
+carryErrors(() => encoding)
 addExtension({ Class: ValueGraph, type: 0x67, write: ({ nodes }: ValueGraph) => nodes, read: fromGraph })
 
 /** Where an encoded value lies in memory that the next one is written into as well. */
@@ -37,13 +34,27 @@ export interface Encoded {
  * @param value a tree: what users give goes through `transferable()` first
  */
 export function encode(value: unknown): Uint8Array {
-  return packr.pack(value)
+  return pack(value)
+}
+
+function pack(value: unknown, mode?: number): Buffer {
+  encoding = true
+  try {
+    return packr.pack(value, mode)
+  } finally {
+    encoding = false
+  }
+}
+
+/** Copies a value as sending it to another actor would. @throws InvalidArgument with the path to what cannot travel */
+export function copyValue<T>(value: T, path: string): T {
+  return decode(encode(transferable(value, path))) as T
 }
 
 /** Like {@link encode}, without memory of its own: to be copied before anything else is encoded. */
 export function encodeInPlace(value: unknown): Encoded {
   // Typed for callers that know nothing of the modes: with them it gives its whole buffer, with `start` and `end` set.
-  const whole = packr.pack(value, REUSE_BUFFER_MODE | RESET_BUFFER_MODE) as Buffer & { start: number; end: number }
+  const whole = pack(value, REUSE_BUFFER_MODE | RESET_BUFFER_MODE) as Buffer & { start: number; end: number }
   const { start, end } = whole
   if (whole.byteLength > MAX_KEPT_BYTES) packr.useBuffer(Buffer.allocUnsafeSlow(FIRST_KEPT_BYTES))
   return { bytes: whole, start, end }
@@ -52,10 +63,12 @@ export function encodeInPlace(value: unknown): Encoded {
 /** @throws ProtocolError when the bytes are not one well-formed value */
 export function decode(bytes: Uint8Array): unknown {
   first.end = 0
+  // A Buffer travels as msgpack's `bin`, which msgpackr decodes to the class of its input.
+  const input = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   try {
     // Not `unpack`: of bytes that follow a value it makes an error message by `JSON.stringify`, and 300 bytes of shared
     // references are a value whose JSON takes minutes.
-    unpackr.unpackMultiple(bytes, takeFirst)
+    unpackr.unpackMultiple(input, takeFirst)
   } catch (cause) {
     throw new ProtocolError(`${bytes.byteLength} bytes do not decode as msgpack`, { cause })
   }

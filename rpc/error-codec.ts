@@ -1,7 +1,7 @@
 import { classId, type ErrorClass, errorClass } from '../node/error-classes.ts'
 import { type ActorRef, describeError, ProtocolError, RemoteActorError, showActor } from '../node/errors.ts'
 import { ErrorValue, isError, replaceErrors } from './error-value.ts'
-import { transferable } from './transferable.ts'
+import { isPlain, transferable } from './transferable.ts'
 
 /** Links of a `cause` chain, and levels of nested `errors`, that travel. */
 export const MAX_ERROR_DEPTH = 16
@@ -21,6 +21,8 @@ interface EncodedError {
   classes: string[]
   name: string
   message: string
+  /** The message in UTF-16, when msgpack would change it. */
+  exactMessage?: Uint8Array
   /** Missing for a receiver that is not to see it. */
   stack?: string
   cause?: EncodedThrown
@@ -127,6 +129,7 @@ function encodeThrown(thrown: unknown, depth: number, budget: Budget, stack?: st
     message: words(() => thrown.message, budget),
     props: budget.props ? ownProperties(thrown, depth, budget) : {},
   }
+  if (!isPlain(error.message)) error.exactMessage = new Uint8Array(Buffer.from(error.message, 'utf16le'))
   if (budget.stacks) error.stack = words(() => stack ?? thrown.stack ?? '', budget)
   if (depth >= budget.depth) return { error }
   const cause = attempt(() => thrown.cause)
@@ -157,7 +160,9 @@ function decodeThrown(wire: unknown, depth: number, budget: Pick<Budget, 'errors
   const classes = Array.isArray(encoded['classes']) ? encoded['classes'].slice(0, MAX_CLASS_CHAIN).map(text) : []
   const Class = classes.map(errorClass).find((known) => known !== undefined) ?? Error
   const sent = text(encoded['name'])
-  const error = instance(Class, text(encoded['message']), sent)
+  const exact = encoded['exactMessage']
+  const message = text(exact instanceof Uint8Array ? Buffer.from(exact).toString('utf16le') : encoded['message'])
+  const error = instance(Class, message, sent)
   if (classes[0] !== undefined && errorClass(classes[0]) === undefined) unknownClasses.set(error, classes)
   for (const [key, value] of Object.entries(record(encoded['props'])).slice(0, MAX_ERROR_PARTS))
     if (!SPOKEN_FOR.has(key)) define(error, key, value, true)
@@ -204,10 +209,14 @@ function classChain(error: Error): string[] {
 const SUPPRESSION = ['error', 'suppressed'] as const
 // `__keys__` is a name that msgpackr keeps its books under.
 const SPOKEN_FOR = new Set(['name', 'message', 'stack', 'cause', '__proto__', '__keys__'])
+/** Properties that callers branch on. They also travel when a getter or the prototype provides them. */
+const CODES = ['code', 'errno', 'status', 'statusCode']
 
 function ownProperties(error: Error, depth: number, budget: Budget): Record<string, unknown> {
   const props: Record<string, unknown> = {}
-  for (const key of Object.keys(error).slice(0, MAX_ERROR_PARTS)) {
+  // A DOMException derives its code from its name.
+  const codes = attempt(() => (error instanceof DOMException ? [] : CODES.filter((key) => key in error))) ?? []
+  for (const key of [...new Set([...Object.keys(error), ...codes])].slice(0, MAX_ERROR_PARTS)) {
     if (SPOKEN_FOR.has(key)) continue
     const value = attempt(() => (error as unknown as Record<string, unknown>)[key])
     // A list of errors travels with them.

@@ -6,7 +6,7 @@ import { BYTES_HEAD, bytesHead, joinedFrame, MIN_PLAIN_BYTES, plainBytes } from 
 import { encode } from './codec.ts'
 import type { FrameStream } from './frame-stream.ts'
 import { ITEM, ITEMS, MAX_PIECE_BYTES, MAX_VALUE_BYTES, PIECE, PIECE_BYTES } from './protocol.ts'
-import { transferable } from './transferable.ts'
+import { isPlain, transferable } from './transferable.ts'
 import { streamTurns } from './turn-line.ts'
 import type { PeerTraffic } from './wire.ts'
 
@@ -202,7 +202,7 @@ export class ItemSender {
     this.#flush()
     this.#sent += 1
     this.#creditItems -= 1
-    const cost = this.#frames.sendParts(bytesHead(ITEM, bytes.byteLength), bytes)
+    const cost = this.#frames.sendParts(bytesHead(ITEM, bytes.byteLength, Buffer.isBuffer(bytes)), bytes)
     this.#creditBytes -= cost
     return this.#pace(cost)
   }
@@ -211,7 +211,7 @@ export class ItemSender {
   #sendCopyLater(bytes: Uint8Array): Promise<void> {
     const copy = new Uint8Array(bytes)
     return this.#sendLater(() => {
-      const room = this.#transmitBytes(copy)
+      const room = this.#transmitBytes(Buffer.isBuffer(bytes) ? Buffer.from(copy.buffer) : copy)
       release(copy)
       return room
     })
@@ -271,7 +271,7 @@ function isSmall(value: unknown): boolean {
     case 'undefined':
       return true
     case 'string':
-      return value.length <= MAX_BATCH_TEXT && value.isWellFormed()
+      return value.length <= MAX_BATCH_TEXT && isPlain(value)
     default:
       return value === null
   }

@@ -2,7 +2,6 @@ import { types } from 'node:util'
 
 /** What to send in the stead of objects of the platform, which are more than their properties. */
 const ADVICE: Readonly<Record<string, string>> = {
-  URL: 'send its text',
   URLSearchParams: 'send its text',
   Instant: 'send its text: String(instant)',
   PlainDate: 'send its text: String(date)',
@@ -29,7 +28,7 @@ const STREAM_ADVICE = 'only an async argument itself, or what an `async function
  */
 export function refusal(object: object): string | undefined {
   if (types.isProxy(object)) return 'a proxy'
-  if (Array.isArray(object)) return undefined
+  if (Array.isArray(object) || object instanceof URL) return undefined
   if (types.isMap(object) || types.isSet(object) || types.isDate(object) || types.isRegExp(object)) return undefined
   if (types.isBoxedPrimitive(object) || types.isNativeError(object) || object instanceof Error) return undefined
   if (types.isAnyArrayBuffer(object) || ArrayBuffer.isView(object)) return bytesRefusal(object)

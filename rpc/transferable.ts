@@ -1,9 +1,11 @@
 import { types } from 'node:util'
 import { InvalidArgument } from '../node/errors.ts'
-import { toGraph, TYPED_ARRAYS } from './value-graph.ts'
+import { isPlainText, toGraph, TYPED_ARRAYS } from './value-graph.ts'
 
 /** Levels of nesting that a value may have on its way to another actor. */
-export const MAX_VALUE_DEPTH = 100
+export const MAX_VALUE_DEPTH = 100_000
+/** Levels from which a value travels as a graph. A graph is flat, so msgpackr does not recurse into it. */
+const MAX_TREE_DEPTH = 100
 
 // What a walk has met so far; most values have one object at most, and need no set for it.
 let first: object | undefined
@@ -18,7 +20,7 @@ let others: Set<object> | undefined
  *   `args[0].options.callback`
  */
 export function transferable(value: unknown, path: string, levels: number = MAX_VALUE_DEPTH): unknown {
-  const common = isTree(value, levels)
+  const common = isTree(value, Math.min(levels, MAX_TREE_DEPTH))
   first = undefined
   others = undefined
   if (common) return value
@@ -35,7 +37,7 @@ export function transferable(value: unknown, path: string, levels: number = MAX_
 export function isPlain(value: unknown): boolean {
   switch (typeof value) {
     case 'string':
-      return value.isWellFormed()
+      return isPlainText(value)
     case 'number':
       return value !== 0 || 1 / value > 0
     case 'object':
@@ -78,7 +80,7 @@ function isTreeRecord(object: object, levels: number): boolean {
     // msgpackr keeps books under `__keys__`, and renames `__proto__`.
     if (property.get !== undefined || property.set !== undefined || key === '__proto__' || key === '__keys__')
       return false
-    if (!key.isWellFormed() || !isTree(property.value, levels - 1)) return false
+    if (!isPlainText(key) || !isTree(property.value, levels - 1)) return false
   }
   return true
 }
@@ -109,7 +111,7 @@ function isTreeInstance(object: object, prototype: unknown, levels: number): boo
     return true
   }
   if (prototype === Date.prototype) return types.isDate(object)
-  if (prototype === RegExp.prototype) return types.isRegExp(object) && object.source.isWellFormed()
+  if (prototype === RegExp.prototype) return types.isRegExp(object) && isPlainText(object.source)
   if (prototype === ArrayBuffer.prototype) return types.isArrayBuffer(object) && !object.detached && !object.resizable
   return object instanceof Error
 }

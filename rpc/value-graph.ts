@@ -1,10 +1,12 @@
 import { types } from 'node:util'
 import { InvalidArgument } from '../node/errors.ts'
 import { refusal } from './refusal.ts'
-import { ValuePath } from './value-path.ts'
+import { type Place, ValuePath } from './value-path.ts'
 
 /** Holes in the arrays of one value: they cost their sender nothing, and whoever walks over them much. */
 export const MAX_HOLES = 1_000_000
+/** Levels that are walked by recursion. Deeper objects are queued, so a long chain cannot overflow the stack. */
+const RECURSION_LEVELS = 100
 
 /** The first element of a node that is an array. */
 export const NODE = {
@@ -20,11 +22,11 @@ export const NODE = {
   set: 4,
   /** `[negativeZero]` */
   negativeZero: 5,
-  /** `[utf16, bytes]`: a string with lone surrogates, little endian. */
+  /** `[utf16, bytes]`: a string that is not {@link isPlainText}, little endian. */
   utf16: 6,
-  /** `[boxed, id]`: `new Number(1)` and its like. */
+  /** `[boxed, id]`: `new Number(1)` and its like. `[boxed, id, 'URL']` is a URL; peers that do not know it get its text. */
   boxed: 7,
-  /** `[regExp, source id, flags]`: one whose source has lone surrogates. */
+  /** `[regExp, source id, flags]`: one whose source is not {@link isPlainText}. */
   regExp: 8,
   /** `[float16, bytes]` */
   float16: 9,
@@ -48,9 +50,12 @@ export class ValueGraph {
 
 /** @throws InvalidArgument with the path to what cannot travel */
 export function toGraph(value: unknown, path: string, levels: number): ValueGraph {
-  const builder = new GraphBuilder(path, levels)
-  builder.add(value, levels)
-  return new ValueGraph(builder.nodes)
+  return new GraphBuilder(path, levels).build(value)
+}
+
+/** Whether msgpackr carries a string exactly. It replaces lone surrogates, and can drop a leading byte order mark. */
+export function isPlainText(text: string): boolean {
+  return text.isWellFormed() && (text.length === 0 || text.charCodeAt(0) !== 0xfeff)
 }
 
 class GraphBuilder {
@@ -58,11 +63,22 @@ class GraphBuilder {
   readonly #ids = new Map<unknown, number>()
   readonly #path: ValuePath
   readonly #maxLevels: number
+  readonly #queue: { node: unknown[]; object: object; levels: number; place: Place }[] = []
   #holes = 0
+  #recursion = 0
 
   constructor(path: string, maxLevels: number) {
     this.#path = new ValuePath(path)
     this.#maxLevels = maxLevels
+  }
+
+  build(value: unknown): ValueGraph {
+    this.add(value, this.#maxLevels)
+    for (let next = this.#queue.pop(); next !== undefined; next = this.#queue.pop()) {
+      this.#path.place = next.place
+      this.#fill(next.node, next.object, next.levels)
+    }
+    return new ValueGraph(this.nodes)
   }
 
   /** The id of a value's node, which is made if there is none yet. */
@@ -86,7 +102,7 @@ class GraphBuilder {
   #addString(text: string): number {
     const known = this.#ids.get(text)
     if (known !== undefined) return known
-    const id = this.#push(text.isWellFormed() ? text : [NODE.utf16, new Uint8Array(Buffer.from(text, 'utf16le'))])
+    const id = this.#push(isPlainText(text) ? text : [NODE.utf16, new Uint8Array(Buffer.from(text, 'utf16le'))])
     this.#ids.set(text, id)
     return id
   }
@@ -103,7 +119,10 @@ class GraphBuilder {
     const node: unknown[] = []
     const id = this.#push(leaf ?? node)
     this.#ids.set(object, id)
-    if (leaf === undefined) this.#fill(node, object, levels - 1)
+    if (leaf !== undefined) return id
+    if (++this.#recursion < RECURSION_LEVELS) this.#fill(node, object, levels - 1)
+    else this.#queue.push({ node, object, levels: levels - 1, place: this.#path.place })
+    this.#recursion -= 1
     return id
   }
 
@@ -115,6 +134,7 @@ class GraphBuilder {
       for (const item of new Set(Set.prototype.values.call(object)))
         node.push(this.#addAt({ among: 'values' }, item, levels))
     } else if (types.isBoxedPrimitive(object)) node.push(NODE.boxed, this.add(unboxed(object), levels))
+    else if (object instanceof URL) node.push(NODE.boxed, this.#addString(object.href), 'URL')
     else if (types.isRegExp(object)) node.push(NODE.regExp, this.#addString(object.source), object.flags)
     else {
       node.push(NODE.object)
@@ -181,10 +201,11 @@ class GraphBuilder {
 function asLeaf(object: object): unknown {
   if (types.isNativeError(object) || object instanceof Error) return object
   if (types.isDate(object)) return new Date(Date.prototype.getTime.call(object))
-  if (types.isRegExp(object)) return object.source.isWellFormed() ? new RegExp(object.source, object.flags) : undefined
+  if (types.isRegExp(object)) return isPlainText(object.source) ? new RegExp(object.source, object.flags) : undefined
   if (types.isArrayBuffer(object)) return new Uint8Array(object).slice().buffer
   if (!ArrayBuffer.isView(object)) return undefined
   const bytes = new Uint8Array(object.buffer, object.byteOffset, object.byteLength).slice()
+  if (Buffer.isBuffer(object)) return Buffer.from(bytes.buffer)
   if (types.isDataView(object)) return new DataView(bytes.buffer)
   if (types.isFloat16Array(object)) return [NODE.float16, bytes]
   const View = VIEWS.get(Reflect.get(typedArrayPrototype, Symbol.toStringTag, object) as string) ?? Uint8Array

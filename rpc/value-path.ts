@@ -12,25 +12,30 @@ const MAX_KEY_SHOWN = 60
 /** Steps that a path shows at its beginning, and at its end. */
 const STEPS_SHOWN = 10
 
+/** A place in a value: the last step to it, and the place before that. */
+export type Place = { readonly step: Step; readonly parent: Place } | undefined
+
 /** Where a walk over a value is, written as code that leads there: `args[0].options["a b"].get("key")`. */
 export class ValuePath {
   readonly #root: string
-  readonly #steps: Step[] = []
+  place: Place
 
   constructor(root: string) {
     this.#root = root
   }
 
   enter(step: Step): void {
-    this.#steps.push(step)
+    this.place = { step, parent: this.place }
   }
 
   leave(): void {
-    this.#steps.pop()
+    this.place = this.place?.parent
   }
 
   show(): string {
-    const steps = this.#steps.map(showStep)
+    const steps: string[] = []
+    for (let at = this.place; at !== undefined; at = at.parent) steps.push(showStep(at.step))
+    steps.reverse()
     if (steps.length > 2 * STEPS_SHOWN) steps.splice(STEPS_SHOWN, steps.length - 2 * STEPS_SHOWN, '…')
     return this.#root + steps.join('')
   }

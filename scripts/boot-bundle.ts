@@ -52,10 +52,8 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
     input: Object.fromEntries([...modules, COMMAND].map((name) => [name, join(from, name + extension)])),
     platform: 'node',
     plugins: [libraryScript()],
-    // an optional native addon of msgpackr: to look for it costs a start four milliseconds where it is missing
-    transform: { define: { 'process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED': '"true"' } },
     // loaded by few, and by them from where it is installed
-    external: ['msgpackr-extract', ...OF_NETWORKS, '@libp2p/memory', ...OF_TELEMETRY, ...OF_WATCH],
+    external: [...OF_NETWORKS, '@libp2p/memory', ...OF_TELEMETRY, ...OF_WATCH],
     logLevel: 'silent',
   })
   try {

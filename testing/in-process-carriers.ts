@@ -2,6 +2,7 @@ import { Cancelled, describeError } from '../node/errors.ts'
 import type { Host } from '../node/host.ts'
 import { areaLog } from '../node/log.ts'
 import { MeshSecrets } from '../node/mesh-secrets.ts'
+import { decode } from '../rpc/codec.ts'
 import { encodeFailure } from '../rpc/error-codec.ts'
 import { importModule } from '../nursery/import-module.ts'
 import type { ActorRuntime } from '../nursery/actor-runtime.ts'
@@ -75,8 +76,7 @@ class InProcessCarrier implements Carrier {
   }
 
   send(message: ParentMessage): void {
-    if (message.type === 'boot')
-      this.#boot = this.#start({ ...message, statespace: structuredClone(message.statespace) })
+    if (message.type === 'boot') this.#boot = this.#start(message)
     else if (message.type === 'cancel') void this.#end(new Cancelled(message.by, message.why))
     else if (message.type === 'access') this.#runtime?.admit(message)
     else if (message.type !== 'prepare' && message.type !== 'surroundings')
@@ -113,6 +113,7 @@ class InProcessCarrier implements Carrier {
       const carriers = this.#carriers
       const runtime = await startRuntime({
         ...message,
+        statespace: decode(message.statespace) as Record<string, unknown>,
         secrets,
         modules: namespaces.map((namespace) => ({ namespace })),
         identity,

@@ -10,7 +10,7 @@ import { serveBuiltins } from '../nursery/builtins.ts'
 import { passOverStrayEchoes } from '../nursery/stray-echoes.ts'
 import { checkModules, type ExposedModule } from '../rpc/exposed.ts'
 import { TREE_KEY_BYTES } from '../rpc/kinship.ts'
-import { transferable } from '../rpc/transferable.ts'
+import { copyValue } from '../rpc/codec.ts'
 import { eventually } from './eventually.ts'
 import { InProcessCarriers } from './in-process-carriers.ts'
 import { startMemoryHost } from './memory-host.ts'
@@ -111,7 +111,7 @@ class InProcessMesh implements TestMesh {
     checkOptions('startActor', options, { modules: true, statespace: true, ...METADATA_OPTIONS })
     const { modules = [], statespace = {} } = options
     checkModules(modules)
-    transferable(statespace, 'statespace')
+    const copy = copyValue(statespace, 'statespace')
     const metadata = checkMetadata(options)
     if (this.#actors.length + this.#starting > MAX_TEST_ACTORS)
       throw new LimitExceeded('MAX_TEST_ACTORS', `${MAX_TEST_ACTORS} actors of this test are up`)
@@ -126,7 +126,7 @@ class InProcessMesh implements TestMesh {
           identity,
           host,
           modules,
-          statespace: structuredClone(statespace),
+          statespace: copy,
           metadata,
           treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
           profile: 'loopback',

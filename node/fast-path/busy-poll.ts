@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { outsideScopes } from '../cancel-scope.ts'
+import { isTuned } from '../process-tuning.ts'
 
 /** Milliseconds after a write for which an answer is looked for without going to sleep. */
 export const POLL_MS = 0.2
@@ -16,7 +17,7 @@ export const WRITES_PASSED_IN_BULK = 16
 export const MAX_LOOKS = 1_000
 
 /** With one processor the other process needs it to answer. */
-const wanted = process.env.GREENROOM_BUSY_POLL !== 'off' && availableParallelism() > 1
+const hasSpareCpu = availableParallelism() > 1
 
 /**
  * Keeps the event loop awake for a moment after a write, as long as answers come that soon.
@@ -50,7 +51,7 @@ export class BusyPoll {
     if (!this.#answered) this.#passing = this.#penalty = Math.min(2 * this.#penalty + 1, MAX_WRITES_PASSED)
   }
 
-  constructor(enabled = wanted) {
+  constructor(enabled = hasSpareCpu && isTuned('GREENROOM_BUSY_POLL')) {
     this.#enabled = enabled
   }
 

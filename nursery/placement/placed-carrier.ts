@@ -4,7 +4,7 @@ import { type ActorRecord, recordLimits } from '../../discovery/record.ts'
 import { targetOf } from '../../discovery/actor-info.ts'
 import { profiles } from '../../discovery/profile.ts'
 import { type ActorRef, type Cancelled, LimitExceeded, ProtocolError, showActor } from '../../node/errors.ts'
-import { encode } from '../../rpc/codec.ts'
+import { decode, encode } from '../../rpc/codec.ts'
 import { MAX_FRAME_BYTES } from '../../rpc/frame-reader.ts'
 import { transferable } from '../../rpc/transferable.ts'
 import { passOutput } from '../actor-output.ts'
@@ -261,7 +261,7 @@ export class PlacedCarrier implements Carrier, Ladder {
       owner: { name: runtime.self.name, addresses: runtime.self.addresses.slice(0, recordLimits.addrs) },
       name: boot.name,
       modules: moduleNames(spec.modules),
-      statespace: transferable(boot.statespace, 'statespace') as Record<string, unknown>,
+      statespace: transferable(decode(boot.statespace), 'statespace') as Record<string, unknown>,
       metadata: boot.metadata,
       logLevel: boot.logLevel,
       graceMs: boot.graceMs,

@@ -1,8 +1,11 @@
 import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics } from 'node:v8'
-import { expect, test } from 'vitest'
+import { beforeEach, expect, test } from 'vitest'
+import { ownProcess } from '../../node/process-tuning.ts'
 import { BYTES_PER_COLLECTION, BYTES_PER_PAUSE, emptyYoung, noteBuffer, notePause } from '../../node/young-memory.ts'
 import { eventually } from '../support/eventually.ts'
+
+beforeEach(ownProcess)
 
 /** Collections by kind, from now on. */
 function watchCollections(): { readonly minor: number; readonly major: number; stop(): void } {

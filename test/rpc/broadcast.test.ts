@@ -10,6 +10,7 @@ import {
   RelayDesk,
   type RelayedCall,
 } from '../../rpc/broadcast.ts'
+import { MAX_VALUE_DEPTH } from '../../rpc/transferable.ts'
 import { CancelScope } from '../../node/cancel-scope.ts'
 import { ProtocolError } from '../../node/errors.ts'
 import type { ReadyRequest } from '../../rpc/large-values.ts'
@@ -194,7 +195,7 @@ describe('a desk', () => {
 
   test('tells one value that is nested too deep from the others', async () => {
     let deep: unknown = 0
-    for (let i = 0; i < 99; i++) deep = [deep]
+    for (let i = 0; i < MAX_VALUE_DEPTH - 1; i++) deep = [deep]
     const { made } = desk(async (id) => await Promise.resolve(id === 'a' ? deep : 'fine'))
     const travelling = await made.perform('p', request(['a', 'b'], 0, []), new CancelScope(), false)
     const [first, second] = readOutcomes(travelling, 2)
@@ -204,7 +205,7 @@ describe('a desk', () => {
 
   test('arguments that cannot be wrapped are refused where they are given', () => {
     let deep: unknown = 0
-    for (let i = 0; i < 99; i++) deep = [deep]
+    for (let i = 0; i < MAX_VALUE_DEPTH - 1; i++) deep = [deep]
     expect(() => checkRelayed(['fine', deep])).toThrow(InvalidArgument)
     expect(() => checkRelayed(['fine', { at: () => {} }])).toThrow('args[1].at')
   })

@@ -141,10 +141,10 @@ describe('what arrives is what structuredClone gives', () => {
     }
   })
 
-  test('a Buffer arrives as a Uint8Array', () => {
-    const back = copy<unknown>(Buffer.from('bytes'))
-    expect(Object.getPrototypeOf(back)).toBe(Uint8Array.prototype)
-    expect(back).toEqual(new TextEncoder().encode('bytes'))
+  test('a Buffer arrives as a Buffer with memory of its own', () => {
+    const back = copy(Buffer.from('bytes'))
+    expect(back.toString('utf8')).toBe('bytes')
+    expect(back.buffer.byteLength).toBe(5)
   })
 
   test('bytes arrive without those around them, and a resizable buffer as one of a fixed length', () => {
@@ -242,7 +242,7 @@ const cutOff = new Uint8Array(shrunk, 4, 4)
 shrunk.resize(2)
 const revoked = Proxy.revocable({}, {})
 revoked.revoke()
-class Address extends URL {}
+class Query extends URLSearchParams {}
 /** Of the platform, but not of the types of TypeScript's library for Node. */
 const wasm = (
   globalThis as unknown as Record<'WebAssembly', Record<'Module' | 'Memory', new (from: unknown) => object>>
@@ -250,8 +250,7 @@ const wasm = (
 
 describe('what would lose what it is, is refused with its path and what to do', () => {
   test.each<[string, () => unknown, string]>([
-    ['URL', () => new URL('https://example.org'), 'is a URL (send its text)'],
-    ['a subclass of one', () => new Address('https://example.org'), 'is a URL (send its text)'],
+    ['a subclass of one', () => new Query('a=1'), 'is a URLSearchParams (send its text)'],
     ['URLSearchParams', () => new URLSearchParams('a=1'), 'is a URLSearchParams (send its text)'],
     ['Headers', () => new Headers(), 'is a Headers (send its entries: [...headers])'],
     ['Request', () => new Request('https://example.org'), 'is a Request'],
