@@ -1,3 +1,5 @@
+import './node/check-node-version.ts'
+
 export type { ArbiterOptions } from './discovery/arbiter-options.ts'
 export { bannedMembers, banMember, unbanMember, type BanOptions } from './discovery/ban-member.ts'
 export type { BannedMember } from './discovery/banned-member.ts'

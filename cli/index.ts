@@ -2,16 +2,15 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { unsupportedNode } from '../node/node-version.ts'
 import type { main as Main } from './main.ts'
 
-/** As `engines` in the package says. */
-const LEAST_NODE = 24
 /** Milliseconds that what still runs has to end by itself when all is printed. */
 const LINGER_MS = 100
 
-// what is imported below cannot even be read by an older one
-if (Number.parseInt(process.versions.node, 10) < LEAST_NODE) {
-  console.error(`greenroom: it needs Node ${LEAST_NODE} or a later one, this is ${process.versions.node}`)
+const problem = unsupportedNode()
+if (problem !== undefined) {
+  console.error(problem)
   process.exit(1)
 }
 const { main } = await start()
@@ -32,7 +31,10 @@ async function start(): Promise<{ main: typeof Main }> {
 /** The package has a bundle; from sources it is made when they have changed, as for children. */
 async function bootFile(): Promise<string | undefined> {
   const packaged = fileURLToPath(new URL('../boot/boot.mjs', import.meta.url))
-  if (existsSync(packaged)) return packaged
+  if (existsSync(packaged)) {
+    const { whyNotBundle } = await import('../nursery/bundle-versions.ts')
+    return whyNotBundle(dirname(packaged)) === undefined ? packaged : undefined
+  }
   const { findBootFile } = await import('../nursery/child-entry.ts')
   return await findBootFile()
 }

@@ -5,7 +5,7 @@ export async function hi(): Promise<string> {
   return `Hi my name is ${currentActor().name}`
 }
 export async function sayHello(other: string): Promise<string> {
-  await using portal = await waitForActor(other)
+  const portal = await waitForActor(other)
   return await portal.run(hi)
 }
 export const film = expose(import.meta, { hi, sayHello }, 'film')

@@ -1,4 +1,5 @@
-import { inspect, styleText } from 'node:util'
+// Node 18 has no named export `styleText`, and would fail before the version check.
+import util, { inspect } from 'node:util'
 import debug from 'debug'
 import { type CallRef, type CancelScope, currentScope } from './cancel-scope.ts'
 import { InvalidArgument } from './errors.ts'
@@ -122,7 +123,7 @@ function emit(level: Severity, area: string, message: string, details: readonly 
   const text = [message, ...details.map(show)].join(' ')
   book.write({ at, level, area, text: brief(text), ...(call === undefined ? {} : { call }) })
   const time = new Date(at).toISOString().slice(11, 23)
-  const word = styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stderr })
+  const word = util.styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stderr })
   write(`${time} ${word} ${who(actor.name, actor.id)} ${area}${showCall(call)}: ${text}`)
 }
 

@@ -1,4 +1,5 @@
 import { type EventLoopUtilization, monitorEventLoopDelay, performance } from 'node:perf_hooks'
+import { threadCpuUsage } from './node-compat.ts'
 
 /** Milliseconds between two looks at the delay of the event loop: a look wakes an idle process, which costs more than it does. */
 const LOOP_LOOK_MS = 250
@@ -47,7 +48,7 @@ export class ProcessMeter {
 
   /** @param isThread whether what is measured is a thread of the process */
   constructor(isThread: boolean) {
-    this.#cpuUsage = isThread ? () => process.threadCpuUsage() : () => process.cpuUsage()
+    this.#cpuUsage = isThread ? threadCpuUsage : () => process.cpuUsage()
     this.#cpu = this.#cpuUsage()
     this.#loop = performance.eventLoopUtilization()
   }

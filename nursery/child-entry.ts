@@ -1,19 +1,10 @@
 import { createHash } from 'node:crypto'
-import {
-  existsSync,
-  globSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  utimesSync,
-} from 'node:fs'
-import { extname, join } from 'node:path'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, utimesSync } from 'node:fs'
+import { dirname, extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { GreenroomError } from '../node/errors.ts'
 import { areaLog } from '../node/log.ts'
+import { whyNotBundle } from './bundle-versions.ts'
 
 /** Bundles of earlier sources that are kept: programs that run may still start children from them. */
 export const MAX_BUNDLES = 8
@@ -55,16 +46,21 @@ export async function prepareChildEntry(): Promise<void> {
   entry ??= await findBootFile()
 }
 
-/** The file `boot.mjs` of the bundle, if there is one. */
+/** The file `boot.mjs` of the bundle, if there is one and it holds the installed versions of its packages. */
 export async function findBootFile(): Promise<string | undefined> {
-  if (process.env['GREENROOM_BOOT'] === 'modules') return undefined
-  // what runs from the bundle itself, as the command does
+  return (await chooseBoot()).file
+}
+
+/** The bundle's boot file, or the reason why the installed modules are loaded instead. */
+export async function chooseBoot(): Promise<{ readonly file?: string; readonly reason?: string }> {
+  // This code runs from the bundle, which was checked before it was loaded.
   const beside = fileURLToPath(new URL('./boot.mjs', import.meta.url))
-  if (existsSync(beside)) return beside
+  if (existsSync(beside)) return { file: beside }
   const library = fileURLToPath(new URL('..', import.meta.url))
-  const packaged = join(library, 'boot', 'boot.mjs')
-  if (existsSync(packaged)) return packaged
-  return extname(import.meta.url) === '.ts' ? await bundleOf(library) : undefined
+  const file = extname(import.meta.url) === '.ts' ? await bundleOf(library) : join(library, 'boot', 'boot.mjs')
+  if (file === undefined || !existsSync(file)) return { reason: 'there is no bundle' }
+  const reason = whyNotBundle(dirname(file))
+  return reason === undefined ? { file } : { reason }
 }
 
 async function bundleOf(library: string): Promise<string | undefined> {
@@ -110,16 +106,19 @@ function removeOldest(cache: string): void {
 function fingerprint(library: string): string {
   const hash = createHash('sha256')
   hash.update(`${library}\n${process.version}\n`)
-  const sources = globSync(
-    [
-      '*.ts',
-      'package-lock.json',
-      'scripts/boot-bundle.ts',
-      'scripts/bundle/*.ts',
-      '{node,rpc,discovery,telemetry,nursery,cli}/**/*.ts',
-    ],
-    { cwd: library },
-  )
+  // Not imported by name: Node 20 lacks it, and would fail before the version check.
+  const sources = process
+    .getBuiltinModule('node:fs')
+    .globSync(
+      [
+        '*.ts',
+        'package-lock.json',
+        'scripts/boot-bundle.ts',
+        'scripts/bundle/*.ts',
+        '{node,rpc,discovery,telemetry,nursery,cli}/**/*.ts',
+      ],
+      { cwd: library },
+    )
   for (const file of sources.toSorted()) {
     const { mtimeMs, size } = statSync(join(library, file))
     hash.update(`${file} ${mtimeMs} ${size}\n`)

@@ -1,6 +1,7 @@
 import { inspect, types } from 'node:util'
 import { InvalidArgument, NotExposed } from '../node/errors.ts'
 import { packagePath } from './package-path.ts'
+import { correctMainFlag } from '../node/node-compat.ts'
 
 // Parameters of a function type are contravariant: only `never[]` or `any[]` accept every function.
 // oxlint-disable-next-line typescript/no-explicit-any
@@ -72,6 +73,7 @@ export function expose(
   namespace: string = defaultNamespace(urlOf(meta)),
 ): ExposedModule {
   const url = urlOf(meta)
+  correctMainFlag(meta)
   if (typeof functions !== 'object' || functions === null)
     throw new InvalidArgument(`expose takes functions by name, as in { hi }, got ${inspect(functions, { depth: 0 })}`)
   if (namespace === '' || namespace.includes('#'))

@@ -1,4 +1,5 @@
 import type { Moment } from './stats.ts'
+import { threadCpuUsage } from '../node/node-compat.ts'
 
 /**
  * Milliseconds of a turn of the event loop in which calls of one lane begin; those that are left begin in later turns. One
@@ -160,6 +161,6 @@ export class TurnShare {
 
 /** Of this thread, so far. */
 function processorMs(): number {
-  const { user, system } = process.threadCpuUsage()
+  const { user, system } = threadCpuUsage()
   return (user + system) / 1_000
 }

@@ -2,11 +2,12 @@
 // small file for each module of the library, so that whatever a user's module imports of greenroom is that same chunk. The
 // command starts from it too: cli/main.mjs loads little of itself, and the library when a subcommand looks into a mesh. So does
 // a program that is started with `--import greenroom/bundled`.
-import { globSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
+import { globSync, realpathSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { rolldown } from 'rolldown'
 import { libraryScript } from './bundle/library-script.ts'
+import { packageList } from './bundle/package-list.ts'
 import { runtimeCode } from './bundle/runtime-code.ts'
 
 /** Modules of the library that a child may meet; the command is none of them. */
@@ -51,13 +52,13 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   const bundle = await rolldown({
     input: Object.fromEntries([...modules, COMMAND].map((name) => [name, join(from, name + extension)])),
     platform: 'node',
-    plugins: [libraryScript()],
+    plugins: [libraryScript(), packageList(sources)],
     // loaded by few, and by them from where it is installed
     external: [...OF_NETWORKS, '@libp2p/memory', ...OF_TELEMETRY, ...OF_WATCH],
     logLevel: 'silent',
   })
   try {
-    const { output } = await bundle.write({
+    await bundle.write({
       dir: to,
       format: 'esm',
       entryFileNames: '[name].mjs',
@@ -75,33 +76,42 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
         ],
       },
     })
-    const files = output.flatMap((chunk) => (chunk.type === 'chunk' ? chunk.moduleIds : []))
-    writeFileSync(join(to, 'THIRD-PARTY-LICENSES.txt'), licenses(files))
   } finally {
     await bundle.close()
   }
   writeFileSync(join(to, `${KEEP_COMPILED}.mjs`), runtimeCode('keep-compiled.ts'))
-  writeFileSync(join(to, 'bundled.mjs'), bundledFile(pathToFileURL(resolve(from)).href, modules, extension, to))
+  // A package moves to where it is installed. Sources stay where they were bundled.
+  const root = dirname(to) === resolve(from) ? '../' : `${pathToFileURL(resolve(from)).href}/`
+  writeFileSync(join(to, 'redirect.mjs'), redirectFile(root, modules, extension))
+  writeFileSync(join(to, 'bundled.mjs'), bundledFile(root, extension))
   writeFileSync(join(to, 'bundled.d.mts'), 'export {}\n')
   writeFileSync(join(to, 'boot.mjs'), BOOT)
 }
 
-/** What a child runs. */
-const BOOT = `import './bundled.mjs'
+/** The entry of a child. Its root has compared the versions already. */
+const BOOT = `import './redirect.mjs'
 // what an actor's own modules import of it; whole before they come: Node 24.2 lets none in CommonJS have what is still being imported
 await import('./index.mjs')
 await import('./nursery/child.mjs')
 `
 
-/** What a program is started with: whatever resolves to a module of the library becomes the one in the bundle. */
-function bundledFile(from: string, modules: readonly string[], extension: string, to: string): string {
-  // A package is moved to where its users install it; sources are bundled where they lie.
-  const inside = pathToFileURL(dirname(to)).href === from
-  const root = inside ? `new URL('../', import.meta.url).href` : `'${from}/'`
+/** `greenroom/bundled`. It does nothing when the installed packages differ from the bundled ones. */
+function bundledFile(root: string, extension: string): string {
+  return `import ${JSON.stringify(`${root}node/check-node-version${extension}`)}
+import { whyNotBundle } from ${JSON.stringify(`${root}nursery/bundle-versions${extension}`)}
+
+// No top-level await, so that this file can also be loaded by require().
+if (whyNotBundle(import.meta.dirname) === undefined)
+  process.getBuiltinModule('node:module').createRequire(import.meta.url)('./redirect.mjs')
+`
+}
+
+/** A module that redirects every import of a library module to its copy in the bundle. */
+function redirectFile(root: string, modules: readonly string[], extension: string): string {
   return `import './${KEEP_COMPILED}.mjs'
 import { registerHooks } from 'node:module'
 
-const root = ${root}
+const root = new URL(${JSON.stringify(root)}, import.meta.url).href
 const bundle = new URL('./', import.meta.url).href
 const modules = new Set(${JSON.stringify(modules)})
 registerHooks({
@@ -118,23 +128,4 @@ registerHooks({
   },
 })
 `
-}
-
-/** Who gives away others' code gives away their terms with it. */
-function licenses(files: readonly string[]): string {
-  const packages = new Set(
-    files.flatMap((file) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file.replaceAll('\\', '/'))?.[0] ?? []),
-  )
-  return [...packages].toSorted().map(licenseOf).join('\n')
-}
-
-function licenseOf(folder: string): string {
-  const { name, version, license } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as {
-    name: string
-    version: string
-    license?: string
-  }
-  const texts = readdirSync(folder).filter((file) => /^(licen[cs]e|notice|copying)/i.test(file))
-  const words = texts.map((file) => readFileSync(join(folder, file), 'utf8').trim())
-  return [`${name} ${version} (${license ?? 'see below'})`, ...words, ''].join('\n\n')
 }

@@ -12,8 +12,8 @@ import type { CommandResult } from './run-command.ts'
 
 /** The longest that one tool may take, in milliseconds. */
 const toolLimit = 5 * 60_000
-/** The longest that all tests together may take, in milliseconds. */
-const testLimit = 18 * 60_000
+/** Ends a test run that hangs, in milliseconds. Each test has its own, much shorter timeout. */
+const testLimit = 60 * 60_000
 /** How many lines of a failed check's output are shown: the last ones. */
 const shownLines = 300
 /** Characters of what a failed test says that are shown once more at the end. */
@@ -68,7 +68,7 @@ if (unknown.length > 0) {
 
 let interrupted = false
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-  process.once(signal, () => {
+  process.on(signal, () => {
     interrupted = true
     endCommands()
   })

@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -14,6 +14,7 @@ export interface CommandResult {
 /** How long a command's last output is waited for after its end, in milliseconds. */
 const outputGrace = 2_000
 
+const windows = process.platform === 'win32'
 const running = new Set<number>()
 
 /**
@@ -26,11 +27,13 @@ const running = new Set<number>()
  */
 export async function runCommand(command: string, args: readonly string[], limit: number): Promise<CommandResult> {
   const path = [join(root, 'node_modules', '.bin'), process.env['PATH'] ?? ''].join(delimiter)
-  const child = spawn(command, args, {
+  // On Windows the tools are batch files, which only a shell runs.
+  const child = spawn(windows ? [command, ...args.map((arg) => `"${arg}"`)].join(' ') : command, windows ? [] : args, {
+    shell: windows,
     cwd: root,
     env: { ...process.env, PATH: path },
     stdio: ['ignore', 'pipe', 'pipe'],
-    detached: true,
+    detached: !windows,
   })
   let output = ''
   for (const stream of [child.stdout, child.stderr]) {
@@ -65,7 +68,9 @@ export function endCommands(): void {
 
 function killGroup(pid: number | undefined, signal: NodeJS.Signals): void {
   try {
-    if (pid !== undefined) process.kill(-pid, signal)
+    if (pid === undefined) return
+    if (windows) spawnSync('taskkill', ['/pid', String(pid), '/t', '/f'])
+    else process.kill(-pid, signal)
   } catch {
     // the group has ended by itself
   }

@@ -1,17 +1,22 @@
 // @ts-check
 // Installs what the lockfile names when it is missing or stale, and makes sure that the project's own Node is there.
+// Then it runs its arguments on that Node, so that npm scripts need no POSIX shell: node scripts/setup.mjs bench/main.ts
 // Plain JavaScript with no dependency, because it runs before anything is installed, on whatever Node the machine has.
 import { spawn } from 'node:child_process'
 import { existsSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { constants } from 'node:os'
 import { delimiter, dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const modules = join(root, 'node_modules')
 const nodePackage = join(modules, 'node')
-const nodeBinary = join(nodePackage, 'bin', 'node')
-const nodeLink = join(modules, '.bin', 'node')
+const windows = process.platform === 'win32'
+const nodeBinary = join(nodePackage, 'bin', windows ? 'node.exe' : 'node')
+// On Windows npm writes shims instead of links.
+const nodeLink = windows ? nodeBinary : join(modules, '.bin', 'node')
 const lockFile = join(root, '.setup.lock')
+const signals = /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP'])
 
 /** @type {import('node:child_process').ChildProcess | undefined} */
 let running
@@ -66,7 +71,8 @@ function machineEnvironment() {
     }
   }
   delete env['NODE_ENV']
-  env['PATH'] = (env['PATH'] ?? '')
+  env['GREENROOM_SETUP'] = root
+  env['PATH'] = (process.env['PATH'] ?? '')
     .split(delimiter)
     .filter((folder) => !folder.endsWith(join('node_modules', '.bin')))
     .join(delimiter)
@@ -84,7 +90,10 @@ function machineEnvironment() {
 function execute(command, args, cwd) {
   return new Promise((resolve) => {
     let output = ''
-    const child = spawn(command, args, { cwd, env: machineEnvironment(), stdio: ['ignore', 'pipe', 'pipe'] })
+    // On Windows npm is a batch file, which only a shell runs.
+    const shell = windows && command === 'npm'
+    const [file, words] = shell ? [[command, ...args].join(' '), []] : [command, args]
+    const child = spawn(file, words, { cwd, shell, env: machineEnvironment(), stdio: ['ignore', 'pipe', 'pipe'] })
     child.stdout.on('data', (chunk) => (output += chunk))
     child.stderr.on('data', (chunk) => (output += chunk))
     child.on('error', (error) => resolve({ ok: false, output: String(error) }))
@@ -183,20 +192,39 @@ async function placeNode() {
   }
 }
 
+/** @param {NodeJS.Signals} signal */
+function abandon(signal) {
+  running?.kill(signal)
+  releaseLock()
+  process.exit(130)
+}
+
+/**
+ * Runs the project's Node, and exits as it does.
+ *
+ * @param {string[]} args
+ */
+function runOnProjectNode(args) {
+  if (!windows) process.execve?.(nodeBinary, [nodeBinary, ...args], process.env)
+  const child = spawn(nodeBinary, args, { stdio: 'inherit' })
+  // A Windows console gives Ctrl+C to both processes, and kill() would end the child without clean-up.
+  for (const signal of signals) process.on(signal, () => windows || child.kill(signal))
+  child.on('exit', (code, signal) => process.exit(signal === null ? code : 128 + constants.signals[signal]))
+}
+
+// The `npm ci` that this script runs calls it again, through the `prepare` script.
+if (process.env['GREENROOM_SETUP'] === root) process.exit(0)
+
 if (!installed() || !nodePlaced()) {
   for (let told = false; !takeLock(); told = true) {
     if (!told) say('another setup is at work here: waiting for it')
     await new Promise((resolve) => setTimeout(resolve, lockPoll))
   }
-  for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP'])) {
-    process.on(signal, () => {
-      running?.kill(signal)
-      releaseLock()
-      process.exit(130)
-    })
-  }
+  for (const signal of signals) process.on(signal, abandon)
   // the other setup may have done the work while this one waited
   if (!installed()) await install()
   if (!nodePlaced()) await placeNode()
   releaseLock()
+  for (const signal of signals) process.off(signal, abandon)
 }
+if (process.argv.length > 2) runOnProjectNode(process.argv.slice(2))

@@ -1,3 +1,5 @@
+import '../node/check-node-version.ts'
+
 export { eventually } from './eventually.ts'
 export { fakeClock, type FakeClock } from './fake-clock.ts'
 export { watchLeftovers } from './leftovers.ts'

@@ -1,5 +1,6 @@
 import { chooseMesh, type MeshChoice } from '../choose-mesh.ts'
 import { describeFailure, exitCodeOf } from '../command-error.ts'
+import { judgeBoot } from '../doctor/boot.ts'
 import { type Finding, problem, SEVERITIES, type Severity } from '../doctor/finding.ts'
 import { judgeMachine, readMachine } from '../doctor/machine.ts'
 import { judgeMesh } from '../doctor/mesh.ts'
@@ -35,7 +36,7 @@ export async function doctor(options: DoctorOptions): Promise<number> {
   const output = openOutput(options.json === true)
   const mesh = meantMesh(options)
   const machine = await readMachine(mesh, options.port)
-  const findings: Finding[] = judgeMachine(machine)
+  const findings: Finding[] = [...judgeMachine(machine), await judgeBoot()]
   let code = 0
   if (mesh !== undefined)
     try {

@@ -1,44 +1,22 @@
 import { existsSync } from 'node:fs'
-import { readFile, realpath, rm, writeFile } from 'node:fs/promises'
+import { appendFile, cp, readFile, realpath, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { checkout as root, execute, INSTALL_MS, installTools, newProject, packedTarball } from '../support/installed.ts'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import type { DoctorReport } from '../../cli/commands/doctor.ts'
+import type { BundledPackage } from '../../nursery/bundle-versions.ts'
+import { checkout as root, execute, INSTALL_MS, newProject, nodeBinary, packedTarball } from '../support/installed.ts'
+import { README_OUTPUT, readmeProgram } from './support/readme-program.ts'
 
+const COMMAND = 'node_modules/greenroom/dist/cli/index.js'
 const tools = join(root, 'node_modules', '.bin')
 
-/** The oldest Node that the scene runs on: `import.meta.main` is new in it. The newest is the project's own. */
-const oldestNode = '24.2.0'
+/** The oldest supported release of each line, and the project's own. */
+const SUPPORTED = ['22.18.0', '24.2.0', process.versions.node]
 
 /** The longest that the scene may take, in milliseconds. */
 const sceneLimit = { timeout: 45_000 }
 
-/** A program as a user without TypeScript writes it. */
-const scene = `import { currentActor, expose, openNursery, run, waitForActor } from 'greenroom'
-
-export async function hi() {
-  return \`Hi my name is \${currentActor().name}\`
-}
-
-export async function sayHello(other) {
-  await using portal = await waitForActor(other)
-  return await portal.run(hi)
-}
-
-expose(import.meta, { hi, sayHello }, 'film')
-
-if (import.meta.main) {
-  await run(() =>
-    openNursery(async (nursery) => {
-      console.log('Alright... Action!')
-      const donny = await nursery.runInActor('donny', sayHello, 'gretchen')
-      const gretchen = await nursery.runInActor('gretchen', sayHello, 'donny')
-      console.log(await gretchen.result())
-      console.log(await donny.result())
-      console.log('CUTTTT CUUTT CUT!!?! Donny!! You are supposed to say...')
-    }),
-  )
-}
-`
+const scene = readmeProgram()
 
 /** Says what a child runs, and whether the library that its modules import is the one that it runs on. */
 const where = `import { currentActor, expose, openNursery, run } from 'greenroom'
@@ -65,11 +43,13 @@ const film = expose(import.meta, { hi }, 'film')
 
 const expectNothingLeft = watchLeftovers()
 {
-  await using mesh = await openTestMesh()
-  using clock = fakeClock()
+  const mesh = await openTestMesh()
+  const clock = fakeClock()
   await clock.advance(1_000)
   const frank = await mesh.startActor('frank', { modules: [film] })
   console.log(await frank.portal.run(hi), clock.now())
+  clock[Symbol.dispose]()
+  await mesh[Symbol.asyncDispose]()
 }
 await expectNothingLeft()
 `
@@ -96,7 +76,7 @@ await run(() =>
 describe('the package', () => {
   let files: string[]
   let project: string
-  const binaries: Record<'oldest' | 'own', string> = { oldest: '', own: process.execPath }
+  const binaries: Record<string, string> = {}
 
   beforeAll(async () => {
     const listing = await execute('tar', ['-tzf', await packedTarball()], root)
@@ -105,8 +85,8 @@ describe('the package', () => {
       .replaceAll(/^package\//gm, '')
       .split('\n')
     project = await newProject()
-    await writeFile(join(project, 'scene.js'), scene)
-    binaries.oldest = join(await installTools(`node@${oldestNode}`), 'node_modules', 'node', 'bin', 'node')
+    await writeFile(join(project, 'scene.ts'), scene)
+    for (const version of SUPPORTED) binaries[version] = await nodeBinary(version)
   }, INSTALL_MS)
 
   afterAll(async () => {
@@ -129,29 +109,70 @@ describe('the package', () => {
     expect(await readFile(command, 'utf8')).toMatch(/^#!\/usr\/bin\/env node\n/)
   })
 
-  test.each([
-    { which: 'oldest', version: `v${oldestNode}` },
-    { which: 'own', version: process.version },
-  ] as const)('plays a scene of two actors in plain JavaScript on Node $version', async ({ which, version }) => {
-    const node = binaries[which]
-    expect((await execute(node, ['--version'], project)).trim()).toBe(version)
-    const output = await execute(node, ['scene.js'], project, sceneLimit)
-    expect(output.trim().split('\n')).toEqual([
-      'Alright... Action!',
-      'Hi my name is donny',
-      'Hi my name is gretchen',
-      'CUTTTT CUUTT CUT!!?! Donny!! You are supposed to say...',
-    ])
+  test.each(SUPPORTED)("runs the README's first program on Node %s", async (version) => {
+    const node = binaries[version]!
+    expect((await execute(node, ['--version'], project)).trim()).toBe(`v${version}`)
+    expect(await execute(node, ['scene.ts'], project, sceneLimit)).toBe(README_OUTPUT)
   })
 
-  test.each(['oldest', 'own'] as const)('loads from one file with --import greenroom/bundled (%s)', async (which) => {
+  test.each(['18.20.8', '20.19.0', '22.17.0', '23.11.0', '24.1.0'])(
+    'names the Node that it needs on %s',
+    async (version) => {
+      const node = await nodeBinary(version)
+      const entries = ['greenroom', 'greenroom/testing', 'greenroom/bundled']
+      for (const args of [...entries.map((name) => ['--input-type=module', '-e', `import '${name}'`]), [COMMAND, 'up']])
+        await expect(execute(node, args, project)).rejects.toThrow(
+          `greenroom needs Node 22.18+ or 24.2+, but this is Node ${version}.`,
+        )
+    },
+    INSTALL_MS,
+  )
+
+  test('has the full licence of every bundled package', async () => {
+    const boot = join(project, 'node_modules/greenroom/dist/boot')
+    const notices = await readFile(join(boot, 'THIRD-PARTY-LICENSES.txt'), 'utf8')
+    const [, ...packages] = JSON.parse(await readFile(join(boot, 'packages.json'), 'utf8')) as BundledPackage[]
+    expect(packages.map(({ name }) => name)).toEqual(expect.arrayContaining(['libp2p', '@noble/curves', 'commander']))
+    for (const { name, version } of packages) expect(notices).toContain(`\n${name} ${version} (`)
+    expect(notices).toContain('END OF TERMS AND CONDITIONS')
+  })
+
+  async function bootFinding() {
+    const env = { XDG_RUNTIME_DIR: project, XDG_STATE_HOME: project, XDG_CONFIG_HOME: project }
+    // It exits with 1, because no mesh runs.
+    const report = await execute(process.execPath, [COMMAND, 'doctor', '--json'], project, { env }).catch(
+      (error: { cause: { stdout: string } }) => error.cause.stdout,
+    )
+    return (JSON.parse(report) as DoctorReport).findings.find(({ check }) => check === 'boot')?.what
+  }
+
+  test.each([
+    ['@libp2p/noise', 'node_modules/greenroom', 'dist/src/index.js'],
+    ['@noble/ciphers', 'node_modules/@libp2p/noise', 'chacha.js'],
+  ])('an update of %s reaches the program, its children and the command', async (name, importer, file) => {
+    expect(await bootFinding()).toContain('actors load the bundle')
+    const updated = join(project, importer, 'node_modules', name)
+    await cp(join(project, 'node_modules', name), updated, { recursive: true, force: false, errorOnExist: true })
+    onTestFinished(async () => await rm(updated, { recursive: true }))
+    const manifest = JSON.parse(await readFile(join(updated, 'package.json'), 'utf8')) as object
+    await writeFile(join(updated, 'package.json'), JSON.stringify({ ...manifest, version: '99.0.0' }))
+    const loads = join(updated, 'loads.txt')
+    await appendFile(join(updated, file), `\nprocess.getBuiltinModule('fs').appendFileSync('${loads}', 'x')\n`)
+
+    expect(await execute(process.execPath, ['--import', 'greenroom/bundled', 'scene.ts'], project)).toBe(README_OUTPUT)
+    expect(await readFile(loads, 'utf8')).toBe('xxx')
+    expect(await bootFinding()).toContain(`actors load the installed modules, because ${name} 99.0.0 is installed`)
+    expect(await readFile(loads, 'utf8')).toBe('xxxx')
+  })
+
+  test.each(SUPPORTED)('loads from one file with --import greenroom/bundled (%s)', async (which) => {
     await writeFile(
-      join(project, 'loaded.js'),
+      join(project, 'loaded.ts'),
       `${scene}
 if (import.meta.main) console.log(import.meta.resolve('greenroom'))
 `,
     )
-    const output = await execute(binaries[which], ['--import', 'greenroom/bundled', 'loaded.js'], project, sceneLimit)
+    const output = await execute(binaries[which]!, ['--import', 'greenroom/bundled', 'loaded.ts'], project, sceneLimit)
     expect(output).toMatch(/^Alright\.\.\. Action!\n[^]*CUT!![^]*\/greenroom\/dist\/boot\/index\.mjs\n$/)
   })
 
@@ -162,22 +183,29 @@ if (import.meta.main) console.log(import.meta.resolve('greenroom'))
     expect(same).toBe('true')
   })
 
-  test.each(['oldest', 'own'] as const)('is embedded in a script in CommonJS (%s)', async (which) => {
+  test.each(SUPPORTED)('is embedded in a script in CommonJS (%s)', async (which) => {
     const example = await readFile(join(root, 'examples', 'embedded.cjs'), 'utf8')
     await writeFile(join(project, 'embedded.cjs'), example.replace('../index.ts', 'greenroom'))
-    const output = await execute(binaries[which], ['embedded.cjs'], project, sceneLimit)
+    const output = await execute(binaries[which]!, ['embedded.cjs'], project, sceneLimit)
     expect(output).toBe('script hears of 6 words\nthe script goes on without a mesh\n')
   })
 
-  test.each(['oldest', 'own'] as const)('brings a mesh in one process for tests (%s)', async (which) => {
+  test.each(SUPPORTED)('brings a mesh in one process for tests (%s)', async (which) => {
     await writeFile(join(project, 'mesh.mjs'), ownTest)
-    expect(await execute(binaries[which], ['mesh.mjs'], project, sceneLimit)).toBe('Hi my name is frank 1000\n')
+    expect(await execute(binaries[which]!, ['mesh.mjs'], project, sceneLimit)).toBe('Hi my name is frank 1000\n')
   })
 
-  test('its command makes a mesh, and looks into it', async () => {
-    const command = join(project, 'node_modules', 'greenroom', 'dist', 'cli', 'index.js')
-    const help = await execute(binaries.oldest, [command, '--help'], project)
-    expect(help).toContain('invite')
+  test.each(SUPPORTED)('its command makes a mesh, and looks into it (%s)', async (which) => {
+    const env = { XDG_RUNTIME_DIR: project, XDG_STATE_HOME: project, XDG_CONFIG_HOME: project }
+    const greenroom = async (...args: string[]) =>
+      await execute(binaries[which]!, [COMMAND, ...args, '--mesh', 'installed'], project, { env })
+    expect(await greenroom('--help')).toContain('invite')
+    await greenroom('up', '--name', 'odeon', '--listen', '/ip4/127.0.0.1/tcp/0', '--detach')
+    try {
+      expect(await greenroom('actors')).toContain('odeon')
+    } finally {
+      await greenroom('leave')
+    }
   })
 
   test('shows its types to a strict TypeScript project', async () => {

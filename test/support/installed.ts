@@ -104,6 +104,8 @@ export async function packedTarball(): Promise<string> {
     await execute(process.execPath, ['scripts/build.ts', join(stage, 'dist')], checkout)
     // A test checks that this stays out of the package.
     await writeFile(join(stage, 'notes.txt'), 'not for users')
+    // npm 10 runs `prepare` despite --ignore-scripts.
+    await npm(['pkg', 'delete', 'scripts.prepare'], stage)
     const name = await npm(['pack', '--ignore-scripts'], stage)
     await rename(join(stage, name.trim()), join(draft, 'greenroom.tgz'))
     await rm(stage, { recursive: true })
@@ -144,4 +146,10 @@ export async function installTools(...specs: string[]): Promise<string> {
     await writeFile(join(folder, 'package.json'), JSON.stringify({ private: true, allowScripts }))
     await npm(['install', '--force', ...specs], folder)
   })
+}
+
+/** The executable of this exact Node version. */
+export async function nodeBinary(version: string): Promise<string> {
+  if (version === process.versions.node) return process.execPath
+  return join(await installTools(`node@${version}`), 'node_modules', 'node', 'bin', 'node')
 }
