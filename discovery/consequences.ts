@@ -48,8 +48,10 @@ export class Consequences {
     if (host.isConnected(peerId)) void host.abortDeaf(peerId, profile.dialTimeout)
   }
 
-  #onDown({ record: { peerId }, why }: Event & { readonly type: 'down' }): void {
+  #onDown({ record: { peerId, parent }, why }: Event & { readonly type: 'down' }): void {
     if (why === 'dead') this.#forget(peerId)
+    // Older builds declare a child dead when their look-up of it times out. Only its parent knows.
+    if (why === 'dead' && parent !== undefined && this.#state.registry.tombstone(peerId)?.by !== parent) return
     // calls to the dead end with their connection, and who comes back is reached over a new one
     if (why === 'dead' || why === 'subtree') this.abortDeaf(peerId)
   }

@@ -13,6 +13,7 @@ export type OutwardEffect = Exclude<Effect, TimerEffect>
 export class CoreLoop {
   readonly #state: CoreState
   readonly #perform: (effect: OutwardEffect) => void
+  readonly #onTimer: ((lateMs: number) => void) | undefined
   readonly #clock = new ShellClock()
   readonly #timers = new Map<TimerName, NodeJS.Timeout>()
   readonly #inputs: Input[] = []
@@ -20,7 +21,9 @@ export class CoreLoop {
   #busy = false
   #closed = false
 
-  constructor(state: CoreState, perform: (effect: OutwardEffect) => void) {
+  /** @param onTimer hears by how many milliseconds each timer is late */
+  constructor(state: CoreState, perform: (effect: OutwardEffect) => void, onTimer?: (lateMs: number) => void) {
+    this.#onTimer = onTimer
     this.#state = state
     this.#perform = perform
   }
@@ -69,7 +72,12 @@ export class CoreLoop {
 
   #setTimer(name: TimerName, at: number): void {
     clearTimeout(this.#timers.get(name))
-    const timer = setTimeout(() => this.feed({ type: 'timer', name }), Math.max(0, at - this.now()))
+    const now = this.now()
+    const due = Math.max(at, now)
+    const timer = setTimeout(() => {
+      this.#onTimer?.(this.now() - due)
+      this.feed({ type: 'timer', name })
+    }, due - now)
     this.#timers.set(name, timer)
   }
 }

@@ -85,6 +85,8 @@ export interface Discovery {
   onEvent(listener: (event: Observation) => void): () => void
   /** A look-up's dial failed: the entry leaves the registry unless its owner refutes that. */
   lookupFailed(peerId: string): void
+  /** Whether there is a connection to a peer, or one that only waits for the peer's handshake. */
+  hasRoute(peerId: string): boolean
   /** These peers are banned, and nobody else any more: they and what is below them are gone. */
   ban(peerIds: readonly string[]): void
   /** Lets the listeners hear of something that others of this layer have seen. */

@@ -1,6 +1,7 @@
 import { type CancelScope, currentScope, untilCancelled } from '../node/cancel-scope.ts'
 import { noteInterrupted } from '../node/echoes.ts'
 import { ActorDied, InvalidArgument } from '../node/errors.ts'
+import { LoopTimer } from '../node/loop-timer.ts'
 import { beginWait, endWait } from '../node/waits.ts'
 import type { Target } from '../rpc/target.ts'
 import type { Portal } from '../rpc/portal.ts'
@@ -10,11 +11,14 @@ import { type FindOptions, select, type Selection, selectionOf } from './selecti
 
 /** Milliseconds until a wait tries actors again that are registered and could not be reached. */
 const RETRY_MS = 500
+/** Milliseconds after which a look-up returns a child that is connected but too busy to answer. */
+const BUSY_MS = 1_000
 
 /**
  * The oldest live actor of a name, of those that `where` selects, or `undefined`. A name never matches an id.
  *
- * Connects before it answers: an entry whose actor cannot be reached leaves the registry, and the next one is tried.
+ * Connects before it answers: an actor that cannot be reached is skipped. A child that is busy computing is returned
+ * after a second, and calls to it wait.
  *
  * @param nameOrOptions a name as given to `run`, `joinMesh`, `startActor` or `runInActor`; or only `{ where }`
  * @throws InvalidArgument with the path to what cannot be used
@@ -146,17 +150,26 @@ function selectSomeone(nameOrOptions: string | FindOptions, options: FindOptions
 
 /** Whether it can be called; no longer waited for when it leaves the registry. */
 async function isReachable(discovery: Discovery, target: Target): Promise<boolean> {
-  const gone = Promise.withResolvers<false>()
+  const verdict = Promise.withResolvers<boolean>()
+  // A silent root is left to the failure detector.
+  const isChild = discovery.state.registry.get(target.id)?.parent !== undefined
+  const isBusy = (): boolean => isChild && discovery.hasRoute(target.id)
+  const timer = new LoopTimer(
+    BUSY_MS,
+    () => verdict.resolve(true),
+    () => !isBusy(),
+  )
   const unlisten = discovery.onEvent(() => {
-    if (discovery.state.registry.get(target.id) === undefined) gone.resolve(false)
+    if (discovery.state.registry.get(target.id) === undefined) verdict.resolve(false)
   })
   try {
-    return await Promise.race([discovery.rpc.reach(target).then(() => true), gone.promise])
+    return await Promise.race([discovery.rpc.reach(target).then(() => true), verdict.promise])
   } catch (error) {
     if (!(error instanceof ActorDied)) throw error
     discovery.lookupFailed(target.id)
     return false
   } finally {
+    timer.stop()
     unlisten()
   }
 }

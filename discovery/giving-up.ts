@@ -1,3 +1,4 @@
+import { LoopTimer } from '../node/loop-timer.ts'
 import type { Discovery } from './discovery.ts'
 
 /**
@@ -5,19 +6,19 @@ import type { Discovery } from './discovery.ts'
  * already, and has not come back meanwhile; never for one that was not there. Gives the function that unlinks.
  */
 export function onGivenUp(discovery: Discovery, peerId: string, ms: number, giveUp: () => void): () => void {
-  let timer: NodeJS.Timeout | undefined
+  let timer: LoopTimer | undefined
   const judge = (): void => {
     const isGone = hasGone(discovery, peerId)
-    if (isGone) timer ??= setTimeout(giveUp, ms)
+    if (isGone) timer ??= new LoopTimer(ms, giveUp)
     else {
-      clearTimeout(timer)
+      timer?.stop()
       timer = undefined
     }
   }
   judge()
   const unlisten = discovery.onEvent(judge)
   return () => {
-    clearTimeout(timer)
+    timer?.stop()
     unlisten()
   }
 }

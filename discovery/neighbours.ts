@@ -1,7 +1,9 @@
 import type { Stream } from '@libp2p/interface'
 import type { ProtocolError } from '../node/errors.ts'
 import type { Host } from '../node/host.ts'
+import { withLoopTimeout } from '../node/loop-timer.ts'
 import { FrameStream } from '../rpc/frame-stream.ts'
+import { negotiate } from '../rpc/open-stream.ts'
 import { libp2pWire } from '../rpc/wire.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
 
@@ -33,15 +35,16 @@ export interface EarlyStream {
   readonly stream: Promise<Stream | undefined>
 }
 
-/** Milliseconds for an early stream. */
-const EARLY_MS = 5_000
 /** Milliseconds for a stream over a connection that is better than the one before. */
 const MOVE_MS = 5_000
 
-/** Connects and opens a stream, over which the other one is silent until this one speaks. */
+/** Opens a stream to the parent, which is silent on it until this actor speaks. Waits while the parent is busy. */
 export function openEarly(host: Host, peer: string, addresses: readonly string[]): EarlyStream {
-  const signal = AbortSignal.timeout(EARLY_MS)
-  return { peer, stream: openStream(host, peer, addresses, signal, EARLY_PROTOCOL).catch(() => undefined) }
+  // This process does not outlive its parent.
+  host.liveness.assumeAlive(peer)
+  const open = async (): Promise<Stream> =>
+    await negotiate(await host.reach(peer, addresses), EARLY_PROTOCOL, () => true)
+  return { peer, stream: open().catch(() => undefined) }
 }
 
 async function openStream(
@@ -49,10 +52,9 @@ async function openStream(
   peer: string,
   addresses: readonly string[],
   signal: AbortSignal,
-  protocol = DISCOVERY_PROTOCOL,
 ): Promise<Stream> {
   const connection = await host.connect(peer, addresses, signal)
-  return await connection.newStream(protocol, { signal })
+  return await connection.newStream(DISCOVERY_PROTOCOL, { signal })
 }
 
 /**
@@ -127,11 +129,11 @@ export class Neighbours {
   }
 
   async #dial(peer: string, addresses: readonly string[], withinMs: number): Promise<void> {
-    const signal = AbortSignal.timeout(withinMs)
+    const open = async (signal: AbortSignal): Promise<Stream> => await openStream(this.#host, peer, addresses, signal)
     const early = this.#early?.peer === peer ? await this.#early.stream : undefined
     this.#early = undefined
     const isOpen = early?.status === 'open'
-    this.#add(isOpen ? early : await openStream(this.#host, peer, addresses, signal), peer)
+    this.#add(isOpen ? early : await withLoopTimeout(withinMs, open), peer)
   }
 
   /** Lets what was opened here go over to the connection that is the best one now. */
@@ -155,7 +157,10 @@ export class Neighbours {
   /** @param isEarly whether the peer is a neighbour from its first message on */
   #add(libp2pStream: Stream, peer: string, isEarly = false): FrameStream {
     let streams: Set<FrameStream> | undefined
-    const wire = libp2pWire(libp2pStream, { blame: (error) => this.#events.onBreach(peer, error) })
+    const wire = libp2pWire(libp2pStream, {
+      blame: (error) => this.#events.onBreach(peer, error),
+      isPeerAlive: () => this.#host.liveness.isAlive(peer),
+    })
     const stream: FrameStream = new FrameStream(wire, {
       onFrame: (frame, bytes) => {
         if (streams === undefined && !this.#hasRoom(stream, peer)) return

@@ -1,6 +1,7 @@
 import { CancelScope } from '../node/cancel-scope.ts'
 import { describeError } from '../node/errors.ts'
 import { areaLog } from '../node/log.ts'
+import { LoopTimer } from '../node/loop-timer.ts'
 import type { Target } from '../rpc/target.ts'
 import type { Rpc } from '../rpc/rpc.ts'
 import { targetOf } from './actor-info.ts'
@@ -13,6 +14,7 @@ import { declareQuorum, type KeptVotes } from './core/quorum.ts'
 import { createCore, type CoreState } from './core/state.ts'
 import { isSecretRefused, outcomeOf } from './dial-outcome.ts'
 import { type Discovery, type DiscoveryOptions, makeCurrent } from './discovery.ts'
+import { followLiveness } from './follow-liveness.ts'
 import { onGivenUp } from './giving-up.ts'
 import { Intake, type Refusals } from './intake.ts'
 import { Introductions } from './introductions.ts'
@@ -84,7 +86,8 @@ class Shell implements Discovery {
     this.inc = Math.max(Date.now(), options.parentInc ?? 0)
     const { profile, quorum } = options
     this.state = createCore({ profile, quorum: quorum === undefined ? undefined : declareQuorum(quorum) })
-    this.#core = new CoreLoop(this.state, (effect) => this.#perform(effect))
+    const onTimer = followLiveness(options.host.liveness, this)
+    this.#core = new CoreLoop(this.state, (effect) => this.#perform(effect), onTimer)
     this.#consequences = new Consequences(this.state, options)
     this.metadata = options.metadata
     this.#record = new OwnRecord(options, () => this.#feed({ type: 'changed' }))
@@ -188,6 +191,10 @@ class Shell implements Discovery {
     return () => this.#listeners.delete(listener)
   }
 
+  hasRoute(peerId: string): boolean {
+    return this.#options.host.hasRoute(peerId)
+  }
+
   lookupFailed(peerId: string): void {
     this.#feed({ type: 'lookupFailed', peerId })
   }
@@ -230,9 +237,9 @@ class Shell implements Discovery {
     const unlisten = this.onEvent(() => {
       if (isKnown()) heard.resolve()
     })
-    const timer = setTimeout(heard.resolve, this.#options.profile.joinRetry)
+    const timer = new LoopTimer(this.#options.profile.joinRetry, heard.resolve)
     await heard.promise
-    clearTimeout(timer)
+    timer.stop()
     unlisten()
   }
 

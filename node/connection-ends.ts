@@ -1,6 +1,6 @@
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { outsideScopes } from './cancel-scope.ts'
-import { abortDeaf } from './deaf-connections.ts'
+import { abortIfReplaced } from './deaf-connections.ts'
 import { ipOf, plainIp } from './own-interfaces.ts'
 import { isRelayed, leadsOutside } from './relay.ts'
 
@@ -61,7 +61,7 @@ export class ConnectionEnds {
         const ip = ipOf(remoteAddr.toString())
         return ip !== undefined && ip !== from && leadsOutside(remoteAddr.toString())
       })
-      if (others.length > 0) void outsideScopes(async () => await abortDeaf(others, withinMs))
+      for (const older of others) void outsideScopes(async () => await abortIfReplaced(older, opened, withinMs))
     }
     this.#node.addEventListener('connection:open', onOpen)
     return () => this.#node.removeEventListener('connection:open', onOpen)

@@ -1,7 +1,11 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection } from '@libp2p/interface'
+import { withLoopTimeout } from './loop-timer.ts'
 
 /** Nobody speaks it: to refuse it takes a connection that carries bytes both ways, and a peer whose event loop turns. */
 const NOTHING = '/greenroom/nothing/1'
+/** Answers over a newer connection that prove that the peer had time to answer over the older one. */
+const ROUNDS = 5
 
 /**
  * Aborts those connections over which nothing comes back in time, because their peer is frozen or gone, or because
@@ -17,7 +21,25 @@ export async function abortDeaf(connections: readonly Connection[], withinMs: nu
 
 /** Whether something comes back over a connection in time; also one that ends meanwhile is not silent. */
 export async function answers(connection: Connection, withinMs: number): Promise<boolean> {
-  const signal = AbortSignal.timeout(withinMs)
+  return await withLoopTimeout(withinMs, async (signal) => await probe(connection, signal))
+}
+
+/**
+ * Aborts a connection that stays silent for `withinMs` while its peer keeps answering over a newer one. A busy peer is
+ * silent on both, and keeps both.
+ */
+export async function abortIfReplaced(older: Connection, newer: Connection, withinMs: number): Promise<void> {
+  const done = new AbortController()
+  void probe(older, done.signal).then(() => done.abort())
+  for (let round = 0; round < ROUNDS && !done.signal.aborted; round++) {
+    await probe(newer, done.signal)
+    await delay(withinMs / ROUNDS, undefined, { ref: false })
+  }
+  if (!done.signal.aborted && newer.status === 'open') older.abort(new Error(`nothing came back within ${withinMs} ms`))
+  done.abort()
+}
+
+async function probe(connection: Connection, signal: AbortSignal): Promise<boolean> {
   try {
     const stream = await connection.newStream(NOTHING, { signal, runOnLimitedConnection: true })
     stream.abort(new Error('nothing was to be said'))

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
@@ -5,18 +6,26 @@ import type { BarredPeers } from './barred-peers.ts'
 import { outsideScopes } from './cancel-scope.ts'
 import { firstToAnswer } from './dial-race.ts'
 import { forgetIfGone } from './gone-peers.ts'
+import { MAX_HANDSHAKE_MS } from './inbound-handshakes.ts'
+import { Liveness } from './liveness.ts'
+import { withLoopTimeout } from './loop-timer.ts'
 import { ipOf, isOwn, ownInterfaces } from './own-interfaces.ts'
 import { isRelayed, leadsOutside } from './relay.ts'
 import { bestOf } from './surplus-connections.ts'
 
-/** Milliseconds that a dial may take, handshake included. */
+/** Milliseconds that a dial may take, handshake included, unless the peer is alive and busy. */
 export const DIAL_TIMEOUT_MS = 5_000
 
 const UNIX = '/unix/'
+/** Progress events after which only the peer's answer is missing: its system, or its relay, has accepted the connection. */
+const ACCEPTED = new Set(['upgrader:encrypt-outbound-connection', 'circuit-relay:open-hop-stream'])
+
+type OnProgress = (event: { readonly type: string }) => void
 
 /** What reaches the transport that dials, and the upgrader. */
 interface TransportDialOptions {
   readonly signal: AbortSignal
+  readonly onProgress?: OnProgress
   readonly localAddress?: string
   readonly localPort?: number
   /** Whether it begins the handshakes, as who dials does; default yes. */
@@ -50,11 +59,16 @@ const endless: Patience = () => () => {}
 
 /** Makes the connections of one actor. */
 export class Dialling {
+  readonly liveness = new Liveness()
   readonly #node: Libp2p
   readonly #barred: BarredPeers
   readonly #parts: InnerParts
   /** By peer: dials of several addresses at once, which libp2p does not know as dials. */
   readonly #races = new Map<string, Promise<Connection>>()
+  /** By peer: dials that wait for a busy peer. */
+  readonly #redials = new Map<string, Promise<Connection>>()
+  /** The attempts that were accepted and wait for the peer's handshake. */
+  readonly #accepted = new Set<{ readonly peer: string }>()
   readonly #closing = new AbortController()
   #book: AddressBook = () => undefined
   #patience = endless
@@ -63,6 +77,7 @@ export class Dialling {
     this.#node = node
     this.#barred = barred
     this.#parts = parts
+    setMaxListeners(0, this.#closing.signal)
   }
 
   follow(book: AddressBook, patience = endless): void {
@@ -79,14 +94,69 @@ export class Dialling {
   async reach(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     const open = this.#open(peer)
     if (open !== undefined) return open
-    const all = [...new Set([...(this.#book(peer) ?? []), ...addresses])]
     const given = new AbortController()
     // the system of a process that is frozen takes connections for it: nothing refuses them, and each address takes its time
     const unlink = this.#patience(peer, () => given.abort(new Error('it is called dead, and does not answer')))
     try {
-      return await abandonable(this.connect(peer, all, signal), given.signal)
+      return await abandonable(this.#connectOrRedial(peer, addresses, signal), given.signal)
     } finally {
       unlink()
+    }
+  }
+
+  /** Whether there is a connection to a peer, or one that only waits for the peer's handshake. */
+  hasRoute(peer: string): boolean {
+    return this.#open(peer) !== undefined || this.#accepted.values().some((attempt) => attempt.peer === peer)
+  }
+
+  async #connectOrRedial(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+    const latest = (): string[] => [...new Set([...(this.#book(peer) ?? []), ...addresses])]
+    const running = this.#redials.get(peer)
+    if (running !== undefined) return await abandonable(running, signal)
+    try {
+      return await this.connect(peer, latest(), signal)
+    } catch (error) {
+      if (signal?.aborted === true || !this.liveness.isAlive(peer)) throw error
+      const redial =
+        this.#redials.get(peer) ??
+        outsideScopes(async () => await this.#redial(peer, latest, error)).finally(() => this.#redials.delete(peer))
+      this.#redials.set(peer, redial)
+      return await abandonable(redial, signal)
+    }
+  }
+
+  /**
+   * Dials for as long as a peer is alive and connections to it are accepted but not answered: it is busy then. Each attempt
+   * has twice the time, because the peer may run a long job between any two steps of the handshake. libp2p's dial queue is
+   * bypassed, since its timeouts are fixed and busy peers would hold all its slots.
+   */
+  async #redial(peer: string, latest: () => string[], firstError: unknown): Promise<Connection> {
+    for (let ms = DIAL_TIMEOUT_MS; ; ms = Math.min(2 * ms, MAX_HANDSHAKE_MS)) {
+      const all = latest()
+      const addresses = new Set([...all.filter((address) => address.startsWith(UNIX)), ...ofThatMachine(all)])
+      const stalled = new Set<Multiaddr>()
+      const dialled = this.#open(peer) ?? (await this.#race(peer, [...addresses], ms, stalled).catch(() => undefined))
+      const connection = this.#open(peer) ?? dialled
+      if (connection !== undefined) return connection
+      if (stalled.size === 0 || !this.liveness.isAlive(peer)) throw firstError
+    }
+  }
+
+  async #track(
+    peer: string,
+    dial: (onProgress: OnProgress) => Promise<Connection>,
+    onAccepted?: () => void,
+  ): Promise<Connection> {
+    const attempt = { peer, ended: false }
+    try {
+      return await dial(({ type }) => {
+        if (attempt.ended || !ACCEPTED.has(type)) return
+        this.#accepted.add(attempt)
+        onAccepted?.()
+      })
+    } finally {
+      attempt.ended = true
+      this.#accepted.delete(attempt)
     }
   }
 
@@ -140,24 +210,40 @@ export class Dialling {
 
   async #dial(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     try {
-      return await this.#node.dial(
-        addresses.map((address) => withPeer(address, peer)),
-        signal === undefined ? {} : { signal },
-      )
+      const targets = addresses.map((address) => withPeer(address, peer))
+      const options = signal === undefined ? {} : { signal }
+      return await this.#track(peer, async (onProgress) => await this.#node.dial(targets, { ...options, onProgress }))
     } catch (error) {
       forgetIfGone(this.#node, peerIdFromString(peer))
       throw error
     }
   }
 
-  async #race(peer: string, addresses: readonly string[]): Promise<Connection> {
+  /** @param stalled collects the addresses that accepted a connection and then were silent */
+  async #race(
+    peer: string,
+    addresses: readonly string[],
+    ms = DIAL_TIMEOUT_MS,
+    stalled?: Set<Multiaddr>,
+  ): Promise<Connection> {
     if (this.#barred.has(peer)) throw new Error('the peer was dropped')
-    const attempt = async (address: Multiaddr, signal: AbortSignal): Promise<Connection> =>
-      await this.#parts.transportManager.dial(address, { signal })
+    const attempt = async (address: Multiaddr, signal: AbortSignal): Promise<Connection> => {
+      const dial = async (onProgress: OnProgress): Promise<Connection> =>
+        await this.#parts.transportManager.dial(address, { signal, onProgress })
+      const start = performance.now()
+      try {
+        return await this.#track(peer, dial, () => stalled?.add(address))
+      } catch (error) {
+        // A quick failure is a refusal. A late one may be the timeout of the peer or its relay.
+        if (!signal.aborted && performance.now() - start < DIAL_TIMEOUT_MS) stalled?.delete(address)
+        throw error
+      }
+    }
     const discard = (late: Connection): void => late.abort(new Error('another address of the peer answered first'))
     const targets = addresses.map((address) => withPeer(address, peer))
-    const signal = AbortSignal.any([AbortSignal.timeout(DIAL_TIMEOUT_MS), this.#closing.signal])
-    return await firstToAnswer(targets, attempt, discard, signal)
+    const race = async (signal: AbortSignal): Promise<Connection> =>
+      await firstToAnswer(targets, attempt, discard, signal)
+    return await withLoopTimeout(ms, race, { signal: this.#closing.signal })
   }
 }
 

@@ -4,6 +4,7 @@ import { lpStream } from '@libp2p/utils'
 import { outsideScopes } from './cancel-scope.ts'
 import { describeError } from './errors.ts'
 import { areaLog } from './log.ts'
+import { withLoopTimeout } from './loop-timer.ts'
 import { deriveFrom, MAX_SECRETS, type MeshSecrets } from './mesh-secrets.ts'
 
 /** How members show each other, over a connection that is up, which secrets they know. */
@@ -114,7 +115,10 @@ export class FormerConnections {
   async #ask(peer: string, connections: readonly Connection[]): Promise<void> {
     try {
       // one of two may be about to be closed
-      const hear = async (connection: Connection): Promise<void> => await this.#hear(peer, connection)
+      const hear = async (connection: Connection): Promise<void> =>
+        await withLoopTimeout(SHOW_WITHIN_MS, async (signal) => await this.#hear(peer, connection, signal), {
+          signal: this.#closing.signal,
+        })
       await outsideScopes(async () => await Promise.any(connections.map(hear)))
     } catch (error) {
       if (this.#closing.signal.aborted || this.#secrets.hasValid(peer)) return
@@ -127,8 +131,7 @@ export class FormerConnections {
   }
 
   /** @throws Error when the peer does not know a secret that is valid here */
-  async #hear(peer: string, connection: Connection): Promise<void> {
-    const signal = this.#signal()
+  async #hear(peer: string, connection: Connection, signal: AbortSignal): Promise<void> {
     const stream = await connection.newStream(KNOWS_PROTOCOL, { signal })
     try {
       const frames = lpStream(stream, { maxDataLength: MAX_SECRETS * BYTES })

@@ -16,6 +16,7 @@ import { forgetGonePeers } from './gone-peers.ts'
 import type { HostOptions } from './host-options.ts'
 import { type Floods, MAX_STREAMS_PER_PEER, OTHER_STREAMS, startNode } from './libp2p-node.ts'
 import { listenAt } from './listen-at.ts'
+import type { Liveness } from './liveness.ts'
 import { MeshSecrets } from './mesh-secrets.ts'
 import { type Services, servicesOf } from './node-services.ts'
 import { stopNode } from './stop-node.ts'
@@ -53,6 +54,9 @@ export interface CallingHost {
   reach(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection>
   /** Takes the latest addresses of peers from there, and how long those are dialled that are called dead. */
   follow(book: AddressBook, patience: Patience): void
+  readonly liveness: Liveness
+  /** Whether there is a connection to a peer, or one that only waits for the peer's handshake. */
+  hasRoute(peer: string): boolean
   /** Where its connections begin and end. */
   readonly ends: ConnectionEnds
   /** Leaves one to each peer. */
@@ -217,6 +221,8 @@ function wrap(
     connect: async (peer, addresses, signal) => await dialling.connect(peer, addresses, signal),
     reach: async (peer, addresses, signal) => await dialling.reach(peer, addresses, signal),
     follow: (book, patience) => dialling.follow(book, patience),
+    liveness: dialling.liveness,
+    hasRoute: (peer) => dialling.hasRoute(peer),
     ends: new ConnectionEnds(node),
     surplus,
     former,

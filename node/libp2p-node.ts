@@ -10,6 +10,7 @@ import { DIAL_TIMEOUT_MS, type InnerParts } from './dialling.ts'
 import { doorEncrypter } from './door.ts'
 import { fastEncrypter, fastMuxer } from './fast-path/fast-path.ts'
 import type { HostOptions, Transport } from './host-options.ts'
+import { MAX_HANDSHAKE_MS, timeInboundHandshakes } from './inbound-handshakes.ts'
 import type { MeshSecrets } from './mesh-secrets.ts'
 import { guardOpens } from './open-guard.ts'
 import { ownInterfaces } from './own-interfaces.ts'
@@ -91,9 +92,11 @@ export async function startNode(
       inboundConnectionThreshold: Number.POSITIVE_INFINITY,
       maxIncomingPendingConnections: MAX_CONNECTIONS,
       dialTimeout: DIAL_TIMEOUT_MS,
+      inboundUpgradeTimeout: MAX_HANDSHAKE_MS,
       reconnectRetries: 0,
     },
     connectionGater: {
+      ...timeInboundHandshakes(),
       denyDialPeer: (peer) => barred.has(peer.toString()),
       // not all dials go by the one above, and a peer may be barred while it is dialled
       denyOutboundEncryptedConnection: (peer) => barred.has(peer.toString()),

@@ -10,6 +10,7 @@ import {
   type RemoteActorError,
 } from '../node/errors.ts'
 import { areaLog, type LogLevel } from '../node/log.ts'
+import { LoopTimer } from '../node/loop-timer.ts'
 import type { Target } from '../rpc/target.ts'
 import { decodeFailure } from '../rpc/error-codec.ts'
 import type { ActorTree, Describable, TreeBounds } from './actor-tree.ts'
@@ -89,7 +90,7 @@ export class ActorProcess implements Describable, Observable {
   #killed: string | undefined
   /** By an error that nobody caught there. */
   #death: ActorDied | undefined
-  #bootTimer: NodeJS.Timeout
+  readonly #bootTimer: LoopTimer
   readonly #questions = new Map<number, PromiseWithResolvers<unknown>>()
   #lastRequest = 0
   readonly #settings = {
@@ -126,10 +127,10 @@ export class ActorProcess implements Describable, Observable {
       onLost: (how, cause) => this.#lose(how, cause),
     })
     this.#ladder = this.#carrier.ladder ?? new OwnLadder(this.name, this.#carrier, graceMs, onStep)
-    this.#bootTimer = setTimeout(() => {
+    this.#bootTimer = new LoopTimer(bootTimeoutMs, () => {
       this.#failBoot(`it was not ready within ${bootTimeoutMs} ms`)
       this.#ladder.kill(`it was not ready within ${bootTimeoutMs} ms`)
-    }, bootTimeoutMs)
+    })
     try {
       this.#carrier.send(boot)
     } catch (cause) {
@@ -219,13 +220,13 @@ export class ActorProcess implements Describable, Observable {
     // Until it answers, however late: that is what the bound counts.
     this.#questions.set(request, answer)
     const late = `it has not answered within ${Math.round(timeoutMs)} ms`
-    const timer = setTimeout(() => answer.reject(new GreenroomError('ACTOR_TOO_SLOW', late)), timeoutMs)
+    const timer = new LoopTimer(timeoutMs, () => answer.reject(new GreenroomError('ACTOR_TOO_SLOW', late)))
     if (this.#carrier.gone) answer.reject(new GreenroomError('ACTOR_DIED', 'it has ended'))
     else this.#carrier.send(question(request))
     try {
       return await answer.promise
     } finally {
-      clearTimeout(timer)
+      timer.stop()
     }
   }
 
@@ -237,7 +238,7 @@ export class ActorProcess implements Describable, Observable {
         if (this.#carrier.gone) this.#events.onGone(message.id)
         return
       case 'ready':
-        clearTimeout(this.#bootTimer)
+        this.#bootTimer.stop()
         this.#target = message.target
         this.#ready.resolve(message.target)
         return
@@ -305,7 +306,7 @@ export class ActorProcess implements Describable, Observable {
   }
 
   #failBoot(how: string, options?: ErrorOptions & { module?: string | undefined }): void {
-    clearTimeout(this.#bootTimer)
+    this.#bootTimer.stop()
     this.#ready.reject(new BootFailed(this.name, how, options))
   }
 

@@ -74,7 +74,8 @@ async function prepare({ secrets: known, relay, parent: { id, addresses }, depth
   secrets = new MeshSecrets(known)
   const host = await startHost({ identity, secret: secrets, relay, listen: 'near', gossips: false })
   await host.expect(LANE_PROTOCOL)
-  await host.connect(id, addresses)
+  host.liveness.assumeAlive(id)
+  await host.reach(id, addresses)
   await rehearse()
   const early = openEarly(host, id, addresses)
   prepared = { identity, host, early, warm: { relay } }

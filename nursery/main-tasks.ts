@@ -1,5 +1,6 @@
 import type { CancelScope } from '../node/cancel-scope.ts'
 import { ActorDied, Cancelled, describeDeath, describeError, RemoteActorError } from '../node/errors.ts'
+import { LoopTimer } from '../node/loop-timer.ts'
 import type { ActorProcess } from './actor-process.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import type { Family } from './family.ts'
@@ -54,10 +55,10 @@ export class MainTasks {
 
   async #stay(process: ActorProcess): Promise<void> {
     const over = Promise.withResolvers<void>()
-    const timer = setTimeout(over.resolve, LINGER_MS)
+    const timer = new LoopTimer(LINGER_MS, over.resolve)
     const unlink = this.#scope.onCancel(() => over.resolve())
     await Promise.race([Promise.allSettled(this.#running), process.exited, over.promise])
-    clearTimeout(timer)
+    timer.stop()
     unlink()
   }
 }

@@ -1,3 +1,4 @@
+import { LoopTimer } from '../node/loop-timer.ts'
 import { copyValue } from '../rpc/codec.ts'
 import { profiles } from '../discovery/profile.ts'
 import type { Cancelled } from '../node/errors.ts'
@@ -76,11 +77,11 @@ export class SupervisedActor implements Supervised, Target, Comeback {
     const process = this.#process
     if (this.#next !== undefined || this.id !== id || process === undefined) return true
     const late = Promise.withResolvers<boolean>()
-    const timer = setTimeout(late.resolve, this.#noticeMs(process), false)
+    const timer = new LoopTimer(this.#noticeMs(process), () => late.resolve(false))
     try {
       return await Promise.race([process.exited.then(() => true), late.promise])
     } finally {
-      clearTimeout(timer)
+      timer.stop()
     }
   }
 

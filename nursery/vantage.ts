@@ -33,6 +33,9 @@ export class Vantage {
   readonly #place: Place
   #gate: Target
   readonly #others = new Map<string, Target>()
+  /** The actors below roots, as last listed. */
+  #children = new Set<string>()
+  #refreshing = false
 
   constructor(place: Place) {
     this.mesh = place.mesh
@@ -75,7 +78,20 @@ export class Vantage {
       after = page.next
     }
     this.#remember(members.filter(({ parent }) => parent === null))
+    this.#children = new Set(members.filter(({ parent }) => parent !== null).map(({ id }) => id))
     return members
+  }
+
+  /** Whether a silent child was alive when the members were last listed. Lists them again for the next question. */
+  isAlive(id: string): boolean {
+    if (!this.#children.has(id)) return false
+    if (this.#refreshing) return true
+    this.#refreshing = true
+    void this.scope
+      .run(async () => await this.members())
+      .catch(() => this.#children.clear())
+      .finally(() => (this.#refreshing = false))
+    return true
   }
 
   /** Who was asked does not answer: another root is asked from now on. @throws GreenroomError `MESH_UNREACHABLE` */

@@ -1,6 +1,7 @@
 import { CancelScope, currentScope, untilCancelled } from '../node/cancel-scope.ts'
 import { isEcho } from '../node/echoes.ts'
 import { type ActorRef, Cancelled, type RemoteActorError } from '../node/errors.ts'
+import { LoopTimer } from '../node/loop-timer.ts'
 import { Channel } from './channel.ts'
 import { encodeFailure } from './error-codec.ts'
 import { PART_FIRST_ARGUMENT, type StreamArgument } from './protocol.ts'
@@ -230,10 +231,10 @@ class ArgumentPump {
 
 async function bounded(work: readonly Promise<unknown>[]): Promise<void> {
   const late = Promise.withResolvers<void>()
-  const timer = setTimeout(late.resolve, SOURCE_RETURN_MS)
+  const timer = new LoopTimer(SOURCE_RETURN_MS, late.resolve)
   try {
     await Promise.race([Promise.all(work), late.promise])
   } finally {
-    clearTimeout(timer)
+    timer.stop()
   }
 }

@@ -33,6 +33,7 @@ export interface CalleeOptions {
   readonly relays: RelayDesk
   /** What members may ask of every actor. */
   readonly builtins: Builtins
+  readonly isAlive?: (peer: string) => boolean
   /** A peer asked the whole actor to end. */
   readonly onCancelActor: (reason: Cancelled, peer: string) => void
 }
@@ -57,7 +58,7 @@ export class Callee {
   constructor(options: CalleeOptions) {
     this.#options = options
     this.#lastCounter = options.stats.unnamed
-    this.#arrivals = new StreamArrivals((peer) => options.misconduct.streamRefused(peer))
+    this.#arrivals = new StreamArrivals((peer) => options.misconduct.streamRefused(peer), options.isAlive)
     this.#stage = {
       self: options.self,
       scope: options.scope,

@@ -6,16 +6,19 @@ import { noteInterrupted } from '../node/echoes.ts'
 import { ActorDied, type ActorRef, ActorTooSlow, Cancelled, InvalidArgument, LimitExceeded } from '../node/errors.ts'
 import type { CallingHost } from '../node/host.ts'
 import { MAX_STREAMS_PER_PEER } from '../node/libp2p-node.ts'
+import { LoopTimer } from '../node/loop-timer.ts'
 import { beginWait, endWait } from '../node/waits.ts'
 import { type PartWire, startCall } from './argument-pumps.ts'
 import { cancelActor, describeActor, readStats } from './actor-questions.ts'
 import { atMost, MAX_CONNECTING, type Outcome, readOutcomes, relayArguments, type RelayedCall } from './broadcast.ts'
 import { builtinId } from './builtins.ts'
+import { MAX_CALLS_WAITING } from './call-queue.ts'
 import type { Callee } from './callee.ts'
 import type { Kinship } from './kinship.ts'
-import { type Lane, MAX_CALLS_WAITING } from './lane.ts'
+import type { Lane } from './lane.ts'
 import { ended, Lanes } from './lanes.ts'
 import { Obituaries } from './obituaries.ts'
+import { openStream } from './open-stream.ts'
 import { awaitOutcome } from './pending-call.ts'
 import { Places } from './places.ts'
 import { type FunctionDescription, LANE_PROTOCOL, STREAM_PROTOCOL } from './protocol.ts'
@@ -28,6 +31,8 @@ import { libp2pWire, memoryWires, type Wire } from './wire.ts'
 
 /** Connections that are tried for one new stream, when those before broke while it was being opened. */
 const MAX_OPENING_ATTEMPTS = 3
+/** Milliseconds in which an actor that is asked to end has to accept the lane for that request. */
+const CANCEL_OPENING_MS = 3_000
 /** Actors to which one look measures round trips. */
 export const MAX_PINGED = 64
 
@@ -64,6 +69,7 @@ export class Caller {
       obituaries: this.#obituaries,
       openWire: async (target, protocol) => await this.openWire(target, protocol),
       openPart: async (target, scope) => await this.openPart(target, scope),
+      explainLoss: (id) => host.liveness.explainLoss(id),
     })
     const move = (peer: string): void =>
       void outsideScopes(async () => await Promise.all([this.#ahead.move(peer), this.#lanes.move(peer)]))
@@ -133,20 +139,24 @@ export class Caller {
       throw new InvalidArgument(`reason is a text, got ${inspect(reason, { depth: 0 })}`)
     if (target.comeback?.giveUp() === true) return
     const scope = currentScope()
-    const lane = await this.#openLaneTo(target, scope)
-    const { name, id } = target
-    this.#cancelledHere.add(id)
-    const why = reason ?? `${this.self.name} cancelled ${name}`
-    const { outcome } = cancelActor(lane, new Cancelled(this.self.name, why))
+    const why = reason ?? `${this.self.name} cancelled ${target.name}`
     const late = Promise.withResolvers<never>()
-    const giveUp = async (): Promise<void> => {
+    const giveUp = async ({ name, id }: ActorRef, ms: number): Promise<void> => {
+      this.#cancelledHere.add(id)
       await this.onUnheardCancel?.({ name, id }, why)
       target.comeback?.willEnd(id)
-      late.reject(new ActorTooSlow({ name, id }, ackMs))
+      late.reject(new ActorTooSlow({ name, id }, ms))
     }
+    // An actor that spins never accepts the lane, and has to end all the same.
+    const isAway = (): boolean => target.comeback?.pending() !== undefined || !this.#host.hasRoute(target.id)
+    const opening = new LoopTimer(CANCEL_OPENING_MS, () => void giveUp(target, CANCEL_OPENING_MS), isAway)
+    const lane = await Promise.race([this.#openLaneTo(target, scope), late.promise]).finally(() => opening.stop())
+    const { name, id } = target
+    this.#cancelledHere.add(id)
+    const { outcome } = cancelActor(lane, new Cancelled(this.self.name, why))
     // Whoever has asked may wait no more by then: the actor has to end all the same.
-    const timer = setTimeout(() => void giveUp(), ackMs)
-    const acknowledged = Promise.race([outcome, late.promise]).finally(() => clearTimeout(timer))
+    const timer = new LoopTimer(ackMs, () => void giveUp({ name, id }, ackMs))
+    const acknowledged = Promise.race([outcome, late.promise]).finally(() => timer.stop())
     await untilCancelled(scope, acknowledged)
     target.comeback?.willEnd(id)
   }
@@ -205,6 +215,7 @@ export class Caller {
 
   /** Lets the supervisor of an actor, who sees its exit, tell the callers here how it died. */
   explainDeath(id: string, death: Promise<ActorDied | undefined>): void {
+    void death.then(this.#host.liveness.assumeAlive(id))
     this.#obituaries.expect(id, death, () => this.#cancelledHere.delete(id))
   }
 
@@ -281,7 +292,7 @@ export class Caller {
       let connection: Connection | undefined
       try {
         connection = await this.#host.reach(target.id, target.addresses, scope?.signal)
-        const stream = await connection.newStream(protocol, scope === undefined ? {} : { signal: scope.signal })
+        const stream = await openStream(connection, protocol, () => this.#host.liveness.isAlive(target.id), scope)
         return libp2pWire(stream, this.#owners.of(target.id))
       } catch (cause) {
         scope?.throwIfCancelled()
@@ -303,7 +314,8 @@ export class Caller {
     const end = this.#obituaries.endOf(target.id)
     if (end !== undefined) return ended(target, end.death, end.death ?? cause)
     const how = connection?.status === 'open' ? 'it is connected, but refused the stream' : 'it cannot be reached'
-    return new ActorDied(target, `${how}; the call was not sent`, { cause, mayHaveRun: false, lost: true })
+    const hint = this.#host.liveness.explainLoss(target.id)
+    return new ActorDied(target, `${how}; the call was not sent${hint}`, { cause, mayHaveRun: false, lost: true })
   }
 
   /** A new stream for a part of a call that has started. @throws ActorDied when nobody answers there: the call may have run */

@@ -268,6 +268,10 @@ export class FrameStream implements Stallable {
     return kept
   }
 
+  isPeerAlive(): boolean {
+    return this.#wire.isPeerAlive?.() === true
+  }
+
   onStall(): void {
     this.abort(new Error(`a frame that began was not whole within ${FRAME_TIMEOUT_MS} ms`))
   }

@@ -3,6 +3,7 @@ import { ActorDied, type ActorRef, Cancelled, LimitExceeded, ProtocolError } fro
 import { tracing } from '../node/tracing.ts'
 import { noteSource } from './argument-pumps.ts'
 import { MAX_RELAYS_PER_PEER } from './broadcast.ts'
+import { CallQueue, MAX_CALLS_WAITING } from './call-queue.ts'
 import { decodeFailure } from './error-codec.ts'
 import { FrameStream } from './frame-stream.ts'
 import type { Acquaintance } from './kinship.ts'
@@ -29,11 +30,8 @@ import { sendRequest, transferableArguments } from './request.ts'
 import type { Stats } from './stats.ts'
 import { RequestInTrace } from './traced-call.ts'
 import type { CallMade } from './under-way.ts'
-import { WaitingLine } from './waiting-line.ts'
 import type { PeerTraffic, Wire } from './wire.ts'
 
-/** Calls that may wait for a place, for room, or for the lane to be opened; more are refused. */
-export const MAX_CALLS_WAITING = 65_536
 /**
  * Streams that are being opened at a time; more wait their turn. A quarter of what a callee lets wait for their call:
  * with each round trip as many follow before those ahead have said which call they are for.
@@ -52,6 +50,8 @@ export interface LaneOptions {
   readonly onClose: () => Promise<ActorDied | undefined>
   /** Opens a stream for a part of a call that is too large for the lane. */
   readonly openPart: OpenPart
+  /** A suffix for the message of a lost call. */
+  readonly explainLoss?: () => string
 }
 
 /**
@@ -71,9 +71,10 @@ export class Lane implements CallCarrier {
   readonly #nextId: () => number
   readonly #onClose: () => Promise<ActorDied | undefined>
   readonly #openPart: OpenPart
+  readonly #explainLoss: () => string
   readonly #reader = new LaneFrameReader()
   readonly #inFlight = new CallsInFlight()
-  readonly #line = new WaitingLine<PendingCall>()
+  readonly #line = new CallQueue()
   readonly #opened = Promise.withResolvers<void>()
   #frames: FrameStream | undefined
   #traffic: PeerTraffic | undefined
@@ -84,9 +85,10 @@ export class Lane implements CallCarrier {
   #replaced = false
   #retired = false
 
-  constructor({ peer, before, acquaintance, stats, nextId, onClose, openPart }: LaneOptions) {
+  constructor({ peer, before, acquaintance, stats, nextId, onClose, openPart, explainLoss = () => '' }: LaneOptions) {
     if (before !== undefined) before.#replaced = true
     this.#openPart = openPart
+    this.#explainLoss = explainLoss
     this.peer = peer
     this.#acquaintance = acquaintance
     this.stats = stats
@@ -158,10 +160,8 @@ export class Lane implements CallCarrier {
     call.waitFor(this)
     if (this.#closed) call.reject(this.#gone(undefined, false))
     else if (this.#line.size === 0 && this.#ready()) this.#transmit(call)
-    else if (this.#line.size < MAX_CALLS_WAITING) {
-      this.#line.push(call)
-      this.#awaitRoom()
-    } else call.reject(this.#full())
+    else if (this.#line.offer(call)) this.#awaitRoom()
+    else call.reject(this.#full())
   }
 
   /**
@@ -304,7 +304,10 @@ export class Lane implements CallCarrier {
       this.peer,
       this.#openPart,
       (reply) => this.#onReply(reply),
-      (error) => this.#take(call.id)?.reject(error),
+      (error) => {
+        this.sendCancel(call, new Cancelled('the caller', 'its outcome could not be fetched'))
+        this.#take(call.id)?.reject(error)
+      },
     )
   }
 
@@ -337,12 +340,16 @@ export class Lane implements CallCarrier {
   #full(): LimitExceeded {
     return new LimitExceeded(
       'MAX_CALLS_WAITING',
-      `as many calls to ${this.peer.name} as may run are under way, and ${MAX_CALLS_WAITING} wait`,
+      `the queue of calls to ${this.peer.name} is full: await some calls before you make more`,
     )
   }
 
   #gone(cause: Error | undefined, mayHaveRun: boolean): ActorDied {
     const how = mayHaveRun ? 'the call may have run' : 'the call was not sent'
-    return new ActorDied(this.peer, `its connection is gone; ${how}`, { cause, mayHaveRun, lost: true })
+    return new ActorDied(this.peer, `its connection is gone; ${how}${this.#explainLoss()}`, {
+      cause,
+      mayHaveRun,
+      lost: true,
+    })
   }
 }

@@ -19,6 +19,7 @@ export interface LanesOptions {
   /** A new stream to an actor. @throws ActorDied when nobody answers there */
   readonly openWire: (target: Target, protocol: string) => Promise<Wire>
   readonly openPart: (target: Target, scope: CancelScope) => Promise<PartWire>
+  readonly explainLoss: (id: string) => string
 }
 
 /** The lanes of this process: one to each actor that it calls, opened at the first call. */
@@ -94,7 +95,7 @@ export class Lanes {
 
   #add(target: Target, before?: Lane): Lane {
     const { name, id } = target
-    const { kinship, stats, obituaries, openPart } = this.#options
+    const { kinship, stats, obituaries, openPart, explainLoss } = this.#options
     const lane = new Lane({
       peer: { name, id },
       before,
@@ -106,6 +107,7 @@ export class Lanes {
         return await obituaries.of(id)
       },
       openPart: async (scope) => await openPart(target, scope),
+      explainLoss: () => explainLoss(id),
     })
     this.#lanes.set(id, lane)
     return lane

@@ -1,4 +1,5 @@
 import type { ActorDied } from '../node/errors.ts'
+import { LoopTimer } from '../node/loop-timer.ts'
 
 /** Milliseconds that a cut lane waits for its peer's supervisor to say how the peer died, and that this is known after it. */
 const OBITUARY_MS = 500
@@ -40,11 +41,11 @@ export class Obituaries {
     const death = this.#deaths.get(id)
     if (death === undefined) return undefined
     const late = Promise.withResolvers<undefined>()
-    const timer = setTimeout(() => late.resolve(undefined), OBITUARY_MS)
+    const timer = new LoopTimer(OBITUARY_MS, () => late.resolve(undefined))
     try {
       return await Promise.race([death, late.promise])
     } finally {
-      clearTimeout(timer)
+      timer.stop()
     }
   }
 }

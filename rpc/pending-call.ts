@@ -3,6 +3,7 @@ import { type CancelScope, currentScope } from '../node/cancel-scope.ts'
 import { isEcho, noteInterrupted } from '../node/echoes.ts'
 import { type ClockTimer, now, startTimer, stopTimer } from '../node/clock.ts'
 import { ActorDied, type ActorRef, Cancelled, DeadlineExceeded, RemoteActorError } from '../node/errors.ts'
+import { LoopTimer } from '../node/loop-timer.ts'
 import type { RunningCall } from './argument-pumps.ts'
 import type { CallGroup } from './call-group.ts'
 import { atCallSite, isOfOneCall } from './call-site.ts'
@@ -62,7 +63,7 @@ export class PendingCall extends CancelListener implements RunningCall {
   #bounds: Bounds | undefined
   #sending: PromiseWithResolvers<void> | undefined
   #reason: Cancelled | undefined
-  #timer: NodeJS.Timeout | undefined
+  #timer: LoopTimer | undefined
   #settled = false
   #outOfTime = false
   #cut = false
@@ -156,7 +157,7 @@ export class PendingCall extends CancelListener implements RunningCall {
       this.#fail(reason)
     } else if (this.#outOfTime) this.#fail(reason)
     else {
-      this.#timer = setTimeout(() => this.#fail(reason), ackMs)
+      this.#timer = new LoopTimer(ackMs, () => this.#fail(reason))
       this.#carrier?.sendCancel(this, reason)
     }
   }
@@ -182,7 +183,7 @@ export class PendingCall extends CancelListener implements RunningCall {
     if (this.#reason === undefined && isDeadline(error)) {
       // The callee's clock was first: our own deadline is due, and its cancel says which scope it belongs to.
       this.#outOfTime = true
-      this.#timer = setTimeout(() => this.#fail(error), DEADLINE_SKEW_MS)
+      this.#timer = new LoopTimer(DEADLINE_SKEW_MS, () => this.#fail(error))
       return
     }
     const echo =
@@ -219,7 +220,7 @@ export class PendingCall extends CancelListener implements RunningCall {
     this.#settled = true
     if (this.#began !== undefined) this.#carrier?.stats.madeEnded(this.#began, outcome)
     this.unlink()
-    if (this.#timer !== undefined) clearTimeout(this.#timer)
+    this.#timer?.stop()
     if (this.#bounds !== undefined) this.#bounds.lift()
     if (this.#group !== undefined) {
       this.#membership?.unlink()

@@ -94,7 +94,8 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   const kinship = new Kinship(options.self.id, options.treeKey, options.stacks)
   const stats = options.stats ?? new Stats()
   const misconduct = new Misconduct((...args) => options.host.drop(...args), stats)
-  const owners = new WireOwners(misconduct, stats)
+  const isAlive = (peer: string): boolean => options.host.liveness.isAlive(peer)
+  const owners = new WireOwners(misconduct, stats, isAlive)
   options.host.onFlood((peer) => misconduct.flood(peer))
   let findBelow: (peerId: string) => Target | undefined = () => undefined
   const relays = new RelayDesk({
@@ -106,7 +107,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     refused: () => void (stats.callsRefused += 1),
   })
   const builtins = new Builtins()
-  const callee = new Callee({ ...options, kinship, misconduct, stats, relays, builtins })
+  const callee = new Callee({ ...options, kinship, misconduct, stats, relays, builtins, isAlive })
   for (const namespace of options.namespaces) callee.allow(namespace)
   const caller: Caller = new Caller(options.host, options.self, callee, kinship, owners, stats)
   const wire = (stream: Stream, peer: string): Wire => libp2pWire(stream, owners.of(peer))

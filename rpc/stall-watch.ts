@@ -1,4 +1,5 @@
 import { outsideScopes } from '../node/cancel-scope.ts'
+import { LoopTimer } from '../node/loop-timer.ts'
 
 /** Milliseconds within which a frame that began has to be whole, and a peer to end its side of a stream that has ended. */
 export const FRAME_TIMEOUT_MS = 10_000
@@ -8,11 +9,13 @@ const TICKS = 5
 export interface Stallable {
   /** They did not come in time. */
   onStall(): void
+  /** A peer that is alive may be busy, and is waited for. */
+  readonly isPeerAlive?: (() => boolean) | undefined
 }
 
 const watched = new Map<Stallable, number>()
 let tick = 0
-let timer: NodeJS.Timeout | undefined
+let timer: LoopTimer | undefined
 
 /**
  * Calls `onStall` unless {@link unwatchStall} is called within {@link FRAME_TIMEOUT_MS}, or up to a fifth later. Who is
@@ -22,7 +25,11 @@ let timer: NodeJS.Timeout | undefined
  */
 export function watchStall(waiting: Stallable): void {
   watched.set(waiting, tick)
-  timer ??= outsideScopes(() => setInterval(sweep, FRAME_TIMEOUT_MS / TICKS).unref())
+  timer ??= nextTick()
+}
+
+function nextTick(): LoopTimer {
+  return outsideScopes(() => new LoopTimer(FRAME_TIMEOUT_MS / TICKS, sweep).unref())
 }
 
 export function unwatchStall(waiting: Stallable): void {
@@ -32,11 +39,9 @@ export function unwatchStall(waiting: Stallable): void {
 function sweep(): void {
   tick += 1
   for (const [waiting, since] of watched) {
-    if (tick - since <= TICKS) continue
+    if (tick - since <= TICKS || waiting.isPeerAlive?.() === true) continue
     watched.delete(waiting)
     waiting.onStall()
   }
-  if (watched.size > 0) return
-  clearInterval(timer)
-  timer = undefined
+  timer = watched.size > 0 ? nextTick() : undefined
 }

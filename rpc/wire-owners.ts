@@ -10,9 +10,11 @@ export const MAX_PEERS_IN_TRAFFIC = 1_024
 export class WireOwners {
   readonly #misconduct: Misconduct
   readonly #stats: Stats
+  readonly #isAlive: (peer: string) => boolean
   readonly #traffic = new Map<string, PeerTraffic>()
 
-  constructor(misconduct: Misconduct, stats: Stats) {
+  constructor(misconduct: Misconduct, stats: Stats, isAlive: (peer: string) => boolean = () => false) {
+    this.#isAlive = isAlive
     this.#misconduct = misconduct
     this.#stats = stats
   }
@@ -22,6 +24,7 @@ export class WireOwners {
       blame: (error: ProtocolError) => this.#misconduct.breach(peer, error),
       stats: this.#stats,
       traffic: this.#trafficOf(peer),
+      isPeerAlive: () => this.#isAlive(peer),
     }
   }
 

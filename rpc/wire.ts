@@ -33,10 +33,12 @@ export interface Wire {
   readonly stats?: Stats | undefined
   /** Of all wires to the same peer. */
   readonly traffic?: PeerTraffic | undefined
+  /** Whether the peer is known to be alive; no timeout ends the wire then. */
+  readonly isPeerAlive?: (() => boolean) | undefined
 }
 
 /** Who wants to know what happens on a wire. */
-export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic'>
+export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic' | 'isPeerAlive'>
 
 /**
  * A libp2p stream as a wire.
@@ -46,7 +48,7 @@ export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic'>
  *
  * @param owner hears of it when the peer breaks the protocol on it, and counts its bytes
  */
-export function libp2pWire(stream: Stream, { blame, stats, traffic }: WireOwner = {}): Wire {
+export function libp2pWire(stream: Stream, { blame, stats, traffic, isPeerAlive }: WireOwner = {}): Wire {
   let closed = false
   const ended = Promise.withResolvers<void>()
   const wire: Wire = {
@@ -76,9 +78,13 @@ export function libp2pWire(stream: Stream, { blame, stats, traffic }: WireOwner 
     blame,
     stats,
     traffic,
+    isPeerAlive,
   }
   // This side has ended, and everything that it sent is with the peer, which does not end its own.
-  const halfOpen: Stallable = { onStall: () => stream.abort(new Error('the peer left the stream half open')) }
+  const halfOpen: Stallable = {
+    isPeerAlive,
+    onStall: () => stream.abort(new Error('the peer left the stream half open')),
+  }
   const finish = (error: Error | undefined): void => {
     if (closed) return
     closed = true

@@ -254,8 +254,8 @@ function onLookupFailed(turn: Turn, peerId: string): void {
   const own = ownRecord(state)
   // a neighbour is alive, whatever kept a call from it
   if (record === undefined || state.links.has(peerId) || peerId === own.peerId) return
-  if (record.parent !== undefined) declareDead(turn, record)
-  else if (own.parent === undefined) links.verify(turn, record)
+  // Only its parent declares a child dead.
+  if (record.parent === undefined && own.parent === undefined) links.verify(turn, record)
 }
 
 function leave(turn: Turn): void {

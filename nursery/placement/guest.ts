@@ -1,5 +1,8 @@
+import { targetOf } from '../../discovery/actor-info.ts'
 import { Cancelled, describeError } from '../../node/errors.ts'
 import { areaLog } from '../../node/log.ts'
+import { failAfter } from '../../node/scopes.ts'
+import { builtinId } from '../../rpc/builtins.ts'
 import type { FrameStream } from '../../rpc/frame-stream.ts'
 import { ActorProcess } from '../actor-process.ts'
 import type { ActorRuntime } from '../actor-runtime.ts'
@@ -8,7 +11,7 @@ import type { Carrier, CarrierEvents } from '../carrier.ts'
 import { type ChildPage, whyCancelled } from '../report.ts'
 import { makeBootMessage } from '../make-boot-message.ts'
 import { GuestOutput } from './guest-output.ts'
-import { LOST_GRACE_MS } from './placement-times.ts'
+import { LOST_GRACE_MS, SILENCE_CAUSES } from './placement-times.ts'
 import {
   ACCEPTED,
   type Answered,
@@ -245,10 +248,26 @@ export class Guest {
   }
 
   #beat(): void {
-    const { lostAfterMs, owner } = this.#options.order
+    const { beatMs, lostAfterMs, owner } = this.#options.order
     const now = this.#elapsed
-    if (now - this.#answered > lostAfterMs) this.giveUp(`its owner ${owner.name} was not heard for ${lostAfterMs} ms`)
+    if (now - this.#answered > lostAfterMs)
+      this.giveUp(`its owner ${owner.name} was not heard for ${lostAfterMs} ms (${SILENCE_CAUSES})`)
     else this.#send([BEAT, now])
+    if (now - this.#answered > 1.5 * beatMs) this.#askOwnersRoot(now - beatMs).catch(() => {})
+  }
+
+  /**
+   * An owner that computes answers no heartbeat. While it is registered, its root on the same machine answers in its place.
+   * A partition silences both, so this host still gives up no later than the owner.
+   */
+  async #askOwnersRoot(beat: number): Promise<void> {
+    const { runtime, order } = this.#options
+    const { registry } = runtime.discovery.state
+    const root = registry.get(registry.get(this.owner)?.root ?? '')
+    if (root === undefined || root.peerId === this.owner || !this.connected) return
+    const portal = runtime.rpc.portal(targetOf(root))
+    await failAfter(order.lostAfterMs, async () => await portal.call(builtinId('ping')))
+    this.#answered = Math.max(this.#answered, beat)
   }
 
   #tell(event: Told): void {

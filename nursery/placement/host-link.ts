@@ -2,12 +2,13 @@ import { outcomeOf } from '../../discovery/dial-outcome.ts'
 import { outsideScopes } from '../../node/cancel-scope.ts'
 import { describeError, type ProtocolError } from '../../node/errors.ts'
 import type { Host } from '../../node/host.ts'
+import { BLOCKED_MS, withLoopTimeout } from '../../node/loop-timer.ts'
 import type { Target } from '../../rpc/target.ts'
 import { FrameStream } from '../../rpc/frame-stream.ts'
 import type { Wire } from '../../rpc/wire.ts'
 import { libp2pWire } from '../../rpc/wire.ts'
 import { ORPHAN_GRACE_MS } from '../lifeline.ts'
-import { LATE_END_MS, type PlacementTimes } from './placement-times.ts'
+import { LATE_END_MS, type PlacementTimes, SILENCE_CAUSES } from './placement-times.ts'
 import {
   ACCEPTED,
   type Answered,
@@ -55,6 +56,8 @@ export interface LinkOptions {
   readonly lostEndMs: number
   /** A stream to the host. */
   openWire(signal: AbortSignal): Promise<Wire>
+  /** Whether the host is alive, and connections reach it. */
+  isBusy(): boolean
   abortDeaf(withinMs: number): Promise<void>
 }
 
@@ -66,7 +69,11 @@ export async function openSpawnWire(
   blame: (error: ProtocolError) => void,
 ): Promise<Wire> {
   const connection = await host.reach(id, addresses, signal)
-  return libp2pWire(await connection.newStream(SPAWN_PROTOCOL, { signal, runOnLimitedConnection: true }), { blame })
+  const isPeerAlive = (): boolean => host.liveness.isAlive(id)
+  return libp2pWire(await connection.newStream(SPAWN_PROTOCOL, { signal, runOnLimitedConnection: true }), {
+    blame,
+    isPeerAlive,
+  })
 }
 
 /**
@@ -82,6 +89,7 @@ export class HostLink {
   #state: 'dialling' | 'asked' | 'accepted' | 'over' = 'dialling'
   #reconnecting = false
   #heardAt = 0
+  #lookedAt = 0
   #heard = 0
   #end: { readonly by: string; readonly why: string } | undefined
   #watch: NodeJS.Timeout | undefined
@@ -117,7 +125,7 @@ export class HostLink {
       }
       this.#attach(wire)
       this.#state = 'asked'
-      this.#heardAt = performance.now()
+      this.#heardAt = this.#lookedAt = performance.now()
       this.#watch = setInterval(() => this.#look(), times.beatMs)
       this.#send([SPAWN, placement, order])
     } catch (error) {
@@ -126,8 +134,12 @@ export class HostLink {
   }
 
   async #open(): Promise<Wire> {
-    const signal = AbortSignal.any([this.#dialling.signal, AbortSignal.timeout(this.#options.dialMs)])
-    return await this.#options.openWire(signal)
+    const options = this.#options
+    return await withLoopTimeout(options.dialMs, async (signal) => await options.openWire(signal), {
+      signal: this.#dialling.signal,
+      // After a lost connection, fresh dials find the host sooner.
+      keepWaiting: () => this.#state === 'dialling' && options.isBusy(),
+    })
   }
 
   #attach(wire: Wire): void {
@@ -186,9 +198,17 @@ export class HostLink {
   /** Whether the host is silent, and for how long. */
   #look(): void {
     const { times, host, lostEndMs } = this.#options
-    const silentMs = performance.now() - this.#heardAt
+    const now = performance.now()
+    // Heartbeats that came while this process was blocked have not been read yet.
+    const blockedMs = now - this.#lookedAt - times.beatMs
+    if (blockedMs >= BLOCKED_MS) this.#heardAt = Math.min(now, this.#heardAt + blockedMs)
+    this.#lookedAt = now
+    const silentMs = now - this.#heardAt
     if (silentMs > times.lostAfterMs)
-      this.#lose(`nothing was heard of its host ${host.name} for ${times.lostAfterMs} ms`, lostEndMs)
+      this.#lose(
+        `nothing was heard of its host ${host.name} for ${times.lostAfterMs} ms (${SILENCE_CAUSES})`,
+        lostEndMs,
+      )
     else if (silentMs > times.lostAfterMs / 2 && !this.#probing) void outsideScopes(async () => await this.#probe())
   }
 

@@ -1,5 +1,6 @@
 import { type CancelScope, outsideScopes } from '../../node/cancel-scope.ts'
 import { describeError } from '../../node/errors.ts'
+import { LoopTimer } from '../../node/loop-timer.ts'
 import { FrameStream } from '../../rpc/frame-stream.ts'
 import { libp2pWire, memoryWires, type Wire } from '../../rpc/wire.ts'
 import type { ActorRuntime, LiveNursery } from '../actor-runtime.ts'
@@ -32,7 +33,13 @@ export async function openHosting(runtime: ActorRuntime, settings: Required<Host
   const hosting = new Hosting(runtime, settings)
   hostings.set(runtime, hosting)
   await runtime.host.handle(SPAWN_PROTOCOL, (stream, peer) =>
-    hosting.accept(libp2pWire(stream, { blame: (error) => runtime.rpc.breach(peer, error) }), peer),
+    hosting.accept(
+      libp2pWire(stream, {
+        blame: (error) => runtime.rpc.breach(peer, error),
+        isPeerAlive: () => runtime.host.liveness.isAlive(peer),
+      }),
+      peer,
+    ),
   )
   hosting.watch()
 }
@@ -93,7 +100,7 @@ class Hosting {
       if (said) return
       said = true
       this.#silent -= 1
-      clearTimeout(timer)
+      timer.stop()
     }
     const stream: FrameStream = new FrameStream(wire, {
       onFrame: (bytes) => {
@@ -107,7 +114,8 @@ class Hosting {
         guest?.left(stream)
       },
     })
-    const timer = setTimeout(() => stream.abort(new Error('it was not said what is to be started')), SPAWN_WAIT_MS)
+    const abort = (): void => stream.abort(new Error('it was not said what is to be started'))
+    const timer = new LoopTimer(SPAWN_WAIT_MS, abort, wire.isPeerAlive)
   }
 
   #meet(frame: OwnerFrame, peer: string, stream: FrameStream): Guest | undefined {

@@ -161,6 +161,7 @@ export class PlacedCarrier implements Carrier, Ladder {
           if (host.id === runtime.self.id) return await (await import('./hosting.ts')).wireToOwnHosting(runtime)
           return await openSpawnWire(runtime.host, host, signal, (error) => runtime.rpc.breach(host.id, error))
         },
+        isBusy: () => runtime.host.liveness.isAlive(host.id) && runtime.host.hasRoute(host.id),
         abortDeaf: async (withinMs) => await runtime.host.abortDeaf(host.id, withinMs),
       },
       {

@@ -1,4 +1,5 @@
 import type { Profile } from '../../discovery/profile.ts'
+import { ROOT_BLOCK_ADVICE } from '../../node/liveness.ts'
 
 /** When the two ends of a placement ask for each other, and give each other up; milliseconds. */
 export interface PlacementTimes {
@@ -7,6 +8,9 @@ export interface PlacementTimes {
   /** After so long without an answer the host ends the actor, after so long without a beat its owner gives it up. */
   readonly lostAfterMs: number
 }
+
+/** Why one end of a placement may have heard nothing of the other, for error messages. */
+export const SILENCE_CAUSES = `the network is down, or a root has blocked its event loop: ${ROOT_BLOCK_ADVICE}`
 
 /** The shortest and the longest of either time that a host accepts. */
 export const MIN_BEAT_MS = 50

@@ -465,12 +465,12 @@ describe('the end of an actor', () => {
     expect(core.state.registry.get('k')).toBeUndefined()
   })
 
-  test('a failed lookup takes the entry of an actor that is no root out and tells everybody', () => {
+  test('a failed lookup of a child changes nothing: only its parent declares it dead', () => {
     const core = root()
     core.meet('z')
     core.learn([recordFact('y', { parent: 'z' })])
-    expect(changes(core.give({ type: 'lookupFailed', peerId: 'y' }))).toEqual(['down y'])
-    expect(published(core.pass(2 * batch))).toContainEqual(endFact('y', { by: 'm' }))
+    expect(changes(core.give({ type: 'lookupFailed', peerId: 'y' }))).toEqual([])
+    expect(published(core.pass(2 * batch))).not.toContainEqual(endFact('y', { by: 'm' }))
   })
 
   test('a failed lookup of a root is verified: refused dials are its death, a failed one an accusation', () => {

@@ -2,12 +2,13 @@ import { describe, expect, test } from 'vitest'
 import { CancelScope } from '../../node/cancel-scope.ts'
 import { ActorDied, Cancelled, DeadlineExceeded, ProtocolError, RemoteActorError } from '../../node/errors.ts'
 import { cancelActor, describeActor } from '../../rpc/actor-questions.ts'
+import { MAX_CALLS_WAITING, MAX_WAITING_BYTES } from '../../rpc/call-queue.ts'
 import { encodeFailure } from '../../rpc/error-codec.ts'
 import { Stats } from '../../rpc/stats.ts'
 import { Kinship } from '../../rpc/kinship.ts'
 import { checkFunctionId } from '../../rpc/exposed.ts'
 import { MAX_CALLS_IN_FLIGHT } from '../../rpc/calls-in-flight.ts'
-import { Lane, MAX_CALLS_WAITING } from '../../rpc/lane.ts'
+import { Lane } from '../../rpc/lane.ts'
 import { awaitOutcome, type PendingCall } from '../../rpc/pending-call.ts'
 import { CALL, CANCEL, CANCEL_ACTOR, DESCRIBE, FAILURE, KINSHIP, MAX_VALUE_BYTES, RESULT } from '../../rpc/protocol.ts'
 import { eventually } from '../support/eventually.ts'
@@ -346,14 +347,21 @@ describe('MAX_CALLS_IN_FLIGHT', () => {
     await within('the next call', next)
   })
 
-  test('more than MAX_CALLS_WAITING that wait are refused by name', async () => {
+  test('beyond MAX_CALLS_WAITING, calls are refused by name once they hold MAX_WAITING_BYTES', async () => {
     const { start, wire } = open()
     for (let i = 0; i < MAX_CALLS_IN_FLIGHT; i++) await start()
     const waiting = Array.from({ length: MAX_CALLS_WAITING }, async () => await start())
+    const shared = new Uint8Array(MAX_WAITING_BYTES / 2)
+    for (let i = 0; i < 3; i++) waiting.push(start(undefined, { shared }))
+    const scope = new CancelScope()
+    const last = start(scope, new Uint8Array(MAX_WAITING_BYTES / 2))
     await expect(start()).rejects.toMatchObject({ code: 'LIMIT_EXCEEDED', limit: 'MAX_CALLS_WAITING' })
+    scope.cancel('enough')
+    await expect(last).rejects.toBe(scope.reason)
+    waiting.push(start())
     wire.onClose?.(undefined)
     const results = await within('the waiting calls', Promise.allSettled(waiting))
-    expect(results.every((result) => result.status === 'rejected')).toBe(true)
+    expect(results.every((result) => result.status === 'rejected' && result.reason instanceof ActorDied)).toBe(true)
   })
 })
 

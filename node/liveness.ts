@@ -1,0 +1,52 @@
+/** Milliseconds for which a blocked event loop is named as the likely cause of a lost connection. */
+const BLOCK_REMEMBERED_MS = 30_000
+
+/** The cure for a root that was declared dead while it computed. */
+export const ROOT_BLOCK_ADVICE = 'move long synchronous work into a child actor'
+
+/** The view of the mesh that a process has. */
+export interface MeshView {
+  isAlive(peer: string): boolean
+  /** Why a peer was declared dead although it may only have been blocked; undefined for other peers. */
+  explainLoss?(peer: string): string | undefined
+}
+
+/**
+ * Tells timers whether a silent peer is alive.
+ *
+ * An actor that computes answers nothing, so silence proves nothing. Its parent sees its exit and tells the mesh.
+ */
+export class Liveness {
+  readonly #watched = new Set<string>()
+  #view: MeshView | undefined
+  #block: { readonly text: string; readonly until: number } | undefined
+
+  follow(view: MeshView): void {
+    this.#view = view
+  }
+
+  /** Counts a parent or child as alive, whatever the mesh says, until the returned function is called. */
+  assumeAlive(peer: string): () => void {
+    this.#watched.add(peer)
+    return () => void this.#watched.delete(peer)
+  }
+
+  isAlive(peer: string): boolean {
+    return this.#watched.has(peer) || this.#view?.isAlive(peer) === true
+  }
+
+  /** Records that this root was blocked for longer than other roots wait. */
+  noteBlocked(ms: number, limitMs: number): void {
+    this.#block = {
+      text: `the event loop of this root was blocked for ${Math.round(ms)} ms, and other roots may declare it dead after ${limitMs} ms: ${ROOT_BLOCK_ADVICE}`,
+      until: performance.now() + BLOCK_REMEMBERED_MS,
+    }
+  }
+
+  /** A suffix for the message of a lost call when a blocked root is the likely cause, otherwise empty. */
+  explainLoss(peer: string): string {
+    const block = this.#block
+    const why = block !== undefined && performance.now() < block.until ? block.text : this.#view?.explainLoss?.(peer)
+    return why === undefined ? '' : ` (${why})`
+  }
+}
