@@ -1,3 +1,5 @@
+import { readEnv } from '../node/input/environment.ts'
+import { unquote } from '../node/input/unquote.ts'
 import { CommandError } from './command-error.ts'
 import { meshOf, readContexts } from './contexts.ts'
 import { EXIT } from './exit-code.ts'
@@ -17,9 +19,9 @@ export interface MeshChoice {
 export function chooseMesh({ mesh, context }: MeshChoice): string {
   if (mesh !== undefined && context !== undefined)
     throw new CommandError('TWO_MESHES', EXIT.usage, '--mesh and --context both say which mesh: give one of them')
-  if (mesh !== undefined) return mesh
-  if (context !== undefined) return meshOf(readContexts(), context)
-  const { GREENROOM_MESH: meshOfShell, GREENROOM_CONTEXT: contextOfShell } = process.env
+  if (mesh !== undefined) return unquote(mesh)
+  if (context !== undefined) return meshOf(readContexts(), unquote(context))
+  const [meshOfShell, contextOfShell] = [readEnv('GREENROOM_MESH'), readEnv('GREENROOM_CONTEXT')]
   if (meshOfShell) return meshOfShell
   const contexts = readContexts()
   if (contextOfShell) return meshOf(contexts, contextOfShell)

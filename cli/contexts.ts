@@ -2,8 +2,11 @@ import { randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { decodeText } from '../node/input/decode-text.ts'
+import { readEnv } from '../node/input/environment.ts'
 import { CommandError } from './command-error.ts'
 import { EXIT } from './exit-code.ts'
+import { parseJson } from './parse-json.ts'
 
 /** Contexts that are kept. */
 export const MAX_CONTEXTS = 256
@@ -21,17 +24,16 @@ export interface Contexts {
 
 /** Where they are kept, by the XDG base directory specification. */
 export function contextsFile(): string {
-  const given = process.env['XDG_CONFIG_HOME']
-  const directory = given === undefined || given === '' ? join(homedir(), '.config') : given
+  const directory = readEnv('XDG_CONFIG_HOME') ?? join(homedir(), '.config')
   return join(directory, 'greenroom', 'contexts.json')
 }
 
 /** @throws CommandError `CONTEXTS_UNUSABLE` when the file is not this user's own, or holds something else */
 export function readContexts(): Contexts {
   const file = contextsFile()
-  const text = readOwn(file)
-  if (text === undefined) return { current: undefined, meshes: new Map() }
-  const { current, contexts } = parse(text, file)
+  const bytes = readOwn(file)
+  if (bytes === undefined) return { current: undefined, meshes: new Map() }
+  const { current, contexts } = parse(bytes, file)
   const meshes = new Map<string, string>()
   for (const [name, context] of Object.entries(contexts)) {
     const mesh = (context as { mesh?: unknown } | null)?.mesh
@@ -89,14 +91,14 @@ export function meshOf({ meshes }: Contexts, name: string): string {
   )
 }
 
-function readOwn(file: string): string | undefined {
+function readOwn(file: string): Uint8Array | undefined {
   try {
     const { mode, size, uid } = statSync(file)
     const user = process.getuid?.()
     if (user !== undefined && uid !== user) throw unusable(file, `it belongs to user ${uid}`)
     if (user !== undefined && (mode & 0o022) !== 0) throw unusable(file, `others may write it: run chmod 600 ${file}`)
     if (size > MAX_CONTEXTS_BYTES) throw unusable(file, `it has ${size} bytes, more than ${MAX_CONTEXTS_BYTES}`)
-    return readFileSync(file, 'utf8')
+    return readFileSync(file)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined
@@ -104,14 +106,17 @@ function readOwn(file: string): string | undefined {
   }
 }
 
-function parse(text: string, file: string): { readonly current: unknown; readonly contexts: object } {
+function parse(bytes: Uint8Array, file: string): { readonly current: unknown; readonly contexts: object } {
   try {
-    const { current, contexts } = JSON.parse(text) as { current?: unknown; contexts?: unknown }
+    const { current, contexts } = (parseJson(decodeText(bytes, 'the file')) ?? {}) as {
+      current?: unknown
+      contexts?: unknown
+    }
     if (typeof contexts === 'object' && contexts !== null) return { current, contexts }
-  } catch {
-    // told below
+  } catch (error) {
+    throw unusable(file, `it cannot be read: ${(error as Error).message.split('\n')[0]}`)
   }
-  throw unusable(file, 'it cannot be read')
+  throw unusable(file, 'it cannot be read: it has no object "contexts"')
 }
 
 function unusable(file: string, why: string): CommandError {

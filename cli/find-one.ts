@@ -1,4 +1,6 @@
 import type { ActorRef } from '../index.ts'
+import { filterByName } from '../node/input/names.ts'
+import { unquote } from '../node/input/unquote.ts'
 import { CommandError } from './command-error.ts'
 import { EXIT } from './exit-code.ts'
 import { shortId, visible } from './text.ts'
@@ -16,11 +18,12 @@ export const MAX_CANDIDATES = 20
 export function findOne<Actor extends ActorRef>(actors: readonly Actor[], given: string): Actor {
   const byId = actors.find(({ id }) => id === given)
   if (byId !== undefined) return byId
-  const byName = actors.filter(({ name }) => name === given)
+  const byName = filterByName(actors, given, ({ name }) => name)
   const found =
     byName.length > 0 || given.length < MIN_ID_CHARACTERS ? byName : actors.filter(({ id }) => id.endsWith(given))
   if (found.length === 1) return found[0]!
   if (found.length > 1) throw ambiguous(found, given)
+  if (unquote(given) !== given) return findOne(actors, unquote(given))
   throw noSuchActor(actors, given)
 }
 

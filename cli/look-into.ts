@@ -1,5 +1,6 @@
 import { cancelScope, failAfter } from '../index.ts'
 import { chooseMesh, type MeshChoice } from './choose-mesh.ts'
+import { watchForClosedPipe } from './closed-pipe.ts'
 import { type MeshSight, seeMesh } from './mesh-sight.ts'
 import { openOutput, type Output } from './output.ts'
 
@@ -11,6 +12,8 @@ type EndingSignal = keyof typeof EXIT_CODES
 
 export interface LookOptions extends MeshChoice {
   readonly json?: boolean
+  /** Whether the subcommand goes on printing until it is stopped. */
+  readonly follow?: boolean
   /** Milliseconds that connecting to the mesh may take, and then what the subcommand waits for. */
   readonly timeout?: number
 }
@@ -29,6 +32,7 @@ export async function lookInto(
 ): Promise<number> {
   const output = openOutput(options.json === true)
   const mesh = chooseMesh(options)
+  if (options.follow === true) watchForClosedPipe()
   let code = 0
   await cancelScope(async (scope) => {
     output.unread.addEventListener('abort', () => scope.cancel('nobody reads what is printed'), { once: true })

@@ -1,16 +1,13 @@
-/** Characters that a terminal may take for orders, and those that turn the direction of what follows. */
-const CONTROL = /[\p{Cc}\p{Zl}\p{Zp}\u200E\u200F\u202A-\u202E\u2066-\u2069]/gu
+import { visible } from '../node/escape-controls.ts'
+
+export { visible }
+
 const WIDE =
   /\p{Emoji_Presentation}|[\u1100-\u115F\u2E80-\u303E\u3041-\uA4CF\uAC00-\uD7A3\uF900-\uFAFF\uFE30-\uFE6F\uFF00-\uFF60\uFFE0-\uFFE6]|[\u{20000}-\u{3FFFD}]/u
 const NO_WIDTH = /\p{M}|\p{Cf}/u
 
 /** Characters at the end of a peer id that stand for it: enough to tell two apart. */
 export const ID_CHARACTERS = 8
-
-/** What others said, on one line and harmless to a terminal: a control character shows as its code. */
-export function visible(text: string): string {
-  return text.replaceAll(CONTROL, (letter) => `\\x${letter.codePointAt(0)!.toString(16).padStart(2, '0')}`)
-}
 
 export function shortId(id: string): string {
   return visible(id.slice(-ID_CHARACTERS))

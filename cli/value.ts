@@ -1,5 +1,6 @@
 import { CommandError } from './command-error.ts'
 import { EXIT } from './exit-code.ts'
+import { parseJson } from './parse-json.ts'
 
 /** Levels of a printed value; what lies deeper is an error rather than a stack overflow. */
 export const MAX_VALUE_DEPTH = 200
@@ -7,18 +8,14 @@ export const MAX_VALUE_DEPTH = 200
 /**
  * What a function of an actor takes, read from an argument of the command.
  *
- * @throws CommandError `BAD_JSON` that shows how a text is written
+ * @throws CommandError `BAD_JSON` that says where the mistake is
  */
 export function readValue(text: string, what: string): unknown {
   try {
-    return JSON.parse(text) as unknown
-  } catch {
-    const shown = text.length > 60 ? `${text.slice(0, 60)}…` : text
-    throw new CommandError(
-      'BAD_JSON',
-      EXIT.usage,
-      `${what} is no JSON: ${shown}\na text is given with its quotes, as in '${JSON.stringify(shown)}'`,
-    )
+    // `"$(cat file)"` keeps the file's byte order mark.
+    return parseJson(text.replace(/^\uFEFF/, ''))
+  } catch (error) {
+    throw new CommandError('BAD_JSON', EXIT.usage, `${what} is no JSON: ${(error as Error).message}`)
   }
 }
 

@@ -1,29 +1,44 @@
 import type { MemberSnapshot } from '../index.ts'
+import { includesName, sameName } from '../node/input/names.ts'
+import { unquote } from '../node/input/unquote.ts'
 import { CommandError } from './command-error.ts'
 import { EXIT } from './exit-code.ts'
 
 const FIELDS = ['tag', 'group', 'module', 'version', 'name', 'root', 'status'] as const
 type Field = (typeof FIELDS)[number]
+const STATUSES: readonly MemberSnapshot['status'][] = ['up', 'leaving', 'suspect']
+/** A comma, or spaces before the next field; neither counts inside a quoted value. */
+const SEPARATOR = new RegExp(`(?<!=\\s*(?:"[^"]*|'[^']*))(?:,|(?<=[^\\s,=])\\s+(?=(?:${FIELDS.join('|')})\\s*=))`)
 
 /** What `--where` asks of an actor; all of its conditions have to hold. */
 export type Condition = readonly [field: Field, value: string]
 
 /**
- * Conditions as in `tag=zone=eu,version=1.2.0`, separated by commas; in a name `*` stands for any letters.
+ * Conditions as in `tag=zone=eu,version=1.2.0`, separated by commas; in a name `*` stands for any letters. Spaces and
+ * quotes around a field or value are ignored.
  *
- * @throws CommandError `BAD_WHERE` that lists the fields
+ * @throws CommandError `BAD_WHERE` that lists the fields, or the values of `status`
  */
 export function readWhere(text: string): Condition[] {
-  return text.split(',').map((part) => {
-    const at = part.indexOf('=')
-    const field = FIELDS.find((known) => known === part.slice(0, at).trim())
-    if (field !== undefined && at + 1 < part.length) return [field, part.slice(at + 1)]
-    throw new CommandError(
-      'BAD_WHERE',
-      EXIT.usage,
-      `'${part.slice(0, 80)}' is no condition: give <field>=<value> with one of the fields ${FIELDS.join(', ')}, as in tag=gpu,version=1.2.0`,
-    )
-  })
+  return unquote(text)
+    .split(SEPARATOR)
+    .map((part) => {
+      const [, name = '', given = ''] = /^([^=]*)==?(.*)$/s.exec(part) ?? []
+      const field = FIELDS.find((known) => known === name.trim())
+      const value = unquote(given)
+      if (field === 'status' && !STATUSES.some((status) => status === value))
+        throw new CommandError(
+          'BAD_WHERE',
+          EXIT.usage,
+          `status '${value.slice(0, 80)}' is unknown: use one of ${STATUSES.join(', ')}`,
+        )
+      if (field !== undefined && value !== '') return [field, value]
+      throw new CommandError(
+        'BAD_WHERE',
+        EXIT.usage,
+        `'${part.slice(0, 80)}' is no condition: give <field>=<value> with one of the fields ${FIELDS.join(', ')}, as in tag=gpu,version=1.2.0`,
+      )
+    })
 }
 
 /** @param rootName of the root of the actor's tree */
@@ -31,13 +46,13 @@ export function holds(conditions: readonly Condition[], actor: MemberSnapshot, r
   return conditions.every(([field, value]) => {
     switch (field) {
       case 'tag':
-        return actor.tags.includes(value)
+        return includesName(actor.tags, value)
       case 'group':
-        return actor.groups.includes(value)
+        return includesName(actor.groups, value)
       case 'module':
-        return actor.modules.includes(value)
+        return includesName(actor.modules, value)
       case 'version':
-        return actor.version === value
+        return actor.version !== null && sameName(actor.version, value)
       case 'status':
         return actor.status === value
       case 'name':
@@ -50,7 +65,10 @@ export function holds(conditions: readonly Condition[], actor: MemberSnapshot, r
 }
 
 function matches(pattern: string, name: string): boolean {
-  if (!pattern.includes('*')) return pattern === name
-  const parts = pattern.split('*').map((part) => part.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&'))
-  return new RegExp(`^${parts.join('.*')}$`, 'su').test(name)
+  if (!pattern.includes('*')) return sameName(pattern, name)
+  const parts = pattern
+    .normalize()
+    .split('*')
+    .map((part) => part.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&'))
+  return new RegExp(`^${parts.join('.*')}$`, 'su').test(name.normalize())
 }

@@ -1,6 +1,7 @@
 import { inspect } from 'node:util'
 import { checkOptions } from '../node/check-options.ts'
 import { type ActorRef, GreenroomError, InvalidArgument } from '../node/errors.ts'
+import { filterByName, sameName } from '../node/input/names.ts'
 import { type BannedMember, bannedMemberOf } from './banned-member.ts'
 import { currentDiscovery } from './discovery.ts'
 import { currentLedger, type Telling } from './ledger-keeper.ts'
@@ -78,14 +79,14 @@ function rootOf(member: string, seen: readonly ActorRef[]): ActorRef {
   if (isPeerId(member)) return seen.find(({ id }) => id === member) ?? { id: member, name: '' }
   const here = [...registry.roots()].map(({ peerId: id, name }) => ({ id, name }))
   // who is here stands before those of the same name that were
-  if (here.some(({ name }) => name === member)) return only(member, here, 'root')
+  if (here.some(({ name }) => sameName(name, String(member)))) return only(member, here, 'root')
   const ids = new Set(here.map(({ id }) => id))
   return only(member, [...here, ...seen.filter(({ id }) => !ids.has(id))], 'root')
 }
 
 /** By its id or name, else by the end of its id. */
 function only(member: string, all: readonly ActorRef[], what: string): ActorRef {
-  const named = all.filter(({ id, name }) => id === member || name === member)
+  const named = filterByName(all, String(member), ({ id, name }) => (id === member ? id : name))
   const isEnd = named.length === 0 && typeof member === 'string' && member.length >= MIN_ID_CHARACTERS
   const found = isEnd ? all.filter(({ id }) => id.endsWith(member)) : named
   if (found.length === 1) return found[0]!

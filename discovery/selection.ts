@@ -2,6 +2,7 @@ import { inspect } from 'node:util'
 import { checkActorName } from '../node/actor-name.ts'
 import { checkOptions } from '../node/check-options.ts'
 import { InvalidArgument } from '../node/errors.ts'
+import { includesName, sameName } from '../node/input/names.ts'
 import type { ExposedModule } from '../rpc/exposed.ts'
 import { type ActorInfo, infoOf } from './actor-info.ts'
 import type { Registry } from './core/registry.ts'
@@ -74,8 +75,7 @@ export function selectionOf(nameOrOptions: string | FindOptions | undefined, opt
 /** Those of a selection that are in a group. @throws InvalidArgument when it is no name of a group */
 export function inGroup(selection: Selection, group: string): Selection {
   checkGroup(group)
-  const matches = (record: ActorRecord): boolean =>
-    record.meta.groups?.includes(group) === true && selection.matches(record)
+  const matches = (record: ActorRecord): boolean => includesName(record.meta.groups, group) && selection.matches(record)
   return { ...selection, group, matches }
 }
 
@@ -96,7 +96,7 @@ function checkLookUp(options: FindOptions): FindOptions {
 }
 
 function ofName(name: string | undefined): (record: ActorRecord) => boolean {
-  return (record) => name === undefined || record.name === name
+  return (record) => name === undefined || sameName(record.name, name)
 }
 
 type Test = (record: ActorRecord) => boolean
@@ -123,7 +123,7 @@ function read(where: Conditions): { readonly tests: readonly Test[]; readonly gr
   }
   if (version !== undefined) {
     if (typeof version !== 'string') throw new InvalidArgument(`where.version is a string, got ${show(version)}`)
-    tests.push(({ meta }) => meta.version === version)
+    tests.push(({ meta }) => meta.version !== undefined && sameName(meta.version, version))
   }
   if (root !== undefined) {
     const id = idOf('where.root', root)
@@ -139,7 +139,7 @@ function read(where: Conditions): { readonly tests: readonly Test[]; readonly gr
 function hasAll(wanted: readonly string[], of: (record: ActorRecord) => readonly string[] | undefined): Test {
   return (record) => {
     const has = of(record) ?? []
-    return wanted.every((one) => has.includes(one))
+    return wanted.every((one) => includesName(has, one))
   }
 }
 

@@ -3,6 +3,7 @@ import util, { inspect } from 'node:util'
 import debug from 'debug'
 import { type CallRef, type CancelScope, currentScope } from './cancel-scope.ts'
 import { InvalidArgument } from './errors.ts'
+import { visible, visibleLogText } from './escape-controls.ts'
 import { LogBook, MAX_LINE_TEXT } from './log-book.ts'
 import { PerActor } from './per-actor.ts'
 
@@ -124,7 +125,8 @@ function emit(level: Severity, area: string, message: string, details: readonly 
   book.write({ at, level, area, text: brief(text), ...(call === undefined ? {} : { call }) })
   const time = new Date(at).toISOString().slice(11, 23)
   const word = util.styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stderr })
-  write(`${time} ${word} ${who(actor.name, actor.id)} ${area}${showCall(call)}: ${text}`)
+  const source = `${who(actor.name, actor.id)} ${area}${showCall(call)}`
+  write(`${time} ${word} ${visible(source)}: ${visibleLogText(text)}`)
 }
 
 function who(name: string, id: string): string {

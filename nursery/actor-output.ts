@@ -1,5 +1,6 @@
 import type { Readable } from 'node:stream'
 import { InvalidArgument } from '../node/errors.ts'
+import { visible } from '../node/escape-controls.ts'
 import { areaLog } from '../node/log.ts'
 import type { StartMethod } from './start-method.ts'
 
@@ -34,8 +35,9 @@ export async function passOutput(
   stderr: Readable,
 ): Promise<void> {
   const log = areaLog('output')
+  const prefix = `[${visible(name)}]`
   const to = (stream: NodeJS.WriteStream) => async (lines: string[]) => {
-    const text = lines.map((line) => `[${name}] ${line}\n`).join('')
+    const text = lines.map((line) => `${prefix} ${line}\n`).join('')
     await new Promise<void>((left) => void stream.write(text, () => left()))
   }
   const [pass, passError] =

@@ -1,5 +1,6 @@
 import { type ActorEvent, MAX_EVENT_TEXT } from '../node/actor-events.ts'
 import type { ActorRef } from '../node/errors.ts'
+import { includesName } from '../node/input/names.ts'
 import { LOG_LEVELS, type LogLevel } from '../node/log.ts'
 import type { DiscoveryEvent } from '../discovery/events.ts'
 import { type LogLine, MAX_LINE_TEXT } from '../node/log-book.ts'
@@ -129,7 +130,7 @@ function isAboutOne(event: DiscoveryEvent, actors: readonly string[]): boolean {
 }
 
 export function isOneOf({ name, id }: ActorRef, actors: readonly string[]): boolean {
-  return actors.includes(name) || actors.includes(id)
+  return includesName(actors, name) || actors.includes(id)
 }
 
 /** The latest of them in the order of their times. */

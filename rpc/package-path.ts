@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { InvalidArgument } from '../node/errors.ts'
+import { decodeLoosely } from '../node/input/decode-text.ts'
 
 /** Where a module is, as any host that has its package can tell. */
 export interface PackagePath {
@@ -24,15 +25,15 @@ export function packageAround(
   from: string,
 ): { readonly folder: string; readonly name: string | undefined } | undefined {
   for (let folder = from; ; folder = dirname(folder)) {
-    const text = readText(join(folder, 'package.json'))
-    if (text !== undefined) return { folder, name: (JSON.parse(text) as { name?: string }).name }
+    const bytes = readText(join(folder, 'package.json'))
+    if (bytes !== undefined) return { folder, name: (JSON.parse(decodeLoosely(bytes)) as { name?: string }).name }
     if (dirname(folder) === folder) return undefined
   }
 }
 
-function readText(file: string): string | undefined {
+function readText(file: string): Uint8Array | undefined {
   try {
-    return readFileSync(file, 'utf8')
+    return readFileSync(file)
   } catch {
     return undefined
   }

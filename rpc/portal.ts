@@ -4,6 +4,7 @@ import { type CancelScope, currentScope } from '../node/cancel-scope.ts'
 import { checkOptions } from '../node/check-options.ts'
 import { noteInterrupted } from '../node/echoes.ts'
 import { Cancelled, GreenroomError, InvalidArgument } from '../node/errors.ts'
+import { filterByName } from '../node/input/names.ts'
 import { type TraceSpan, type Tracing, tracing } from '../node/tracing.ts'
 import { builtinId, isBuiltin } from './builtins.ts'
 import { CallGroup } from './call-group.ts'
@@ -206,12 +207,12 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     checkFunctionId(functionId)
     if (!Array.isArray(args)) throw new InvalidArgument(`args is a list, got ${inspect(args, { depth: 0 })}`)
     const known = await this.describe()
-    const found = known.find(({ id }) => id === functionId)
+    const [found] = filterByName(known, functionId, ({ id }) => id)
     if (found === undefined) throw unknownFunction(this.name, functionId, known)
     const as = this.#caller.self.name
     if (found.kind === 'stream')
-      return { kind: 'stream', items: this.stream(builtinId('stream'), functionId, as, ...args) }
-    return { kind: 'value', value: await this.#call(builtinId('call'), [functionId, as, ...args]) }
+      return { kind: 'stream', items: this.stream(builtinId('stream'), found.id, as, ...args) }
+    return { kind: 'value', value: await this.#call(builtinId('call'), [found.id, as, ...args]) }
   }
 
   /**

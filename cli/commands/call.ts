@@ -1,5 +1,6 @@
 import { inspect } from 'node:util'
 import { type FunctionDescription, type Portal, RemoteActorError } from '../../index.ts'
+import { filterByName } from '../../node/input/names.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { type LookOptions, lookInto, within } from '../look-into.ts'
@@ -28,7 +29,7 @@ export async function call(
   return await invokeIn(actor, functionId, args, options, 'value', async (outcome, output) => {
     const value = outcome.kind === 'value' ? outcome.value : undefined
     if (output.json) await output.document(toJson(value))
-    else if (value !== undefined) await output.line(showValue(value, false))
+    else if (value !== undefined) await output.line(printable(value, false))
   })
 }
 
@@ -40,11 +41,11 @@ export async function stream(
   options: CallCommandOptions,
 ): Promise<number> {
   let left = options.first ?? Number.POSITIVE_INFINITY
-  return await invokeIn(actor, functionId, args, options, 'stream', async (outcome, output) => {
+  return await invokeIn(actor, functionId, args, { ...options, follow: true }, 'stream', async (outcome, output) => {
     if (outcome.kind === 'value') return
     for await (const item of outcome.items) {
       if (output.json) await output.item(toJson(item))
-      else await output.line(showValue(item, true))
+      else await output.line(printable(item, true))
       if (--left <= 0) break
     }
   })
@@ -78,10 +79,16 @@ type Invoked = Awaited<ReturnType<Portal['invoke']>>
 /** Before anything runs. @throws CommandError `OTHER_KIND` */
 async function assertKind(portal: Portal, functionId: string, wanted: FunctionDescription['kind']): Promise<void> {
   const known = await portal.describe()
-  const kind = known.find(({ id }) => id === functionId)?.kind ?? wanted
+  const kind = filterByName(known, functionId, ({ id }) => id)[0]?.kind ?? wanted
   if (kind === wanted) return
   const [what, subcommand] = kind === 'stream' ? ['a stream', 'stream'] : ['no stream', 'call']
   throw new CommandError('OTHER_KIND', EXIT.usage, `${visible(functionId)} is ${what}: use 'greenroom ${subcommand}'`)
+}
+
+/** Text goes into a pipe or file unchanged. Its own last line break is the one that ends the printed line. */
+function printable(value: unknown, onOneLine: boolean): string {
+  if (typeof value !== 'string' || process.stdout.isTTY) return showValue(value, onOneLine)
+  return value.endsWith('\n') ? value.slice(0, -1) : value
 }
 
 /** A text as it is, harmless to a terminal; anything else as Node shows it. */
@@ -89,6 +96,7 @@ export function showValue(value: unknown, onOneLine: boolean): string {
   if (typeof value === 'string') return onOneLine ? visible(value) : value.split('\n').map(visible).join('\n')
   return inspect(value, {
     depth: SHOWN_DEPTH,
+    ...(process.stdout.isTTY ? {} : { maxStringLength: null, maxArrayLength: null }),
     colors: process.stdout.isTTY && process.env['NO_COLOR'] === undefined,
     breakLength: onOneLine ? Number.POSITIVE_INFINITY : 100,
     compact: onOneLine ? true : 3,

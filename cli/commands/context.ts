@@ -1,3 +1,5 @@
+import { isInvitation } from '../../node/input/find-invitation.ts'
+import { unquote } from '../../node/input/unquote.ts'
 import { CommandError } from '../command-error.ts'
 import { checkContextName, type Contexts, contextsFile, keepContexts, meshOf, readContexts } from '../contexts.ts'
 import { EXIT } from '../exit-code.ts'
@@ -40,8 +42,8 @@ export async function useContext(name: string, options: ContextOptions): Promise
 export async function addContext(name: string, target: string, options: ContextOptions): Promise<void> {
   checkContextName(name)
   const contexts = readContexts()
-  const given = (target === '-' ? await readInputLine() : target).trim()
-  const mesh = given.startsWith('greenroom:') ? await acceptedMesh(given) : given
+  const given = target === '-' ? await readInputLine() : unquote(target)
+  const mesh = isInvitation(given) ? await acceptedMesh(given) : given
   if (!/^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$/.test(mesh))
     throw new CommandError(
       'BAD_NAME',

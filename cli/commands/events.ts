@@ -1,4 +1,5 @@
 import type { MeshEvent } from '../../index.ts'
+import { includesName } from '../../node/input/names.ts'
 import { CommandError } from '../command-error.ts'
 import { type LookOptions, lookInto } from '../look-into.ts'
 import type { MeshSight } from '../mesh-sight.ts'
@@ -20,9 +21,11 @@ export interface EventsOptions extends LookOptions {
 export async function events(given: readonly string[], options: EventsOptions): Promise<number> {
   const { recent = RECENT_EVENTS, follow = false, type, timeout } = options
   return await lookInto(options, async (sight, output) => {
-    const names = new Set(sight.members().map(({ name }) => name))
+    const names = sight.members().map(({ name }) => name)
     // who is gone is nobody's name any more, and what became of it is what is asked for
-    const actors = given.map((one) => (names.has(one) || isGone(sight, one, follow) ? one : sight.member(one).id))
+    const actors = given.map((one) =>
+      includesName(names, one) || isGone(sight, one, follow) ? one : sight.member(one).id,
+    )
     // of what is remembered, those of one type are looked for among all
     const asked = follow || type === undefined ? recent : MOST_RECALLED
     const all = sight.observer.events({
@@ -43,7 +46,7 @@ export async function events(given: readonly string[], options: EventsOptions): 
     const known: MeshEvent[] = []
     for await (const event of all) if (isWanted(event)) known.push(event)
     // somebody has mistyped, perhaps: says who there is
-    if (known.length === 0) for (const one of given) if (!names.has(one)) sight.member(one)
+    if (known.length === 0) for (const one of given) if (!includesName(names, one)) sight.member(one)
     if (known.length === 0 && !output.json) output.note('nothing such is remembered')
     for (const event of known.slice(Math.max(0, known.length - recent))) await print(event)
   })

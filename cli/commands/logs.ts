@@ -1,5 +1,7 @@
 import { styleText } from 'node:util'
 import type { FindOptions, LogLine, LogLevel } from '../../index.ts'
+import { visibleLogText } from '../../node/escape-controls.ts'
+import { includesName } from '../../node/input/names.ts'
 import { findEach } from '../find-one.ts'
 import { type LookOptions, lookInto } from '../look-into.ts'
 import type { MeshSight } from '../mesh-sight.ts'
@@ -63,8 +65,8 @@ function chosen(sight: MeshSight, given: readonly string[]): FindOptions {
 /** Names hold for those of the name that start later as well; what is an id stays one. */
 function namesOf(sight: MeshSight, given: readonly string[]): { readonly actors?: readonly string[] } {
   if (given.length === 0) return {}
-  const names = new Set(sight.members().map(({ name }) => name))
-  return { actors: given.map((one) => (names.has(one) ? one : sight.member(one).id)) }
+  const names = sight.members().map(({ name }) => name)
+  return { actors: given.map((one) => (includesName(names, one) ? one : sight.member(one).id)) }
 }
 
 const COLOURS = { trace: 'gray', debug: 'cyan', info: 'green', warn: 'yellow', error: 'red' } as const
@@ -72,6 +74,5 @@ const COLOURS = { trace: 'gray', debug: 'cyan', info: 'green', warn: 'yellow', e
 function showLine({ at, level, actor, area, text, call }: LogLine): string {
   const word = styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stdout })
   const where = `${visible(actor.name)} (${shortId(actor.id)}) ${visible(area)}${call === undefined ? '' : ` [${visible(String(call.id))}]`}`
-  const [first = '', ...rest] = text.split('\n').map(visible)
-  return [`${showTime(at)} ${word} ${where}: ${first}`, ...rest.map((line) => `    ${line}`)].join('\n')
+  return `${showTime(at)} ${word} ${where}: ${visibleLogText(text)}`
 }

@@ -48,10 +48,10 @@ export function flatRows(model: MeshModel, choice: Choice): GridRow<ActorRow>[] 
 /** Whether its name, the end of its id, or what it says of itself has these letters in it. */
 export function matches({ member, vitals }: ActorView, filter: string): boolean {
   if (filter === '') return true
-  const wanted = filter.toLowerCase()
+  const wanted = filter.normalize().toLowerCase()
   const { name, tags, groups, modules, version } = member
   const said = [name, ...tags, ...groups, ...modules, version ?? '', vitals?.host ?? '']
-  return member.id.endsWith(filter) || said.some((text) => text.toLowerCase().includes(wanted))
+  return member.id.endsWith(filter) || said.some((text) => text.normalize().toLowerCase().includes(wanted))
 }
 
 type Compare = (a: ActorView, b: ActorView) => number

@@ -8,10 +8,10 @@ import { type Span, span, type Tone } from './line.ts'
 
 /** What happened, the latest first. */
 export function eventRows(model: MeshModel, filter: string): GridRow<MeshEvent>[] {
-  const wanted = filter.toLowerCase()
+  const wanted = filter.normalize().toLowerCase()
   return model.events
     .map((event) => ({ key: keyOf(event), value: event }))
-    .filter(({ value }) => wanted === '' || showEvent(value).toLowerCase().includes(wanted))
+    .filter(({ value }) => wanted === '' || showEvent(value).normalize().toLowerCase().includes(wanted))
     .toReversed()
 }
 
@@ -81,9 +81,9 @@ function toneOf(event: MeshEvent): Tone {
 
 /** Who is not there any more, the latest first. */
 export function goneRows(model: MeshModel, filter: string): GridRow<GoneView>[] {
-  const wanted = filter.toLowerCase()
+  const wanted = filter.normalize().toLowerCase()
   return model.gone
-    .filter(({ name, id, why }) => `${name} ${id} ${why}`.toLowerCase().includes(wanted))
+    .filter(({ name, id, why }) => `${name} ${id} ${why}`.normalize().toLowerCase().includes(wanted))
     .map((gone) => ({ key: `${gone.id} ${gone.at}`, value: gone }))
 }
 

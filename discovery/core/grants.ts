@@ -176,12 +176,12 @@ function partyOf(
 function add({ state, now }: Turn, office: Office, party: Party, { id, name, waited }: Omit<Want, 'fence'>): Claimant {
   const claimant: Claimant = { id, name, party, since: now - waited, fence: undefined, over: undefined }
   party.claims.set(id, claimant)
-  const entry = office.names.get(name) ?? { holder: undefined, line: [] }
+  const entry = office.names.get(keyOf(name)) ?? { holder: undefined, line: [] }
   if (office.size >= state.limits.claims) claimant.over = 'claims'
   else if (entry.line.length >= state.limits.claimLine) claimant.over = 'claimLine'
   if (claimant.over !== undefined) return claimant
   office.size++
-  office.names.set(name, entry)
+  office.names.set(keyOf(name), entry)
   const behind = entry.line.findIndex((other) => other.since > claimant.since)
   entry.line.splice(behind === -1 ? entry.line.length : behind, 0, claimant)
   return claimant
@@ -189,7 +189,7 @@ function add({ state, now }: Turn, office: Office, party: Party, { id, name, wai
 
 /** A holder tells an arbiter that does not know it what it holds: the higher fence wins. */
 function assertAgain(turn: Turn, office: Office, claimant: Claimant, fence: Fence, told: Set<Party>): void {
-  const entry = office.names.get(claimant.name)
+  const entry = office.names.get(keyOf(claimant.name))
   if (entry === undefined) return
   const { holder } = entry
   if (holder?.fence !== undefined && compareFences(fence, holder.fence) <= 0) {
@@ -207,11 +207,11 @@ function assertAgain(turn: Turn, office: Office, claimant: Claimant, fence: Fenc
 
 /** Grants a free name to whoever has waited longest. */
 function advance({ now }: Turn, office: Office, name: string, told: Set<Party>): void {
-  const entry = office.names.get(name)
+  const entry = office.names.get(keyOf(name))
   if (entry === undefined || entry.holder !== undefined) return
   const [next] = entry.line
   if (next === undefined) {
-    office.names.delete(name)
+    office.names.delete(keyOf(name))
     return
   }
   if (now < office.openAt) return
@@ -244,7 +244,7 @@ function remove(turn: Turn, office: Office, party: Party, told: Set<Party>): voi
 
 function vacate(office: Office, claimant: Claimant): void {
   office.size--
-  const entry = office.names.get(claimant.name)
+  const entry = office.names.get(keyOf(claimant.name))
   if (entry === undefined) return
   if (entry.holder === claimant) entry.holder = undefined
   else leaveLine(entry, claimant)
@@ -258,7 +258,7 @@ function leaveLine({ line }: Entry, claimant: Claimant): void {
 function answer(office: Office, party: Party): Reply {
   const answers = [...party.claims.values()].map((claimant): Answer => {
     const { id, fence, over } = claimant
-    const holder = office.names.get(claimant.name)?.holder?.party.actor ?? null
+    const holder = office.names.get(keyOf(claimant.name))?.holder?.party.actor ?? null
     if (over === 'lost') return { id, outcome: over, holder }
     if (over !== undefined) return { id, outcome: 'full', limit: over }
     return fence === undefined ? { id, outcome: 'waits', holder } : { id, outcome: 'held', fence }
@@ -276,4 +276,9 @@ function armNext(turn: Turn, office: Office): void {
   let next = turn.now < office.openAt ? office.openAt : Infinity
   for (const party of office.parties.values()) next = Math.min(next, expiryOf(turn, party))
   if (next < Infinity) arm(turn, 'office', next)
+}
+
+/** Names that differ only in Unicode normalisation are one lock. */
+function keyOf(name: string): string {
+  return name.normalize()
 }

@@ -21,6 +21,7 @@ export class Members {
   readonly buckets = new Buckets()
   readonly #all = new Map<string, Member>()
   readonly #children = new Multimap<Member>()
+  // Names and groups are keyed in Unicode NFC, so that look-ups match either spelling of an accent.
   readonly #names = new Multimap<Member>()
   readonly #groups = new Multimap<Member>()
   readonly #roots = new Map<string, Member>()
@@ -58,11 +59,11 @@ export class Members {
   }
 
   named(name: string): Iterable<Member> {
-    return this.#names.get(name)
+    return this.#names.get(name.normalize())
   }
 
   grouped(group: string): Iterable<Member> {
-    return this.#groups.get(group)
+    return this.#groups.get(group.normalize())
   }
 
   /** Those that do not show, in the order in which they were hidden. */
@@ -118,8 +119,8 @@ export class Members {
     const { record, signed } = member.known
     this.#hidden.delete(record.peerId)
     this.buckets.show(member, hashVersion(record.peerId, record, signed.signature))
-    this.#names.add(record.name, member)
-    for (const group of record.meta.groups ?? []) this.#groups.add(group, member)
+    this.#names.add(record.name.normalize(), member)
+    for (const group of record.meta.groups ?? []) this.#groups.add(group.normalize(), member)
     if (record.parent === undefined) this.#roots.set(record.peerId, member)
   }
 
@@ -128,8 +129,8 @@ export class Members {
     member.hiddenAt = now
     this.#hidden.set(record.peerId, member)
     this.buckets.hide(member)
-    this.#names.delete(record.name, member)
-    for (const group of record.meta.groups ?? []) this.#groups.delete(group, member)
+    this.#names.delete(record.name.normalize(), member)
+    for (const group of record.meta.groups ?? []) this.#groups.delete(group.normalize(), member)
     if (record.parent === undefined) this.#roots.delete(record.peerId)
   }
 

@@ -4,15 +4,19 @@ import { InvalidArgument } from '../errors.ts'
  * Decodes a text file or piped text: UTF-8 or UTF-16 of either byte order. A byte order mark is dropped, line ends are kept.
  *
  * @param source names the input in the error, such as a path or `the standard input`
- * @param partial whether more bytes may follow, so that a character cut off at the end is no error
  * @throws InvalidArgument for any other encoding: guessing a code page would silently change letters
  */
-export function decodeText(bytes: Uint8Array, source: string, partial = false): string {
+export function decodeText(bytes: Uint8Array, source: string): string {
   try {
-    return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes, { stream: partial })
+    return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes)
   } catch (cause) {
     throw new InvalidArgument(`${source} is not valid UTF-8 or UTF-16 text: save it with the encoding UTF-8`, { cause })
   }
+}
+
+/** Decodes text of which only the ASCII matters, such as a mail with an invitation: invalid bytes become U+FFFD. */
+export function decodeLoosely(bytes: Uint8Array): string {
+  return new TextDecoder(encodingOf(bytes)).decode(bytes)
 }
 
 function encodingOf([first, second]: Uint8Array): string {

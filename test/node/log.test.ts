@@ -57,7 +57,7 @@ describe('a line', () => {
 
   test('details follow the message, errors with their stack', () => {
     areaLog('rpc').error('failed', { port: 1 }, 'why', new RangeError('boom'))
-    expect(lines[0]).toContain('failed { port: 1 } why RangeError: boom\n    at ')
+    expect(lines[0]).toContain('failed { port: 1 } why RangeError: boom\n        at ')
   })
 
   test('no detail makes it throw', () => {

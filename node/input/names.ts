@@ -1,0 +1,26 @@
+/** Whether two names are equal up to Unicode normalisation: `é` may be one character, or `e` and a combining accent. */
+export function sameName(a: string, b: string): boolean {
+  return a === b || a.normalize() === b.normalize()
+}
+
+/** Whether a list has a name, up to Unicode normalisation. */
+export function includesName(names: readonly string[] | undefined, name: string): boolean {
+  return names?.some((other) => sameName(other, name)) === true
+}
+
+/** The items with a name. An exact match wins, so that two names which differ in normalisation can each be chosen. */
+export function filterByName<T>(items: readonly T[], name: string, nameOf: (item: T) => string): T[] {
+  const exact = items.filter((item) => nameOf(item) === name)
+  return exact.length > 0 ? exact : items.filter((item) => sameName(nameOf(item), name))
+}
+
+/** For names that must match exactly: says how `name` differs from one that looks the same, if there is one. */
+export function describeLookalike(name: string, names: readonly string[]): string | undefined {
+  const other = names.includes(name) ? undefined : names.find((one) => sameName(one, name))
+  if (other === undefined) return undefined
+  return `'${spell(name)}' and '${spell(other)}' differ only in Unicode normalisation`
+}
+
+function spell(name: string): string {
+  return name.replaceAll(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
+}
