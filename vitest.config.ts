@@ -14,6 +14,7 @@ const limit = 60_000
 export default defineConfig({
   test: {
     pool: 'forks',
+    globalSetup: 'test/support/global-setup.ts',
     testTimeout: limit,
     hookTimeout: limit,
     retry: 0,

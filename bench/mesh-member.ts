@@ -28,7 +28,7 @@ export class MeshMember {
   static async start(name: string, runtimeDir: string): Promise<MeshMember> {
     const child = fork(file, [name], {
       execArgv: [],
-      env: { ...process.env, XDG_RUNTIME_DIR: runtimeDir },
+      env: { ...process.env, XDG_RUNTIME_DIR: runtimeDir, XDG_STATE_HOME: runtimeDir },
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     })
     const member = new MeshMember(name, child)

@@ -44,6 +44,8 @@ export interface UpReport {
   readonly id: string
   readonly mesh: string
   readonly pid: number
+  /** Whether this start made a new mesh, because the machine had no secret for that name. */
+  readonly founded: boolean
   /** Where it listens, for others to reach. */
   readonly addresses: readonly string[]
   /** Where Prometheus reads its metrics; missing when they are not served. */
@@ -59,11 +61,11 @@ export async function up(options: UpOptions): Promise<void> {
     throw new CommandError('BAD_OPTION', EXIT.usage, '--max-actors limits what --allow-spawn allows: give that as well')
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
-  const { pid, logFile } = await hostPeerOf(mesh)
+  const { pid, logFile, hasSecret } = await hostPeerOf(mesh)
   if (pid !== undefined)
     throw new GreenroomError('ALREADY_UP', `process ${pid} is the peer of this host in mesh '${mesh}' already`)
   if (options.detach === true) await upInBackground(mesh, logFile, invitation, options.json === true)
-  else await upHere(mesh, options)
+  else await upHere(mesh, !hasSecret, options)
 }
 
 /** What the shell or a context in use names gives way to an invitation; what stands beside it does not. */
@@ -72,16 +74,17 @@ async function joinFirst(invitation: string, options: MeshChoice): Promise<strin
   return (await acceptInvitation(invitation, isNamed ? { mesh: chooseMesh(options) } : {})).mesh
 }
 
-async function upHere(mesh: string, options: UpOptions): Promise<void> {
+async function upHere(mesh: string, founded: boolean, options: UpOptions): Promise<void> {
   const main = async (): Promise<void> => {
     const { name, id, addresses, signal, metricsUrl } = currentActor()
     const open = addresses.filter((one) => !one.startsWith('/unix/'))
     const metrics = metricsUrl === undefined ? {} : { metrics: metricsUrl }
-    const report: UpReport = { name, id, mesh, pid: process.pid, addresses: open, ...metrics }
+    const report: UpReport = { name, id, mesh, pid: process.pid, founded, addresses: open, ...metrics }
     if (options.json === true) await openOutput(true).document(report)
     else {
       console.log(`${name} is up in mesh '${mesh}', process ${process.pid}, and listens on:`)
       for (const address of open) console.log(`  ${address}`)
+      console.log(describeOrigin(report, options.join !== undefined))
       if (metricsUrl !== undefined) console.log(`metrics are at ${metricsUrl}`)
       if (options.allowSpawn !== undefined) console.log('it starts actors for others of the mesh')
     }
@@ -102,6 +105,11 @@ async function upHere(mesh: string, options: UpOptions): Promise<void> {
     ...(options.allowSpawn === undefined ? {} : { allowSpawn: hosting(options) }),
     profile: options.profile,
   })
+}
+
+function describeOrigin({ mesh, founded }: UpReport, isInvited: boolean): string {
+  if (founded) return `founded a new mesh '${mesh}': 'greenroom invite --mesh ${mesh}' lets other machines join`
+  return isInvited ? `joined mesh '${mesh}' by invitation` : `rejoined mesh '${mesh}' with this machine's secret`
 }
 
 function hosting({ allowSpawn, maxActors, maxActorsPerPeer }: UpOptions): HostingOptions {
@@ -153,7 +161,7 @@ async function upInBackground(
     if (json) await openOutput(true).document(report)
     else
       console.log(
-        `process ${child.pid} is the peer of this host in mesh '${mesh}': 'greenroom leave --mesh ${mesh}' ends it`,
+        `process ${child.pid} is the peer of this host in mesh '${mesh}': 'greenroom leave --mesh ${mesh}' ends it\n${describeOrigin(report, invitation !== undefined)}`,
       )
   } finally {
     clearTimeout(late)

@@ -1,7 +1,7 @@
 import { createHash, createHmac, hkdfSync, randomBytes, timingSafeEqual } from 'node:crypto'
 import { GreenroomError, InvalidArgument } from '../node/errors.ts'
 import { decode, encode } from '../rpc/codec.ts'
-import { isMeshName } from './rendezvous.ts'
+import { isMeshName } from './mesh-paths.ts'
 
 /** Addresses that one invitation holds. */
 export const MAX_INVITATION_ADDRESSES = 16

@@ -1,9 +1,9 @@
-import { constants } from 'node:fs'
-import { mkdir, open, readdir, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { constants, existsSync } from 'node:fs'
+import { access, open, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { GreenroomError } from '../node/errors.ts'
 import { checkLimits, type Grant, isGenuine, newGrant } from './invitation.ts'
-import { codeOf, openPrivateDirectory } from './private-files.ts'
+import { codeOf, isDenied, namesIn, openPrivateDirectory, syncDirectory } from './private-files.ts'
 
 /** Counted invitations of one mesh that this machine keeps count of at a time. */
 export const MAX_COUNTED_INVITATIONS = 256
@@ -24,21 +24,22 @@ export type Refusal = string
  *
  * Whoever has the mesh secret can tell a genuine one by its MAC (HMAC, RFC 2104), so nothing is kept of those that are
  * not counted. Of a counted one there is a directory with a file for each use, which its maker creates exclusively:
- * several roots of a machine never let in more than it says.
+ * several roots of a machine never let in more than it says. The directory is kept in the state directory, which survives a
+ * reboot, and in the runtime directory, where the first release counts.
  */
 export class Invitations {
   readonly #mesh: string
   readonly #secret: () => Uint8Array
-  readonly #directory: string
+  readonly #directories: readonly string[]
 
   /**
    * @param secret the newest of the mesh
-   * @param directory of the mesh, private to this user
+   * @param folders of the mesh, private to this user
    */
-  constructor(mesh: string, secret: () => Uint8Array, directory: string) {
+  constructor(mesh: string, secret: () => Uint8Array, ...folders: string[]) {
     this.#mesh = mesh
     this.#secret = secret
-    this.#directory = join(directory, 'invitations')
+    this.#directories = folders.map((folder) => join(folder, 'invitations'))
   }
 
   /**
@@ -50,9 +51,8 @@ export class Invitations {
     const expires = expiresInMs === undefined ? undefined : Date.now() + Math.ceil(expiresInMs)
     const grant = newGrant(this.#secret(), this.#mesh, { expires, uses })
     if (uses === undefined) return grant
-    await openPrivateDirectory(this.#directory)
     await this.#makeRoom()
-    await mkdir(this.#placeOf(grant), { mode: 0o700 })
+    await this.#open(nameOf(grant))
     return grant
   }
 
@@ -62,43 +62,90 @@ export class Invitations {
       return 'it is not one of this mesh, or from before the secret of the mesh was changed: ask for a new one'
     if (grant.expires !== undefined && Date.now() >= grant.expires)
       return `it expired at ${new Date(grant.expires).toISOString()}: ask for a new one`
-    return grant.uses === undefined ? undefined : await this.#count(this.#placeOf(grant), grant.uses, peer)
+    return grant.uses === undefined ? undefined : await this.#count(nameOf(grant), grant.uses, peer)
   }
 
-  async #count(place: string, uses: number, peer: string): Promise<Refusal | undefined> {
-    try {
-      const used = await readdir(place)
-      if (used.includes(peer)) return undefined
-      for (let use = used.length; use < uses; use++) {
-        // the number is taken first: two roots that count at the same moment must not both take the last one
-        if (!(await createNew(join(place, `.${use}`)))) continue
-        await createNew(join(place, peer))
-        return undefined
-      }
-      return `it was used ${uses === 1 ? 'already' : `${uses} times already, as often as it may be`}: ask for a new one`
-    } catch (error) {
-      if (codeOf(error) === 'ENOENT') return 'its uses are counted on the machine that made it: join by that one'
-      throw error
+  /** Copies the counts of open invitations to the folders that lack them. */
+  async synchronize(): Promise<void> {
+    for (const name of await this.#list()) {
+      if (hasExpired(name)) continue
+      const used = await this.#list(name)
+      for (const place of await this.#open(name))
+        for (const file of used.difference(new Set(await namesIn(place)))) await createNew(join(place, file))
     }
   }
 
-  #placeOf({ id, expires, uses }: Grant): string {
-    return join(this.#directory, `${id}.${expires ?? 0}.${uses}`)
+  async #count(name: string, uses: number, peer: string): Promise<Refusal | undefined> {
+    if (!this.#directories.some((directory) => existsSync(join(directory, name))))
+      return 'its uses are counted on the machine that made it: join by that one'
+    const used = await this.#list(name)
+    if (used.has(peer)) return undefined
+    const places = await this.#open(name)
+    for (let use = 0; use < uses; use++) {
+      // The number is taken first, so two roots that count at the same moment cannot both take the last one.
+      if (used.has(`.${use}`) || !(await createInAll(places, `.${use}`))) continue
+      await createInAll(places, peer)
+      for (const place of places) await syncDirectory(place)
+      return undefined
+    }
+    return `it was used ${uses === 1 ? 'already' : `${uses} times already, as often as it may be`}: ask for a new one`
+  }
+
+  /** Creates an invitation's directory in each writable folder, and returns their paths. */
+  async #open(name: string): Promise<string[]> {
+    const places: string[] = []
+    for (const place of this.#directories.map((directory) => join(directory, name))) {
+      try {
+        await openPrivateDirectory(dirname(place))
+        await access(await openPrivateDirectory(place), constants.W_OK)
+        places.push(place)
+      } catch (error) {
+        const isLastChance = places.length === 0 && dirname(place) === this.#directories.at(-1)
+        if (isLastChance || !isDenied(error)) throw error
+      }
+    }
+    return places
+  }
+
+  /** The invitations of all folders, or the files of one invitation. */
+  async #list(name = ''): Promise<Set<string>> {
+    const lists = await Promise.all(this.#directories.map(async (directory) => await namesIn(join(directory, name))))
+    return new Set(lists.flat())
   }
 
   async #makeRoom(): Promise<void> {
-    const names = await readdir(this.#directory)
-    const over = names.filter((name) => {
-      const expires = Number(name.split('.')[1])
-      return expires > 0 && expires < Date.now()
-    })
-    for (const name of over) await rm(join(this.#directory, name), { recursive: true, force: true })
-    if (names.length - over.length < MAX_COUNTED_INVITATIONS) return
+    const names = await this.#list()
+    for (const name of names) {
+      // A used-up invitation stays while there is room, so that its holder is told why it is refused.
+      if (!hasExpired(name) && !(names.size >= MAX_COUNTED_INVITATIONS && (await this.#isUsedUp(name)))) continue
+      for (const directory of this.#directories) await rm(join(directory, name), { recursive: true, force: true })
+      names.delete(name)
+    }
+    if (names.size < MAX_COUNTED_INVITATIONS) return
     throw new GreenroomError(
       'TOO_MANY_INVITATIONS',
-      `${names.length - over.length} counted invitations of mesh '${this.#mesh}' are open: remove some of ${this.#directory}, or give new ones an end`,
+      `${names.size} counted invitations of mesh '${this.#mesh}' are open: remove some from ${this.#directories.join(' and ')}, and give new ones an expiry`,
     )
   }
+
+  async #isUsedUp(name: string): Promise<boolean> {
+    return [...(await this.#list(name))].filter((file) => file.startsWith('.')).length >= Number(name.split('.')[2])
+  }
+}
+
+function nameOf({ id, expires, uses }: Grant): string {
+  return `${id}.${expires ?? 0}.${uses}`
+}
+
+function hasExpired(name: string): boolean {
+  const expires = Number(name.split('.')[1])
+  return expires > 0 && expires <= Date.now()
+}
+
+/** Creates a file in each directory in turn. Returns false as soon as one has it already. */
+async function createInAll(directories: readonly string[], name: string): Promise<boolean> {
+  for (const directory of directories) if (!(await createNew(join(directory, name)))) return false
+  return true
 }
 
 /** Gives whether the file was not there before. */

@@ -1,9 +1,8 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { stateDirectory } from './membership.ts'
-import { runtimeDirectory } from './private-files.ts'
-import { isRunning } from './process-life.ts'
-import { isMeshName } from './rendezvous.ts'
+import { isRunning, runtimeDirectory, userDirectory } from '../node/platform.ts'
+import { isFounder, readMembership } from './membership.ts'
+import { isMeshName, meshPaths, meshStateDirectory } from './mesh-paths.ts'
 import { readEntry, rendezvousLimits } from './rendezvous-entry.ts'
 
 /** Meshes that are told of. */
@@ -14,12 +13,14 @@ export interface KnownMesh {
   readonly name: string
   /** Whether this machine has joined it by an invitation. */
   readonly joined: boolean
+  /** True if this machine has saved the mesh without an invitation: it founded it, or was given its secret. */
+  readonly founded?: boolean
   /** How many programs of it run on this machine. */
   readonly programs: number
 }
 
 /**
- * The meshes that this user has joined on this machine, or that programs run of here; by name, at most 1,000. Nothing is
+ * The meshes that this user has founded or joined on this machine, or that programs run of here; by name, at most 1,000. Nothing is
  * made and nobody is asked.
  *
  * @example
@@ -28,27 +29,29 @@ export interface KnownMesh {
  * ```
  */
 export async function knownMeshes(): Promise<KnownMesh[]> {
-  const running = join(runtimeDirectory(), `greenroom-${process.getuid?.() ?? 'user'}`)
-  const memberships = (await namesIn(join(stateDirectory(), 'greenroom')))
-    .filter((file) => /^[^.][^/]*\.json$/.test(file) && !file.endsWith('.ledger.json'))
-    .map((file) => file.slice(0, -'.json'.length))
-  const joined = new Set(memberships)
-  const names = [...new Set([...joined, ...(await namesIn(running))])].filter(isMeshName).toSorted()
-  return await Promise.all(
-    names.slice(0, MAX_KNOWN_MESHES).map(async (name) => ({
-      name,
-      joined: joined.has(name),
-      programs: await countPrograms(join(running, name, 'roots')),
-    })),
-  )
+  const saved = (await namesIn(meshStateDirectory()))
+    .filter((file) => /\.(json|member)$/.test(file) && !file.endsWith('.ledger.json'))
+    .map((file) => file.slice(0, file.lastIndexOf('.')))
+  const names = new Set([...saved, ...(await namesIn(userDirectory(runtimeDirectory())))])
+  const meshes: KnownMesh[] = []
+  for (const name of [...names].filter(isMeshName).toSorted().slice(0, MAX_KNOWN_MESHES)) {
+    // A damaged file is reported when the mesh is opened.
+    const membership = await readMembership(name).catch(() => undefined)
+    const founded = membership !== undefined && isFounder(membership)
+    meshes.push({ name, joined: saved.includes(name) && !founded, founded, programs: await countPrograms(name) })
+  }
+  return meshes
 }
 
-async function countPrograms(roots: string): Promise<number> {
-  const files = (await namesIn(roots)).filter((file) => file.endsWith('.json'))
-  const alive = await Promise.all(
-    files.slice(0, rendezvousLimits.entries).map(async (file) => await isAlive(join(roots, file), file)),
-  )
-  return alive.filter(Boolean).length
+async function countPrograms(mesh: string): Promise<number> {
+  const { runtime, running } = meshPaths(mesh)
+  const alive = new Set<string>()
+  for (const roots of [join(runtime, 'roots'), join(running, 'roots')]) {
+    const files = (await namesIn(roots)).filter((file) => file.endsWith('.json') && !alive.has(file))
+    for (const file of files.slice(0, rendezvousLimits.entries))
+      if (await isAlive(join(roots, file), file)) alive.add(file)
+  }
+  return alive.size
 }
 
 async function isAlive(path: string, file: string): Promise<boolean> {

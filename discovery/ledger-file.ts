@@ -1,4 +1,5 @@
 import { describeError, GreenroomError } from '../node/errors.ts'
+import { decodeText } from '../node/input/decode-text.ts'
 import { areaLog } from '../node/log.ts'
 import { type SignedBan, openBan } from './ban.ts'
 import { type FormerSecret, Ledger, type LedgerContent, MAX_FORMER_SECRETS, type Sighting } from './ledger.ts'
@@ -14,11 +15,11 @@ export async function readLedger(path: string, mesh: string): Promise<Ledger | u
   const bytes = await readPrivateFile(path, MAX_LEDGER_FILE_BYTES)
   if (bytes === undefined) return undefined
   try {
-    return new Ledger(mesh, contentOf(JSON.parse(Buffer.from(bytes).toString()), mesh))
+    return new Ledger(mesh, contentOf(JSON.parse(decodeText(bytes, path)), mesh))
   } catch (cause) {
     throw new GreenroomError(
       'RENDEZVOUS_UNUSABLE',
-      `${path} cannot be read (${describeError(cause)}): delete it when no program of mesh '${mesh}' runs here, which forgets bans, and join again`,
+      `${path} cannot be read (${describeError(cause)}): it holds the secrets and bans of mesh '${mesh}', so restore it from a backup, or move it aside to learn the bans again from other members`,
       { cause },
     )
   }
@@ -30,15 +31,21 @@ export async function keepLedger(path: string, ledger: Ledger): Promise<boolean>
     areaLog('discovery').warn(`a ledger is written anew: ${describeError(error)}`)
     return undefined
   })
+  const news = there !== undefined && mergeLedger(ledger, there)
+  await replacePrivateFile(path, JSON.stringify(textOf(ledger.content)))
+  return news
+}
+
+/** Adds the bans and the rotation of a stored ledger. Returns whether anything was new. */
+export function mergeLedger(ledger: Ledger, there: Ledger): boolean {
   let news = false
-  for (const word of there?.words ?? []) if (ledger.mergeBan(word)) news = true
-  if (there?.rotation !== undefined) {
+  for (const word of there.words) if (ledger.mergeBan(word)) news = true
+  if (there.rotation !== undefined) {
     const { rotation } = there
     // what is in a private directory of this user is as good as what was heard by itself
     const merged = ledger.mergeRotation(rotation, { id: rotation.rotation.by.id, hasNewest: true }, Date.now(), true)
     if (merged === 'taken' || ledger.follow(there, Date.now())) news = true
   }
-  await replacePrivateFile(path, JSON.stringify(textOf(ledger.content)))
   return news
 }
 

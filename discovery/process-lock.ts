@@ -1,7 +1,7 @@
-import { link, open, unlink } from 'node:fs/promises'
+import { link, open, stat, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { isSameProcess, ownStartTime } from '../node/platform.ts'
 import { codeOf, readPrivateFile, temporaryName } from './private-files.ts'
-import { isRunning, startTimeOf } from './process-life.ts'
 
 /** Bytes of a lock file. */
 const MAX_LOCK_BYTES = 256
@@ -23,7 +23,7 @@ const held = new Set<string>()
  * gone is taken over. The processes have to see each other's pids: one machine, one pid namespace.
  */
 export async function lockForProcess(path: string): Promise<ProcessLock | number> {
-  const text = JSON.stringify({ pid: process.pid, startedAt: startTimeOf(process.pid) })
+  const text = JSON.stringify({ pid: process.pid, startedAt: ownStartTime() })
   const temporary = join(dirname(path), temporaryName())
   const handle = await open(temporary, 'wx', 0o600)
   try {
@@ -42,15 +42,32 @@ export async function lockForProcess(path: string): Promise<ProcessLock | number
         if (codeOf(error) !== 'EEXIST') throw error
       }
       const there = await read(path)
-      const owner = ownerOf(there)
-      const here = owner?.pid === process.pid && owner.startedAt === startTimeOf(process.pid)
-      if (owner !== undefined && (here ? held.has(path) : isRunning(owner.pid, owner.startedAt))) return owner.pid
+      const owner = await lockHolder(path)
+      const here = owner?.pid === process.pid && owner.startedAt === ownStartTime()
+      if (owner !== undefined && (!here || held.has(path))) return owner.pid
       if ((await read(path)) === there) await unlink(path).catch(() => {})
     }
     return ownerOf(await read(path))?.pid ?? 0
   } finally {
     await unlink(temporary)
   }
+}
+
+/** The running process that holds a lock. */
+export interface LockHolder {
+  readonly pid: number
+  readonly startedAt: string | null
+  /** False if the system cannot rule out that the pid was reused. */
+  readonly isVerified: boolean
+}
+
+/** Reads who holds a lock; undefined if there is none or its process is gone. */
+export async function lockHolder(path: string): Promise<LockHolder | undefined> {
+  const owner = ownerOf(await read(path))
+  const file = await stat(path).catch(() => undefined)
+  if (owner === undefined || file === undefined) return undefined
+  const isSame = isSameProcess(owner.pid, owner.startedAt, file.mtimeMs)
+  return isSame === false ? undefined : { ...owner, isVerified: isSame === true }
 }
 
 async function release(path: string, text: string): Promise<void> {

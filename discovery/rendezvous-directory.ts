@@ -1,84 +1,44 @@
-import { createHash } from 'node:crypto'
 import { constants } from 'node:fs'
-import { link, open, readdir, rename, rm, unlink } from 'node:fs/promises'
-import { join } from 'node:path'
+import { link, open, readdir, unlink } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { GreenroomError, InvalidArgument } from '../node/errors.ts'
-import type { KeyStore } from '../node/identity.ts'
-import { isRunning, startTimeOf } from './process-life.ts'
+import { isRunning, ownStartTime } from '../node/platform.ts'
 import {
   clearTemporaryFiles,
   codeOf,
-  keepOnce,
-  readPrivateFile,
-  replacePrivateFile,
+  namesIn,
+  openPrivateDirectory,
+  renameOver,
   temporaryName,
 } from './private-files.ts'
 import { type Announcement, type Entry, readEntry, rendezvousLimits } from './rendezvous-entry.ts'
-import { watchEntries } from './watch-entries.ts'
 
-/** The file in it that holds the mesh's secret. */
-export const SECRET_FILE = 'secret'
-
-/** The private directory in which one user's programs of one mesh name find each other on one machine. */
-export interface Rendezvous {
-  /** 32 bytes that every program of this mesh has, and no other user; as it was kept when this was opened. */
-  readonly secret: Uint8Array
-  /** Where it is. */
-  readonly directory: string
-  /**
-   * Makes this root findable, or changes what is said of it. Announce first and read `entries` then: of two programs
-   * that start at the same moment at least one sees the other.
-   *
-   * @throws GreenroomError `IDENTITY_IN_USE` when another running process has announced this peer id
-   */
-  announce(announcement: Announcement): Promise<void>
-  /** The other running roots. What is left of programs that are gone, and files that are no entries, is removed. */
-  entries(): Promise<Entry[]>
-  /**
-   * Calls back with the entries whenever they have changed, at once for the first time; gives the function that stops
-   * it.
-   */
-  watch(onChange: (entries: Entry[]) => void): () => void
-  /**
-   * Removes the entry of a root that refused a dial. A live program that is wronged by this announces itself again
-   * while it watches. An entry that was changed since `entries` gave it out stays.
-   */
-  forget(peerId: string): Promise<void>
-  /** Where the identity of an actor's name is kept, from one start to the next. */
-  keyFor(name: string): KeyStore
-  /** Keeps another secret from now on. */
-  keepSecret(secret: Uint8Array): Promise<void>
-  /** Removes the directory with all that is kept in it; nothing of the mesh may be running here. */
-  discard(): Promise<void>
-  /** Stops watching and takes the own entry away. */
-  close(): Promise<void>
+/**
+ * Creates a rendezvous folder, its parent and its `roots/`, or checks that they are private.
+ *
+ * @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE`
+ */
+export async function openRendezvousFolder(folder: string): Promise<void> {
+  for (const path of [dirname(folder), folder, join(folder, 'roots')]) await openPrivateDirectory(path)
+  await clearTemporaryFiles(folder, await readdir(folder))
 }
 
-/** That directory, once it is known to be private. */
-export class RendezvousDirectory implements Rendezvous {
-  readonly directory: string
-  readonly secret: Uint8Array
-  readonly #roots: string
-  readonly #keys: string
-  readonly #rescan: number
+/** One folder of a `Rendezvous`, with a file for each running root. */
+export class RendezvousDirectory {
+  readonly roots: string
   /** Own entries by peer id, as they were announced. */
   readonly #own = new Map<string, string>()
   /** By peer id: the text in which an entry was last given out. */
   readonly #seen = new Map<string, string>()
-  readonly #watches = new Set<() => void>()
   /** The last write under way; never rejects. */
   #writing: Promise<void> = Promise.resolve()
 
-  constructor(directory: string, roots: string, keys: string, secret: Uint8Array, rescan: number) {
-    this.directory = directory
-    this.#roots = roots
-    this.#keys = keys
-    this.secret = secret
-    this.#rescan = rescan
+  constructor(folder: string) {
+    this.roots = join(folder, 'roots')
   }
 
   async announce({ peerId, addrs, name }: Announcement): Promise<void> {
-    const entry: Entry = { peerId, pid: process.pid, startedAt: startTimeOf(process.pid), addrs: [...addrs], name }
+    const entry: Entry = { peerId, pid: process.pid, startedAt: ownStartTime(), addrs: [...addrs], name }
     const text = JSON.stringify(entry)
     if (readEntry(text, peerId) === undefined || text.length > rendezvousLimits.entryBytes) {
       throw new InvalidArgument(
@@ -91,6 +51,8 @@ export class RendezvousDirectory implements Rendezvous {
       try {
         await this.#write(peerId, text, before !== undefined)
       } catch (error) {
+        // A cleaner removed the folder. The next rescan writes the entry.
+        if (codeOf(error) === 'ENOENT') return
         if (before === undefined) this.#own.delete(peerId)
         else this.#own.set(peerId, before)
         throw error
@@ -100,8 +62,8 @@ export class RendezvousDirectory implements Rendezvous {
 
   async entries(): Promise<Entry[]> {
     const found: Entry[] = []
-    const names = (await readdir(this.#roots)).sort()
-    await clearTemporaryFiles(this.#roots, names)
+    const names = (await namesIn(this.roots)).sort()
+    await clearTemporaryFiles(this.roots, names)
     for (const name of names.slice(0, rendezvousLimits.entries)) {
       if (name.startsWith('.') || !name.endsWith('.json')) continue
       const peerId = name.slice(0, -'.json'.length)
@@ -109,7 +71,9 @@ export class RendezvousDirectory implements Rendezvous {
       const text = await this.#read(peerId)
       if (text === undefined) continue
       const entry = readEntry(text, peerId)
-      if (entry === undefined || !isRunning(entry.pid, entry.startedAt)) {
+      // Start times are costly outside Linux, so each entry's is compared once.
+      const isChecked = this.#seen.get(peerId) === text
+      if (entry === undefined || !isRunning(entry.pid, isChecked ? null : entry.startedAt)) {
         await this.#remove(peerId, text)
         continue
       }
@@ -122,51 +86,13 @@ export class RendezvousDirectory implements Rendezvous {
     return found
   }
 
-  watch(onChange: (entries: Entry[]) => void): () => void {
-    let last: string | undefined
-    const read = async (): Promise<Entry[]> => {
-      await this.#inTurn(async () => await this.#restore())
-      return await this.entries()
-    }
-    const unwatch = watchEntries(this.#roots, this.#rescan, read, (entries) => {
-      const now = JSON.stringify(entries)
-      if (now === last) return
-      last = now
-      onChange(entries)
-    })
-    const stop = (): void => {
-      this.#watches.delete(stop)
-      unwatch()
-    }
-    this.#watches.add(stop)
-    return stop
-  }
-
   async forget(peerId: string): Promise<void> {
     const seen = this.#seen.get(peerId)
     if (seen === undefined || this.#own.has(peerId)) return
     await this.#remove(peerId, seen)
   }
 
-  keyFor(name: string): KeyStore {
-    // a name may hold any character, a file name may not
-    const file = join(this.#keys, `${createHash('sha256').update(name).digest('hex')}.key`)
-    return {
-      load: async () => await readPrivateFile(file, rendezvousLimits.keyBytes),
-      store: async (key) => await keepOnce(file, () => key, rendezvousLimits.keyBytes),
-    }
-  }
-
-  async keepSecret(secret: Uint8Array): Promise<void> {
-    await replacePrivateFile(join(this.directory, SECRET_FILE), secret)
-  }
-
-  async discard(): Promise<void> {
-    await rm(this.directory, { recursive: true, force: true })
-  }
-
   async close(): Promise<void> {
-    for (const stop of this.#watches) stop()
     await this.#inTurn(async () => {
       for (const [peerId, text] of this.#own) await this.#remove(peerId, text)
       this.#own.clear()
@@ -180,20 +106,22 @@ export class RendezvousDirectory implements Rendezvous {
     await turn
   }
 
-  /** Somebody found this root unreachable for a moment and removed its entry. */
-  async #restore(): Promise<void> {
-    for (const [peerId, text] of this.#own) {
-      if ((await this.#read(peerId)) === undefined) await this.#write(peerId, text, false)
-    }
+  /** Recreates this root's entry. A cleaner may have removed it, or a program whose dial failed. */
+  async restore(): Promise<void> {
+    await this.#inTurn(async () => {
+      for (const [peerId, text] of this.#own) {
+        if ((await this.#read(peerId)) === undefined) await this.#write(peerId, text, false)
+      }
+    })
   }
 
   #file(peerId: string): string {
-    return join(this.#roots, `${peerId}.json`)
+    return join(this.roots, `${peerId}.json`)
   }
 
   /** Written aside and put in place as a whole: nobody ever reads half an entry. */
   async #write(peerId: string, text: string, replace: boolean): Promise<void> {
-    const temporary = join(this.#roots, temporaryName())
+    const temporary = join(this.roots, temporaryName())
     const handle = await open(temporary, 'wx', 0o600)
     try {
       await handle.writeFile(text)
@@ -201,7 +129,7 @@ export class RendezvousDirectory implements Rendezvous {
       await handle.close()
     }
     try {
-      if (replace) await rename(temporary, this.#file(peerId))
+      if (replace) await renameOver(temporary, this.#file(peerId))
       else await this.#place(temporary, peerId)
     } finally {
       await unlink(temporary).catch(ignoreMissing)

@@ -24,7 +24,7 @@ export interface Entry extends Announcement {
   readonly pid: number
   /**
    * When the process started, as its system counts, so that another process with the same pid is told apart; null
-   * where there is no `/proc`.
+   * where the system does not say.
    */
   readonly startedAt: string | null
 }

@@ -1,105 +1,113 @@
-import { randomBytes } from 'node:crypto'
-import { readdir } from 'node:fs/promises'
-import { join } from 'node:path'
-import { GreenroomError, InvalidArgument } from '../node/errors.ts'
-import {
-  clearTemporaryFiles,
-  keepOnce,
-  openPrivateDirectory,
-  readPrivateFile,
-  replacePrivateFile,
-  runtimeDirectory,
-} from './private-files.ts'
-import { type Rendezvous, RendezvousDirectory, SECRET_FILE } from './rendezvous-directory.ts'
+import { dirname } from 'node:path'
+import { describeError } from '../node/errors.ts'
+import { areaLog } from '../node/log.ts'
+import { isDenied } from './private-files.ts'
+import { openRendezvousFolder, RendezvousDirectory } from './rendezvous-directory.ts'
+import type { Announcement, Entry } from './rendezvous-entry.ts'
+import { watchEntries } from './watch-entries.ts'
 
-export type { Rendezvous } from './rendezvous-directory.ts'
 export type { Entry } from './rendezvous-entry.ts'
 
-/** Where to meet. */
+/** Milliseconds between checks for changed entries and for files that a cleaner removed. */
+export const RESCAN_MS = 2_000
+
 export interface RendezvousOptions {
-  /** 1 to 64 letters, digits, `.`, `_`, `-`, not beginning with a dot. */
-  readonly mesh: string
-  /** Default `$XDG_RUNTIME_DIR`, else the system's directory for temporary files. */
-  readonly runtimeDir?: string
-  /** The mesh's, when it is known; default the one that is kept there, or a new one. */
-  readonly secret?: Uint8Array | undefined
-  /** Whether another one that is kept there is a former one of that mesh; default it is not. */
-  readonly isFormer?: ((kept: Uint8Array) => boolean) | undefined
-  /** Where kept identities are; default with the rest, which is gone with the runtime directory. */
-  readonly keys?: string | undefined
-  /**
-   * Longest time until a change is noticed when the file system does not tell, in milliseconds, 50 to 60,000; default
-   * 2,000.
-   */
+  /** More folders to register in and to read. They may be missing or read-only. */
+  readonly mirrors?: readonly string[]
+  /** Recreates other files of the main folder. Called at each rescan, once the folder exists and is private. */
+  readonly afterRepair?: () => Promise<void>
+  /** Default {@link RESCAN_MS}. */
   readonly rescan?: number
 }
 
-const meshName = /^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$/
+/** The list of one user's running roots of one mesh on one machine. */
+export class Rendezvous {
+  /** The main folder, then the mirrors. */
+  readonly folders: readonly string[]
+  readonly #main: RendezvousDirectory
+  readonly #all: readonly RendezvousDirectory[]
+  readonly #options: RendezvousOptions
+  readonly #watches = new Set<() => void>()
+  #repairing: Promise<void> | undefined
+  #isClosed = false
 
-/** Whether a mesh may have that name, which is also that of a directory. */
-export function isMeshName(name: string): boolean {
-  return meshName.test(name)
-}
+  constructor(folder: string, options: RendezvousOptions = {}) {
+    this.folders = [...new Set([folder, ...(options.mirrors ?? [])])]
+    this.#all = this.folders.map((path) => new RendezvousDirectory(path))
+    this.#main = this.#all[0]!
+    this.#options = options
+  }
 
-const secretBytes = 32
-
-/**
- * Opens the rendezvous of a mesh: `<runtime directory>/greenroom-<uid>/<mesh>/` with the mesh's `secret`, a file for
- * each running root in `roots/`, and kept identities in `keys/`. Directories have mode 0700, files 0600.
- *
- * @throws InvalidArgument when the mesh name cannot be used
- * @throws GreenroomError `RENDEZVOUS_UNSAFE` when another user could get at the directory, `RENDEZVOUS_UNUSABLE` when
- * it
- * cannot be made or read
- * @example
- * ```ts
- * const rendezvous = await openRendezvous({ mesh: 'demo' })
- * await rendezvous.announce({ peerId, addrs, name: 'root' })
- * const others = await rendezvous.entries()
- * ```
- */
-export async function openRendezvous(options: RendezvousOptions): Promise<Rendezvous> {
-  const { mesh, runtimeDir = runtimeDirectory(), rescan = 2_000 } = options
-  if (!isMeshName(mesh)) {
-    throw new InvalidArgument(
-      `mesh '${mesh.slice(0, 80)}' cannot be used as a mesh name: give 1 to 64 letters, digits, '.', '_' or '-', not beginning with a dot`,
-    )
-  }
-  if (!(rescan >= 50 && rescan <= 60_000)) {
-    throw new InvalidArgument(`rescan is ${rescan}: give 50 to 60000 milliseconds`)
-  }
-  const user = await openPrivateDirectory(join(runtimeDir, `greenroom-${process.getuid?.() ?? 'user'}`))
-  const directory = await openPrivateDirectory(join(user, mesh))
-  const roots = await openPrivateDirectory(join(directory, 'roots'))
-  const keys = await openPrivateDirectory(options.keys ?? join(directory, 'keys'))
-  for (const place of [directory, keys]) await clearTemporaryFiles(place, await readdir(place))
-  const secretFile = join(directory, SECRET_FILE)
-  const secret = await keepOnce(secretFile, () => options.secret ?? randomBytes(secretBytes), secretBytes)
-  if (secret.length !== secretBytes) {
-    throw new GreenroomError(
-      'RENDEZVOUS_UNUSABLE',
-      `${secretFile} has ${secret.length} bytes instead of ${secretBytes}: delete it when no program of mesh '${mesh}' is running`,
-    )
-  }
-  if (options.secret !== undefined && !Buffer.from(secret).equals(options.secret)) {
-    if (options.isFormer?.(secret) === true) {
-      await replacePrivateFile(secretFile, options.secret)
-      return new RendezvousDirectory(directory, roots, keys, options.secret, rescan)
+  /**
+   * Registers this root, or updates its entry. Announce before reading `entries`: then of two programs that start at the
+   * same moment at least one sees the other.
+   *
+   * @throws GreenroomError `IDENTITY_IN_USE` when another running process has announced this peer id
+   */
+  async announce(announcement: Announcement): Promise<void> {
+    for (const directory of this.#all) {
+      if (this.#isClosed) return
+      await directory.announce(announcement).catch((error: unknown) => {
+        if (directory === this.#main || !isDenied(error)) throw error
+      })
     }
-    throw nameInUse(mesh)
   }
-  return new RendezvousDirectory(directory, roots, keys, secret, rescan)
-}
 
-/** The secret that programs of this machine have for a mesh; nothing is made. @throws GreenroomError `RENDEZVOUS_UNSAFE` */
-export async function secretHere(mesh: string): Promise<Uint8Array | undefined> {
-  const user = join(runtimeDirectory(), `greenroom-${process.getuid?.() ?? 'user'}`)
-  return await readPrivateFile(join(user, mesh, SECRET_FILE), secretBytes)
-}
+  /** The other running roots. Removes entries of programs that are gone, and files that are no entries. */
+  async entries(): Promise<Entry[]> {
+    const found = new Map<string, Entry>()
+    for (const directory of this.#all)
+      for (const entry of await directory.entries()) if (!found.has(entry.peerId)) found.set(entry.peerId, entry)
+    return [...found.values()]
+  }
 
-export function nameInUse(mesh: string): GreenroomError {
-  return new GreenroomError(
-    'MESH_NAME_IN_USE',
-    `this machine has another mesh of the name '${mesh}', which began here: 'greenroom leave --mesh ${mesh}' forgets it; join then`,
-  )
+  /** Calls back with the entries now and after each change, and recreates removed files. Returns a stop function. */
+  watch(onChange: (entries: Entry[]) => void): () => void {
+    let last: string | undefined
+    const read = async (isRescan: boolean): Promise<Entry[]> => {
+      this.#repairing = this.#repair(isRescan)
+      await this.#repairing
+      return await this.entries()
+    }
+    const unwatch = watchEntries(this.#main.roots, this.#options.rescan ?? RESCAN_MS, read, (entries) => {
+      const now = JSON.stringify(entries)
+      if (now === last) return
+      last = now
+      onChange(entries)
+    })
+    const stop = (): void => {
+      this.#watches.delete(stop)
+      unwatch()
+    }
+    this.#watches.add(stop)
+    return stop
+  }
+
+  /** Removes the entry of a root that refused a dial, unless it changed since it was read. A live root restores it. */
+  async forget(peerId: string): Promise<void> {
+    for (const directory of this.#all.toReversed()) await directory.forget(peerId)
+  }
+
+  /** Stops watching and removes this root's entry. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const stop of this.#watches) stop()
+    await this.#repairing
+    // Others watch the main folder, so it changes last.
+    for (const directory of this.#all.toReversed()) await directory.close()
+  }
+
+  /** Restores this root's entry at each file event, and folders and other files at a rescan. */
+  async #repair(isRescan: boolean): Promise<void> {
+    for (const directory of this.#all) {
+      try {
+        if (isRescan) await openRendezvousFolder(dirname(directory.roots))
+        await directory.restore()
+        if (isRescan && directory === this.#main) await this.#options.afterRepair?.()
+      } catch (error) {
+        // After a logout the runtime directory is missing until the next login.
+        areaLog('discovery').debug(`${directory.roots} cannot be restored yet: ${describeError(error)}`)
+      }
+    }
+  }
 }

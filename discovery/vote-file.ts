@@ -1,11 +1,10 @@
 import { createHash } from 'node:crypto'
-import { constants } from 'node:fs'
-import { mkdir, open, readdir, rename, unlink } from 'node:fs/promises'
-import { homedir } from 'node:os'
+import { mkdir, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { GreenroomError, describeError } from '../node/errors.ts'
+import { stateDirectory, userDirectory } from '../node/platform.ts'
 import { type KeptVotes, MAX_ELECTORS } from './core/quorum.ts'
-import { clearTemporaryFiles, codeOf, openPrivateDirectory, readPrivateFile, temporaryName } from './private-files.ts'
+import { clearTemporaryFiles, openPrivateDirectory, readPrivateFile, replacePrivateFile } from './private-files.ts'
 import { lockForProcess, type ProcessLock } from './process-lock.ts'
 
 /** Bytes of a vote file. */
@@ -42,7 +41,7 @@ export async function openVoteFile({ mesh, name, stateDir = stateDirectory() }: 
   const hash = createHash('sha256').update(name).digest('hex')
   try {
     await mkdir(stateDir, { recursive: true, mode: 0o700 })
-    const user = await openPrivateDirectory(join(stateDir, `greenroom-${process.getuid?.() ?? 'user'}`))
+    const user = await openPrivateDirectory(userDirectory(stateDir))
     const directory = await openPrivateDirectory(join(await openPrivateDirectory(join(user, mesh)), 'votes'))
     const lock = await lockForProcess(join(directory, `${hash}.lock`))
     if (typeof lock === 'number') {
@@ -55,13 +54,7 @@ export async function openVoteFile({ mesh, name, stateDir = stateDirectory() }: 
       await clearTemporaryFiles(directory, await readdir(directory))
       const path = join(directory, `${hash}.json`)
       const bytes = await readPrivateFile(path, MAX_VOTE_FILE_BYTES)
-      return new LockedVoteFile(
-        path,
-        directory,
-        name,
-        bytes === undefined ? undefined : decode(bytes, name, path),
-        lock,
-      )
+      return new LockedVoteFile(path, name, bytes === undefined ? undefined : decode(bytes, name, path), lock)
     } catch (error) {
       await lock.release()
       throw error
@@ -76,24 +69,16 @@ export async function openVoteFile({ mesh, name, stateDir = stateDirectory() }: 
   }
 }
 
-/** The directory for what outlives the user's sessions, by the XDG base directory specification. */
-function stateDirectory(): string {
-  const given = process.env['XDG_STATE_HOME']
-  return given === undefined || given === '' ? join(homedir(), '.local', 'state') : given
-}
-
 class LockedVoteFile implements VoteFile {
   readonly path: string
   readonly votes: KeptVotes | undefined
-  readonly #directory: string
   readonly #name: string
   readonly #lock: ProcessLock
   #writing: Promise<void> = Promise.resolve()
 
-  constructor(path: string, directory: string, name: string, votes: KeptVotes | undefined, lock: ProcessLock) {
+  constructor(path: string, name: string, votes: KeptVotes | undefined, lock: ProcessLock) {
     this.path = path
     this.votes = votes
-    this.#directory = directory
     this.#name = name
     this.#lock = lock
   }
@@ -112,21 +97,7 @@ class LockedVoteFile implements VoteFile {
   /** Whoever reads it after a crash finds the old text or the new one, whole. */
   async #replace(text: string): Promise<void> {
     await this.#checkLock()
-    const temporary = join(this.#directory, temporaryName())
-    const handle = await open(temporary, 'wx', 0o600)
-    try {
-      await handle.writeFile(text)
-      await handle.sync()
-    } finally {
-      await handle.close()
-    }
-    try {
-      await rename(temporary, this.path)
-    } catch (error) {
-      await unlink(temporary).catch(() => {})
-      throw error
-    }
-    await syncDirectory(this.#directory)
+    await replacePrivateFile(this.path, text)
     // a vote that another process of this elector could contradict is not given
     await this.#checkLock()
   }
@@ -137,19 +108,6 @@ class LockedVoteFile implements VoteFile {
       'VOTES_IN_USE',
       `the lock of elector '${this.#name}' was taken from this process: ${this.path} belongs to another one now`,
     )
-  }
-}
-
-/** The new name of a file is on disk once its directory is. */
-async function syncDirectory(path: string): Promise<void> {
-  const handle = await open(path, constants.O_RDONLY)
-  try {
-    await handle.sync()
-  } catch (error) {
-    // a system that cannot do that writes names through
-    if (!['EINVAL', 'EPERM', 'EISDIR', 'ENOTSUP'].includes(codeOf(error) ?? '')) throw error
-  } finally {
-    await handle.close()
   }
 }
 

@@ -225,6 +225,7 @@ if (import.meta.main) {
   // What programs of one name leave for each other is of no use after this evening.
   const directory = mkdtempSync(join(tmpdir(), 'premiere-'))
   process.env['XDG_RUNTIME_DIR'] = directory
+  process.env['XDG_STATE_HOME'] = directory
   process.on('exit', () => rmSync(directory, { recursive: true, force: true }))
 
   let cutAt = 0

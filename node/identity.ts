@@ -13,6 +13,8 @@ export interface Identity {
 
 /** Where a kept identity lives: reads the stored key, or stores the one that is offered and reads that back. */
 export interface KeyStore {
+  /** The key's file, for error messages. */
+  readonly path?: string
   load(): Promise<Uint8Array | undefined>
   /** Stores unless there is a key already; gives the key that is stored afterwards. */
   store(key: Uint8Array): Promise<Uint8Array>
@@ -25,19 +27,20 @@ export interface KeyStore {
  */
 export async function openIdentity(keys?: KeyStore): Promise<Identity> {
   const kept = await keys?.load()
-  if (kept !== undefined) return { ...decode(kept), resumed: true }
+  if (kept !== undefined) return { ...decode(kept, keys?.path), resumed: true }
   const privateKey = await generateKeyPair('Ed25519')
-  if (keys !== undefined) return decode(await keys.store(privateKeyToProtobuf(privateKey)))
+  if (keys !== undefined) return decode(await keys.store(privateKeyToProtobuf(privateKey)), keys.path)
   return { privateKey, peerId: peerIdFromPrivateKey(privateKey).toString(), resumed: false }
 }
 
-function decode(bytes: Uint8Array): Identity {
+function decode(bytes: Uint8Array, path = 'its file'): Identity {
+  const advice = `restore ${path} from a backup, or move it aside to get a new identity`
   try {
     const privateKey = privateKeyFromProtobuf(bytes)
     if (privateKey.type === 'Ed25519')
       return { privateKey, peerId: peerIdFromPrivateKey(privateKey).toString(), resumed: false }
   } catch (cause) {
-    throw new InvalidArgument('the kept identity cannot be read: delete its file to get a new one', { cause })
+    throw new InvalidArgument(`the kept identity cannot be read: ${advice}`, { cause })
   }
-  throw new InvalidArgument('the kept identity is not an Ed25519 key: delete its file to get a new one')
+  throw new InvalidArgument(`the kept identity is not an Ed25519 key: ${advice}`)
 }

@@ -1,9 +1,8 @@
 import { type Invitation, doorKeyOf, encodeInvitation, MAX_INVITATION_ADDRESSES } from '../discovery/invitation.ts'
-import { type InvitationLimits, Invitations } from '../discovery/invitations.ts'
-import { knownMeshes } from '../discovery/known-meshes.ts'
+import type { InvitationLimits } from '../discovery/invitations.ts'
 import { readJoinAddresses } from '../discovery/join-addresses.ts'
 import { openMesh } from '../discovery/mesh-files.ts'
-import { isMeshName } from '../discovery/rendezvous.ts'
+import { secretHere } from '../discovery/stored-mesh.ts'
 import { checkOptions } from '../node/check-options.ts'
 import { GreenroomError } from '../node/errors.ts'
 import { leadsOutside, relayIn } from '../node/relay.ts'
@@ -32,15 +31,14 @@ export interface InviteOptions extends InvitationLimits {
 export async function invite(mesh: string, options: InviteOptions = {}): Promise<string> {
   checkOptions('invite', options, { expiresInMs: true, uses: true, addresses: true })
   // to open a mesh that is not there would begin it
-  if (isMeshName(mesh) && !(await knownMeshes()).some(({ name }) => name === mesh)) throw noOpenRoot(mesh)
-  const { rendezvous, ledger } = await openMesh(mesh)
+  if ((await secretHere(mesh)) === undefined) throw noOpenRoot(mesh)
+  const { rendezvous, ledger, invitations } = await openMesh(mesh)
   try {
-    const { directory } = rendezvous
     const given = options.addresses?.slice(0, MAX_INVITATION_ADDRESSES)
     if (given !== undefined) readJoinAddresses(given)
     const addresses = given ?? outward(await rendezvous.entries(), options.uses !== undefined)
     if (addresses.length === 0) throw noOpenRoot(mesh)
-    const grant = await new Invitations(mesh, () => ledger.newest, directory).issue(options)
+    const grant = await invitations.issue(options)
     const invitation: Invitation = { ...grant, doorKey: doorKeyOf(ledger.newest), addresses }
     return encodeInvitation(invitation)
   } finally {

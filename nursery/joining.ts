@@ -4,8 +4,9 @@ import { doorKeyOf, isInvitation, readInvitation } from '../discovery/invitation
 import { readJoinAddresses, readJoinPlaces } from '../discovery/join-addresses.ts'
 import { keepLedger } from '../discovery/ledger-file.ts'
 import { Ledger } from '../discovery/ledger.ts'
-import { keepMembership, ledgerFileOf, type Membership, readMembership } from '../discovery/membership.ts'
-import { nameInUse, secretHere } from '../discovery/rendezvous.ts'
+import { isFounder, keepMembership, type Membership, readMembership } from '../discovery/membership.ts'
+import { meshPaths } from '../discovery/mesh-paths.ts'
+import { nameInUse, secretHere } from '../discovery/stored-mesh.ts'
 import { currentScope } from '../node/cancel-scope.ts'
 import { InvalidArgument } from '../node/errors.ts'
 import { openIdentity } from '../node/identity.ts'
@@ -63,7 +64,7 @@ export async function redeemOnce(
   const known = await readMembership(mesh)
   if (known?.invitation === id) return { mesh, membership: known }
   // before a use of it is lost
-  const here = known === undefined ? await secretHere(mesh) : undefined
+  const here = known === undefined || isFounder(known) ? await secretHere(mesh) : undefined
   if (here !== undefined && !Buffer.from(doorKeyOf(here)).equals(doorKey)) throw nameInUse(mesh)
   const { secret, rotation, bans } = await redeem(invitation, await openIdentity(), currentScope().signal)
   const membership = { secret, invitation: id, addresses }
@@ -73,7 +74,7 @@ export async function redeemOnce(
   const hasChanged = known !== undefined && !Buffer.from(known.secret).equals(secret)
   const former = hasChanged ? [{ secret: known.secret, replacedAt: now, until: now }] : []
   const ledger = new Ledger(mesh, { secret, former, rotation, bans, known: new Map() })
-  await keepLedger(ledgerFileOf(mesh), ledger)
+  await keepLedger(meshPaths(mesh).ledger, ledger)
   return { mesh, membership }
 }
 

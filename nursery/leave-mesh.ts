@@ -1,8 +1,12 @@
+import { rm } from 'node:fs/promises'
 import { knownMeshes } from '../discovery/known-meshes.ts'
 import { forgetMembership } from '../discovery/membership.ts'
-import { type Entry, openRendezvous } from '../discovery/rendezvous.ts'
+import { meshPaths } from '../discovery/mesh-paths.ts'
+import { openRendezvousFolder } from '../discovery/rendezvous-directory.ts'
+import { type Entry, Rendezvous } from '../discovery/rendezvous.ts'
+import { rendezvousFolders } from '../discovery/stored-mesh.ts'
 import { GreenroomError } from '../node/errors.ts'
-import { endHostPeer, hostPeerIn } from './host-peer.ts'
+import { endHostPeer, hostPeerIn } from './host-peer-lock.ts'
 
 /**
  * Ends the peer of this host in a named mesh and forgets the mesh: its secret, kept identities, bans, and what was kept of an
@@ -18,19 +22,22 @@ import { endHostPeer, hostPeerIn } from './host-peer.ts'
  */
 export async function leaveMesh(mesh: string): Promise<boolean> {
   const wasKnown = (await knownMeshes()).some(({ name }) => name === mesh)
-  // whatever was joined: programs may have another mesh of that name
-  const rendezvous = await openRendezvous({ mesh })
+  const paths = meshPaths(mesh)
+  await openRendezvousFolder(paths.runtime)
+  const folders = await rendezvousFolders(paths)
+  const rendezvous = new Rendezvous(paths.runtime, { mirrors: folders })
   try {
-    const peer = await hostPeerIn(rendezvous.directory)
+    const peer = await hostPeerIn(folders)
     refuseWhileUsed(
       mesh,
-      (await rendezvous.entries()).filter(({ pid }) => pid !== peer),
+      (await rendezvous.entries()).filter(({ pid }) => pid !== peer?.pid),
     )
-    await endHostPeer(rendezvous.directory)
+    await endHostPeer(folders)
     // one may have started while the peer was ending
     refuseWhileUsed(mesh, await rendezvous.entries())
-    await forgetMembership(mesh)
-    await rendezvous.discard()
+    for (const folder of folders) await rm(folder, { recursive: true, force: true, maxRetries: 3 })
+    // Otherwise the state directory holds another mesh of this name.
+    if (folders.includes(paths.running)) await forgetMembership(paths)
     return wasKnown
   } finally {
     await rendezvous.close()

@@ -2,9 +2,8 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { isSecretRefused } from '../discovery/dial-outcome.ts'
 import { newInvitationAdvice } from '../discovery/gatehouse.ts'
-import { readMembership } from '../discovery/membership.ts'
 import { type MeshFiles, openMesh } from '../discovery/mesh-files.ts'
-import { isMeshName, secretHere } from '../discovery/rendezvous.ts'
+import { secretHere } from '../discovery/stored-mesh.ts'
 import { checkActorName } from '../node/actor-name.ts'
 import { CancelScope, outsideScopes } from '../node/cancel-scope.ts'
 import { checkOptions } from '../node/check-options.ts'
@@ -82,7 +81,8 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   const { mesh, hints } = await resolveJoining(named ?? (process.env['GREENROOM_MESH'] || undefined), join)
   if (mesh === undefined)
     throw new InvalidArgument("which mesh is to be observed? give observeMesh() a 'mesh', or set GREENROOM_MESH")
-  if (hints.length === 0 && isMeshName(mesh) && !(await isKnownHere(mesh))) throw unreachable(mesh, 0)
+  // Opening an unknown mesh would found it, and this machine could then not join the real one.
+  if (hints.length === 0 && (await secretHere(mesh)) === undefined) throw unreachable(mesh, 0)
   const files = await openMesh(mesh)
   const { rendezvous, ledger } = files
   let entries: Target[]
@@ -178,11 +178,6 @@ async function firstToAnswer(rpc: Rpc, roots: readonly Target[], mesh: string): 
       { cause: failures.find(isSecretRefused) },
     )
   throw unreachable(mesh, roots.length, failures[0])
-}
-
-/** To open a mesh that nobody has heard of would begin it, and then its name is taken here: who joins it later could not. */
-async function isKnownHere(mesh: string): Promise<boolean> {
-  return (await secretHere(mesh)) !== undefined || (await readMembership(mesh)) !== undefined
 }
 
 function unreachable(mesh: string, roots: number, cause?: unknown): GreenroomError {

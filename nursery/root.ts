@@ -3,10 +3,8 @@ import { type ArbiterOptions, checkArbiterOptions } from '../discovery/arbiter-o
 import { checkMetadata, METADATA_OPTIONS, type MetadataOptions } from '../discovery/metadata.ts'
 import { type ProfileName, profiles } from '../discovery/profile.ts'
 import { gatehouse } from '../discovery/gatehouse.ts'
-import { Invitations } from '../discovery/invitations.ts'
 import { checkActorName } from '../node/actor-name.ts'
 import { type MeshFiles, openMesh } from '../discovery/mesh-files.ts'
-import type { Rendezvous } from '../discovery/rendezvous.ts'
 import { openVoteFile, type VoteFile } from '../discovery/vote-file.ts'
 import type { OptionNames } from '../node/check-options.ts'
 import { InvalidArgument } from '../node/errors.ts'
@@ -173,7 +171,7 @@ export async function startRoot(options: MeshOptions, ownsProcess = false): Prom
     if (mesh !== undefined && mayVote) votes = await openVoteFile({ mesh, name, stateDir: options.arbiter?.stateDir })
     const runtime = await startRuntime({
       name,
-      identity: await openIdentity(options.identity === 'kept' ? keysOf(rendezvous, name) : undefined),
+      identity: await openIdentity(options.identity === 'kept' ? keysOf(files, name) : undefined),
       ...(mesh === undefined || files === undefined ? privateMesh() : namedMesh(mesh, files)),
       listen: options.listen,
       announce: options.announce,
@@ -225,14 +223,13 @@ async function allowSpawns(runtime: ActorRuntime, settings: Required<HostingOpti
 
 function namedMesh(
   mesh: string,
-  { ledger, rendezvous: { directory } }: MeshFiles,
+  { ledger, invitations }: MeshFiles,
 ): Pick<RuntimeOptions, 'mesh' | 'secrets' | 'banned' | 'door'> {
-  const invitations = new Invitations(mesh, () => ledger.newest, directory)
   const banned = ledger.banned.map(({ peer }) => peer)
   return { mesh, secrets: new MeshSecrets(ledger.secrets), banned, door: gatehouse(ledger, invitations) }
 }
 
-function keysOf(rendezvous: Rendezvous | undefined, name: string): KeyStore {
-  if (rendezvous !== undefined) return rendezvous.keyFor(name)
+function keysOf(files: MeshFiles | undefined, name: string): KeyStore {
+  if (files !== undefined) return files.keyFor(name)
   throw new InvalidArgument("an identity is kept in a named mesh: give run() or joinMesh() a 'mesh' as well")
 }

@@ -1,9 +1,10 @@
-import { lstatSync } from 'node:fs'
+import { accessSync, constants, existsSync, lstatSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { availableParallelism, freemem, loadavg, networkInterfaces, tmpdir, totalmem } from 'node:os'
-import { join } from 'node:path'
+import { availableParallelism, freemem, loadavg, networkInterfaces, totalmem } from 'node:os'
+import { dirname, join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { type KnownMesh, knownMeshes } from '../../index.ts'
+import { isOwn, othersMay, runtimeDirectory, stateDirectory, userDirectory } from '../../node/platform.ts'
 import { describeFailure } from '../command-error.ts'
 import { readContexts } from '../contexts.ts'
 import { type Finding, note, ok, problem, warning } from './finding.ts'
@@ -27,7 +28,8 @@ export interface MachineFacts {
   readonly freeShare: number
   readonly loadPerProcessor: number
   readonly lateMs: number
-  readonly runtime: { readonly path: string; readonly given: boolean; readonly wrong: string | undefined }
+  readonly runtime: { readonly path: string; readonly wrong: string | undefined }
+  readonly state: { readonly path: string; readonly wrong: string | undefined }
   readonly contextsWrong: string | undefined
   /** Addresses that mean something on other machines. */
   readonly outward: readonly string[]
@@ -44,7 +46,8 @@ export async function readMachine(mesh: string | undefined, port: number | undef
     freeShare: freemem() / totalmem(),
     loadPerProcessor: loadavg()[0]! / availableParallelism(),
     lateMs: await howLate(),
-    runtime: runtimeDirectory(),
+    runtime: readRuntimeDirectory(),
+    state: readStateDirectory(),
     contextsWrong: wrongOf(readContexts),
     outward: Object.values(networkInterfaces()).flatMap((all = []) =>
       all.filter(({ internal, scopeid = 0 }) => !internal && scopeid === 0).map(({ address }) => address),
@@ -60,7 +63,7 @@ async function readKnown(mesh: string): Promise<KnownMesh> {
 
 /** What is to be said of it. */
 export function judgeMachine(facts: MachineFacts): Finding[] {
-  const { openFiles: files, freeShare, loadPerProcessor, lateMs, runtime, outward, mesh } = facts
+  const { openFiles: files, freeShare, loadPerProcessor, lateMs, runtime, state, outward, mesh } = facts
   return [
     ok('node', `Node ${facts.node}`),
     runtime.wrong !== undefined
@@ -69,13 +72,14 @@ export function judgeMachine(facts: MachineFacts): Finding[] {
           `${runtime.path}: ${runtime.wrong}`,
           'programs of this user cannot find each other: set XDG_RUNTIME_DIR to a directory of your own, or mend it',
         )
-      : runtime.given
-        ? ok('directory', `programs of this machine meet in ${runtime.path}`)
-        : note(
-            'directory',
-            `programs of this machine meet in ${runtime.path}, as XDG_RUNTIME_DIR is not set`,
-            'programs that are started with another TMPDIR, as by a service manager, do not meet these: set XDG_RUNTIME_DIR for all of them',
-          ),
+      : ok('directory', `programs of this machine meet in ${runtime.path}`),
+    state.wrong === undefined
+      ? ok('state', `secrets, identities and bans are saved in ${state.path}`)
+      : warning(
+          'state',
+          `${state.path}: ${state.wrong}`,
+          'a mesh cannot be saved for the next boot: set XDG_STATE_HOME to a writable directory of your own',
+        ),
     facts.contextsWrong === undefined
       ? ok('contexts', 'the contexts can be read')
       : problem('contexts', facts.contextsWrong, 'mend the file, or delete it and add the contexts again'),
@@ -122,11 +126,11 @@ export function judgeMachine(facts: MachineFacts): Finding[] {
   ]
 }
 
-function judgeKnown({ name, joined, programs }: KnownMesh): Finding {
-  if (joined || programs > 0)
+function judgeKnown({ name, joined, founded = false, programs }: KnownMesh): Finding {
+  if (joined || founded || programs > 0)
     return ok(
       'mesh',
-      `${joined ? 'this machine has joined' : 'programs here are in'} mesh '${name}', ${programs} of its programs run here`,
+      `${joined ? 'this machine has joined' : founded ? 'this machine has saved' : 'programs here are in'} mesh '${name}', ${programs} of its programs run here`,
     )
   return problem(
     'mesh',
@@ -163,11 +167,19 @@ async function howLate(): Promise<number> {
   return Math.max(0, delays.max / 1e6 - 10)
 }
 
-function runtimeDirectory(): MachineFacts['runtime'] {
-  const given = process.env['XDG_RUNTIME_DIR']
-  const above = given === undefined || given === '' ? tmpdir() : given
-  const path = join(above, `greenroom-${process.getuid?.() ?? 'user'}`)
-  return { path, given: above === given, wrong: wrongOf(() => checkDirectory(path, above)) }
+function readRuntimeDirectory(): MachineFacts['runtime'] {
+  const path = userDirectory(runtimeDirectory())
+  return { path, wrong: wrongOf(() => checkDirectory(path, dirname(path))) }
+}
+
+function readStateDirectory(): MachineFacts['state'] {
+  const path = join(stateDirectory(), 'greenroom')
+  let nearest = path
+  while (!existsSync(nearest) && dirname(nearest) !== nearest) nearest = dirname(nearest)
+  return {
+    path,
+    wrong: wrongOf(() => checkDirectory(path, nearest)) ?? wrongOf(() => accessSync(nearest, constants.W_OK)),
+  }
 }
 
 function checkDirectory(path: string, above: string): void {
@@ -175,8 +187,8 @@ function checkDirectory(path: string, above: string): void {
   const stat = lstatSync(path, { throwIfNoEntry: false })
   if (stat === undefined) return
   if (!stat.isDirectory()) throw new Error('it is no directory')
-  if (process.getuid !== undefined && stat.uid !== process.getuid()) throw new Error(`it belongs to user ${stat.uid}`)
-  if ((stat.mode & 0o077) !== 0) throw new Error('other users can get at it')
+  if (!isOwn(stat)) throw new Error(`it belongs to user ${stat.uid}`)
+  if (othersMay('use', stat)) throw new Error('other users can get at it')
 }
 
 function wrongOf(check: () => unknown): string | undefined {

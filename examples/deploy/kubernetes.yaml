@@ -34,11 +34,13 @@ spec:
       securityContext:
         runAsUser: 1000
         fsGroup: 1000
+        # by default every mount gives the group access to all files, which greenroom refuses
+        fsGroupChangePolicy: OnRootMismatch
       initContainers:
-        # a volume belongs to its group as well: greenroom wants a directory that is the user's alone
+        # makes a private directory, and repairs one whose modes an earlier mount has widened
         - name: own
           image: greenroom-app
-          command: [install, -d, -m, '0700', /var/lib/greenroom/run]
+          command: [sh, -c, 'mkdir -p /var/lib/greenroom/run && chmod -R go= /var/lib/greenroom/run']
           volumeMounts:
             - name: kept
               mountPath: /var/lib/greenroom

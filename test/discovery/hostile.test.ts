@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import { EXCESS_PER_STRIKE } from '../../discovery/intake.ts'
 import { DISCOVERY_PROTOCOL, MAX_NEIGHBOUR_STREAMS } from '../../discovery/neighbours.ts'
 import { type ActorRecord, type SignedRecord, signRecord } from '../../discovery/record.ts'
-import { openRendezvous } from '../../discovery/rendezvous.ts'
+import { openMesh } from '../../discovery/mesh-files.ts'
 import { currentActor, discovery, findActor, getArbiter, joinMesh, type JoinedMesh } from '../../index.ts'
 import { type Host, startHost } from '../../node/host.ts'
 import { type Identity, openIdentity } from '../../node/identity.ts'
@@ -30,9 +30,9 @@ beforeEach(async () => {
   restoreLogs = redirectLogs((line) => lines.push(line))
   mesh = await joinMesh({ mesh: 'hostile', name: 'victim' })
   // A program that has the secret, and speaks the protocol badly.
-  const rendezvous = await openRendezvous({ mesh: 'hostile' })
+  const { rendezvous, ledger } = await openMesh('hostile')
   const identity = await openIdentity()
-  stranger = await startHost({ identity, secret: rendezvous.secret })
+  stranger = await startHost({ identity, secret: ledger.newest })
   forged = signRecord(recordOf(identity, 'hostile'), identity.privateKey)
   foreign = signRecord(recordOf(identity, 'elsewhere'), identity.privateKey)
   await rendezvous.close()

@@ -114,6 +114,12 @@ describe('a machine', () => {
     for (let i = 0; i < 50; i++) expect(await machine().admit(grant, `peer${i}`)).toBeUndefined()
   })
 
+  test('lets in as many as it says when they come one after another', async () => {
+    const grant = await machine().issue({ uses: 5 })
+    for (let peer = 0; peer < 5; peer++) expect(await machine().admit(grant, `peer${peer}`)).toBeUndefined()
+    expect(await machine().admit(grant, 'sixth')).toContain('5 times already')
+  })
+
   test('lets in as many as it says, whoever asks at the same moment, and the same one again', async () => {
     const uses = 3
     const grant = await machine().issue({ uses })
@@ -141,7 +147,9 @@ describe('a machine', () => {
     const brief = await studio.issue({ uses: 1, expiresInMs: 1_000 })
     for (let i = 1; i < MAX_COUNTED_INVITATIONS; i++) await studio.issue({ uses: 1 })
     await eventually('one has expired', () => Date.now() >= brief.expires!)
-    await studio.issue({ uses: 1 })
+    const last = await studio.issue({ uses: 1 })
     await expect(studio.issue({ uses: 1 })).rejects.toMatchObject({ code: 'TOO_MANY_INVITATIONS' })
+    await studio.admit(last, 'peer')
+    await expect(studio.issue({ uses: 1 })).resolves.toMatchObject({ uses: 1 })
   })
 })

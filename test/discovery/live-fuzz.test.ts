@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect } from 'vitest'
 import { DISCOVERY_PROTOCOL } from '../../discovery/neighbours.ts'
 import { signRecord } from '../../discovery/record.ts'
-import { openRendezvous } from '../../discovery/rendezvous.ts'
+import { openMesh } from '../../discovery/mesh-files.ts'
 import { currentActor, discovery, findActor, joinMesh, type JoinedMesh } from '../../index.ts'
 import { startHost } from '../../node/host.ts'
 import { type Identity, openIdentity } from '../../node/identity.ts'
@@ -28,8 +28,8 @@ let restoreLogs: () => void
 beforeAll(async () => {
   restoreLogs = redirectLogs(() => {})
   mesh = await joinMesh({ mesh: MESH, name: 'victim' })
-  const rendezvous = await openRendezvous({ mesh: MESH })
-  secret = rendezvous.secret
+  const { rendezvous, ledger } = await openMesh(MESH)
+  secret = ledger.newest
   await rendezvous.close()
 })
 afterAll(async () => {

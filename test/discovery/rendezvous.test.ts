@@ -1,37 +1,46 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { openRendezvous } from '../../discovery/rendezvous.ts'
-import type { Entry, Rendezvous } from '../../discovery/rendezvous.ts'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { openMesh } from '../../discovery/mesh-files.ts'
+import { type Entry, Rendezvous } from '../../discovery/rendezvous.ts'
+import { useRuntimeDir } from '../support/runtime-dir.ts'
 
+const runtime = useRuntimeDir()
 let runtimeDir: string
 let opened: Rendezvous[]
 
-beforeEach(async () => {
-  runtimeDir = await mkdtemp(join(tmpdir(), 'greenroom-test-'))
+beforeEach(() => {
+  runtimeDir = runtime.path
   opened = []
 })
 
 afterEach(async () => {
   for (const rendezvous of opened) await rendezvous.close()
-  await rm(runtimeDir, { recursive: true, force: true })
+  vi.unstubAllEnvs()
 })
 
-async function open(mesh = 'demo', rescan = 100): Promise<Rendezvous> {
-  const rendezvous = await openRendezvous({ mesh, runtimeDir, rescan })
+async function open(mesh = 'demo', rescan = 100) {
+  const files = await openMesh(mesh)
+  const [directory = '', ...mirrors] = files.rendezvous.folders
+  const rendezvous = new Rendezvous(directory, { mirrors, rescan })
   opened.push(rendezvous)
-  return rendezvous
+  const keyFor = (name: string) => files.keyFor(name)
+  return Object.assign(rendezvous, { directory, secret: files.ledger.newest, keyFor })
 }
+
+const kept = 'state/greenroom/demo.kept'
+const keyFiles = async (): Promise<string[]> =>
+  (await readdir(join(runtimeDir, kept))).filter((name) => name.endsWith('.key'))
 
 const announcement = (peerId: string) => ({ peerId, addrs: ['/ip4/127.0.0.1/tcp/4001'], name: `root ${peerId}` })
 
 /** A real process that opens the rendezvous, announces itself and prints what it saw; it lives until it is told to end. */
 function startProgram(peerId: string, mesh = 'demo') {
   const program = new URL('support/rendezvous-program.ts', import.meta.url)
-  const child = spawn(process.execPath, [program.pathname, runtimeDir, mesh, peerId], {
+  const child = spawn(process.execPath, [program.pathname, mesh, peerId], {
     stdio: ['pipe', 'pipe', 'inherit'],
   })
   const saw = once(child.stdout, 'data').then(
@@ -57,13 +66,13 @@ describe('the directory', () => {
     await rendezvous.announce(announcement('a'))
     await rendezvous.keyFor('donny').store(new Uint8Array(8))
     expect(rendezvous.directory).toBe(join(runtimeDir, user, 'demo'))
-    for (const path of [[user], [user, 'demo'], [user, 'demo', 'roots'], [user, 'demo', 'keys']]) {
+    for (const path of [[user], [user, 'demo'], [user, 'demo', 'roots'], [kept]]) {
       expect(await modeOf(...path)).toBe('700')
     }
     expect(await modeOf(user, 'demo', 'secret')).toBe('600')
     expect(await modeOf(user, 'demo', 'roots', 'a.json')).toBe('600')
-    const [key] = await readdir(join(rendezvous.directory, 'keys'))
-    expect(await modeOf(user, 'demo', 'keys', key ?? '')).toBe('600')
+    const [key] = await keyFiles()
+    expect(await modeOf(kept, key ?? '')).toBe('600')
   })
 
   test('is refused when others can get at it', async () => {
@@ -77,7 +86,7 @@ describe('the directory', () => {
 
   test('is refused when it is a link, or no directory', async () => {
     await symlink(tmpdir(), join(runtimeDir, user))
-    await expect(open()).rejects.toThrow(/is a symbolic link; remove it/)
+    await expect(open()).rejects.toThrow(/is a symbolic link; put its target/)
     await rm(join(runtimeDir, user))
     await writeFile(join(runtimeDir, user), '')
     await expect(open()).rejects.toThrow(/is not a directory/)
@@ -91,7 +100,8 @@ describe('the directory', () => {
   })
 
   test('that cannot be made is an error that says where and what to do', async () => {
-    await expect(openRendezvous({ mesh: 'demo', runtimeDir: join(runtimeDir, 'missing') })).rejects.toMatchObject({
+    vi.stubEnv('XDG_RUNTIME_DIR', join(runtimeDir, 'missing'))
+    await expect(open()).rejects.toMatchObject({
       code: 'RENDEZVOUS_UNUSABLE',
       message: expect.stringMatching(/missing.*ENOENT.*XDG_RUNTIME_DIR/),
     })
@@ -131,11 +141,11 @@ describe('the secret', () => {
     const { directory } = await open()
     const file = join(directory, 'secret')
     await writeFile(file, 'short')
-    await expect(open()).rejects.toThrow(/secret has 5 bytes instead of 32: delete it/)
+    await expect(open()).rejects.toThrow(/secret has 5 bytes instead of 32: put the mesh's secret there/)
     await writeFile(file, new Uint8Array(33))
-    await expect(open()).rejects.toThrow(/33 bytes, more than 32/)
+    await expect(open()).rejects.toThrow(/33 bytes instead of 32/)
     await chmod(file, 0o644)
-    await expect(open()).rejects.toThrow(/mode 0644, so other users may have read it/)
+    await expect(open()).rejects.toThrow(/mode 0644, so other users may have read it; run chmod 600/)
   })
 })
 
@@ -169,7 +179,7 @@ describe('entries', () => {
     expect(await rendezvous.entries()).toEqual([])
     expect(await readdir(join(rendezvous.directory, 'roots'))).toEqual([])
     await open()
-    expect((await readdir(rendezvous.directory)).sort()).toEqual(['keys', 'roots', 'secret'])
+    expect((await readdir(rendezvous.directory)).sort()).toEqual(['roots', 'secret'])
   })
 
   test.runIf(process.platform === 'linux')('of another process that got the same pid are removed', async () => {
@@ -316,7 +326,7 @@ describe('kept keys', () => {
     for (const [index, name] of names.entries()) {
       expect(await rendezvous.keyFor(name).load()).toEqual(Uint8Array.of(index))
     }
-    expect(await readdir(join(rendezvous.directory, 'keys'))).toHaveLength(names.length)
+    expect(await keyFiles()).toHaveLength(names.length)
   })
 })
 

@@ -49,6 +49,6 @@ describe('with a store', () => {
     const bytes = kept === 'truncated' ? ed25519.subarray(0, 20) : kept === 'secp256k1' ? other : (kept as Uint8Array)
     const opened = openIdentity(memoryStore(bytes))
     await expect(opened).rejects.toBeInstanceOf(InvalidArgument)
-    await expect(opened).rejects.toThrow('delete its file to get a new one')
+    await expect(opened).rejects.toThrow('move it aside to get a new identity')
   })
 })

@@ -130,7 +130,9 @@ describe('rotateSecret', () => {
     const [here = '', there = ''] = paths
     await operate(here, async () => {
       const before = await startOn(there, 'one')
-      await eventually('it knows where this one is', () => existsSync(join(directoryOf(there), 'addresses.json')))
+      await eventually('it knows where this one is', () =>
+        existsSync(join(there, 'state/greenroom/hosts.kept/addresses.json')),
+      )
       await before.leave()
       await rotateSecret({ overlapMs: MIN_OVERLAP_MS })
       const until = Date.now() + MIN_OVERLAP_MS

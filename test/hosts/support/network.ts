@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { startTimeOf, isRunning } from '../../../discovery/process-life.ts'
+import { ownStartTime, isRunning } from '../../../node/platform.ts'
 import { isAlive } from '../../support/process-watcher.ts'
 
 /** Namespaces of this project: owner's process id, when that process started, and the host's number. */
@@ -111,7 +111,7 @@ class Namespaces implements Network {
   readonly #onExit = (): void => this[Symbol.dispose]()
 
   constructor(count: number, wiring: Wiring) {
-    const owner = `greenroom-${process.pid}-${startTimeOf(process.pid) ?? 0}`
+    const owner = `greenroom-${process.pid}-${ownStartTime() ?? 0}`
     const base = made
     made += count + 1
     this.#router = `${owner}-${base}`
