@@ -83,7 +83,7 @@ export interface Discovery {
   joined(): Promise<void>
   /** Hears everything that happens; gives the function that unlinks. */
   onEvent(listener: (event: Observation) => void): () => void
-  /** A look-up's dial failed: the entry leaves the registry unless its owner refutes that. */
+  /** A look-up's dial failed: a root is dialled again to verify it. A child is left to its parent. */
   lookupFailed(peerId: string): void
   /** Whether there is a connection to a peer, or one that only waits for the peer's handshake. */
   hasRoute(peerId: string): boolean

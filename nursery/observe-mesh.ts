@@ -121,7 +121,9 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   try {
     const others = [...entries, ...elsewhere]
     const gate = await firstToAnswer(rpc, others, mesh)
-    return new VantageObserver(new Vantage({ mesh, self, gate, others, portal: (target) => rpc.portal(target), close }))
+    const vantage = new Vantage({ mesh, self, gate, others, portal: (target) => rpc.portal(target), close })
+    host.liveness.follow(vantage)
+    return new VantageObserver(vantage)
   } catch (error) {
     await close()
     throw error

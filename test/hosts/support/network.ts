@@ -52,6 +52,8 @@ export interface Network extends Disposable {
   split(side: readonly Host[], other: readonly Host[]): void
   /** Pulls a host's plug, or puts it back: neither end says goodbye, and others hear that it is unreachable. */
   plug(host: Host, state: 'up' | 'down'): void
+  /** Sends SIGKILL to every process of a host. */
+  killProcesses(host: Host): void
   /** Takes a host's address away and gives it another one of its subnet, as a router does after a while. */
   readdress(host: Host): void
   /** Gives a host an interface more, to which nothing is connected, with an address. */
@@ -152,6 +154,10 @@ class Namespaces implements Network {
     if (state === 'up') this.#unplugged.delete(host)
     else this.#unplugged.add(host)
     run('ip', ['-n', this.#router, 'link', 'set', `h${host.number}`, state])
+  }
+
+  killProcesses(host: Host): void {
+    killProcesses(this.#names[host.number] ?? '')
   }
 
   readdress(host: Host): void {
@@ -299,8 +305,7 @@ function removeLeftovers(): void {
   }
 }
 
-/** Ends what runs in a namespace, then takes it away; its cable goes with it. */
-function remove(name: string): void {
+function killProcesses(name: string): void {
   const pids = spawnSync('ip', ['netns', 'pids', name], { encoding: 'utf8', timeout: COMMAND_MS }).stdout ?? ''
   for (const pid of pids.split('\n').filter(Boolean).map(Number)) {
     try {
@@ -309,6 +314,11 @@ function remove(name: string): void {
       // it has ended meanwhile
     }
   }
+}
+
+/** Ends what runs in a namespace, then takes it away; its cable goes with it. */
+function remove(name: string): void {
+  killProcesses(name)
   spawnSync('ip', ['netns', 'del', name], { timeout: COMMAND_MS })
   rmSync(join(CONFIGURATION, name), { recursive: true, force: true })
 }
