@@ -1,4 +1,5 @@
 import './node/check-node-version.ts'
+import './node/check-launcher.ts'
 
 export type { ArbiterOptions } from './discovery/arbiter-options.ts'
 export { bannedMembers, banMember, unbanMember, type BanOptions } from './discovery/ban-member.ts'

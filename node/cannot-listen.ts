@@ -12,6 +12,8 @@ export function cannotListen(error: unknown): unknown {
   if (!(error instanceof Error && error.name === 'UnsupportedListenAddressesError')) return error
   const failed = [...error.message.matchAll(/^ {2}(\/\S+): (?:Error: )?(.*)$/gm)].map(([, address, why = '']) => {
     const [code = ''] = /\bE[A-Z]+\b/.exec(why) ?? []
+    if (code === 'EADDRINUSE' && process.getBuiltinModule('node:cluster').isWorker)
+      return `${address} (the port is in use, and cluster workers cannot share one: use port 0 in 'listen', or another port for each worker)`
     return `${address} (${ADVICE[code] ?? why})`
   })
   return failed.length === 0

@@ -130,5 +130,7 @@ export async function startNode(
 }
 
 function tcpTransport(): Transport {
-  return tcp({ inboundSocketInactivityTimeout: DAY_MS, outboundSocketInactivityTimeout: DAY_MS })
+  // Without `exclusive`, all workers of node:cluster share one port. The transport passes it on to server.listen().
+  const listenOpts = { noDelay: true, exclusive: true }
+  return tcp({ listenOpts, inboundSocketInactivityTimeout: DAY_MS, outboundSocketInactivityTimeout: DAY_MS })
 }

@@ -23,6 +23,7 @@ import { OwnLadder } from './ladder.ts'
 import { LatestWins } from './latest-wins.ts'
 import type { StepName } from './report.ts'
 import type { ExitKind } from './restart-policy.ts'
+import { compilerAdvice } from './typescript-imports.ts'
 
 /** Default milliseconds that a child has until it is an actor; generous, because many may boot at once on few cores. */
 export const BOOT_TIMEOUT_MS = 60_000
@@ -246,7 +247,10 @@ export class ActorProcess implements Describable, Observable {
         const { origin, cause } = decodeFailure(message.failure)
         const where = message.module === undefined ? '' : `${message.module}: `
         log.debug(`boot of ${origin.name} failed`, cause)
-        this.#failBoot(`${where}${describeError(cause)}`, { cause, module: message.module })
+        this.#failBoot(`${where}${describeError(cause)}${compilerAdvice(message.module, cause)}`, {
+          cause,
+          module: message.module,
+        })
         this.#ladder.descend()
         return
       }

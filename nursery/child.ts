@@ -24,6 +24,7 @@ import { outliveTerminal } from './process-signals.ts'
 import { rehearse } from './rehearsal.ts'
 import { measureActor } from './measure-actor.ts'
 import { takeOver } from './surroundings.ts'
+import { resolveTypeScriptImports } from './typescript-imports.ts'
 
 /**
  * The entry file of a child, process or thread. It imports nothing of the user's until its parent has sent, over the private
@@ -98,6 +99,7 @@ async function boot(message: BootMessage): Promise<void> {
   try {
     const { identity } = prepared ?? { identity: await openIdentity() }
     void parent.tell({ type: 'identified', id: identity.peerId })
+    resolveTypeScriptImports([...message.preload, ...message.modules.map(({ url }) => url)])
     for (const url of message.preload) {
       module = url
       await import(url)

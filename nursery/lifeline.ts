@@ -37,6 +37,8 @@ export function holdLifelines(count: number, limits: ActorLimits, onOrphaned: ()
     eval: true,
     workerData: { fds: inherited, graceMs: ORPHAN_GRACE_MS, limits, signals: LIMIT_SIGNALS, checkMs: LIMIT_CHECK_MS },
     execArgv: [],
+    // Keeps the preloads in NODE_OPTIONS out of this thread.
+    env: {},
     // it writes nothing: else the standard streams of the process would be made, to pass on what it does
     stdout: true,
     stderr: true,

@@ -1,9 +1,12 @@
+import { isAbsolute } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { childEntry } from './child-entry.ts'
 import type { ActorLimits } from './limits.ts'
 
-/** Those that are about the entry of a process, its tests or its debugger. */
-const ABOUT_ITSELF = /^(-e|-p|-pe|--(inspect|watch|test|eval|print|input-type).*)$/
+/** Those that are about the entry of a process, its tests or its debugger; and env files, which are loaded already. */
+const ABOUT_ITSELF = /^(-e|-p|-pe|--(inspect|watch|test|eval|print|input-type|env-file).*)$/
+/** Options whose value Node resolves against the working directory at startup. */
+const LOADS_FILE = /^(?:-r|--(?:require|import|(?:experimental-)?loader|experimental-config-file|openssl-config))=(.+)/
 
 let ownLimits: ActorLimits = {}
 
@@ -29,6 +32,23 @@ export function nodeOptions(name: string, limits: ActorLimits): string[] {
     ...(heap === undefined ? [] : [heap]),
     ...(isInspected(name) ? ['--inspect-wait=0'] : []),
   ]
+}
+
+/** The relative paths and package names that a child loads at startup, from its Node options and from NODE_OPTIONS. */
+export function relativeStartupFiles(): string[] {
+  const words = (process.env['NODE_OPTIONS']?.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((word) =>
+    word.replaceAll('"', ''),
+  )
+  return withValues([...words, ...process.execArgv])
+    .flatMap((option) => LOADS_FILE.exec(option.join('='))?.[1] ?? [])
+    .filter((file) => !isAbsolute(file) && !URL.canParse(file) && !isBundle(file))
+}
+
+/** Text to append to the error of a child that failed before it ran any of our code; empty if there is no advice. */
+export function startupAdvice(): string {
+  const files = relativeStartupFiles()
+  if (files.length === 0) return ''
+  return ` (if the working directory has changed, start Node with an absolute path in place of ${files.join(', ')})`
 }
 
 /** Whether somebody wants to debug the actor of that name. */

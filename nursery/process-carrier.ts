@@ -8,8 +8,9 @@ import type { Carrier, CarrierEvents } from './carrier.ts'
 import { childEntry } from './child-entry.ts'
 import { lifelinesForChild } from './lifeline.ts'
 import { type ActorLimits, overLimit } from './limits.ts'
-import { nodeOptions } from './node-options.ts'
+import { nodeOptions, relativeStartupFiles, startupAdvice } from './node-options.ts'
 import { environment } from './surroundings.ts'
+import { spawnDirectory, workingDirectory } from './working-directory.ts'
 
 export interface CarrierOptions {
   readonly name: string
@@ -25,11 +26,14 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
   const { name, stdio, limits } = options
   const out = stdio === 'inherit' ? 'inherit' : 'pipe'
   let child: ChildProcess
+  let cwd: string | undefined
   try {
+    cwd = spawnDirectory(relativeStartupFiles())
     child = spawn(process.execPath, [...nodeOptions(name, limits), childEntry()], {
       stdio: ['ignore', out, out, 'ipc', ...lifelinesForChild()],
       serialization: 'advanced',
       env: environment(),
+      cwd,
     })
   } catch (error) {
     return refused(error as Error, events)
@@ -38,6 +42,8 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
   if (typeof stdio === 'function') stdio(child.stdout!, child.stderr!)
   else if (stdio !== 'inherit') passed = passOutput(name, stdio, child.stdout!, child.stderr!)
   const carrier = carry(child, limits, events, passed)
+  const directory = workingDirectory()
+  if (cwd !== undefined && cwd !== directory) carrier.send({ type: 'surroundings', directory, variables: {} })
   // Before it has threads of its own, which inherit it.
   if (limits.nice !== undefined && child.pid !== undefined) {
     try {
@@ -58,6 +64,8 @@ function carry(
   passed: Promise<void> | undefined,
 ): Carrier {
   let events = first
+  let hasStarted = false
+  child.once('message', () => (hasStarted = true))
   child.on('message', (message) => events.onMessage(message as ChildMessage))
   child.once('error', (error) => {
     events.onError(error)
@@ -66,7 +74,8 @@ function carry(
   })
   child.once('exit', (code, signal) => {
     for (const stream of child.stdio) if (stream !== child.stdout && stream !== child.stderr) stream?.destroy()
-    const how = signal === null ? `exited with code ${code}` : `was killed by ${signal}`
+    const how =
+      signal === null ? `exited with code ${code}${hasStarted ? '' : startupAdvice()}` : `was killed by ${signal}`
     const tell = (): void => events.onExit(overLimit(limits, signal) ?? `its process ${how}`, code)
     if (passed === undefined) return tell()
     for (const stream of [child.stdout, child.stderr]) leaveWhenSilent(stream as Socket)

@@ -107,5 +107,5 @@ export function outliveTerminal(): void {
 /** From a thread of its own: timers of the main thread wait for promises that settle one another for ever. */
 function killAfter(ms: number): void {
   const code = `setTimeout(() => process.kill(process.pid, 'SIGKILL'), ${ms})`
-  new Worker(code, { eval: true, execArgv: [], stdout: true, stderr: true }).unref()
+  new Worker(code, { eval: true, execArgv: [], stdout: true, stderr: true, env: {} }).on('error', () => {}).unref()
 }

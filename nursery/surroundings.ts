@@ -1,3 +1,5 @@
+import { workingDirectory } from './working-directory.ts'
+
 /** What a process has from the one that started it. */
 export interface Surroundings {
   /** Missing when it was removed. */
@@ -15,12 +17,15 @@ export interface SurroundingsMessage {
 
 /** What a child that starts now has. */
 export function surroundings(): Surroundings {
-  return { directory: directory(), variables: environment() }
+  return { directory: workingDirectory(), variables: environment() }
 }
 
-/** What children inherit: an invitation is for the root that reads it. */
+/**
+ * The variables that children inherit. An invitation is only for the root that reads it. The variable that `node --watch` sets
+ * would make Node report every import on the child's private channel.
+ */
 export function environment(): NodeJS.ProcessEnv {
-  const { GREENROOM_JOIN: _, ...inherited } = process.env
+  const { GREENROOM_JOIN: _invitation, WATCH_REPORT_DEPENDENCIES: _watch, ...inherited } = process.env
   return inherited
 }
 
@@ -45,12 +50,4 @@ export function takeOver({ directory, variables }: SurroundingsMessage): void {
     else process.env[name] = value
   }
   if (directory !== undefined) process.chdir(directory)
-}
-
-function directory(): string | undefined {
-  try {
-    return process.cwd()
-  } catch {
-    return undefined
-  }
 }

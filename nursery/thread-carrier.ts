@@ -5,7 +5,7 @@ import type { ChildMessage } from './boot-message.ts'
 import type { Carrier, CarrierEvents } from './carrier.ts'
 import { childEntry } from './child-entry.ts'
 import { LIMIT_SIGNALS, overLimit } from './limits.ts'
-import { isText } from './node-options.ts'
+import { isText, startupAdvice } from './node-options.ts'
 import type { CarrierOptions } from './process-carrier.ts'
 
 /** What a thread is told before its first message. */
@@ -35,7 +35,7 @@ export function startThread({ name, stdio, limits }: CarrierOptions, first: Carr
   let overMemory = false
   worker.on('error', (error: unknown) => {
     overMemory = (error as { code?: unknown }).code === 'ERR_WORKER_OUT_OF_MEMORY'
-    if (!overMemory) events.onError(error instanceof Error ? error : new Error(String(error)))
+    if (!overMemory) events.onError(explain(error))
   })
   worker.once('exit', (code) => {
     gone = true
@@ -58,6 +58,17 @@ export function startThread({ name, stdio, limits }: CarrierOptions, first: Carr
       events = next
     },
   }
+}
+
+/** Adds the cure to errors that come from the working directory, which a thread shares with its process. */
+function explain(cause: unknown): Error {
+  const { code, syscall, message } = cause as NodeJS.ErrnoException
+  if (syscall === 'uv_cwd')
+    return new Error("the working directory was removed: call process.chdir() first, or use startMethod 'process'", {
+      cause,
+    })
+  if (String(code).endsWith('MODULE_NOT_FOUND')) return new Error(`${message}${startupAdvice()}`, { cause })
+  return cause instanceof Error ? cause : new Error(String(cause))
 }
 
 /** The text of a thread that is that file. */

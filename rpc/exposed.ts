@@ -168,7 +168,9 @@ function withoutQuery(url: string): string {
 
 function urlOf(meta: ModuleMeta): string {
   if (typeof meta?.url === 'string') return meta.url
-  throw new InvalidArgument(`expose takes import.meta first, got ${inspect(meta, { depth: 0 })}`)
+  const given = inspect(meta, { depth: 0 })
+  const advice = given === '{}' ? '. A CommonJS build has none: build ES modules (esbuild: --format=esm)' : ''
+  throw new InvalidArgument(`expose takes import.meta first, got ${given}${advice}`)
 }
 
 function defaultNamespace(url: string): string {

@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { writeBootBundle } from './boot-bundle.ts'
+import { writeRequireEntries } from './require-entries.ts'
 import { root } from './run-command.ts'
 
 const dist = resolve(root, process.argv[2] ?? 'dist')
@@ -13,4 +14,5 @@ const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
 // Files that tsc no longer writes must not be packed.
 if (process.argv[2] === undefined) rmSync(dist, { recursive: true, force: true })
 execFileSync(process.execPath, [tsc, '-p', join(root, 'tsconfig.build.json'), '--outDir', dist], { stdio: 'inherit' })
+writeRequireEntries(dist)
 await writeBootBundle(dist, '.js', join(dist, 'boot'))

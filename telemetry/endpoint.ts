@@ -68,7 +68,8 @@ export async function serveText(
 async function listen(server: Server, host: string, port: number): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   server.once('error', reject)
-  server.listen({ host, port }, resolve)
+  // Workers of node:cluster would otherwise all get the same free port.
+  server.listen({ host, port, exclusive: port === 0 }, resolve)
   try {
     await promise
   } catch (cause) {

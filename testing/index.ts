@@ -1,4 +1,5 @@
 import '../node/check-node-version.ts'
+import '../node/check-launcher.ts'
 
 export { eventually } from './eventually.ts'
 export { fakeClock, type FakeClock } from './fake-clock.ts'

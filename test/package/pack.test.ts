@@ -100,7 +100,7 @@ describe('the package', () => {
       expect.arrayContaining(['dist/index.js', 'dist/index.d.ts', 'dist/cli/index.js', 'dist/testing/index.js']),
     )
     expect(files).toEqual(expect.arrayContaining(['dist/boot/boot.mjs', 'dist/boot/THIRD-PARTY-LICENSES.txt']))
-    expect(files.filter((path) => /^dist\/(?!boot\/)/.test(path) && !/\.(js|d\.ts)$/.test(path))).toEqual([])
+    expect(files.filter((path) => /^dist\/(?!boot\/)/.test(path) && !/\.(c?js|d\.c?ts)$/.test(path))).toEqual([])
   })
 
   test('brings the greenroom command', async () => {
