@@ -1,9 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { decodeText } from '../node/input/decode-text.ts'
-import { readEnv } from '../node/input/environment.ts'
+import { configDirectory, isOwn, othersMay } from '../node/platform.ts'
 import { CommandError } from './command-error.ts'
 import { EXIT } from './exit-code.ts'
 import { parseJson } from './parse-json.ts'
@@ -24,8 +23,7 @@ export interface Contexts {
 
 /** Where they are kept, by the XDG base directory specification. */
 export function contextsFile(): string {
-  const directory = readEnv('XDG_CONFIG_HOME') ?? join(homedir(), '.config')
-  return join(directory, 'greenroom', 'contexts.json')
+  return join(configDirectory(), 'greenroom', 'contexts.json')
 }
 
 /** @throws CommandError `CONTEXTS_UNUSABLE` when the file is not this user's own, or holds something else */
@@ -93,10 +91,10 @@ export function meshOf({ meshes }: Contexts, name: string): string {
 
 function readOwn(file: string): Uint8Array | undefined {
   try {
-    const { mode, size, uid } = statSync(file)
-    const user = process.getuid?.()
-    if (user !== undefined && uid !== user) throw unusable(file, `it belongs to user ${uid}`)
-    if (user !== undefined && (mode & 0o022) !== 0) throw unusable(file, `others may write it: run chmod 600 ${file}`)
+    const stat = statSync(file)
+    const { size, uid } = stat
+    if (!isOwn(stat)) throw unusable(file, `it belongs to user ${uid}`)
+    if (othersMay('write', stat)) throw unusable(file, `others may write it: run chmod 600 ${file}`)
     if (size > MAX_CONTEXTS_BYTES) throw unusable(file, `it has ${size} bytes, more than ${MAX_CONTEXTS_BYTES}`)
     return readFileSync(file)
   } catch (error) {

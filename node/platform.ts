@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import { readEnv } from './input/environment.ts'
 
 const isWindows = process.platform === 'win32'
+/** False on Windows, where sending a signal kills the target at once with exit code 1, or throws. */
+export const hasSignals: boolean = !isWindows
 /** Timeout for `ps` in milliseconds. */
 const PS_MS = 5_000
 
@@ -27,6 +29,11 @@ export function stateDirectory(): string {
   if (given !== undefined) return given
   if (isWindows) return readEnv('LOCALAPPDATA') ?? join(homedir(), 'AppData', 'Local')
   return join(homedir(), '.local', 'state')
+}
+
+/** The base directory for settings. */
+export function configDirectory(): string {
+  return readEnv('XDG_CONFIG_HOME') ?? join(homedir(), '.config')
 }
 
 /** This user's folder in a base directory that several users may share. */

@@ -1,4 +1,5 @@
 import { Worker } from 'node:worker_threads'
+import { hasSignals } from '../node/platform.ts'
 import { type ActorLimits, LIMIT_CHECK_MS, LIMIT_SIGNALS } from './limits.ts'
 
 /** First file descriptor of the lifelines of a child: 0–2 are its standard streams, 3 is the private channel. */
@@ -33,9 +34,10 @@ export function lifelinesForChild(): ('pipe' | number)[] {
  */
 export function holdLifelines(count: number, limits: ActorLimits, onOrphaned: () => void): void {
   inherited = Array.from({ length: count }, (_, i) => FIRST_LIFELINE_FD + i)
+  const signals = hasSignals ? LIMIT_SIGNALS : { memoryMb: 'SIGKILL', cpuSeconds: 'SIGKILL' }
   const worker = new Worker(WATCHER, {
     eval: true,
-    workerData: { fds: inherited, graceMs: ORPHAN_GRACE_MS, limits, signals: LIMIT_SIGNALS, checkMs: LIMIT_CHECK_MS },
+    workerData: { fds: inherited, graceMs: ORPHAN_GRACE_MS, limits, signals, checkMs: LIMIT_CHECK_MS },
     execArgv: [],
     // Keeps the preloads in NODE_OPTIONS out of this thread.
     env: {},

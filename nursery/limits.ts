@@ -1,5 +1,6 @@
 import { constants } from 'node:os'
 import { InvalidArgument } from '../node/errors.ts'
+import { hasSignals } from '../node/platform.ts'
 import type { StartMethod } from './start-method.ts'
 
 /** Milliseconds between two looks at what an actor with limits uses. */
@@ -40,10 +41,16 @@ export function checkLimits(limits: ActorLimits, method: StartMethod): void {
 }
 
 /** What a process with these limits died of, if the signal is that of one of them. */
-export function overLimit(limits: ActorLimits, signal: NodeJS.Signals | null): string | undefined {
+export function overLimit(
+  limits: ActorLimits,
+  signal: NodeJS.Signals | null,
+  code?: number | null,
+): string | undefined {
   const { memoryMb, cpuSeconds } = limits
   if (memoryMb !== undefined && signal === LIMIT_SIGNALS.memoryMb) return `it went over its ${memoryMb} MiB of memory`
   if (cpuSeconds !== undefined && signal === LIMIT_SIGNALS.cpuSeconds)
     return `it went over its ${cpuSeconds} s of processor time`
+  if (!hasSignals && code === 1 && (memoryMb ?? cpuSeconds) !== undefined)
+    return 'its process exited with code 1, perhaps for exceeding its memory or CPU limit'
   return undefined
 }

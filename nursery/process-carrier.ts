@@ -76,7 +76,7 @@ function carry(
     for (const stream of child.stdio) if (stream !== child.stdout && stream !== child.stderr) stream?.destroy()
     const how =
       signal === null ? `exited with code ${code}${hasStarted ? '' : startupAdvice()}` : `was killed by ${signal}`
-    const tell = (): void => events.onExit(overLimit(limits, signal) ?? `its process ${how}`, code)
+    const tell = (): void => events.onExit(overLimit(limits, signal, code) ?? `its process ${how}`, code)
     if (passed === undefined) return tell()
     for (const stream of [child.stdout, child.stderr]) leaveWhenSilent(stream as Socket)
     void passed.then(tell)

@@ -111,6 +111,8 @@ function readStat(pid: number): { name: string; state: string; ppid: number; sta
 
 function fromPs(): Entry[] {
   const ps = spawnSync('ps', ['-eo', 'pid,ppid,args'], { encoding: 'utf8' })
+  if (ps.error !== undefined)
+    throw new Error('watching processes needs /proc or ps: run this test on Linux or macOS', { cause: ps.error })
   const lines = ps.stdout.split('\n').map((line) => /^\s*(\d+)\s+(\d+)\s+(.*)$/.exec(line))
   return lines
     .filter((line) => line !== null)

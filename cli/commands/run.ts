@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { constants } from 'node:os'
 import { resolve } from 'node:path'
+import { hasSignals } from '../../node/platform.ts'
 import { chooseMesh, type MeshChoice } from '../choose-mesh.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
@@ -20,7 +21,10 @@ export async function runProgram(file: string, args: readonly string[], options:
     env: { ...process.env, GREENROOM_MESH: mesh },
   })
   // a terminal sends its signals to both: greenroom takes the second one of a moment for the same key press
-  const passOn = (signal: NodeJS.Signals): void => void child.kill(signal)
+  const passOn = (signal: NodeJS.Signals): void => {
+    // A Windows console tells the program itself, and a signal from here would cut its clean-up short.
+    if (hasSignals) child.kill(signal)
+  }
   for (const signal of PASSED_ON) process.on(signal, passOn)
   try {
     return await new Promise<number>((ended, failed) => {

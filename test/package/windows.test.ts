@@ -61,7 +61,9 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
     const first = JSON.parse(await wine.run(...up('studio'), '--detach', '--json')) as UpReport
     expect(inProfile('AppData/Local/greenroom/studio.json')).toHaveLength(1)
     expect(await wine.run(CLI, 'members', '--mesh', 'studio', '--json')).toContain(first.id)
-    expect(JSON.parse(await wine.run(CLI, 'rotate', '--mesh', 'studio', '--json'))).toMatchObject({ told: [first.name] })
+    expect(JSON.parse(await wine.run(CLI, 'rotate', '--mesh', 'studio', '--json'))).toMatchObject({
+      told: [first.name],
+    })
     expect(await wine.run(CLI, 'doctor', '--mesh', 'studio', '--verbose')).toMatch(/^ok +directory/m)
     await wine.run('-e', `process.kill(${first.pid}, 'SIGKILL')`)
     rmSync(inProfile('{Temp,AppData/Local/Temp}/greenroom-user')[0]!, { recursive: true })
@@ -89,7 +91,11 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
   test('joins a Linux peer by invitation, calls it and is called by it', async () => {
     await using linux = await startProgram(join(project, 'windows.ts'), { args: ['serve', 'mixed'], fromModules: true })
     const address = (await linux.waitForLine(/^at /)).slice('at '.length)
-    const invitation = await execute(process.execPath, [CLI, 'invite', '--mesh', 'mixed', '--address', address], project)
+    const invitation = await execute(
+      process.execPath,
+      [CLI, 'invite', '--mesh', 'mixed', '--address', address],
+      project,
+    )
     await wine.run(CLI, 'join', invitation.trim())
     expect(await wine.run('windows.ts', 'call', 'mixed')).toBe('linux win32')
   })
