@@ -1,5 +1,5 @@
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads'
-import { readEnv } from './input/environment.ts'
+import { readEnvSwitch } from './input/environment.ts'
 
 /** Environment variables for the optimisations that affect the whole process. Each takes `on` or `off`. */
 type Tuning = 'GREENROOM_BUSY_POLL' | 'GREENROOM_EARLY_GC'
@@ -20,6 +20,6 @@ export function ownProcess(): () => void {
 
 /** Whether an optimisation applies. Unless its variable is set, it applies only in a process that greenroom owns. */
 export function isTuned(variable: Tuning): boolean {
-  const asked = readEnv(variable)
+  const asked = readEnvSwitch(variable)
   return asked === 'on' || (asked !== 'off' && owners > 0)
 }

@@ -1,7 +1,7 @@
 # A program of yours with greenroom in it; the command comes with the package.
 FROM node:26-slim
 WORKDIR /app
-COPY package.json package-lock.json ./
+COPY package.json package-lock.json greenroom-*.tgz ./
 RUN npm ci --omit=dev
 COPY . .
 ENV PATH=/app/node_modules/.bin:$PATH \
