@@ -86,7 +86,7 @@ export class FrameWriter {
   /** Everything that was written since the last time. */
   take(): Uint8Array {
     const bytes = this.waiting
-    if (this.#end > MAX_SLAB_BYTES) this.#slab = Buffer.alloc(0)
+    if (this.#slab.length > MAX_SLAB_BYTES) this.#slab = Buffer.alloc(0)
     this.#start = this.#frame = this.#end = this.#slab.length === 0 ? 0 : this.#end
     return bytes
   }
@@ -211,6 +211,7 @@ export class FrameWriter {
   #other(value: unknown): void {
     const { bytes, start, end }: Encoded = encodeInPlace(value)
     const size = end - start
+    if (size > this.#limit) throw tooLarge(size, this.#limit)
     this.#reserve(size)
     const slab = this.#slab
     if (size > LOOP_TEXT) slab.set(bytes.subarray(start, end), this.#end)
