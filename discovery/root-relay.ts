@@ -30,8 +30,7 @@ export function followRootRelay(
     const now = outerRelay(addresses) ?? (addresses.some(leadsOutside) ? relayAddress(addresses) : undefined)
     if (now !== undefined && peerIn(now) !== at) void keep(now)
   }
-  // a place at the root lasts as long as the root, one at another relay may be lost
-  if (relay !== undefined && at !== root) void keep(relay)
+  if (relay !== undefined) void keep(relay)
   const unlisten = discovery.onEvent((event) => {
     if ((event.type === 'up' || event.type === 'updated') && event.record.peerId === root) follow(event.record.addrs)
   })

@@ -1,7 +1,8 @@
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { outsideScopes } from './cancel-scope.ts'
 import { abortIfReplaced } from './deaf-connections.ts'
-import { ipOf, plainIp } from './own-interfaces.ts'
+import { ownIpOf } from './libp2p-internals/connection-fields.ts'
+import { ipOf } from './own-interfaces.ts'
 import { isRelayed, leadsOutside } from './relay.ts'
 
 /** Where the connections of an actor begin and end, and what becomes of them when one of these places is gone. */
@@ -19,14 +20,23 @@ export class ConnectionEnds {
     )
   }
 
-  /** Hears of the first connection beyond this machine; the returned function unlinks. */
+  /** Calls back at the first connection or listen address beyond this machine. The returned function unsubscribes. */
   onceOutside(listener: () => void): () => void {
-    const onOpen = ({ detail }: CustomEvent<Connection>): void => {
-      if (!leadsOutside(detail.remoteAddr.toString())) return
+    const notify = (): void => {
       unlink()
       listener()
     }
-    const unlink = (): void => this.#node.removeEventListener('connection:open', onOpen)
+    const onOpen = ({ detail }: CustomEvent<Connection>): void => {
+      if (leadsOutside(detail.remoteAddr.toString())) notify()
+    }
+    // A relay reservation may arrive after the actor has started.
+    const unlisten = this.onListening(() => {
+      if (this.leadOutside()) notify()
+    })
+    const unlink = (): void => {
+      unlisten()
+      this.#node.removeEventListener('connection:open', onOpen)
+    }
     this.#node.addEventListener('connection:open', onOpen)
     return unlink
   }
@@ -90,10 +100,4 @@ export class ConnectionEnds {
   #of(peer: string): Connection[] {
     return this.#node.getConnections().filter(({ remotePeer }) => remotePeer.toString() === peer)
   }
-}
-
-/** The own address of a connection. A private field of libp2p 3.3 and its tcp: where it is missing nothing is known of it. */
-export function ownIpOf(connection: Connection): string | undefined {
-  const { maConn } = connection as { readonly maConn?: { readonly socket?: { readonly localAddress?: string } } }
-  return plainIp(maConn?.socket?.localAddress)
 }

@@ -8,6 +8,7 @@ import { outsideScopes } from './cancel-scope.ts'
 import type { Identity } from './identity.ts'
 import { deriveFrom, MAX_SECRETS } from './mesh-secrets.ts'
 import { offerKeys, takeOffer } from './offer.ts'
+import { throwIfWrongPeer } from './wrong-peer.ts'
 
 /** What a connection asks for, in the place of `/noise`, to get in by an invitation. */
 export const DOOR_PROTOCOL = '/greenroom/door/1'
@@ -82,7 +83,10 @@ export async function visitDoor(
       secureInbound: async () => await Promise.reject(new Error('a visitor has no door')),
       secureOutbound: async (stream, options) => {
         await offerKeys(stream, [offerKeyOf(key)], options?.signal === undefined ? {} : { signal: options.signal })
-        answer = await ask(doorNoise(key)(components), stream, question, options)
+        answer = await ask(doorNoise(key)(components), stream, question, options).catch((error: unknown) => {
+          throwIfWrongPeer(error)
+          throw error
+        })
         throw new Error('the visit is over')
       },
     })

@@ -23,7 +23,7 @@ import { stopNode } from './stop-node.ts'
 import { type StreamHandler, StreamHandlers } from './stream-handlers.ts'
 import { bestOf, SurplusConnections } from './surplus-connections.ts'
 import { nearbyAddresses, toldAddresses } from './told-addresses.ts'
-import { leaveUnnoted } from './unnoted-protocols.ts'
+import { leaveUnnoted } from './libp2p-internals/unnoted-protocols.ts'
 
 const LOOPBACK = '/ip4/127.0.0.1/tcp/0'
 const UNIX = '/unix/'

@@ -1,5 +1,6 @@
 import type { GossipSub } from '@libp2p/gossipsub'
-import type { Connection, PeerId, Stream } from '@libp2p/interface'
+import type { Connection, PeerId } from '@libp2p/interface'
+import { type GossipStreams, outboundStreamsOf } from './libp2p-internals/gossip-streams.ts'
 import type { SurplusConnections } from './surplus-connections.ts'
 
 /** Of libp2p's registrar, what a service is given. */
@@ -18,11 +19,6 @@ export interface IntroductionComponents {
   readonly registrar: { getTopologies(protocol: string): Topology[] }
   readonly connectionManager: { getConnections(peer: PeerId): Connection[] }
   readonly events: Events
-}
-
-/** What the types of gossipsub 17 leave out: where it is missing, gossip keeps its connection, and that stays. */
-interface OutboundStreams {
-  readonly streamsOutbound: Map<string, { readonly rawStream: Stream; close(): Promise<void> }>
 }
 
 /** Milliseconds after which gossip meets a peer anew that is left with another connection: both ends have to part before. */
@@ -82,13 +78,14 @@ export class Introductions {
 
   /** Lets gossip leave a surplus connection while that is open: neither end has to part. */
   follow(surplus: SurplusConnections, gossip: GossipSub): void {
-    surplus.moveBy(this.#protocols, (to) => this.#goOver(gossip as Partial<OutboundStreams>, to))
+    const streams = outboundStreamsOf(gossip)
+    if (streams !== undefined) surplus.moveBy(this.#protocols, (to) => this.#goOver(streams, to))
   }
 
-  #goOver({ streamsOutbound }: Partial<OutboundStreams>, to: Connection): void {
+  #goOver(streamsOutbound: GossipStreams, to: Connection): void {
     const id = to.remotePeer.toString()
-    const former = streamsOutbound?.get(id)
-    if (streamsOutbound === undefined || former === undefined) return
+    const former = streamsOutbound.get(id)
+    if (former === undefined) return
     const newStream: Connection['newStream'] = async (...given) => {
       try {
         const next = await to.newStream(...given)

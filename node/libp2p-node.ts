@@ -8,13 +8,16 @@ import { cannotListen } from './cannot-listen.ts'
 import type { BarredPeers } from './barred-peers.ts'
 import { DIAL_TIMEOUT_MS, type InnerParts } from './dialling.ts'
 import { doorEncrypter } from './door.ts'
-import { fastEncrypter, fastMuxer } from './fast-path/fast-path.ts'
+import { readEnvSwitch } from './input/environment.ts'
+import { lazyRelay, relayTransport } from './lazy-relay.ts'
+import { muxerOf } from './libp2p-internals/connection-fields.ts'
+import { fastEncrypter, fastMuxer } from './libp2p-internals/fast-path/fast-path.ts'
 import type { HostOptions, Transport } from './host-options.ts'
 import { MAX_HANDSHAKE_MS, timeInboundHandshakes } from './inbound-handshakes.ts'
 import type { MeshSecrets } from './mesh-secrets.ts'
-import { guardOpens } from './open-guard.ts'
+import { guardOpens } from './libp2p-internals/open-guard.ts'
 import { ownInterfaces } from './own-interfaces.ts'
-import { isOfThisMachine, isRelayed, lazyRelay, relayedBy, relayTransport } from './relay.ts'
+import { isOfThisMachine, isRelayed, relayedBy } from './relay.ts'
 import { secretNoise } from './secret-noise.ts'
 import { stackLogger } from './stack-logger.ts'
 
@@ -55,7 +58,7 @@ export async function startNode(
   floods: Floods,
   services: ServiceMakers,
 ): Promise<Libp2p> {
-  const fast = (options.fastPath ?? process.env.GREENROOM_FAST_PATH) !== 'off'
+  const fast = (options.fastPath ?? readEnvSwitch('GREENROOM_FAST_PATH')) !== 'off'
   const encrypter = secretNoise(options.secret, (prologueBytes) =>
     fast ? fastEncrypter(({ crypto }) => noise({ prologueBytes, crypto })) : noise({ prologueBytes }),
   )
@@ -72,7 +75,7 @@ export async function startNode(
     },
   })
   const onFlood = (flooded: object): void => {
-    const isFlooded = (connection: Connection & { muxer?: object }): boolean => connection.muxer === flooded
+    const isFlooded = (connection: Connection): boolean => muxerOf(connection) === flooded
     const peer = node.getConnections().find(isFlooded)?.remotePeer
     if (peer !== undefined) floods.emit('flood', peer.toString())
   }
@@ -93,6 +96,7 @@ export async function startNode(
       maxIncomingPendingConnections: MAX_CONNECTIONS,
       dialTimeout: DIAL_TIMEOUT_MS,
       inboundUpgradeTimeout: MAX_HANDSHAKE_MS,
+      maxDialQueueLength: MAX_CONNECTIONS,
       reconnectRetries: 0,
     },
     connectionGater: {

@@ -1,24 +1,25 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import type { InnerParts } from './dialling.ts'
+import type { RelayListener } from './relay-listener.ts'
 import { relayedBy } from './relay.ts'
 
-/** What a listener of the relay transport has, in private fields of circuit-relay-v2 4.2. */
-interface RelayListener {
-  readonly relay?: { toString(): string }
-  readonly reservationStore?: { addRelay(relay: unknown, type: 'configured'): Promise<unknown> }
-}
-
 /**
- * Reserves a place at a relay that this actor is connected to. A listener that has lost its place there gets it back: a new one
- * each time would pile up.
+ * Takes a reservation at a relay. Each relay keeps one listener, however often this is called.
  *
- * @param relay an address of it that ends in its peer id
- * @throws Error when the relay gives it none
+ * @param relay the relay's address, with its peer id
+ * @throws Error when the relay refuses or does not answer
  */
 export async function listenAt({ transportManager, loadRelay }: InnerParts, relay: string): Promise<void> {
   await loadRelay?.()
-  const peer = /\/p2p\/([^/]+)$/.exec(relay)?.[1]
-  const before = (transportManager.getListeners() as RelayListener[]).find((one) => one.relay?.toString() === peer)
-  if (before?.reservationStore === undefined) await transportManager.listen([multiaddr(relayedBy(relay))])
-  else await before.reservationStore.addRelay(before.relay, 'configured')
+  const { RelayListener } = await import('./relay-listener.ts')
+  const peer = relay.slice(relay.lastIndexOf('/p2p/'))
+  const find = (): RelayListener | undefined =>
+    transportManager
+      .getListeners()
+      .filter((listener) => listener instanceof RelayListener)
+      .find((listener) => listener.relay.endsWith(peer))
+  const address = multiaddr(relayedBy(relay))
+  await (find()?.listen(address) ?? transportManager.listen([address]))
+  const failure = find()?.failure
+  if (failure !== undefined) throw failure
 }

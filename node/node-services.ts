@@ -3,7 +3,6 @@ import type { InnerParts } from './dialling.ts'
 import type { HostOptions } from './host-options.ts'
 import type { Introductions } from './introductions.ts'
 import type { ServiceMakers } from './libp2p-node.ts'
-import { relayService } from './relay.ts'
 
 /** What an actor's node does beside connecting. */
 export interface Services {
@@ -16,7 +15,9 @@ export interface Services {
 export async function servicesOf({ relays, portMapping = false, gossips = true }: HostOptions): Promise<ServiceMakers> {
   return {
     ...(portMapping === false ? {} : { portMapping: await portMappingBy(portMapping) }),
-    ...(relays === undefined || relays === false ? {} : { relay: await relayService() }),
+    ...(relays === undefined || relays === false
+      ? {}
+      : { relay: (await import('./libp2p-internals/circuit-relay.ts')).relayService() }),
     // Few actors do, and each start would load it.
     ...(gossips ? (await import('./gossip-services.ts')).gossipServices() : {}),
   } as ServiceMakers

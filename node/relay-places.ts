@@ -76,7 +76,7 @@ export class RelayPlaces {
       if (this.#isSettled(relay.peerId)) continue
       try {
         await this.#settle(relay)
-        this.#pause = RELAY_RETRY_MS
+        if (this.#isSettled(relay.peerId)) this.#pause = RELAY_RETRY_MS
       } catch (error) {
         this.#log.info(`${relay.peerId.slice(-8)} relays for this actor no connections: ${describeError(error)}`)
       }

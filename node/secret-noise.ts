@@ -2,6 +2,7 @@ import type { ConnectionEncrypter, MessageStream, SecureConnectionOptions, Secur
 import type { noise } from '@libp2p/noise'
 import { deriveFrom, type MeshSecrets, type TimedSecret } from './mesh-secrets.ts'
 import { offerKeys, SecretRefused, takeOffer } from './offer.ts'
+import { throwIfWrongPeer } from './wrong-peer.ts'
 
 /** How members encrypt: an offer of secrets, then Noise XX with the agreed one in its prologue. */
 const NOISE_PROTOCOL = '/greenroom/noise/1'
@@ -56,6 +57,7 @@ export function secretNoise(
       )
       const { secret, encrypter } = known[place]!
       const secured = await encrypter[way](stream, options).catch((cause: unknown) => {
+        throwIfWrongPeer(cause)
         // whoever does not know the secret says nothing and hangs up
         if (way === 'secureInbound' || options.signal?.aborted) throw cause
         throw new SecretRefused('the handshake did not come to its end: the other side may have another secret', {

@@ -1,11 +1,12 @@
 import type { Connection, Libp2p } from '@libp2p/interface'
+import { clearLeftoverTimers } from './libp2p-internals/leftover-timers.ts'
 
 /** Milliseconds that a connection has for its last bytes when its actor ends. */
 const CLOSE_TIMEOUT_MS = 100
 
 /** Ends a node and its connections; leaves no timer behind. */
 export async function stopNode(node: Libp2p): Promise<void> {
-  disarmLeftoverTimers(node)
+  clearLeftoverTimers(node)
   await Promise.all(node.getConnections().map(closeSoon))
   await node.stop()
 }
@@ -20,23 +21,4 @@ async function closeSoon(connection: Connection): Promise<void> {
   } catch (error) {
     connection.abort(error as Error)
   }
-}
-
-/**
- * Clears two timers that libp2p 3.3 and gossipsub 17 leave behind when they stop: each would keep an ended program
- * alive for up to a second. Both are private fields, so their absence is no error.
- */
-function disarmLeftoverTimers(node: object): void {
-  const { components, services } = node as Leftovers
-  const addresses = components?.addressManager
-  if (addresses?._updatePeerStoreAddresses !== undefined) {
-    addresses._updatePeerStoreAddresses.stop?.()
-    addresses._updatePeerStoreAddresses = () => {}
-  }
-  clearTimeout(services?.gossip?.status?.heartbeatTimeout)
-}
-
-interface Leftovers {
-  components?: { addressManager?: { _updatePeerStoreAddresses?: { (): void; stop?(): void } } }
-  services?: { gossip?: { status?: { heartbeatTimeout?: NodeJS.Timeout } } }
 }

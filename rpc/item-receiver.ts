@@ -1,4 +1,4 @@
-import { release } from '../node/fast-path/release.ts'
+import { release } from '../node/libp2p-internals/fast-path/release.ts'
 import { noteBuffer } from '../node/young-memory.ts'
 import { ProtocolError } from '../node/errors.ts'
 import type { Reserve } from './assembly-budget.ts'

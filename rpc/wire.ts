@@ -1,7 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import type { ProtocolError } from '../node/errors.ts'
 import type { Stats } from './stats.ts'
-import { onBytes, sendParts } from '../node/fast-path/on-bytes.ts'
+import { onBytes, sendParts } from '../node/libp2p-internals/fast-path/on-bytes.ts'
 import { noteBuffer } from '../node/young-memory.ts'
 import { type Stallable, unwatchStall, watchStall } from './stall-watch.ts'
 

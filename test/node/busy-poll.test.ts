@@ -8,7 +8,7 @@ import {
   MAX_WRITES_PASSED,
   POLL_MS,
   WRITES_PASSED_IN_BULK,
-} from '../../node/fast-path/busy-poll.ts'
+} from '../../node/libp2p-internals/fast-path/busy-poll.ts'
 
 /** Milliseconds between two looks while nothing else happens. */
 const LOOK_MS = 0.01

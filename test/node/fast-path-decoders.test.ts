@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
-import { Parts, TAG_BYTES } from '../../node/fast-path/ciphers.ts'
-import { MuxDecoder } from '../../node/fast-path/mux-decoder.ts'
-import { NoiseDecoder } from '../../node/fast-path/noise-decoder.ts'
-import type { FrameHeader } from '../../node/fast-path/private-fields.ts'
-import { seal } from '../../node/fast-path/sealer.ts'
+import { Parts, TAG_BYTES } from '../../node/libp2p-internals/fast-path/ciphers.ts'
+import { MuxDecoder } from '../../node/libp2p-internals/fast-path/mux-decoder.ts'
+import { NoiseDecoder } from '../../node/libp2p-internals/fast-path/noise-decoder.ts'
+import type { FrameHeader } from '../../node/libp2p-internals/fast-path/private-fields.ts'
+import { seal } from '../../node/libp2p-internals/fast-path/sealer.ts'
 import { header } from './fast-path-pair.ts'
 
 /** A handshake whose ciphertext is the plaintext with a tag that says nothing. */

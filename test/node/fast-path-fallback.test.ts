@@ -4,9 +4,9 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { describe, expect, test } from 'vitest'
-import { fastEncrypter, fastMuxer } from '../../node/fast-path/fast-path.ts'
-import { missingField, missingStreamField } from '../../node/fast-path/private-fields.ts'
-import { redirectLogs, setLogLevel } from '../../node/log.ts'
+import { fastEncrypter, fastMuxer } from '../../node/libp2p-internals/fast-path/fast-path.ts'
+import { missingField, missingStreamField } from '../../node/libp2p-internals/fast-path/private-fields.ts'
+import { redirectLogs } from '../../node/log.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { hostPair, Sink } from './fast-path-pair.ts'
@@ -152,7 +152,7 @@ function encrypterWithout(path: readonly string[]): typeof noise {
   }
 }
 
-describe('a connection without such a field runs the stock path, and says so once at debug', () => {
+describe('a connection without such a field runs the stock path, and warns once', () => {
   test.each([
     ['noise.handshake', encrypterWithout(['handshake']), stockMuxer()],
     ['noise.decoder', encrypterWithout(['decoder']), stockMuxer()],
@@ -166,7 +166,6 @@ describe('a connection without such a field runs the stock path, and says so onc
   ] as const)('%s', async (field, encrypter, muxer) => {
     const lines: string[] = []
     const restore = redirectLogs((line) => lines.push(line))
-    setLogLevel('debug')
     const a = await node(fastEncrypter(encrypter), fastMuxer(muxer))
     const b = await node(fastEncrypter(noise), fastMuxer(stockMuxer()))
     try {
@@ -183,7 +182,6 @@ describe('a connection without such a field runs the stock path, and says so onc
       await stream.close()
       expect(lines.filter((line) => line.includes(`'${field}'`))).toHaveLength(1)
     } finally {
-      setLogLevel('warn')
       restore()
       await a.stop()
       await b.stop()

@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto'
 import type { Connection, Libp2pEvents, Stream, TypedEventTarget } from '@libp2p/interface'
-import type { Muxer, NoiseConnection, SocketConnection } from '../../node/fast-path/private-fields.ts'
+import type { Muxer, NoiseConnection, SocketConnection } from '../../node/libp2p-internals/fast-path/private-fields.ts'
 import { type Host, startHost } from '../../node/host.ts'
 import { openIdentity } from '../../node/identity.ts'
 import { eventually } from '../support/eventually.ts'

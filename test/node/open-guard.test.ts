@@ -1,6 +1,6 @@
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { guardOpens, MAX_OPENS_AT_ONCE, OPENS_PER_SECOND } from '../../node/open-guard.ts'
+import { guardOpens, MAX_OPENS_AT_ONCE, OPENS_PER_SECOND } from '../../node/libp2p-internals/open-guard.ts'
 
 interface Guarded {
   readonly opened: number[]

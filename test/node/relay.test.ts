@@ -65,7 +65,8 @@ describe('a root that relays', () => {
   test('a host that does not relay is no way either, and says so at once', async () => {
     await using root = await host()
     const relay = relayAddress(root.addresses())!
-    await expect(host({ relay })).rejects.toThrow(/./)
+    await using child = await host({ relay })
+    await expect(child.listenAt(relay)).rejects.toThrow(/no reservation at relay .*could not negotiate/)
   })
 })
 

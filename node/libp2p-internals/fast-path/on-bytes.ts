@@ -1,5 +1,5 @@
 import type { Stream } from '@libp2p/interface'
-import { noteBuffer } from '../young-memory.ts'
+import { noteBuffer } from '../../young-memory.ts'
 
 /** Where a stream's bytes go past the events, when its owner asked for that by {@link onBytes}. */
 export const TAKES_BYTES = Symbol('greenroom takes bytes')

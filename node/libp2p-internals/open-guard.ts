@@ -1,4 +1,5 @@
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
+import { warnMissing } from './warn-missing.ts'
 
 /** Streams that a peer may open on one connection in one go; an actor waits for the answers to 64 at a time. */
 export const MAX_OPENS_AT_ONCE = 256
@@ -26,7 +27,10 @@ export function guardOpens(make: () => StreamMuxerFactory, onFlood: (muxer: obje
     factory.createStreamMuxer = (connection) => {
       const muxer: StreamMuxer & Opening = createStreamMuxer(connection)
       const open = muxer.incomingStream?.bind(muxer)
-      if (open === undefined) return muxer
+      if (open === undefined) {
+        warnMissing('muxer.incomingStream', 'the flood guard is off')
+        return muxer
+      }
       let tokens = MAX_OPENS_AT_ONCE
       let filledAt = performance.now()
       let isFilled = false

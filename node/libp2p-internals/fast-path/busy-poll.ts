@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os'
-import { outsideScopes } from '../cancel-scope.ts'
-import { isTuned } from '../process-tuning.ts'
+import { outsideScopes } from '../../cancel-scope.ts'
+import { isTuned } from '../../process-tuning.ts'
 
 /** Milliseconds after a write for which an answer is looked for without going to sleep. */
 export const POLL_MS = 0.2

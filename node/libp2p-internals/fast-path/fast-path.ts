@@ -1,11 +1,10 @@
 import type { ConnectionEncrypter, StreamMuxerFactory } from '@libp2p/interface'
 import type { ICryptoInterface } from '@libp2p/noise'
-import { areaLog } from '../log.ts'
+import { usesSocket } from '../connection-fields.ts'
+import { warnMissing } from '../warn-missing.ts'
 import { fastCrypto } from './ciphers.ts'
 import { FastConnection } from './fast-connection.ts'
 import { type Muxer, missingField, type NoiseConnection } from './private-fields.ts'
-
-const log = areaLog('node')
 
 /** Connections whose handshake takes the ciphers of the fast path. */
 const prepared = new WeakSet<object>()
@@ -35,7 +34,7 @@ export function fastMuxer<M extends StreamMuxerFactory>(make: () => M): () => M 
       const missing = missingField(connection, muxer)
       if (missing === undefined)
         new FastConnection(connection as unknown as NoiseConnection, muxer as unknown as Muxer, runStock)
-      else runStock(missing)
+      else if (!isExpected(missing, connection as unknown as NoiseConnection)) runStock(missing)
       return muxer
     }
     return factory
@@ -47,6 +46,11 @@ function prepare<S extends { connection: object }>(secured: S): S {
   return secured
 }
 
+/** Connections that are metered, relayed or in memory take the stock path by design. */
+function isExpected(missing: string, noise: NoiseConnection): boolean {
+  return missing === 'noise.metrics' || (missing === 'noise.stream.socket' && !usesSocket(noise.stream))
+}
+
 function runStock(field: string): void {
-  log.debug(`the fast path is off: '${field}' is missing or of another shape in this version of libp2p`)
+  warnMissing(field, 'the fast path is off')
 }

@@ -1,3 +1,4 @@
+import type { Multiaddr } from '@multiformats/multiaddr'
 import type { BytesListener, PartsSender, SENDS_PARTS, TAKES_BYTES } from './on-bytes.ts'
 
 /** Bytes in parts, as libp2p's buffers keep them. */
@@ -28,6 +29,7 @@ interface MessageStream {
 
 /** A TCP or unix socket as a connection (`TCPSocketMultiaddrConnection` of @libp2p/tcp). */
 export interface SocketConnection extends MessageStream {
+  readonly remoteAddr: Multiaddr
   readonly socket: {
     write(bytes: Uint8Array, onWritten?: (error?: Error | null) => void): boolean
     cork(): void
