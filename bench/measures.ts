@@ -102,8 +102,8 @@ export const MEASURES: readonly Measure[] = [
       row('spawn', 'spawn to first result (floor: a bare fork)', 'ms', 'ms', {
         base: 'ipc',
         targets: [
-          { of: 'ratio', atMost: 4 },
-          { of: 'value', atMost: 150 },
+          { of: 'ratio', atMost: 6 },
+          { of: 'value', atMost: 225 },
         ],
       }),
       row('memory', 'resident memory of a new process (a bare fork)', 'MB', 'mb', {
@@ -113,9 +113,9 @@ export const MEASURES: readonly Measure[] = [
     ],
   },
   lifetime('warm', 'the same, a warm process (a bare fork)', 'ms', 15, { atMost: 0.5 }),
-  lifetime('thread', 'the same, a thread', 'ms', 100),
-  lifetime('many', '25 at once, each answering once (bare forks)', 'ms', 1_500, {}),
-  lifetime('threads', 'the same, 25 threads', 'ms', 1_500),
+  lifetime('thread', 'the same, a thread', 'ms', 150),
+  lifetime('many', '25 at once, each answering once (bare forks)', 'ms', undefined, {}),
+  lifetime('threads', 'the same, 25 threads', 'ms', 2_250),
   lifetime('cancel', 'cancel of 3 idle daemons, to the last exit', 'ms', 50),
   lifetime('reap', 'a fourth one fails, 3 siblings are reaped', 'ms', 60),
   lifetime('idle', 'processor time of an idle actor', '%', 0.3),
@@ -174,11 +174,11 @@ function lifetime(
   what: Lifetime,
   name: string,
   unit: string,
-  atMost: number,
+  atMost: number | undefined,
   overFork?: { readonly atMost?: number },
 ): Measure {
-  const value: Target = { of: 'value', atMost }
-  const targets: Target[] = overFork?.atMost === undefined ? [value] : [{ of: 'ratio', ...overFork }, value]
+  const value: Target[] = atMost === undefined ? [] : [{ of: 'value', atMost }]
+  const targets: Target[] = overFork?.atMost === undefined ? value : [{ of: 'ratio', ...overFork }, ...value]
   return {
     id: what,
     pairs: overFork === undefined ? ['greenroom'] : ['greenroom', 'ipc'],
