@@ -1,4 +1,5 @@
 import { describeError } from '../node/errors.ts'
+import { decodeText } from '../node/input/decode-text.ts'
 import { areaLog } from '../node/log.ts'
 import { ipOf } from '../node/own-interfaces.ts'
 import type { Discovery } from './discovery.ts'
@@ -100,7 +101,7 @@ export class AddressBook {
 async function readRoots(path: string): Promise<KeptRoot[]> {
   try {
     const bytes = await readPrivateFile(path, MAX_ADDRESS_BOOK_BYTES)
-    const roots: unknown = bytes === undefined ? [] : JSON.parse(Buffer.from(bytes).toString())
+    const roots: unknown = bytes === undefined ? [] : JSON.parse(decodeText(bytes, 'the address book'))
     return Array.isArray(roots) ? roots.filter(isKeptRoot).slice(0, MAX_KEPT_ROOTS) : []
   } catch (error) {
     areaLog('discovery').warn(`${path} cannot be read: ${describeError(error)}`)

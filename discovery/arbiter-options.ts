@@ -1,7 +1,10 @@
-import { inspect } from 'node:util'
 import { checkActorName } from '../node/actor-name.ts'
-import { checkOptions } from '../node/check-options.ts'
 import { InvalidArgument } from '../node/errors.ts'
+import { readEnv } from '../node/input/environment.ts'
+import { describeLookalike } from '../node/input/names.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes, showGiven } from '../node/input/read-options.ts'
+import { splitList } from '../node/input/unquote.ts'
 import { MAX_ELECTORS } from './core/quorum.ts'
 
 /** Who elects the arbiter of a mesh. */
@@ -20,22 +23,23 @@ export interface ArbiterOptions {
   readonly stateDir?: string
 }
 
+export const ARBITER_OPTIONS: OptionTypes<ArbiterOptions> = {
+  quorum: option.checkedBy(checkQuorum),
+  stateDir: option.checkedBy(checkStateDir),
+}
+
 /** @throws InvalidArgument naming what cannot be used */
 export function checkArbiterOptions(
   options: ArbiterOptions,
   mesh: string | undefined,
 ): readonly string[] | number | undefined {
-  if (typeof options !== 'object' || options === null)
-    throw new InvalidArgument(`arbiter is an object such as { quorum: 3 }, got ${shown(options)}`)
-  checkOptions('arbiter', options, { quorum: true, stateDir: true })
-  const { stateDir } = options
   // what is set for all programs of a machine is not meant for a private mesh
-  const general = mesh === undefined ? undefined : fromEnvironment(process.env['GREENROOM_QUORUM'])
-  const { quorum = general } = options
-  if (stateDir !== undefined && (typeof stateDir !== 'string' || stateDir === ''))
-    throw new InvalidArgument(`arbiter.stateDir is the path of a directory, got ${shown(stateDir)}`)
+  const { quorum = mesh === undefined ? undefined : fromEnvironment() } = readOptions(
+    'arbiter',
+    options,
+    ARBITER_OPTIONS,
+  )
   if (quorum === undefined) return undefined
-  checkQuorum(quorum)
   if (mesh === undefined)
     throw new InvalidArgument(
       "electors meet in a named mesh: give run() or joinMesh() a 'mesh' as well as arbiter.quorum",
@@ -50,19 +54,40 @@ function checkQuorum(quorum: readonly string[] | number): void {
   }
   if (!Array.isArray(quorum) || quorum.length === 0 || quorum.length > MAX_ELECTORS)
     throw new InvalidArgument(
-      `arbiter.quorum is a list of 1 to ${MAX_ELECTORS} names, or a number, got ${shown(quorum)}`,
+      `arbiter.quorum is a list of 1 to ${MAX_ELECTORS} names, or a number, got ${showGiven(quorum)}`,
     )
   for (const name of quorum as string[]) checkActorName(name)
   const twice = (quorum as string[]).find((name, index) => quorum.indexOf(name) !== index)
   if (twice !== undefined) throw new InvalidArgument(`arbiter.quorum names '${twice}' twice`)
 }
 
-function fromEnvironment(text: string | undefined): readonly string[] | number | undefined {
-  if (text === undefined || text.trim() === '') return undefined
-  if (/^\d+$/.test(text.trim())) return Number(text)
-  return text.split(',').map((name) => name.trim())
+function checkStateDir(stateDir: string): void {
+  if (typeof stateDir !== 'string' || stateDir === '')
+    throw new InvalidArgument(`arbiter.stateDir is the path of a directory, got ${showGiven(stateDir)}`)
 }
 
-function shown(value: unknown): string {
-  return inspect(value, { depth: 0 }).slice(0, 200)
+function fromEnvironment(): readonly string[] | number | undefined {
+  const text = readEnv('GREENROOM_QUORUM')
+  if (text === undefined) return undefined
+  // Taken as part of a name, a comment or JSON's brackets would leave the mesh waiting for an elector that never comes.
+  const names = splitList(text.replace(/\s+#\s.*/, '').replace(/^\[(.*)\]$/s, '$1'))
+  const quorum = /^[+-]?\d+(\.\d+)?$/.test(names.join()) ? Number(names[0]) : names
+  try {
+    checkQuorum(quorum)
+  } catch (cause) {
+    throw new InvalidArgument(`GREENROOM_QUORUM cannot be used: ${(cause as Error).message}`, { cause })
+  }
+  return quorum
+}
+
+/**
+ * Whether a root of this name may vote. Electors compare and store their names exactly.
+ *
+ * @throws InvalidArgument when the quorum has the name in another Unicode normalisation
+ */
+export function mayVote(quorum: readonly string[] | number | undefined, name: string): boolean {
+  if (typeof quorum !== 'object') return quorum !== undefined
+  const difference = describeLookalike(name, quorum)
+  if (difference === undefined) return quorum.includes(name)
+  throw new InvalidArgument(`spell this root's name as arbiter.quorum does: ${difference}`)
 }

@@ -1,7 +1,9 @@
 import { inspect } from 'node:util'
-import { checkOptions } from '../node/check-options.ts'
 import { type ActorRef, GreenroomError, InvalidArgument } from '../node/errors.ts'
 import { filterByName, sameName } from '../node/input/names.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
+import { MAX_BAN_REASON } from './ban.ts'
 import { type BannedMember, bannedMemberOf } from './banned-member.ts'
 import { currentDiscovery } from './discovery.ts'
 import { currentLedger, type Telling } from './ledger-keeper.ts'
@@ -14,6 +16,8 @@ export interface BanOptions {
   /** For whoever reads the list of bans, at most 256 characters. */
   readonly why?: string
 }
+
+const BAN_OPTIONS: OptionTypes<BanOptions> = { why: option.string(MAX_BAN_REASON) }
 
 /**
  * Keeps a root, and the actors below it, out of a named mesh: every root closes its connections to it, takes it out of the
@@ -36,8 +40,7 @@ export async function banMember(
   member: string,
   options: BanOptions = {},
 ): Promise<Telling & { readonly member: BannedMember }> {
-  checkOptions('banMember', options, { why: true })
-  const { why = '' } = options
+  const { why = '' } = readOptions('banMember', options, BAN_OPTIONS)
   const keeper = currentLedger()
   const { id, name } = rootOf(member, keeper.ledger.seen)
   if (id === currentDiscovery().self.id) throw new InvalidArgument('a root cannot ban itself: call this in another one')

@@ -1,7 +1,9 @@
 import { inspect } from 'node:util'
+import { checkActorName } from '../node/actor-name.ts'
 import { currentScope } from '../node/cancel-scope.ts'
-import { checkOptions, type OptionNames } from '../node/check-options.ts'
 import { type ActorRef, DeadlineExceeded, InvalidArgument } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { MAX_TIMEOUT_MS } from '../node/scopes.ts'
 import { type TraceSpan, type Tracing, tracing } from '../node/tracing.ts'
 import { atMost, checkRelayed, type Outcome, type RelayedCall, settled } from '../rpc/broadcast.ts'
@@ -11,8 +13,9 @@ import { DEADLINE_SKEW_MS } from '../rpc/pending-call.ts'
 import { isStream } from '../rpc/stream-sources.ts'
 import { targetOf } from './actor-info.ts'
 import { currentDiscovery, type Discovery } from './discovery.ts'
+import { checkGroup } from './metadata.ts'
 import { type Part, partsOf, recipientsOf } from './recipients.ts'
-import { inGroup, type Selection, selectionOf, type Where } from './selection.ts'
+import { FIND_OPTIONS, inGroup, type Selection, selectionOf, type Where } from './selection.ts'
 
 /** Whom a broadcast is for, all that is given together; at least one of name, group and condition. */
 export interface BroadcastTo {
@@ -23,7 +26,12 @@ export interface BroadcastTo {
   readonly timeout?: number
 }
 
-const BROADCAST_OPTIONS: OptionNames<BroadcastTo> = { name: true, group: true, where: true, timeout: true }
+const BROADCAST_OPTIONS: OptionTypes<BroadcastTo> = {
+  name: option.checkedBy(checkActorName),
+  group: option.checkedBy<string>(checkGroup),
+  ...FIND_OPTIONS,
+  timeout: option.integer(1, MAX_TIMEOUT_MS),
+}
 
 /** What became of a broadcast in one actor. */
 export type BroadcastOutcome<T> = { readonly actor: ActorRef } & (
@@ -135,12 +143,9 @@ function readTo(to: string | BroadcastTo): { readonly selection: Selection; read
   if (typeof to === 'string') return { selection: selectionOf(to), timeoutMs: 0 }
   if (typeof to !== 'object' || to === null)
     throw new InvalidArgument(`a broadcast is to a name, or { name, group, where }, got ${inspect(to, { depth: 0 })}`)
-  checkOptions('a broadcast', to, BROADCAST_OPTIONS)
-  const { name, group, where, timeout = 0 } = to
+  const { name, group, where, timeout = 0 } = readOptions('a broadcast', to, BROADCAST_OPTIONS)
   if (name === undefined && group === undefined && where === undefined)
     throw new InvalidArgument('a broadcast needs a name, a group or a condition: whom is it for?')
-  if (to.timeout !== undefined && !(Number.isInteger(timeout) && timeout >= 1 && timeout <= MAX_TIMEOUT_MS))
-    throw new InvalidArgument(`timeout is 1 to ${MAX_TIMEOUT_MS} ms, got ${inspect(timeout)}`)
   const selection = selectionOf(name, where === undefined ? undefined : { where })
   return { selection: group === undefined ? selection : inGroup(selection, group), timeoutMs: timeout }
 }

@@ -1,8 +1,9 @@
 import { inspect } from 'node:util'
 import { currentScope, untilCancelled } from '../node/cancel-scope.ts'
-import { checkOptions } from '../node/check-options.ts'
 import { noteInterrupted } from '../node/echoes.ts'
 import { type ActorRef, FencedOut, InvalidArgument, LimitExceeded, NameTaken, showActor } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { cancelScope } from '../node/scopes.ts'
 import { beginWait, endWait } from '../node/waits.ts'
 import { CANNOT_TRAVEL } from '../rpc/refusal.ts'
@@ -28,6 +29,8 @@ export interface ClaimOptions {
   /** Whether to wait while another actor holds the name; default true. */
   readonly wait?: boolean
 }
+
+const CLAIM_OPTIONS: OptionTypes<ClaimOptions> = { wait: option.boolean }
 
 /** A name that this actor holds. */
 export interface Claim extends AsyncDisposable {
@@ -76,9 +79,7 @@ let lastId = 0
  */
 export async function claim(name: string, options: ClaimOptions = {}): Promise<Claim> {
   checkClaimName(name)
-  checkOptions('claim', options, { wait: true })
-  const { wait = true } = options
-  if (typeof wait !== 'boolean') throw new InvalidArgument(`claim takes { wait: true or false }, got ${inspect(wait)}`)
+  const { wait = true } = readOptions('claim', options, CLAIM_OPTIONS)
   const discovery = currentDiscovery()
   const scope = currentScope()
   scope.throwIfCancelled()

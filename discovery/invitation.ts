@@ -1,23 +1,25 @@
-import { createHash, createHmac, hkdfSync, randomBytes, timingSafeEqual } from 'node:crypto'
-import { GreenroomError, InvalidArgument } from '../node/errors.ts'
+import { createHmac, hkdfSync, randomBytes, timingSafeEqual } from 'node:crypto'
+import { GreenroomError } from '../node/errors.ts'
+import {
+  findInvitation,
+  INVITATION_PREFIX,
+  invitationLine,
+  MAX_INVITATION_CHARACTERS,
+} from '../node/input/find-invitation.ts'
 import { decode, encode } from '../rpc/codec.ts'
 import { isMeshName } from './mesh-paths.ts'
 
 /** Addresses that one invitation holds. */
 export const MAX_INVITATION_ADDRESSES = 16
-/** Characters of an invitation. */
-export const MAX_INVITATION_CHARACTERS = 8 * 1024
 /** Milliseconds that an invitation may be good for: a year. */
 export const MAX_INVITATION_MS = 366 * 24 * 60 * 60 * 1_000
 /** Times that a counted invitation may be used. */
 export const MAX_INVITATION_USES = 10_000
 
-const PREFIX = 'greenroom:'
 const VERSION = 1
 const KEY_BYTES = 32
 const ID_BYTES = 16
 const MAC_BYTES = 32
-const CHECK_BYTES = 4
 
 /** What the door lets a visitor in for. */
 export interface Grant {
@@ -63,12 +65,7 @@ export function isGenuine(secret: Uint8Array, grant: Grant): boolean {
 /** One copyable line. */
 export function encodeInvitation({ mesh, id, expires, uses, mac, doorKey, addresses }: Invitation): string {
   const body = encode([VERSION, mesh, id, expires ?? null, uses ?? null, mac, doorKey, [...addresses]])
-  return PREFIX + Buffer.concat([checkOf(body), body]).toString('base64url')
-}
-
-/** Whether a text means to be an invitation, good or not. */
-export function isInvitation(text: string): boolean {
-  return text.trimStart().startsWith(PREFIX)
+  return invitationLine(body)
 }
 
 /**
@@ -77,13 +74,14 @@ export function isInvitation(text: string): boolean {
  * @throws GreenroomError `BAD_INVITATION` when it was not copied whole, or is of a later version
  */
 export function readInvitation(text: string): Invitation {
-  const line = text.trim()
-  if (!line.startsWith(PREFIX)) throw bad(`it does not begin with '${PREFIX}'`)
-  if (line.length > MAX_INVITATION_CHARACTERS) throw bad(`it has ${line.length} characters`)
-  const bytes = Buffer.from(line.slice(PREFIX.length), 'base64url')
-  const body = bytes.subarray(CHECK_BYTES)
-  if (body.byteLength === 0 || !checkOf(body).equals(bytes.subarray(0, CHECK_BYTES)))
-    throw bad('it was cut or changed on its way: copy the whole line')
+  if (!text.includes(INVITATION_PREFIX)) throw bad(`it does not begin with '${INVITATION_PREFIX}'`)
+  const body = findInvitation(text)
+  if (body === undefined)
+    throw bad(
+      text.length > MAX_INVITATION_CHARACTERS
+        ? `it has ${text.length} characters`
+        : 'it was cut or changed on its way: copy the whole line',
+    )
   const value = decode(body)
   if (!Array.isArray(value)) throw bad('it holds something else')
   const [version, mesh, id, expires, uses, mac, doorKey, addresses] = value as unknown[]
@@ -114,14 +112,6 @@ export function readGrant(value: unknown): Grant {
   return { mesh, id, expires: expires ?? undefined, uses: uses ?? undefined, mac: new Uint8Array(mac) }
 }
 
-/** @throws InvalidArgument when an invitation cannot be limited so */
-export function checkLimits(expiresInMs: number | undefined, uses: number | undefined): void {
-  if (expiresInMs !== undefined && !(expiresInMs >= 1_000 && expiresInMs <= MAX_INVITATION_MS))
-    throw new InvalidArgument(`an invitation expires after one second to 366 days, got ${expiresInMs} ms`)
-  if (uses !== undefined && !(Number.isInteger(uses) && uses >= 1 && uses <= MAX_INVITATION_USES))
-    throw new InvalidArgument(`an invitation is good for 1 to ${MAX_INVITATION_USES} uses, got ${uses}`)
-}
-
 function isCount(value: unknown, most: number): value is number | null {
   return value === null || (typeof value === 'number' && Number.isSafeInteger(value) && value > 0 && value <= most)
 }
@@ -133,10 +123,6 @@ function isBytes(value: unknown, bytes: number): value is Uint8Array {
 function isAddresses(value: unknown): value is string[] {
   if (!Array.isArray(value) || value.length === 0 || value.length > MAX_INVITATION_ADDRESSES) return false
   return value.every((address) => typeof address === 'string')
-}
-
-function checkOf(body: Uint8Array): Buffer {
-  return createHash('sha256').update(body).digest().subarray(0, CHECK_BYTES)
 }
 
 function macOf(secret: Uint8Array, { mesh, id, expires, uses }: Omit<Grant, 'mac'>): Uint8Array {

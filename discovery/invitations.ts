@@ -2,7 +2,9 @@ import { constants, existsSync } from 'node:fs'
 import { access, open, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { GreenroomError } from '../node/errors.ts'
-import { checkLimits, type Grant, isGenuine, newGrant } from './invitation.ts'
+import * as option from '../node/input/option-types.ts'
+import type { OptionTypes } from '../node/input/read-options.ts'
+import { type Grant, isGenuine, MAX_INVITATION_MS, MAX_INVITATION_USES, newGrant } from './invitation.ts'
 import { codeOf, isDenied, namesIn, openPrivateDirectory, syncDirectory } from './private-files.ts'
 
 /** Counted invitations of one mesh that this machine keeps count of at a time. */
@@ -14,6 +16,11 @@ export interface InvitationLimits {
   readonly expiresInMs?: number | undefined
   /** Actors that it lets in, 1 to 10,000; default any number. A counted one is good at the machine that made it alone. */
   readonly uses?: number | undefined
+}
+
+export const INVITATION_LIMITS: OptionTypes<InvitationLimits> = {
+  expiresInMs: option.number('one second to 366 days, in milliseconds', (ms) => ms >= 1_000 && ms <= MAX_INVITATION_MS),
+  uses: option.integer(1, MAX_INVITATION_USES),
 }
 
 /** Why the door stays shut, in words for whoever holds the invitation. */
@@ -42,12 +49,8 @@ export class Invitations {
     this.#directories = folders.map((folder) => join(folder, 'invitations'))
   }
 
-  /**
-   * @throws InvalidArgument when the limits are out of bounds
-   * @throws GreenroomError `TOO_MANY_INVITATIONS`
-   */
+  /** @throws GreenroomError `TOO_MANY_INVITATIONS` */
   async issue({ expiresInMs, uses }: InvitationLimits): Promise<Grant> {
-    checkLimits(expiresInMs, uses)
     const expires = expiresInMs === undefined ? undefined : Date.now() + Math.ceil(expiresInMs)
     const grant = newGrant(this.#secret(), this.#mesh, { expires, uses })
     if (uses === undefined) return grant

@@ -1,6 +1,6 @@
-import { inspect } from 'node:util'
 import { multiaddr } from '@multiformats/multiaddr'
 import { InvalidArgument } from '../node/errors.ts'
+import { showGiven } from '../node/input/read-options.ts'
 import type { PeerHint } from './core/input.ts'
 import { coreLimits } from './core/limits.ts'
 
@@ -15,10 +15,12 @@ const MAX_ADDRESS_CHARACTERS = 512
  *
  * @throws InvalidArgument naming the first one that cannot be used
  */
-export function readJoinAddresses(addresses: readonly string[]): PeerHint[] {
+export function readJoinAddresses(addresses: readonly string[], path = 'join'): PeerHint[] {
   if (!Array.isArray(addresses) || addresses.length > MAX_JOIN_ADDRESSES)
-    throw new InvalidArgument(`join takes an array of at most ${MAX_JOIN_ADDRESSES} addresses, got ${shown(addresses)}`)
-  const byPeer = Map.groupBy(addresses as readonly string[], peerOf)
+    throw new InvalidArgument(
+      `${path} takes an array of at most ${MAX_JOIN_ADDRESSES} addresses, got ${showGiven(addresses)}`,
+    )
+  const byPeer = Map.groupBy(addresses as readonly string[], (address) => peerOf(address, path))
   return [...byPeer].map(([peerId, addrs]) => ({ peerId, addrs, eager: true }))
 }
 
@@ -34,12 +36,17 @@ export interface JoinPlaces {
  *
  * @throws InvalidArgument naming the first one that cannot be used
  */
-export function readJoinPlaces(addresses: readonly string[]): JoinPlaces {
+export function readJoinPlaces(addresses: readonly string[], path = 'join'): JoinPlaces {
   if (!Array.isArray(addresses)) return { hints: readJoinAddresses(addresses), places: [] }
   const places = (addresses as readonly string[]).filter(isPlace)
-  const hints = readJoinAddresses((addresses as readonly string[]).filter((address) => !isPlace(address)))
+  const hints = readJoinAddresses(
+    (addresses as readonly string[]).filter((address) => !isPlace(address)),
+    path,
+  )
   if (places.length > MAX_JOIN_PLACES)
-    throw new InvalidArgument(`join takes at most ${MAX_JOIN_PLACES} addresses without peer ids, got ${places.length}`)
+    throw new InvalidArgument(
+      `${path} takes at most ${MAX_JOIN_PLACES} addresses without peer ids, got ${places.length}`,
+    )
   return { hints, places }
 }
 
@@ -53,11 +60,11 @@ function isPlace(address: string): boolean {
   }
 }
 
-function peerOf(address: string): string {
+function peerOf(address: string, path: string): string {
   const peer = lastPeerOf(address)
   if (peer !== undefined) return peer
   throw new InvalidArgument(
-    `join cannot use the address ${shown(address)}: give one with its root's peer id, like '/ip4/192.0.2.7/tcp/4001/p2p/12D3Koo…', or the name of a host, like '/dns4/mesh.internal/tcp/4001'`,
+    `${path} cannot use the address ${showGiven(address)}: give one with its root's peer id, like '/ip4/192.0.2.7/tcp/4001/p2p/12D3Koo…', or the name of a host, like '/dns4/mesh.internal/tcp/4001' or 'mesh.internal:4001'`,
   )
 }
 
@@ -70,8 +77,4 @@ function lastPeerOf(address: string): string | undefined {
   } catch {
     return undefined
   }
-}
-
-function shown(value: unknown): string {
-  return inspect(value, { depth: 0, maxStringLength: 80 })
 }

@@ -1,11 +1,11 @@
 import { inspect } from 'node:util'
-import { checkOptions } from '../node/check-options.ts'
 import { InvalidArgument } from '../node/errors.ts'
+import { readOptions } from '../node/input/read-options.ts'
 import type { Seniority } from './core/version.ts'
 import { currentDiscovery, type Discovery } from './discovery.ts'
 import { events } from './events.ts'
 import { readSnapshot } from './read-snapshot.ts'
-import { type DiscoverySnapshot, MAX_SNAPSHOT_ENTRIES, SNAPSHOT_MEMBERS, type SnapshotOptions } from './snapshot.ts'
+import { type DiscoverySnapshot, SNAPSHOT_MEMBERS, SNAPSHOT_OPTIONS, type SnapshotOptions } from './snapshot.ts'
 
 /**
  * What this actor knows of its mesh: members, who suspects whom, arbiter, neighbours, counters.
@@ -23,14 +23,12 @@ import { type DiscoverySnapshot, MAX_SNAPSHOT_ENTRIES, SNAPSHOT_MEMBERS, type Sn
  * ```
  */
 function snapshot(options: SnapshotOptions = {}): DiscoverySnapshot {
-  checkOptions('discovery.snapshot', options, { limit: true, after: true })
   return lookAt(currentDiscovery(), options)
 }
 
 /** What an actor knows of its mesh. @throws InvalidArgument when an option cannot be used */
-export function lookAt(current: Discovery, { limit = SNAPSHOT_MEMBERS, after }: SnapshotOptions): DiscoverySnapshot {
-  if (!(Number.isInteger(limit) && limit >= 0 && limit <= MAX_SNAPSHOT_ENTRIES))
-    throw new InvalidArgument(`limit is a whole number from 0 to ${MAX_SNAPSHOT_ENTRIES}, got ${inspect(limit)}`)
+export function lookAt(current: Discovery, options: SnapshotOptions): DiscoverySnapshot {
+  const { limit = SNAPSHOT_MEMBERS, after } = readOptions('discovery.snapshot', options, SNAPSHOT_OPTIONS)
   const { state, mesh, self, refusals, traffic, reigns } = current
   return readSnapshot(state, {
     mesh,

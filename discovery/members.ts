@@ -1,12 +1,12 @@
-import { checkOptions } from '../node/check-options.ts'
+import { readOptions } from '../node/input/read-options.ts'
 import type { ActorRecord } from './record.ts'
-import { type FindOptions, selectionOf } from './selection.ts'
+import { FIND_OPTIONS, type FindOptions, selectionOf } from './selection.ts'
 import type { MemberSnapshot } from './snapshot.ts'
 
 /** Those that are selected. @throws InvalidArgument with the path to what cannot be used */
 export function selectMembers(members: readonly MemberSnapshot[], options: FindOptions): MemberSnapshot[] {
-  checkOptions('a look-up', options, { where: true })
-  if (options.where === undefined) return [...members]
+  const { where } = readOptions('a look-up', options, FIND_OPTIONS)
+  if (where === undefined) return [...members]
   const { matches } = selectionOf(options)
   return members.filter((member) => matches(recordOf(member)))
 }

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import { InvalidArgument } from '../node/errors.ts'
+import { showGiven } from '../node/input/read-options.ts'
 import { pidScope, runtimeDirectory, sessionDirectory, stateDirectory, userDirectory } from '../node/platform.ts'
 
 /** Where this user's files of a named mesh are. Resolved once, so a later change of the environment moves nothing. */
@@ -22,14 +23,14 @@ export interface MeshPaths {
 
 /** Whether a mesh may have that name, which is also that of a directory. */
 export function isMeshName(name: string): boolean {
-  return /^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$/.test(name)
+  return typeof name === 'string' && /^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$/.test(name)
 }
 
 /** @throws InvalidArgument when the mesh name cannot be used */
 export function meshPaths(mesh: string): MeshPaths {
   if (!isMeshName(mesh)) {
     throw new InvalidArgument(
-      `mesh '${mesh.slice(0, 80)}' cannot be used as a mesh name: give 1 to 64 letters, digits, '.', '_' or '-', not beginning with a dot`,
+      `mesh ${showGiven(mesh)} cannot be used as a mesh name: give 1 to 64 letters, digits, '.', '_' or '-', not beginning with a dot`,
     )
   }
   const state = meshStateDirectory()

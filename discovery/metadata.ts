@@ -1,6 +1,5 @@
-import { inspect } from 'node:util'
-import type { OptionNames } from '../node/check-options.ts'
 import { InvalidArgument } from '../node/errors.ts'
+import { type OptionTypes, showGiven } from '../node/input/read-options.ts'
 
 /** What an actor says of itself beside its name and modules; part of its signed record. */
 export interface Metadata {
@@ -25,7 +24,6 @@ export interface MetadataOptions {
   readonly version?: string
 }
 
-export const METADATA_OPTIONS: OptionNames<MetadataOptions> = { tags: true, groups: true, version: true }
 /** Tags of one actor. */
 export const MAX_TAGS = 32
 /** UTF-8 bytes of a tag. */
@@ -37,6 +35,12 @@ export const MAX_GROUP_BYTES = 128
 /** UTF-8 bytes of a program's version. */
 export const MAX_VERSION_BYTES = 64
 
+export const METADATA_OPTIONS: OptionTypes<Required<MetadataOptions>> = {
+  tags: (value, path) => checkWords(path, value, MAX_TAGS, MAX_TAG_BYTES),
+  groups: (value, path) => checkWords(path, value, MAX_GROUPS, MAX_GROUP_BYTES),
+  version: (value, path) => checkWord(path, value, MAX_VERSION_BYTES),
+}
+
 /**
  * Checks what was said of an actor and puts it in order; what was left out stays so.
  *
@@ -45,14 +49,14 @@ export const MAX_VERSION_BYTES = 64
 export function checkMetadata({ tags, groups, version }: MetadataOptions): Metadata {
   return {
     ...(tags === undefined ? {} : { tags: checkTags(tags) }),
-    ...(groups === undefined ? {} : { groups: checkWords('groups', groups, MAX_GROUPS, MAX_GROUP_BYTES) }),
-    ...(version === undefined ? {} : { version: checkWord('version', version, MAX_VERSION_BYTES) }),
+    ...(groups === undefined ? {} : { groups: METADATA_OPTIONS.groups(groups, 'groups') }),
+    ...(version === undefined ? {} : { version: METADATA_OPTIONS.version(version, 'version') }),
   }
 }
 
 /** @throws InvalidArgument with the path to what cannot be used */
 export function checkTags(tags: readonly string[], path = 'tags'): readonly string[] {
-  return checkWords(path, tags, MAX_TAGS, MAX_TAG_BYTES)
+  return METADATA_OPTIONS.tags(tags, path)
 }
 
 /** @throws InvalidArgument when it is no name of a group */
@@ -60,8 +64,8 @@ export function checkGroup(group: string, path = 'group'): string {
   return checkWord(path, group, MAX_GROUP_BYTES)
 }
 
-function checkWords(path: string, words: readonly string[], most: number, mostBytes: number): readonly string[] {
-  if (!Array.isArray(words)) throw new InvalidArgument(`${path} is a list of strings, got ${show(words)}`)
+function checkWords(path: string, words: unknown, most: number, mostBytes: number): readonly string[] {
+  if (!Array.isArray(words)) throw new InvalidArgument(`${path} is a list of strings, got ${showGiven(words)}`)
   if (words.length > most) throw new InvalidArgument(`${path} has ${words.length} entries, at most ${most} are allowed`)
   for (let index = 0; index < words.length; index++) checkWord(`${path}[${index}]`, words[index], mostBytes)
   return [...new Set(words as readonly string[])].toSorted()
@@ -70,9 +74,5 @@ function checkWords(path: string, words: readonly string[], most: number, mostBy
 function checkWord(path: string, word: unknown, mostBytes: number): string {
   if (typeof word === 'string' && word !== '' && word.isWellFormed() && Buffer.byteLength(word) <= mostBytes)
     return word
-  throw new InvalidArgument(`${path} is a string of 1 to ${mostBytes} bytes, got ${show(word)}`)
-}
-
-function show(value: unknown): string {
-  return inspect(value, { depth: 0, maxStringLength: 64, breakLength: Infinity }).slice(0, 200)
+  throw new InvalidArgument(`${path} is a string of 1 to ${mostBytes} bytes, got ${showGiven(word)}`)
 }

@@ -1,11 +1,14 @@
-import { checkOptions } from '../node/check-options.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { currentLedger, type Telling } from './ledger-keeper.ts'
-import { OVERLAP_MS } from './rotation.ts'
+import { MAX_OVERLAP_MS, MIN_OVERLAP_MS, OVERLAP_MS } from './rotation.ts'
 
 export interface RotateOptions {
   /** Milliseconds that the former secret goes on to open connections, 1 second to 1 hour; default 60,000. */
   readonly overlapMs?: number
 }
+
+const ROTATE_OPTIONS: OptionTypes<RotateOptions> = { overlapMs: option.integer(MIN_OVERLAP_MS, MAX_OVERLAP_MS) }
 
 /** What became of a change of the secret. */
 export interface RotatedSecret extends Telling {
@@ -31,7 +34,6 @@ export interface RotatedSecret extends Telling {
  * ```
  */
 export async function rotateSecret(options: RotateOptions = {}): Promise<RotatedSecret> {
-  checkOptions('rotateSecret', options, { overlapMs: true })
-  const { overlapMs = OVERLAP_MS } = options
+  const { overlapMs = OVERLAP_MS } = readOptions('rotateSecret', options, ROTATE_OPTIONS)
   return await currentLedger().rotate(overlapMs)
 }

@@ -1,8 +1,9 @@
 import { inspect } from 'node:util'
 import { checkActorName } from '../node/actor-name.ts'
-import { checkOptions } from '../node/check-options.ts'
 import { InvalidArgument } from '../node/errors.ts'
 import { includesName, sameName } from '../node/input/names.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes, showGiven } from '../node/input/read-options.ts'
 import type { ExposedModule } from '../rpc/exposed.ts'
 import { type ActorInfo, infoOf } from './actor-info.ts'
 import type { Registry } from './core/registry.ts'
@@ -36,6 +37,10 @@ export type Where = Conditions | ((actor: ActorInfo) => boolean)
 export interface FindOptions {
   /** Default: all. */
   readonly where?: Where
+}
+
+export const FIND_OPTIONS: OptionTypes<FindOptions> = {
+  where: option.checkedBy((where: Where) => typeof where === 'function' || read(where)),
 }
 
 /** Actors by name, conditions or both. */
@@ -90,9 +95,8 @@ export function select(registry: Registry, { name, group, matches }: Selection):
 
 function checkLookUp(options: FindOptions): FindOptions {
   if (typeof options !== 'object' || options === null || !('where' in options))
-    throw new InvalidArgument(`a look-up takes a name, or options with 'where', got ${show(options)}`)
-  checkOptions('a look-up', options, { where: true })
-  return options
+    throw new InvalidArgument(`a look-up takes a name, or options with 'where', got ${showGiven(options)}`)
+  return readOptions('a look-up', options, FIND_OPTIONS)
 }
 
 function ofName(name: string | undefined): (record: ActorRecord) => boolean {
@@ -103,7 +107,7 @@ type Test = (record: ActorRecord) => boolean
 
 function read(where: Conditions): { readonly tests: readonly Test[]; readonly group: string | undefined } {
   if (typeof where !== 'object' || where === null || Array.isArray(where))
-    throw new InvalidArgument(`where is an object of conditions or a function, got ${show(where)}`)
+    throw new InvalidArgument(`where is an object of conditions or a function, got ${showGiven(where)}`)
   const { tags, groups, modules, version, root, parent, ...others } = where
   for (const key of Object.keys(others))
     throw new InvalidArgument(
@@ -122,7 +126,7 @@ function read(where: Conditions): { readonly tests: readonly Test[]; readonly gr
     tests.push(hasAll(modules.map(namespaceOf), (record) => record.modules))
   }
   if (version !== undefined) {
-    if (typeof version !== 'string') throw new InvalidArgument(`where.version is a string, got ${show(version)}`)
+    if (typeof version !== 'string') throw new InvalidArgument(`where.version is a string, got ${showGiven(version)}`)
     tests.push(({ meta }) => meta.version !== undefined && sameName(meta.version, version))
   }
   if (root !== undefined) {
@@ -146,20 +150,16 @@ function hasAll(wanted: readonly string[], of: (record: ActorRecord) => readonly
 function namespaceOf(module: ExposedModule | string, index: number): string {
   const namespace: unknown = typeof module === 'object' && module !== null ? module.namespace : module
   if (typeof namespace === 'string') return namespace
-  throw new InvalidArgument(`where.modules[${index}] is what expose() gives, or a namespace, got ${show(module)}`)
+  throw new InvalidArgument(`where.modules[${index}] is what expose() gives, or a namespace, got ${showGiven(module)}`)
 }
 
 function idOf(path: string, whose: string | { readonly id: string }): string {
   const id: unknown = typeof whose === 'object' && whose !== null ? whose.id : whose
   if (typeof id === 'string') return id
-  throw new InvalidArgument(`${path} is a peer id, or something that has one as 'id', got ${show(whose)}`)
+  throw new InvalidArgument(`${path} is a peer id, or something that has one as 'id', got ${showGiven(whose)}`)
 }
 
 function checkList(path: string, list: readonly unknown[], most: number): void {
-  if (!Array.isArray(list)) throw new InvalidArgument(`${path} is a list, got ${show(list)}`)
+  if (!Array.isArray(list)) throw new InvalidArgument(`${path} is a list, got ${showGiven(list)}`)
   if (list.length > most) throw new InvalidArgument(`${path} has ${list.length} entries, at most ${most} are allowed`)
-}
-
-function show(value: unknown): string {
-  return inspect(value, { depth: 0, maxStringLength: 64, breakLength: Infinity }).slice(0, 200)
 }

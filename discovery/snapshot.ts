@@ -1,3 +1,5 @@
+import * as option from '../node/input/option-types.ts'
+import type { OptionTypes } from '../node/input/read-options.ts'
 import type { ProfileName } from './profile.ts'
 import type { ActorRef } from '../node/errors.ts'
 import type { ReignSnapshot } from './reigns.ts'
@@ -14,6 +16,11 @@ export interface SnapshotOptions {
   readonly limit?: number
   /** Those that come after a former page: its `next`. */
   readonly after?: string
+}
+
+export const SNAPSHOT_OPTIONS: OptionTypes<SnapshotOptions> = {
+  limit: option.integer(0, MAX_SNAPSHOT_ENTRIES),
+  after: option.string(),
 }
 
 /**

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { mkdir, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { GreenroomError, describeError } from '../node/errors.ts'
+import { decodeLoosely } from '../node/input/decode-text.ts'
 import { stateDirectory, userDirectory } from '../node/platform.ts'
 import { type KeptVotes, MAX_ELECTORS } from './core/quorum.ts'
 import { clearTemporaryFiles, openPrivateDirectory, readPrivateFile, replacePrivateFile } from './private-files.ts'
@@ -117,7 +118,7 @@ function encode({ roll, settled, term, candidate }: KeptVotes, name: string): st
 }
 
 function decode(bytes: Uint8Array, name: string, path: string): KeptVotes {
-  const [body = '', sum, end] = new TextDecoder().decode(bytes).split('\n')
+  const [body = '', sum, end] = decodeLoosely(bytes).split(/\r?\n/)
   if (sum !== checksum(body) || end !== '') throw corrupt(path, name, 'its checksum is wrong')
   const { version, elector, roll, settled, term, candidate } = JSON.parse(body) as Record<string, unknown>
   if (version !== 1) throw corrupt(path, name, `its version is ${JSON.stringify(version)}, this program knows 1`)

@@ -1,4 +1,6 @@
-import { checkOptions } from '../node/check-options.ts'
+import { InvalidArgument } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions } from '../node/input/read-options.ts'
 import { redeemOnce } from './joining.ts'
 
 /**
@@ -21,7 +23,9 @@ export async function acceptInvitation(
   invitation: string,
   expected: { readonly mesh?: string } = {},
 ): Promise<{ readonly mesh: string }> {
-  checkOptions('acceptInvitation', expected, { mesh: true })
-  const { mesh } = await redeemOnce(invitation, expected.mesh)
+  const wanted = readOptions('acceptInvitation', expected, { mesh: option.string() })
+  if (typeof invitation !== 'string')
+    throw new InvalidArgument(`an invitation is a string, got a value of type ${typeof invitation}`)
+  const { mesh } = await redeemOnce(invitation, wanted.mesh)
   return { mesh }
 }

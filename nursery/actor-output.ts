@@ -9,7 +9,7 @@ import type { StartMethod } from './start-method.ts'
  * to the log.
  */
 export type ActorStdio = (typeof STDIO)[number]
-const STDIO = ['inherit', 'prefix', 'log'] as const
+export const STDIO = ['inherit', 'prefix', 'log'] as const
 
 /** Characters of one line; a longer one is cut into several. */
 export const MAX_OUTPUT_LINE = 64 * 1024
@@ -17,10 +17,8 @@ export const MAX_OUTPUT_LINE = 64 * 1024
 /** Milliseconds without output after which that of a process that has ended is over: what it had started may hold its pipes. */
 export const OUTPUT_REST_MS = 250
 
-/** @throws InvalidArgument when the word is unknown, or the process has started already */
+/** @throws InvalidArgument when the process has started already */
 export function checkStdio(stdio: ActorStdio, method: StartMethod): void {
-  if (!STDIO.includes(stdio))
-    throw new InvalidArgument(`stdio '${String(stdio)}' is unknown: use one of ${STDIO.join(', ')}`)
   if (method === 'warm' && stdio !== 'inherit')
     throw new InvalidArgument(
       `stdio '${stdio}' is set when a process starts, a warm one has started: use startMethod 'process'`,

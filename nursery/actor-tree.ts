@@ -1,4 +1,6 @@
-import { type ActorRef, InvalidArgument } from '../node/errors.ts'
+import type { ActorRef } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import type { OptionType } from '../node/input/read-options.ts'
 import type { StartMethod } from './start-method.ts'
 
 /** Children, actors and tasks alike, that one description of a tree tells of; the others are counted. */
@@ -124,8 +126,8 @@ export interface Describable {
   describe(bounds: TreeBounds): Promise<ActorTree>
 }
 
-/** @throws InvalidArgument when it is no time in which a tree is told */
-export function checkTreeTimeout(timeoutMs: number): void {
-  if (!(typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= MAX_TREE_TIMEOUT_MS))
-    throw new InvalidArgument(`timeoutMs is above 0 and at most ${MAX_TREE_TIMEOUT_MS}, got ${timeoutMs}`)
-}
+/** Milliseconds that the actors of a tree have to answer. */
+export const treeTimeoutType: OptionType<number> = option.number(
+  `above 0 and at most ${MAX_TREE_TIMEOUT_MS}`,
+  (ms) => ms > 0 && ms <= MAX_TREE_TIMEOUT_MS,
+)

@@ -10,7 +10,7 @@ import type { SnapshotOptions } from '../discovery/snapshot.ts'
 import type { BuiltinTable } from '../rpc/builtins.ts'
 import { type FunctionKind, MAX_FUNCTION_ID } from '../rpc/exposed.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
-import { checkTreeTimeout, MAX_TREE_CHILDREN, TREE_TIMEOUT_MS } from './actor-tree.ts'
+import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS, treeTimeoutType } from './actor-tree.ts'
 import { actantOf, LAST_WORDS_MS, readReason, showActant } from './acting.ts'
 import { describeActor } from './describe-tree.ts'
 import {
@@ -23,7 +23,7 @@ import {
   type ObserveRequest,
   type RecallBounds,
 } from './observed.ts'
-import { checkRoundTripMs, readVitalsOf } from './read-vitals.ts'
+import { readVitalsOf, VITALS_OPTIONS } from './read-vitals.ts'
 import { readWitnessed, tellWitnesses } from './witnesses.ts'
 
 /** Milliseconds in which the actors below have to say what they remember. */
@@ -52,11 +52,11 @@ export function serveBuiltins(runtime: ActorRuntime): void {
   }
   const table: BuiltinTable = {
     tree: async (_peer, timeoutMs = TREE_TIMEOUT_MS) => {
-      checkTreeTimeout(timeoutMs as number)
+      treeTimeoutType(timeoutMs, 'timeoutMs')
       return await describeActor(runtime, { timeoutMs: timeoutMs as number, children: MAX_TREE_CHILDREN })
     },
     vitals: async (_peer, roundTripMs = 0, brief = false) => {
-      checkRoundTripMs(roundTripMs as number)
+      VITALS_OPTIONS.roundTripMs(roundTripMs, 'roundTripMs')
       return await readVitalsOf(runtime, roundTripMs as number, brief === true)
     },
     look: (_peer, options) => lookAt(discovery, (options ?? {}) as SnapshotOptions),

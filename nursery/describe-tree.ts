@@ -1,12 +1,11 @@
-import { checkOptions } from '../node/check-options.ts'
 import type { Cancelled } from '../node/errors.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { namedWaits } from '../node/waits.ts'
 import { builtinId } from '../rpc/builtins.ts'
 import { Portal } from '../rpc/portal.ts'
 import { type ActorRuntime, currentRuntime, type LiveNursery } from './actor-runtime.ts'
 import {
   type ActorTree,
-  checkTreeTimeout,
   type ChildTree,
   type EndedChild,
   MAX_TREE_ALL_ENTRIES,
@@ -18,6 +17,7 @@ import {
   type ServedCall,
   TREE_TIMEOUT_MS,
   type TreeBounds,
+  treeTimeoutType,
   type Wait,
 } from './actor-tree.ts'
 import { type ChildPage, type EndedPage, whyCancelled } from './report.ts'
@@ -30,6 +30,8 @@ export interface TreeOptions {
   /** Milliseconds in which the actors below have to answer, above 0, at most 60,000; default 1,000. */
   readonly timeoutMs?: number
 }
+
+export const TREE_OPTIONS: OptionTypes<TreeOptions> = { timeoutMs: treeTimeoutType }
 
 /**
  * Describes this actor, or the one behind a portal, and what is alive below it: actors, nurseries, tasks, who waits for what,
@@ -55,9 +57,7 @@ export async function describeTree(
 ): Promise<ActorTree> {
   const actor = actorOrOptions instanceof Portal ? actorOrOptions : undefined
   const options = actorOrOptions instanceof Portal ? optionsOfActor : actorOrOptions
-  checkOptions('describeTree', options, { timeoutMs: true })
-  const { timeoutMs = TREE_TIMEOUT_MS } = options
-  checkTreeTimeout(timeoutMs)
+  const { timeoutMs = TREE_TIMEOUT_MS } = readOptions('describeTree', options, TREE_OPTIONS)
   if (actor !== undefined) return (await actor.call(builtinId('tree'), timeoutMs)) as ActorTree
   return await describeActor(currentRuntime(), { timeoutMs, children: MAX_TREE_CHILDREN })
 }

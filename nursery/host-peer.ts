@@ -3,8 +3,9 @@ import { openMesh } from '../discovery/mesh-files.ts'
 import { meshPaths } from '../discovery/mesh-paths.ts'
 import { openRendezvousFolder } from '../discovery/rendezvous-directory.ts'
 import { rendezvousFolders, secretHere } from '../discovery/stored-mesh.ts'
+import { readOptions } from '../node/input/read-options.ts'
 import { hostPeerIn, lockHostPeer } from './host-peer-lock.ts'
-import { run, type RunOptions } from './run.ts'
+import { run, RUN_OPTIONS, type RunOptions } from './run.ts'
 
 /** The peer of a host in a mesh: the program that keeps this machine in it, whatever else runs here. */
 export interface HostPeer {
@@ -50,6 +51,8 @@ export async function runHostPeer<T>(
   main: () => T | Promise<T>,
   options: RunOptions & { readonly mesh: string },
 ): Promise<T> {
+  // Before the mesh is opened, so that a mistake founds none.
+  readOptions<RunOptions>('runHostPeer', options, RUN_OPTIONS)
   const { rendezvous } = await openMesh(options.mesh)
   await rendezvous.close()
   // before it runs: of several that start at the same moment one is the peer

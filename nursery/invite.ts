@@ -1,18 +1,25 @@
+import type { PeerHint } from '../discovery/core/input.ts'
 import { type Invitation, doorKeyOf, encodeInvitation, MAX_INVITATION_ADDRESSES } from '../discovery/invitation.ts'
-import type { InvitationLimits } from '../discovery/invitations.ts'
-import { readJoinAddresses } from '../discovery/join-addresses.ts'
+import { INVITATION_LIMITS, type InvitationLimits } from '../discovery/invitations.ts'
+import { readJoinPlaces } from '../discovery/join-addresses.ts'
 import { openMesh } from '../discovery/mesh-files.ts'
 import { secretHere } from '../discovery/stored-mesh.ts'
-import { checkOptions } from '../node/check-options.ts'
-import { GreenroomError } from '../node/errors.ts'
+import { GreenroomError, InvalidArgument } from '../node/errors.ts'
+import { readAddresses } from '../node/input/address.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { leadsOutside, relayIn } from '../node/relay.ts'
 
 export interface InviteOptions extends InvitationLimits {
   /**
-   * Where a running program of the mesh on this machine can be reached, multiaddrs with peer ids, at most 16; default
+   * Where a running program of the mesh on this machine can be reached, `host:port` or multiaddrs, at most 16; default
    * the addresses of all that listen beyond this machine.
    */
   readonly addresses?: readonly string[]
+}
+
+const INVITE_OPTIONS: OptionTypes<InviteOptions> = {
+  ...INVITATION_LIMITS,
+  addresses: (value, path) => readAddresses(value, path, 'announce'),
 }
 
 /**
@@ -29,14 +36,16 @@ export interface InviteOptions extends InvitationLimits {
  * ```
  */
 export async function invite(mesh: string, options: InviteOptions = {}): Promise<string> {
-  checkOptions('invite', options, { expiresInMs: true, uses: true, addresses: true })
+  options = readOptions('invite', options, INVITE_OPTIONS)
   // to open a mesh that is not there would begin it
   if ((await secretHere(mesh)) === undefined) throw noOpenRoot(mesh)
   const { rendezvous, ledger, invitations } = await openMesh(mesh)
   try {
-    const given = options.addresses?.slice(0, MAX_INVITATION_ADDRESSES)
-    if (given !== undefined) readJoinAddresses(given)
-    const addresses = given ?? outward(await rendezvous.entries(), options.uses !== undefined)
+    const roots = await rendezvous.entries()
+    const given = options.addresses
+      ?.slice(0, MAX_INVITATION_ADDRESSES)
+      .map((address) => withPeerId(address, roots, mesh))
+    const addresses = given ?? outward(roots, options.uses !== undefined)
     if (addresses.length === 0) throw noOpenRoot(mesh)
     const grant = await invitations.issue(options)
     const invitation: Invitation = { ...grant, doorKey: doorKeyOf(ledger.newest), addresses }
@@ -44,6 +53,21 @@ export async function invite(mesh: string, options: InviteOptions = {}): Promise
   } finally {
     await rendezvous.close()
   }
+}
+
+/** Adds the peer id of the root that an address leads to: the one on its port, or the only one that a router could forward to. */
+function withPeerId(address: string, roots: readonly PeerHint[], mesh: string): string {
+  if (readJoinPlaces([address], 'addresses').places.length === 0) return address
+  if (roots.length === 0) throw noOpenRoot(mesh)
+  const portOf = (multiaddr: string): string | undefined => /\/tcp\/(\d+)/.exec(multiaddr)?.[1]
+  const listening = (test: (addr: string) => boolean): readonly PeerHint[] =>
+    roots.filter(({ addrs }) => addrs.some((addr) => relayIn(addr) === undefined && test(addr)))
+  const candidates = [listening((addr) => portOf(addr) === portOf(address)), listening(leadsOutside), roots]
+  const [root] = candidates.find(({ length }) => length === 1) ?? []
+  if (root !== undefined) return `${address}/p2p/${root.peerId}`
+  throw new InvalidArgument(
+    `${address} could lead to several programs of mesh '${mesh}' on this machine: append /p2p/<peer id>, as 'greenroom members --json' shows it`,
+  )
 }
 
 function noOpenRoot(mesh: string): GreenroomError {

@@ -1,6 +1,6 @@
-import { checkOptions } from '../node/check-options.ts'
 import type { Actor } from '../node/current-actor.ts'
 import type { Cancelled } from '../node/errors.ts'
+import { readOptions } from '../node/input/read-options.ts'
 import { MESH_OPTIONS, type MeshOptions, startRoot } from './root.ts'
 
 /** An actor inside a service that owns the process. */
@@ -26,8 +26,7 @@ export interface JoinedMesh extends AsyncDisposable {
  * ```
  */
 export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
-  checkOptions('joinMesh', options, MESH_OPTIONS)
-  const runtime = await startRoot(options)
+  const runtime = await startRoot(readOptions('joinMesh', options, MESH_OPTIONS))
   const { actor, scope } = runtime
   const left = Promise.withResolvers<Cancelled>()
   // A service has no main function that ends with the scope. Later than now: when `leave()` cancels it, that is the first stop.

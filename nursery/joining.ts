@@ -1,6 +1,6 @@
 import type { PeerHint } from '../discovery/core/input.ts'
 import { redeem } from '../discovery/gatehouse.ts'
-import { doorKeyOf, isInvitation, readInvitation } from '../discovery/invitation.ts'
+import { doorKeyOf, readInvitation } from '../discovery/invitation.ts'
 import { readJoinAddresses, readJoinPlaces } from '../discovery/join-addresses.ts'
 import { keepLedger } from '../discovery/ledger-file.ts'
 import { Ledger } from '../discovery/ledger.ts'
@@ -10,6 +10,12 @@ import { nameInUse, secretHere } from '../discovery/stored-mesh.ts'
 import { currentScope } from '../node/cancel-scope.ts'
 import { InvalidArgument } from '../node/errors.ts'
 import { openIdentity } from '../node/identity.ts'
+import { readAddresses } from '../node/input/address.ts'
+import { readEnv } from '../node/input/environment.ts'
+import { isInvitation } from '../node/input/find-invitation.ts'
+import * as option from '../node/input/option-types.ts'
+import type { OptionTypes } from '../node/input/read-options.ts'
+import { splitList } from '../node/input/unquote.ts'
 
 /** Which mesh a root belongs to, and whom it asks first. */
 export interface Joining {
@@ -20,6 +26,12 @@ export interface Joining {
   readonly places: readonly string[]
 }
 
+/** The options that choose a mesh. */
+export const JOIN_OPTIONS: OptionTypes<{ readonly mesh?: string; readonly join?: string | readonly string[] }> = {
+  mesh: option.string(),
+  join: readJoin,
+}
+
 /**
  * Reads how a root is to join: an invitation, addresses, both from the environment as well, or what an earlier invitation to
  * that mesh has left on this machine.
@@ -27,16 +39,16 @@ export interface Joining {
  * @throws InvalidArgument, GreenroomError `BAD_INVITATION`, `INVITATION_REFUSED`, `MESH_UNREACHABLE`
  */
 export async function resolveJoining(
-  mesh: string | undefined,
+  named: string | undefined,
   join: string | readonly string[] | undefined,
 ): Promise<Joining> {
-  const wanted = join ?? listed(process.env['GREENROOM_JOIN'])
-  const invitation = invitationIn(wanted)
-  if (invitation !== undefined) {
-    const { mesh: invitedTo, membership } = await redeemOnce(invitation, mesh)
+  const mesh = named ?? readEnv('GREENROOM_MESH')
+  const wanted = join ?? readJoin(readEnv('GREENROOM_JOIN') ?? [], 'GREENROOM_JOIN')
+  if (typeof wanted === 'string') {
+    const { mesh: invitedTo, membership } = await redeemOnce(wanted, mesh)
     return { mesh: invitedTo, hints: readJoinAddresses(membership.addresses), places: [] }
   }
-  const { hints, places } = readJoinPlaces(wanted as readonly string[])
+  const { hints, places } = readJoinPlaces(wanted)
   if (mesh === undefined) {
     if (hints.length + places.length === 0) return { mesh, hints, places }
     throw new InvalidArgument(
@@ -78,19 +90,17 @@ export async function redeemOnce(
   return { mesh, membership }
 }
 
-function invitationIn(join: string | readonly string[]): string | undefined {
-  if (typeof join === 'string') {
-    if (isInvitation(join)) return join
-    throw new InvalidArgument("join takes an invitation, which begins with 'greenroom:', or an array of addresses")
-  }
-  return Array.isArray(join) && join.length === 1 && typeof join[0] === 'string' && isInvitation(join[0])
-    ? join[0]
-    : undefined
-}
-
-function listed(text: string | undefined): string[] {
-  return (text ?? '')
-    .split(',')
-    .map((part) => part.trim())
-    .filter((part) => part !== '')
+/** Gives an invitation as a string, and addresses as a list of multiaddrs. */
+function readJoin(value: unknown, path: string): string | readonly string[] {
+  const entries: readonly unknown[] = Array.isArray(value) ? value : [value]
+  const invitation = entries.find((entry) => typeof entry === 'string' && isInvitation(entry))
+  if (typeof invitation === 'string' && entries.length === 1) return invitation
+  // The text is not shown: it may be part of an invitation, which is secret.
+  if (invitation !== undefined || (typeof value === 'string' && !/\/|:\d+\b|^,+$/.test(value)))
+    throw new InvalidArgument(
+      `${path} takes an invitation, which begins with 'greenroom:', or an array of addresses such as 'host:4001'`,
+    )
+  const addresses = readAddresses(typeof value === 'string' ? splitList(value) : value, path, 'dial')
+  readJoinPlaces(addresses, path)
+  return addresses
 }

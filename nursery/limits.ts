@@ -1,5 +1,7 @@
 import { constants } from 'node:os'
 import { InvalidArgument } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import type { OptionTypes } from '../node/input/read-options.ts'
 import { hasSignals } from '../node/platform.ts'
 import type { StartMethod } from './start-method.ts'
 
@@ -21,19 +23,18 @@ export interface ActorLimits {
   readonly nice?: number
 }
 
+export const LIMIT_OPTIONS: OptionTypes<ActorLimits> = {
+  memoryMb: option.number(`at least ${MIN_MEMORY_MB} and finite`, (mb) => mb >= MIN_MEMORY_MB && mb < Infinity),
+  cpuSeconds: option.number('above 0 and finite', (seconds) => seconds > 0 && seconds < Infinity),
+  nice: option.integer(constants.priority.PRIORITY_HIGHEST, constants.priority.PRIORITY_LOW),
+}
+
 /** The signals by which a process that went over a limit ends: what V8 and the kernel would send for the same. */
 export const LIMIT_SIGNALS = { memoryMb: 'SIGABRT', cpuSeconds: 'SIGXCPU' } as const
 
-/** @throws InvalidArgument when a limit is out of its range, or the start method cannot keep it */
+/** @throws InvalidArgument when the start method cannot enforce a limit */
 export function checkLimits(limits: ActorLimits, method: StartMethod): void {
   const { memoryMb, cpuSeconds, nice } = limits
-  if (memoryMb !== undefined && !(memoryMb >= MIN_MEMORY_MB && Number.isFinite(memoryMb)))
-    throw new InvalidArgument(`limits.memoryMb is at least ${MIN_MEMORY_MB}, got ${memoryMb}`)
-  if (cpuSeconds !== undefined && !(cpuSeconds > 0 && Number.isFinite(cpuSeconds)))
-    throw new InvalidArgument(`limits.cpuSeconds is above 0, got ${cpuSeconds}`)
-  const { PRIORITY_HIGHEST: first, PRIORITY_LOW: last } = constants.priority
-  if (nice !== undefined && !(Number.isInteger(nice) && nice >= first && nice <= last))
-    throw new InvalidArgument(`limits.nice is ${first} to ${last}, got ${nice}`)
   if (method === 'warm' && (memoryMb ?? cpuSeconds ?? nice) !== undefined)
     throw new InvalidArgument("limits are set when a process starts, a warm one has started: use startMethod 'process'")
   if (method === 'thread' && (cpuSeconds ?? nice) !== undefined)

@@ -1,5 +1,7 @@
 import { isAbsolute } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { readEnv } from '../node/input/environment.ts'
+import { sameName } from '../node/input/names.ts'
 import { childEntry } from './child-entry.ts'
 import type { ActorLimits } from './limits.ts'
 
@@ -53,7 +55,8 @@ export function startupAdvice(): string {
 
 /** Whether somebody wants to debug the actor of that name. */
 export function isInspected(name: string): boolean {
-  return process.env['GREENROOM_INSPECT'] === name
+  const inspected = readEnv('GREENROOM_INSPECT')
+  return inspected !== undefined && sameName(inspected, name)
 }
 
 /** Whether this program was given as text, with its language: Node wants the same of its threads then. */

@@ -1,15 +1,15 @@
-import { inspect } from 'node:util'
 import { checkMetadata, type Metadata, METADATA_OPTIONS, type MetadataOptions } from '../discovery/metadata.ts'
 import { checkActorName } from '../node/actor-name.ts'
-import { checkOptions, type OptionNames } from '../node/check-options.ts'
 import { InvalidArgument } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { checkLogLevel, lastingLogLevel, type LogLevel } from '../node/log.ts'
 import { MAX_TIMEOUT_MS } from '../node/scopes.ts'
 import { checkModules, type ExposedModule } from '../rpc/exposed.ts'
 import { transferable } from '../rpc/transferable.ts'
-import { type ActorStdio, checkStdio } from './actor-output.ts'
+import { type ActorStdio, checkStdio, STDIO } from './actor-output.ts'
 import { BOOT_TIMEOUT_MS } from './actor-process.ts'
-import { type ActorLimits, checkLimits } from './limits.ts'
+import { type ActorLimits, checkLimits, LIMIT_OPTIONS } from './limits.ts'
 import { type HostChoice, hostSelection, type HostSelection } from './placement/host-choice.ts'
 import {
   type Backoff,
@@ -23,7 +23,7 @@ import {
   STRATEGIES,
   type Strategy,
 } from './restart-policy.ts'
-import { checkStartMethod, type StartMethod } from './start-method.ts'
+import { type StartMethod, startMethodType } from './start-method.ts'
 
 /** Milliseconds that a child of a root has to end after it was asked to, before force is used. */
 export const CANCEL_GRACE_MS = 1_000
@@ -125,27 +125,34 @@ export interface TaskOptions {
   readonly restart?: Restart
 }
 
-const NURSERY_OPTIONS: OptionNames<NurseryOptions> = {
-  strategy: true,
-  maxRestarts: true,
-  withinMs: true,
-  backoff: true,
-  graceMs: true,
-  bootTimeoutMs: true,
+const NURSERY_OPTIONS: OptionTypes<NurseryOptions> = {
+  strategy: option.oneOf(STRATEGIES),
+  maxRestarts: option.integer(0, RESTARTS_BOUND),
+  withinMs: option.milliseconds(1),
+  backoff: option.nested<Backoff>({ firstMs: option.milliseconds(0), maxMs: option.milliseconds(0) }),
+  graceMs: option.milliseconds(0),
+  bootTimeoutMs: option.milliseconds(1),
 }
-const CHILD_OPTIONS = {
-  on: true,
+const CHILD_OPTIONS: OptionTypes<Omit<OneShotOptions, 'name'>> = {
+  on: option.checkedBy(hostSelection),
   ...METADATA_OPTIONS,
-  startMethod: true,
-  limits: true,
-  stdio: true,
-  statespace: true,
-  logLevel: true,
-  shutdownMs: true,
-} as const
-export const ACTOR_OPTIONS: OptionNames<ActorOptions> = { modules: true, restart: true, ...CHILD_OPTIONS }
+  startMethod: startMethodType,
+  limits: option.nested<ActorLimits>(LIMIT_OPTIONS),
+  stdio: option.oneOf(STDIO),
+  statespace: option.record,
+  logLevel: option.checkedBy(checkLogLevel),
+  shutdownMs: (value, path) => (value === Infinity ? value : option.milliseconds(0)(value, path)),
+}
+export const TASK_OPTIONS: OptionTypes<TaskOptions> = { restart: option.oneOf(RESTARTS) }
+export const ACTOR_OPTIONS: OptionTypes<ActorOptions> = {
+  modules: option.checkedBy((modules: ActorOptions['modules']) =>
+    checkModules(Array.isArray(modules) ? modules.filter((module) => typeof module !== 'string') : modules),
+  ),
+  ...TASK_OPTIONS,
+  ...CHILD_OPTIONS,
+}
 /** A one-shot serves the module of its main task, and is never restarted. */
-const ONE_SHOT_OPTIONS: OptionNames<OneShotOptions> = { name: true, ...CHILD_OPTIONS }
+const ONE_SHOT_OPTIONS: OptionTypes<OneShotOptions> = { name: option.checkedBy(checkActorName), ...CHILD_OPTIONS }
 
 /** Options of a nursery with their defaults, checked. */
 export interface NurserySettings {
@@ -177,28 +184,22 @@ export interface ActorSpec {
  * @param own milliseconds of grace that this actor itself has, `undefined` in a root
  * @throws InvalidArgument naming the option that cannot be used
  */
-export function nurserySettings(options: NurseryOptions, depth: number, own: number | undefined): NurserySettings {
-  checkOptions('openNursery', options, NURSERY_OPTIONS)
+export function nurserySettings(given: NurseryOptions, depth: number, own: number | undefined): NurserySettings {
+  const options = readOptions('openNursery', given, NURSERY_OPTIONS)
   const { strategy = 'one-cancels-all', backoff = {} } = options
-  checkOptions('backoff', backoff, { firstMs: true, maxMs: true })
-  if (!STRATEGIES.includes(strategy))
-    throw new InvalidArgument(`strategy '${String(strategy)}' is unknown: use one of ${STRATEGIES.join(', ')}`)
-  const firstMs = checkMs('backoff.firstMs', backoff.firstMs ?? BACKOFF_MS, 0)
-  const maxMs = checkMs('backoff.maxMs', backoff.maxMs ?? Math.max(BACKOFF_MAX_MS, firstMs), firstMs)
-  const maxRestarts = options.maxRestarts ?? MAX_RESTARTS
-  if (!(Number.isInteger(maxRestarts) && maxRestarts >= 0 && maxRestarts <= RESTARTS_BOUND))
-    throw new InvalidArgument(`maxRestarts is a whole number from 0 to ${RESTARTS_BOUND}, got ${inspect(maxRestarts)}`)
+  const { firstMs = BACKOFF_MS } = backoff
+  const maxMs = option.milliseconds(firstMs)(backoff.maxMs ?? Math.max(BACKOFF_MAX_MS, firstMs), 'backoff.maxMs')
   return {
     strategy,
-    maxRestarts,
-    withinMs: checkMs('withinMs', options.withinMs ?? RESTART_WINDOW_MS, 1),
+    maxRestarts: options.maxRestarts ?? MAX_RESTARTS,
+    withinMs: options.withinMs ?? RESTART_WINDOW_MS,
     backoff: { firstMs, maxMs },
-    graceMs: checkMs('graceMs', options.graceMs ?? defaultGrace(depth, own), 0),
-    bootTimeoutMs: checkMs('bootTimeoutMs', options.bootTimeoutMs ?? BOOT_TIMEOUT_MS, 1),
+    graceMs: options.graceMs ?? defaultGrace(depth, own),
+    bootTimeoutMs: options.bootTimeoutMs ?? BOOT_TIMEOUT_MS,
   }
 }
 
-/** @throws InvalidArgument naming the option that cannot be used */
+/** Fills in the defaults of checked options. @throws InvalidArgument when options contradict each other */
 export function actorSpec(
   name: string,
   options: ActorOptions,
@@ -207,8 +208,6 @@ export function actorSpec(
 ): ActorSpec {
   checkActorName(name)
   const { modules = [], statespace = {}, logLevel: level = lastingLogLevel(), shutdownMs = settings.graceMs } = options
-  checkModules(Array.isArray(modules) ? modules.filter((module) => typeof module !== 'string') : modules)
-  checkLogLevel(level)
   transferable(options.statespace, 'statespace')
   const on = options.on === undefined ? undefined : hostSelection(options.on)
   if (on !== undefined && (options.startMethod ?? 'process') !== 'process')
@@ -216,9 +215,7 @@ export function actorSpec(
       `an actor on another host is a process there: startMethod '${options.startMethod}' is for this one`,
     )
   const { startMethod = on === undefined ? defaultMethod : 'process', stdio = 'inherit', limits = {} } = options
-  checkStartMethod(startMethod)
   checkStdio(stdio, startMethod)
-  checkOptions('limits', limits, { memoryMb: true, cpuSeconds: true, nice: true })
   checkLimits(limits, startMethod)
   return {
     name,
@@ -226,7 +223,7 @@ export function actorSpec(
     statespace,
     metadata: checkMetadata(options),
     logLevel: level,
-    graceMs: checkMs('shutdownMs', shutdownMs === Number.POSITIVE_INFINITY ? MAX_TIMEOUT_MS : shutdownMs, 0),
+    graceMs: shutdownMs === Number.POSITIVE_INFINITY ? MAX_TIMEOUT_MS : shutdownMs,
     bootTimeoutMs: settings.bootTimeoutMs,
     startMethod,
     stdio,
@@ -238,15 +235,12 @@ export function actorSpec(
 /** @throws InvalidArgument when it is neither a name nor an object with one, or has an option that there is not */
 export function oneShotOptions(nameOrOptions: string | OneShotOptions): OneShotOptions {
   if (typeof nameOrOptions !== 'object' || nameOrOptions === null) return { name: nameOrOptions }
-  checkOptions('runInActor', nameOrOptions, ONE_SHOT_OPTIONS)
-  return nameOrOptions
+  return readOptions('runInActor', nameOrOptions, ONE_SHOT_OPTIONS)
 }
 
-/** @throws InvalidArgument when the word is unknown, or the strategy restarts nobody */
+/** @throws InvalidArgument when the strategy restarts nobody */
 export function checkRestart(restart: Restart | undefined, strategy: Strategy): void {
   if (restart === undefined) return
-  if (!RESTARTS.includes(restart))
-    throw new InvalidArgument(`restart '${String(restart)}' is unknown: use one of ${RESTARTS.join(', ')}`)
   if (strategy === 'one-cancels-all')
     throw new InvalidArgument(
       `restart '${restart}' needs a nursery that restarts: give openNursery a strategy, such as 'one-for-one'`,
@@ -257,9 +251,4 @@ export function checkRestart(restart: Restart | undefined, strategy: Strategy): 
 export function defaultGrace(depth: number, own: number | undefined): number {
   const shrunk = CANCEL_GRACE_MS * GRACE_PER_LEVEL ** depth
   return Math.max(MIN_GRACE_MS, Math.min(shrunk, (own ?? Number.POSITIVE_INFINITY) * GRACE_PER_LEVEL))
-}
-
-function checkMs(option: string, ms: number, least: number): number {
-  if (typeof ms === 'number' && ms >= least && ms <= MAX_TIMEOUT_MS) return ms
-  throw new InvalidArgument(`${option} is ${least} to ${MAX_TIMEOUT_MS} milliseconds, got ${inspect(ms)}`)
 }

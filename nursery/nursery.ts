@@ -1,6 +1,6 @@
 import { CancelScope, currentScope } from '../node/cancel-scope.ts'
-import { checkOptions } from '../node/check-options.ts'
 import { Cancelled, describeDeath } from '../node/errors.ts'
+import { readOptions } from '../node/input/read-options.ts'
 import { checkBody, MAX_TIMEOUT_MS } from '../node/scopes.ts'
 import type { Target } from '../rpc/target.ts'
 import { leaveArguments } from '../rpc/argument-pumps.ts'
@@ -18,15 +18,16 @@ import { MainTasks } from './main-tasks.ts'
 import {
   ACTOR_OPTIONS,
   type ActorOptions,
-  actorSpec,
   type ActorSpec,
+  actorSpec,
   checkRestart,
   defaultGrace,
   type NurseryOptions,
   type NurserySettings,
   nurserySettings,
-  type OneShotOptions,
   oneShotOptions,
+  type OneShotOptions,
+  TASK_OPTIONS,
   type TaskOptions,
 } from './nursery-options.ts'
 import { attachReport, Books, type ChildPage, type NurseryReport } from './report.ts'
@@ -207,8 +208,7 @@ class Block implements Nursery, LiveNursery {
   start<T>(task: () => T | Promise<T>, options: TaskOptions = {}): LocalTask<T> {
     this.#family.assertOpen()
     checkBody('start', task)
-    checkOptions('start', options, { restart: true })
-    const { restart } = options
+    const { restart } = readOptions('start', options, TASK_OPTIONS)
     checkRestart(restart, this.#settings.strategy)
     const name = task.name === '' ? 'task' : task.name
     const page = this.books.open('task', name)
@@ -227,8 +227,8 @@ class Block implements Nursery, LiveNursery {
     return { result: () => this.#family.share(untilEnded(running, name)) }
   }
 
-  async startActor(name: string, options: ActorOptions = {}): Promise<Portal<never>> {
-    checkOptions('startActor', options, ACTOR_OPTIONS)
+  async startActor(name: string, given: ActorOptions = {}): Promise<Portal<never>> {
+    const options = readOptions('startActor', given, ACTOR_OPTIONS)
     if (options.on !== undefined) await preparePlacing()
     if (this.scope.cancelled) await this.scope.checkpoint()
     this.#family.assertOpen()

@@ -2,21 +2,23 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { isSecretRefused } from '../discovery/dial-outcome.ts'
 import { newInvitationAdvice } from '../discovery/gatehouse.ts'
+import { identifyRoots } from '../discovery/identify-roots.ts'
 import { type MeshFiles, openMesh } from '../discovery/mesh-files.ts'
 import { secretHere } from '../discovery/stored-mesh.ts'
 import { checkActorName } from '../node/actor-name.ts'
 import { CancelScope, outsideScopes } from '../node/cancel-scope.ts'
-import { checkOptions } from '../node/check-options.ts'
 import { GreenroomError, InvalidArgument } from '../node/errors.ts'
 import { type CallingHost, startCallingHost } from '../node/host.ts'
 import { openIdentity } from '../node/identity.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { MeshSecrets } from '../node/mesh-secrets.ts'
 import { ownName } from '../node/own-name.ts'
 import type { Target } from '../rpc/target.ts'
 import { TREE_KEY_BYTES } from '../rpc/kinship.ts'
 import { type Rpc, startRpc } from '../rpc/rpc.ts'
 import { type ActorRuntime, currentRuntime } from './actor-runtime.ts'
-import { resolveJoining } from './joining.ts'
+import { JOIN_OPTIONS, resolveJoining } from './joining.ts'
 import type { MeshObserver } from './mesh-observer.ts'
 import { Vantage } from './vantage.ts'
 import { VantageObserver } from './vantage-observer.ts'
@@ -36,6 +38,8 @@ export interface ObserveOptions {
   readonly join?: string | readonly string[]
 }
 
+const OBSERVE_OPTIONS: OptionTypes<ObserveOptions> = { name: option.checkedBy(checkActorName), ...JOIN_OPTIONS }
+
 /**
  * Looks at a whole mesh. An actor looks from where it is; a process that is none connects to one root as an observer: it has no
  * record, so nobody finds or counts it, it listens nowhere, and whenever it ends nothing of it is left with others.
@@ -51,9 +55,8 @@ export interface ObserveOptions {
  * ```
  */
 export async function observeMesh(options: ObserveOptions = {}): Promise<MeshObserver> {
-  checkOptions('observeMesh', options, { mesh: true, name: true, join: true })
+  options = readOptions('observeMesh', options, OBSERVE_OPTIONS)
   const { name = ownName() } = options
-  checkActorName(name)
   const runtime = options.mesh === undefined && options.join === undefined ? runtimeHere() : undefined
   if (runtime !== undefined) return new VantageObserver(new Vantage(placeOf(runtime)))
   return await outsideScopes(async () => await observeFromOutside(options, name))
@@ -78,7 +81,7 @@ function placeOf({ options, self, rpc }: ActorRuntime): ConstructorParameters<ty
 }
 
 async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: string): Promise<MeshObserver> {
-  const { mesh, hints } = await resolveJoining(named ?? (process.env['GREENROOM_MESH'] || undefined), join)
+  const { mesh, hints, places } = await resolveJoining(named, join)
   if (mesh === undefined)
     throw new InvalidArgument("which mesh is to be observed? give observeMesh() a 'mesh', or set GREENROOM_MESH")
   // Opening an unknown mesh would found it, and this machine could then not join the real one.
@@ -94,11 +97,14 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   } finally {
     await rendezvous.close()
   }
-  const elsewhere = hints
+  const secrets = new MeshSecrets(ledger.secrets)
+  // Addresses without peer ids cost a handshake each, so they are the last resort.
+  const remote = entries.length + hints.length > 0 ? hints : await identifyRoots(places, secrets)
+  if (entries.length + remote.length === 0) throw unreachable(mesh, places.length)
+  const elsewhere = remote
     .filter(({ peerId }) => ledger.banOf(peerId) === undefined)
     .map(({ peerId, addrs }) => ({ name: 'a root', id: peerId, addresses: addrs }))
   const identity = await openIdentity()
-  const secrets = new MeshSecrets(ledger.secrets)
   const host = keepsUp(await startCallingHost({ identity, secret: secrets }), secrets, files)
   const scope = new CancelScope()
   const self: Target = { name, id: identity.peerId, addresses: [] }

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os'
-import { inspect } from 'node:util'
-import { checkOptions } from '../node/check-options.ts'
-import { type ActorRef, InvalidArgument } from '../node/errors.ts'
+import type { ActorRef } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { logLevel } from '../node/log.ts'
 import { BRIEF_METER_LINGER_MS, METER_LINGER_MS } from '../node/process-meter.ts'
 import { isRelayed } from '../node/relay.ts'
@@ -29,6 +29,11 @@ export interface VitalsOptions {
   readonly brief?: boolean
 }
 
+export const VITALS_OPTIONS: OptionTypes<VitalsOptions> = {
+  roundTripMs: option.milliseconds(0, MAX_TREE_TIMEOUT_MS),
+  brief: option.flag,
+}
+
 /**
  * How an actor is: its process, memory, processor share, event loop, calls, connections and streams. Measuring the event loop
  * begins with the first question and ends 75 s after the last one.
@@ -43,17 +48,9 @@ export interface VitalsOptions {
  * ```
  */
 export async function readVitals(actor?: Portal, options: VitalsOptions = {}): Promise<ActorVitals> {
-  checkOptions('readVitals', options, { roundTripMs: true, brief: true })
-  const { roundTripMs = 0, brief = false } = options
-  checkRoundTripMs(roundTripMs)
+  const { roundTripMs = 0, brief = false } = readOptions('readVitals', options, VITALS_OPTIONS)
   if (actor === undefined) return await readVitalsOf(currentRuntime(), roundTripMs, brief)
   return (await actor.call(builtinId('vitals'), roundTripMs, brief)) as ActorVitals
-}
-
-/** @throws InvalidArgument when it is no time that is waited for round trips */
-export function checkRoundTripMs(ms: number): void {
-  if (!(typeof ms === 'number' && ms >= 0 && ms <= MAX_TREE_TIMEOUT_MS))
-    throw new InvalidArgument(`roundTripMs is 0 to ${MAX_TREE_TIMEOUT_MS}, got ${inspect(ms, { depth: 0 })}`)
 }
 
 /** Reads how an actor of this process is. @param roundTripMs milliseconds that round trips are waited for; 0: none is measured */

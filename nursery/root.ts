@@ -1,26 +1,35 @@
 import { randomBytes } from 'node:crypto'
-import { type ArbiterOptions, checkArbiterOptions } from '../discovery/arbiter-options.ts'
+import { ARBITER_OPTIONS, type ArbiterOptions, checkArbiterOptions, mayVote } from '../discovery/arbiter-options.ts'
 import { checkMetadata, METADATA_OPTIONS, type MetadataOptions } from '../discovery/metadata.ts'
 import { type ProfileName, profiles } from '../discovery/profile.ts'
 import { gatehouse } from '../discovery/gatehouse.ts'
 import { checkActorName } from '../node/actor-name.ts'
 import { type MeshFiles, openMesh } from '../discovery/mesh-files.ts'
 import { openVoteFile, type VoteFile } from '../discovery/vote-file.ts'
-import type { OptionNames } from '../node/check-options.ts'
 import { InvalidArgument } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import type { OptionTypes } from '../node/input/read-options.ts'
 import { MeshSecrets } from '../node/mesh-secrets.ts'
 import { type KeyStore, openIdentity } from '../node/identity.ts'
-import { type LogLevel, setLogLevel } from '../node/log.ts'
+import { checkLogLevel, type LogLevel, setLogLevel } from '../node/log.ts'
 import { checkModules, type ExposedModule } from '../rpc/exposed.ts'
-import { checkStackPolicy, type StackPolicy, TREE_KEY_BYTES } from '../rpc/kinship.ts'
-import { checkStartMethod, type StartMethod } from './start-method.ts'
-import { checkWarmActors, WARM_ACTORS } from './warm-pool.ts'
+import { type StackPolicy, stackPolicyType, TREE_KEY_BYTES } from '../rpc/kinship.ts'
+import { type StartMethod, startMethodType } from './start-method.ts'
+import { WARM_ACTORS, warmActorsType } from './warm-pool.ts'
 import { serveBuiltins } from './builtins.ts'
 import { type HostingOptions, hostingSettings } from './placement/hosting-options.ts'
-import { resolveJoining } from './joining.ts'
+import { JOIN_OPTIONS, resolveJoining } from './joining.ts'
 import { type RunningMetrics, startMetrics } from './metrics.ts'
 import { checkPreload } from './preload.ts'
-import { checkAddresses, checkPortMapping, type RelayOption, readRelayOption } from './reach-options.ts'
+import {
+  addressesType,
+  checkPortMapping,
+  findRelays,
+  portMappingType,
+  readRelayOption,
+  type RelayOption,
+  relayType,
+} from './reach-options.ts'
 import { measureActor } from './measure-actor.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import { privateMesh, type RuntimeOptions } from './runtime-options.ts'
@@ -38,7 +47,7 @@ export interface MeshOptions extends MetadataOptions {
   /**
    * How to join roots on other machines: an invitation, as `invite` or `greenroom invite` makes it, which says which
    * mesh it is and is used once on this machine; or their addresses with peer ids, at most 64, the own ones may be among
-   * them; or names and addresses without, at most 16, like `/dns4/mesh.internal/tcp/4001`, each of which is every root
+   * them; or names and addresses without, at most 16, like `mesh.internal:4001`, each of which is every root
    * that it leads to, looked up again and again. Addresses need `mesh` and the same secret here as there. Default
    * `GREENROOM_JOIN`, addresses separated by commas; else, in a mesh that this machine has joined before, what is kept of
    * that.
@@ -52,15 +61,18 @@ export interface MeshOptions extends MetadataOptions {
   readonly mdns?: boolean
   /** `kept` gives the same peer id at every start of this name in this named mesh; default `fresh`. */
   readonly identity?: 'fresh' | 'kept'
-  /** Multiaddrs to listen on; default a free port of the loopback interface and, on Linux, an abstract unix socket. */
+  /**
+   * Addresses to listen on: multiaddrs, `host:port`, or `:port` for all IPv4 interfaces. Default a free port of the loopback
+   * interface and, on Linux, an abstract unix socket.
+   */
   readonly listen?: readonly string[]
-  /** Multiaddrs that others are told in place of those that this actor listens on, at most 8; for a host behind a router. */
+  /** Addresses that others are told in place of those that this actor listens on, at most 8; for a host behind a router. */
   readonly announce?: readonly string[]
   /**
    * For members that nobody can connect to, behind a router of a home, say: `offer` lets this root pass on connections to them, and
    * `use` has this root, and the actors below it, reached by two of the roots that it joins by that offer that; `auto` as well, but
    * only by those that cannot connect to it, and an address that they alone know, of a router that passes on a port, is told to
-   * others; or these do, addresses with peer ids. What passes is encrypted between its ends. Default none.
+   * others; or the roots at these addresses do. What passes is encrypted between its ends. Default none.
    */
   readonly relay?: RelayOption
   /**
@@ -107,57 +119,44 @@ export interface MeshOptions extends MetadataOptions {
   readonly allowSpawn?: boolean | HostingOptions
 }
 
-export const MESH_OPTIONS: OptionNames<MeshOptions> = {
-  name: true,
-  mesh: true,
-  join: true,
-  mdns: true,
-  identity: true,
-  listen: true,
-  announce: true,
-  relay: true,
-  portMapping: true,
-  modules: true,
-  statespace: true,
+export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
+  name: option.checkedBy(checkActorName),
+  ...JOIN_OPTIONS,
+  mdns: option.flag,
+  identity: option.unlessFalsy(option.oneOf(['fresh', 'kept'])),
+  listen: addressesType('listen'),
+  announce: addressesType('announce'),
+  relay: relayType,
+  portMapping: portMappingType,
+  modules: option.checkedBy<readonly ExposedModule[]>(checkModules),
+  statespace: option.record,
   ...METADATA_OPTIONS,
-  logLevel: true,
-  startMethod: true,
-  warmActors: true,
-  profile: true,
-  arbiter: true,
-  stacks: true,
-  metrics: true,
-  preload: true,
-  allowSpawn: true,
+  logLevel: option.checkedBy(checkLogLevel),
+  startMethod: startMethodType,
+  warmActors: warmActorsType,
+  profile: option.oneOf(Object.keys(profiles) as ProfileName[]),
+  arbiter: option.nested<ArbiterOptions>(ARBITER_OPTIONS),
+  stacks: stackPolicyType,
+  metrics: option.string(),
+  preload: option.checkedBy(checkPreload),
+  allowSpawn: option.checkedBy(hostingSettings),
 }
 
 /**
  * Boots this process as the top of a tree: in a private mesh, or in the named one of this machine.
  *
+ * @param options as read by {@link MESH_OPTIONS}
  * @param ownsProcess whether the process is there for the actor alone
  */
 export async function startRoot(options: MeshOptions, ownsProcess = false): Promise<ActorRuntime> {
-  const name = options.name ?? 'root'
-  checkActorName(name)
-  checkModules(options.modules ?? [])
-  checkAddresses('listen', options.listen)
-  checkAddresses('announce', options.announce)
-  const profile = options.profile ?? 'loopback'
-  if (!Object.hasOwn(profiles, profile))
-    throw new InvalidArgument(`profile '${String(profile)}' is unknown: use one of ${Object.keys(profiles).join(', ')}`)
-  const stacks = options.stacks ?? 'tree'
-  checkStackPolicy(stacks)
+  const { name = 'root', profile = 'loopback', stacks = 'tree' } = options
   if (options.logLevel !== undefined) setLogLevel(options.logLevel)
-  checkStartMethod(options.startMethod ?? 'process')
-  checkWarmActors(options.warmActors ?? WARM_ACTORS)
   const metadata = checkMetadata(options)
-  const preload = checkPreload(options.preload ?? [])
+  const preload = [...(options.preload ?? [])]
   for (const url of preload) await import(url)
   const hosting = hostingSettings(options.allowSpawn)
-  const { mesh, hints, places } = await resolveJoining(
-    options.mesh ?? (process.env['GREENROOM_MESH'] || undefined),
-    options.join,
-  )
+  const joining = await resolveJoining(options.mesh, options.join)
+  const { mesh, hints, places } = joining
   if (options.mdns === true && mesh === undefined)
     throw new InvalidArgument("a private mesh is found by nobody: give run() or joinMesh() a 'mesh' as well as 'mdns'")
   const quorum = checkArbiterOptions(options.arbiter ?? {}, mesh)
@@ -167,15 +166,17 @@ export async function startRoot(options: MeshOptions, ownsProcess = false): Prom
   let metrics: RunningMetrics | undefined
   try {
     if (options.metrics !== undefined) metrics = await startMetrics(options.metrics)
-    const mayVote = typeof quorum === 'number' || quorum?.includes(name) === true
-    if (mesh !== undefined && mayVote) votes = await openVoteFile({ mesh, name, stateDir: options.arbiter?.stateDir })
+    if (mesh !== undefined && mayVote(quorum, name))
+      votes = await openVoteFile({ mesh, name, stateDir: options.arbiter?.stateDir })
+    const access = mesh === undefined || files === undefined ? privateMesh() : namedMesh(mesh, files)
+    const relays = await findRelays(options.relay, joining, access.secrets)
     const runtime = await startRuntime({
       name,
       identity: await openIdentity(options.identity === 'kept' ? keysOf(files, name) : undefined),
-      ...(mesh === undefined || files === undefined ? privateMesh() : namedMesh(mesh, files)),
+      ...access,
       listen: options.listen,
       announce: options.announce,
-      ...readRelayOption(options.relay, options.listen, options.announce, hints),
+      ...readRelayOption(options.relay, options.listen, options.announce, relays),
       modules: options.modules ?? [],
       statespace: options.statespace ?? {},
       metadata,

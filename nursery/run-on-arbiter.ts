@@ -1,9 +1,10 @@
 import { inspect } from 'node:util'
 import { enterOffice, type Office } from '../discovery/office.ts'
 import { checkActorName } from '../node/actor-name.ts'
-import { checkOptions } from '../node/check-options.ts'
 import { currentActor } from '../node/current-actor.ts'
 import { InvalidArgument } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { cancelScope } from '../node/scopes.ts'
 import { checkModules, type ExposedModule } from '../rpc/exposed.ts'
 import { openNursery } from './nursery.ts'
@@ -12,6 +13,8 @@ export interface RunOnArbiterOptions {
   /** Name of the actor that serves a module, 1 to 256 bytes; default the module's namespace. */
   readonly name?: string
 }
+
+const RUN_ON_ARBITER_OPTIONS: OptionTypes<RunOnArbiterOptions> = { name: option.checkedBy(checkActorName) }
 
 /**
  * Runs something exactly where the arbiter is, in one root of the mesh at a time: every root that may run it calls this.
@@ -44,8 +47,8 @@ export async function runOnArbiter<T>(
   work: ExposedModule | ((office: Office) => T | Promise<T>),
   options: RunOnArbiterOptions = {},
 ): Promise<T> {
-  checkOptions('runOnArbiter', options, { name: true })
-  const body = typeof work === 'function' ? work : serve<T>(work, options)
+  const checked = readOptions('runOnArbiter', options, RUN_ON_ARBITER_OPTIONS)
+  const body = typeof work === 'function' ? work : serve<T>(work, checked)
   for (;;) {
     const office = await enterOffice()
     try {

@@ -1,10 +1,10 @@
 import { inspect } from 'node:util'
 import { currentScope } from '../node/cancel-scope.ts'
-import { checkOptions } from '../node/check-options.ts'
 import { isEcho } from '../node/echoes.ts'
 import { Cancelled, InvalidArgument } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { ownProcess } from '../node/process-tuning.ts'
-import { checkSignal } from '../rpc/call-options.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import { ProcessSignals } from './process-signals.ts'
 import { MESH_OPTIONS, type MeshOptions, startRoot } from './root.ts'
@@ -14,6 +14,8 @@ export interface RunOptions extends MeshOptions {
   /** Cancels the whole actor; `run` then rejects with its reason. */
   readonly signal?: AbortSignal
 }
+
+export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: option.signal }
 
 /**
  * Makes this process an actor, runs a function in it, and takes everything down.
@@ -32,8 +34,7 @@ export interface RunOptions extends MeshOptions {
 export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {}): Promise<T> {
   if (typeof main !== 'function')
     throw new InvalidArgument(`run takes the function to run, got ${inspect(main, { depth: 0 })}`)
-  checkOptions('run', options, { ...MESH_OPTIONS, signal: true })
-  checkSignal(options.signal)
+  options = readOptions('run', options, RUN_OPTIONS)
   const signals = new ProcessSignals()
   const unlisten = passOverStrayEchoes()
   const disown = ownProcess()

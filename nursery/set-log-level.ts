@@ -1,5 +1,6 @@
-import { checkOptions } from '../node/check-options.ts'
-import { checkLevelMs, checkLogLevel, type LogLevel } from '../node/log.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
+import { checkLogLevel, type LogLevel, MAX_LEVEL_MS } from '../node/log.ts'
 import { builtinId } from '../rpc/builtins.ts'
 import type { Portal } from '../rpc/portal.ts'
 
@@ -7,6 +8,8 @@ export interface LogLevelOptions {
   /** Milliseconds after which the level of before is in force again, 1 to 86,400,000; default it stays. */
   readonly forMs?: number
 }
+
+export const LOG_LEVEL_OPTIONS: OptionTypes<LogLevelOptions> = { forMs: option.integer(1, MAX_LEVEL_MS) }
 
 /**
  * Changes from which level on an actor, and all below it, write log lines. The actor tells its mesh who did so.
@@ -20,9 +23,7 @@ export interface LogLevelOptions {
  * ```
  */
 export async function setLogLevel(actor: Portal, level: LogLevel, options: LogLevelOptions = {}): Promise<void> {
-  checkOptions('setLogLevel', options, { forMs: true })
-  const { forMs } = options
+  const { forMs } = readOptions('setLogLevel', options, LOG_LEVEL_OPTIONS)
   checkLogLevel(level)
-  checkLevelMs(forMs)
   await actor.call(builtinId('setLogLevel'), level, forMs)
 }

@@ -1,22 +1,28 @@
-import { inspect } from 'node:util'
 import type { BannedMember } from '../discovery/banned-member.ts'
 import { selectMembers } from '../discovery/members.ts'
-import type { FindOptions } from '../discovery/selection.ts'
-import type { DiscoverySnapshot, MemberSnapshot, SnapshotOptions } from '../discovery/snapshot.ts'
-import { checkOptions } from '../node/check-options.ts'
-import { type ActorRef, describeError, GreenroomError, InvalidArgument, RemoteActorError } from '../node/errors.ts'
-import { checkLevelMs, checkLogLevel, type LogLevel } from '../node/log.ts'
+import { FIND_OPTIONS, type FindOptions } from '../discovery/selection.ts'
+import {
+  type DiscoverySnapshot,
+  type MemberSnapshot,
+  SNAPSHOT_OPTIONS,
+  type SnapshotOptions,
+} from '../discovery/snapshot.ts'
+import { type ActorRef, describeError, GreenroomError, RemoteActorError } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
+import { checkLogLevel, LOG_LEVELS, type LogLevel } from '../node/log.ts'
 import type { LogLine } from '../node/log-book.ts'
 import { failAfter } from '../node/scopes.ts'
 import { builtinId } from '../rpc/builtins.ts'
 import type { Target } from '../rpc/target.ts'
 import type { Portal } from '../rpc/portal.ts'
 import { MAX_REASON } from './acting.ts'
-import { type ActorTree, checkTreeTimeout, TREE_TIMEOUT_MS } from './actor-tree.ts'
-import type { TreeOptions } from './describe-tree.ts'
+import { type ActorTree, TREE_TIMEOUT_MS } from './actor-tree.ts'
+import { TREE_OPTIONS, type TreeOptions } from './describe-tree.ts'
 import { followMesh, type FollowRequest, RECALLED_MS } from './following.ts'
 import type { ActOutcome, EventOptions, Gap, LogOptions, MeshEvent, MeshObserver, MeshTrees } from './mesh-observer.ts'
 import { MAX_NAMED_ACTORS, MAX_RECALLED_ITEMS } from './observed.ts'
+import { LOG_LEVEL_OPTIONS } from './set-log-level.ts'
 import { sideBySide } from './side-by-side.ts'
 import { isSilence, type Vantage } from './vantage.ts'
 
@@ -26,6 +32,15 @@ export const MAX_ASKED_AT_ONCE = 64
 export const ACT_TIMEOUT_MS = 5_000
 /** Lines of before that are told unless it is said how many. */
 const RECENT_LINES = 100
+
+const FOLLOW_OPTIONS = {
+  recent: option.integer(0, MAX_RECALLED_ITEMS),
+  follow: option.flag,
+  actors: option.list(option.string(), MAX_NAMED_ACTORS),
+}
+const EVENT_OPTIONS: OptionTypes<EventOptions> = { ...FOLLOW_OPTIONS, ...TREE_OPTIONS }
+const LOG_OPTIONS: OptionTypes<LogOptions> = { ...FOLLOW_OPTIONS, level: option.oneOf(LOG_LEVELS) }
+const END_OPTIONS = { reason: option.string(MAX_REASON) }
 
 /** Looks at a mesh from a place in it. */
 export class VantageObserver implements MeshObserver {
@@ -50,8 +65,7 @@ export class VantageObserver implements MeshObserver {
   }
 
   async snapshot(options: SnapshotOptions = {}): Promise<DiscoverySnapshot> {
-    checkOptions('snapshot', options, { limit: true, after: true })
-    return await this.#vantage.look(options)
+    return await this.#vantage.look(readOptions('snapshot', options, SNAPSHOT_OPTIONS))
   }
 
   async members(options: FindOptions = {}): Promise<MemberSnapshot[]> {
@@ -71,9 +85,7 @@ export class VantageObserver implements MeshObserver {
   }
 
   async trees(options: TreeOptions = {}): Promise<MeshTrees> {
-    checkOptions('trees', options, { timeoutMs: true })
-    const { timeoutMs = TREE_TIMEOUT_MS } = options
-    checkTreeTimeout(timeoutMs)
+    const { timeoutMs = TREE_TIMEOUT_MS } = readOptions('trees', options, TREE_OPTIONS)
     const roots = (await this.#vantage.members()).filter(({ parent }) => parent === null)
     const trees: ActorTree[] = []
     const silent: { actor: ActorRef; why: string }[] = []
@@ -94,10 +106,7 @@ export class VantageObserver implements MeshObserver {
   }
 
   events(options: EventOptions = {}): AsyncGenerator<MeshEvent, void> {
-    checkOptions('events', options, { recent: true, follow: true, actors: true, timeoutMs: true })
-    const { recent = 0, follow = true, actors, timeoutMs = RECALLED_MS } = options
-    checkRecent(recent)
-    checkTreeTimeout(timeoutMs)
+    const { recent = 0, follow = true, actors, timeoutMs = RECALLED_MS } = readOptions('events', options, EVENT_OPTIONS)
     const request: FollowRequest = {
       events: true,
       level: 'silent',
@@ -105,7 +114,7 @@ export class VantageObserver implements MeshObserver {
       recent,
       timeoutMs,
       follow,
-      ...named(actors),
+      ...(actors === undefined ? {} : { actors }),
     }
     return followMesh(this.#vantage, request, (followed): MeshEvent | undefined => {
       if ('gap' in followed) return followed.gap
@@ -116,10 +125,7 @@ export class VantageObserver implements MeshObserver {
   }
 
   logs(options: LogOptions = {}): AsyncGenerator<LogLine | Gap, void> {
-    checkOptions('logs', options, { recent: true, level: true, follow: true, actors: true })
-    const { recent = RECENT_LINES, level = 'trace', follow = false, actors } = options
-    checkRecent(recent)
-    checkLogLevel(level)
+    const { recent = RECENT_LINES, level = 'trace', follow = false, actors } = readOptions('logs', options, LOG_OPTIONS)
     const request: FollowRequest = {
       events: false,
       level,
@@ -127,7 +133,7 @@ export class VantageObserver implements MeshObserver {
       recent,
       timeoutMs: RECALLED_MS,
       follow,
-      ...named(actors),
+      ...(actors === undefined ? {} : { actors }),
     }
     return followMesh(this.#vantage, request, (followed): LogLine | Gap | undefined => {
       if ('gap' in followed) return followed.gap
@@ -136,10 +142,8 @@ export class VantageObserver implements MeshObserver {
   }
 
   async setLogLevel(level: LogLevel, options: FindOptions & { readonly forMs?: number } = {}): Promise<ActOutcome[]> {
-    checkOptions('setLogLevel', options, { where: true, forMs: true })
-    const { forMs, where } = options
+    const { forMs, where } = readOptions('setLogLevel', options, { ...FIND_OPTIONS, ...LOG_LEVEL_OPTIONS })
     checkLogLevel(level)
-    checkLevelMs(forMs)
     const members = await this.#vantage.members()
     const chosen =
       where === undefined ? members.filter(({ parent }) => parent === null) : selectMembers(members, { where })
@@ -154,7 +158,7 @@ export class VantageObserver implements MeshObserver {
   }
 
   async cancel(member: MemberSnapshot, options: { readonly reason?: string } = {}): Promise<void> {
-    const reason = reasonIn('cancel', options)
+    const { reason } = readOptions('cancel', options, END_OPTIONS)
     try {
       await this.#vantage.portal(member).cancelActor(reason === undefined ? {} : { reason })
     } catch (error) {
@@ -164,7 +168,7 @@ export class VantageObserver implements MeshObserver {
   }
 
   async kill(member: MemberSnapshot, options: { readonly reason?: string } = {}): Promise<void> {
-    const reason = reasonIn('kill', options)
+    const { reason } = readOptions('kill', options, END_OPTIONS)
     if (member.parent !== null) return await this.#endByParent(member, true, reason)
     try {
       await failAfter(ACT_TIMEOUT_MS, async () => await this.#act(member, 'kill', reason))
@@ -215,25 +219,4 @@ function refusalIn(error: unknown): unknown {
 
 function refOf({ name, id }: ActorRef): ActorRef {
   return { name, id }
-}
-
-function named(actors: readonly string[] | undefined): { readonly actors?: readonly string[] } {
-  if (actors === undefined) return {}
-  const isList = Array.isArray(actors) && actors.every((one) => typeof one === 'string')
-  if (!isList || actors.length > MAX_NAMED_ACTORS)
-    throw new InvalidArgument(`actors is a list of at most ${MAX_NAMED_ACTORS} names or peer ids`)
-  return { actors: [...actors] }
-}
-
-function checkRecent(recent: number): void {
-  if (!(Number.isInteger(recent) && recent >= 0 && recent <= MAX_RECALLED_ITEMS))
-    throw new InvalidArgument(`recent is 0 to ${MAX_RECALLED_ITEMS}, got ${inspect(recent, { depth: 0 })}`)
-}
-
-function reasonIn(act: 'cancel' | 'kill', options: { readonly reason?: string }): string | undefined {
-  checkOptions(act, options, { reason: true })
-  const { reason } = options
-  if (reason !== undefined && !(typeof reason === 'string' && reason.length <= MAX_REASON))
-    throw new InvalidArgument(`reason is a text of at most ${MAX_REASON} characters`)
-  return reason
 }

@@ -1,4 +1,5 @@
-import { InvalidArgument } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import type { OptionType } from '../node/input/read-options.ts'
 import { areaLog } from '../node/log.ts'
 import type { ParentMessage, PrepareMessage } from './boot-message.ts'
 import type { Carrier, CarrierEvents } from './carrier.ts'
@@ -18,11 +19,7 @@ export const REFILL_MS = 100
 /** Milliseconds for which that is put off at most, when one after the other is taken. */
 export const MAX_REFILL_MS = 1_000
 
-/** @throws InvalidArgument when it is no whole number from 1 to {@link MAX_WARM_ACTORS} */
-export function checkWarmActors(size: number): void {
-  if (!(Number.isInteger(size) && size >= 1 && size <= MAX_WARM_ACTORS))
-    throw new InvalidArgument(`warmActors is 1 to ${MAX_WARM_ACTORS}, got ${size}`)
-}
+export const warmActorsType: OptionType<number> = option.integer(1, MAX_WARM_ACTORS)
 
 const log = areaLog('nursery')
 

@@ -1,7 +1,5 @@
-import { inspect } from 'node:util'
-import { checkOptions, type OptionNames } from '../node/check-options.ts'
-import { InvalidArgument } from '../node/errors.ts'
-import { MAX_TIMEOUT_MS } from '../node/scopes.ts'
+import * as option from '../node/input/option-types.ts'
+import type { OptionTypes } from '../node/input/read-options.ts'
 
 export interface CallOptions {
   /** Cancels the calls made with it; they reject with its reason. */
@@ -16,21 +14,11 @@ export interface CallOptions {
   readonly retry?: 'idempotent'
 }
 
-const CALL_OPTIONS: OptionNames<CallOptions> = { signal: true, timeout: true, retry: true }
+const timeoutType = option.milliseconds(0)
 
-/** @throws InvalidArgument when it is something else */
-export function checkSignal(signal: AbortSignal | undefined): void {
-  if (signal !== undefined && !(signal instanceof AbortSignal))
-    throw new InvalidArgument(`signal is an AbortSignal, got ${inspect(signal, { depth: 0 })}`)
-}
-
-/** @throws InvalidArgument when `timeout` is not in 0 to 2^31-1 milliseconds, or another option is none */
-export function checkCallOptions(options: CallOptions): void {
-  checkOptions('portal.with', options, CALL_OPTIONS)
-  const { timeout, signal, retry } = options
-  checkSignal(signal)
-  if (timeout !== undefined && !(timeout >= 0 && timeout <= MAX_TIMEOUT_MS))
-    throw new InvalidArgument(`timeout is 0 to ${MAX_TIMEOUT_MS} ms, got ${timeout}`)
-  if (retry !== undefined && retry !== 'idempotent')
-    throw new InvalidArgument(`retry is 'idempotent' or left out, got ${inspect(retry, { depth: 0 })}`)
+export const CALL_OPTIONS: OptionTypes<CallOptions> = {
+  signal: option.signal,
+  // Released programs may pass a numeric string here.
+  timeout: (value, path) => timeoutType(typeof value === 'string' && Number(value) > 0 ? Number(value) : value, path),
+  retry: option.oneOf(['idempotent']),
 }

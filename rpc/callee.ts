@@ -2,6 +2,7 @@ import type { ActorStats } from '../node/actor-stats.ts'
 import { type CancelScope, currentScope } from '../node/cancel-scope.ts'
 import { isEcho } from '../node/echoes.ts'
 import { type ActorRef, type Cancelled, InvalidArgument, LimitExceeded, NotExposed } from '../node/errors.ts'
+import { describeLookalike } from '../node/input/names.ts'
 import type { RelayDesk } from './broadcast.ts'
 import { type Builtins, isBuiltin } from './builtins.ts'
 import { type AnyFunction, type ExposedFunction, exposedAs, exposedNamespace, type FunctionKind } from './exposed.ts'
@@ -235,6 +236,12 @@ export class Callee {
 
   #refusal(functionId: string): NotExposed {
     this.#options.stats.callsRefused += 1
+    const difference = describeLookalike(
+      functionId,
+      this.describe().map(({ id }) => id),
+    )
+    if (difference !== undefined)
+      return new NotExposed(functionId, `${this.#options.self.name} does not expose ${functionId}: ${difference}`)
     const known = [...this.#allowed].join(', ') || 'nothing'
     return new NotExposed(
       functionId,

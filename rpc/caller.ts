@@ -1,9 +1,8 @@
-import { inspect } from 'node:util'
 import type { Connection } from '@libp2p/interface'
 import type { ActorStats } from '../node/actor-stats.ts'
 import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../node/cancel-scope.ts'
 import { noteInterrupted } from '../node/echoes.ts'
-import { ActorDied, type ActorRef, ActorTooSlow, Cancelled, InvalidArgument, LimitExceeded } from '../node/errors.ts'
+import { ActorDied, type ActorRef, ActorTooSlow, Cancelled, LimitExceeded } from '../node/errors.ts'
 import type { CallingHost } from '../node/host.ts'
 import { MAX_STREAMS_PER_PEER } from '../node/libp2p-node.ts'
 import { LoopTimer } from '../node/loop-timer.ts'
@@ -135,8 +134,6 @@ export class Caller {
 
   /** Asks an actor to end. @throws ActorTooSlow when it does not acknowledge within `ackMs` */
   async cancelActor(target: Target, ackMs: number, reason?: string): Promise<void> {
-    if (reason !== undefined && typeof reason !== 'string')
-      throw new InvalidArgument(`reason is a text, got ${inspect(reason, { depth: 0 })}`)
     if (target.comeback?.giveUp() === true) return
     const scope = currentScope()
     const why = reason ?? `${this.self.name} cancelled ${target.name}`

@@ -1,8 +1,9 @@
 import { inspect } from 'node:util'
 import { CancelScope, currentScope } from '../node/cancel-scope.ts'
-import { checkOptions } from '../node/check-options.ts'
 import { isEcho } from '../node/echoes.ts'
 import { Cancelled, InvalidArgument, Lagged, LimitExceeded } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { Subscriber } from './subscriber.ts'
 
 /** Items that a fan-out keeps for those who are behind, unless it is told otherwise. */
@@ -17,6 +18,8 @@ export interface FanOutOptions {
   readonly buffer?: number
 }
 
+const FAN_OUT_OPTIONS: OptionTypes<FanOutOptions> = { buffer: option.integer(1, MAX_FAN_OUT_BUFFER) }
+
 export interface SubscribeOptions {
   /**
    * What happens to a subscription that is `buffer` items behind: it is told that it has `Lagged` and goes on with the
@@ -24,6 +27,8 @@ export interface SubscribeOptions {
    */
   readonly onLag?: 'raise' | 'wait'
 }
+
+const SUBSCRIBE_OPTIONS: OptionTypes<SubscribeOptions> = { onLag: option.oneOf(['raise', 'wait']) }
 
 /**
  * One consumer's view of a shared stream: every item from its beginning on.
@@ -75,12 +80,9 @@ export interface FanOut<T> extends AsyncDisposable {
  * ```
  */
 export function fanOut<T>(source: AsyncIterable<T>, options: FanOutOptions = {}): FanOut<T> {
-  checkOptions('fanOut', options, { buffer: true })
-  const { buffer = FAN_OUT_BUFFER } = options
+  const { buffer = FAN_OUT_BUFFER } = readOptions('fanOut', options, FAN_OUT_OPTIONS)
   if (typeof (source as Partial<AsyncIterable<T>> | undefined)?.[Symbol.asyncIterator] !== 'function')
     throw new InvalidArgument(`fanOut takes an async iterable, got ${inspect(source, { depth: 0 })}`)
-  if (!Number.isInteger(buffer) || buffer < 1 || buffer > MAX_FAN_OUT_BUFFER)
-    throw new InvalidArgument(`buffer is a whole number from 1 to ${MAX_FAN_OUT_BUFFER}, got ${inspect(buffer)}`)
   return new SharedSource(source, buffer)
 }
 
@@ -121,10 +123,7 @@ class SharedSource<T> implements FanOut<T> {
   }
 
   subscribe(options: SubscribeOptions = {}): Subscription<T> {
-    checkOptions('subscribe', options, { onLag: true })
-    const { onLag = 'raise' } = options
-    if (onLag !== 'raise' && onLag !== 'wait')
-      throw new InvalidArgument(`onLag is 'raise' or 'wait', got ${inspect(onLag)}`)
+    const { onLag = 'raise' } = readOptions('subscribe', options, SUBSCRIBE_OPTIONS)
     if (this.#stopping !== undefined)
       throw new InvalidArgument(
         'nothing can be subscribed to: the source was cancelled, as it is when the last one leaves',

@@ -1,5 +1,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { InvalidArgument } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import type { OptionType } from '../node/input/read-options.ts'
 
 /** Bytes of the key that a root and its descendants share. */
 export const TREE_KEY_BYTES = 32
@@ -12,11 +14,7 @@ export type StackPolicy = 'tree' | 'mesh' | 'none'
 
 const POLICIES: readonly StackPolicy[] = ['tree', 'mesh', 'none']
 
-/** @throws InvalidArgument when it is none of the policies */
-export function checkStackPolicy(policy: StackPolicy): void {
-  if (!POLICIES.includes(policy))
-    throw new InvalidArgument(`stacks is one of ${POLICIES.join(', ')}, got '${String(policy)}'`)
-}
+export const stackPolicyType: OptionType<StackPolicy> = option.oneOf(POLICIES)
 
 /**
  * What this actor knows of its own tree, and how it proves that it belongs to it.

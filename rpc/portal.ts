@@ -1,14 +1,15 @@
 import { inspect } from 'node:util'
 import type { ActorStats } from '../node/actor-stats.ts'
 import { type CancelScope, currentScope } from '../node/cancel-scope.ts'
-import { checkOptions } from '../node/check-options.ts'
 import { noteInterrupted } from '../node/echoes.ts'
 import { Cancelled, GreenroomError, InvalidArgument } from '../node/errors.ts'
 import { filterByName } from '../node/input/names.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions } from '../node/input/read-options.ts'
 import { type TraceSpan, type Tracing, tracing } from '../node/tracing.ts'
 import { builtinId, isBuiltin } from './builtins.ts'
 import { CallGroup } from './call-group.ts'
-import { type CallOptions, checkCallOptions } from './call-options.ts'
+import { CALL_OPTIONS, type CallOptions } from './call-options.ts'
 import { CallScope } from './call-scope.ts'
 import { callSpan, traced } from './call-span.ts'
 import { atCallSite } from './call-site.ts'
@@ -162,8 +163,8 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    * ```
    */
   with(options: CallOptions): Portal<Result> {
-    checkCallOptions(options)
-    return new Portal(this.#caller, this.#target, this.#result, this, { ...this.#options, ...options })
+    const checked = readOptions('portal.with', options, CALL_OPTIONS)
+    return new Portal(this.#caller, this.#target, this.#result, this, { ...this.#options, ...checked })
   }
 
   /**
@@ -222,8 +223,8 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    * @throws ActorTooSlow when that does not come within 1,000 ms: whoever supervises the actor then uses force
    */
   async cancelActor(options: { readonly reason?: string } = {}): Promise<void> {
-    checkOptions('portal.cancelActor', options, { reason: true })
-    await this.#caller.cancelActor(this.#target, CANCEL_ACTOR_ACK_MS, options.reason)
+    const { reason } = readOptions('portal.cancelActor', options, { reason: option.string() })
+    await this.#caller.cancelActor(this.#target, CANCEL_ACTOR_ACK_MS, reason)
   }
 
   /** The functions that the actor serves, with their kind. */

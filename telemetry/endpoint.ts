@@ -1,6 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describeError, GreenroomError, InvalidArgument } from '../node/errors.ts'
+import { splitHostPort } from '../node/input/address.ts'
 import { areaLog } from '../node/log.ts'
 
 /** Connections at a time; more are closed. */
@@ -25,13 +26,12 @@ export interface MetricsEndpoint {
  * @throws InvalidArgument when it is neither
  */
 export function readEndpointAddress(text: string): EndpointAddress {
-  const [, name, port] = (typeof text === 'string' ? /^(\[[0-9a-fA-F:.]+\]|[\w.-]*):(\d{1,5})$/.exec(text) : null) ?? []
-  if (port === undefined || Number(port) > 65_535)
+  const address = typeof text === 'string' ? splitHostPort(text) : undefined
+  if (address === undefined)
     throw new InvalidArgument(
       `metrics are served at ':port' of this machine alone, or at 'host:port', such as ':9464' or '0.0.0.0:9464', got ${JSON.stringify(text)}`,
     )
-  const host = name === undefined || name === '' ? '127.0.0.1' : name.replace(/^\[|\]$/g, '')
-  return { host, port: Number(port) }
+  return { host: address.host || '127.0.0.1', port: address.port }
 }
 
 /**

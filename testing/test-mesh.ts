@@ -2,8 +2,9 @@ import { randomBytes } from 'node:crypto'
 import { checkMetadata, METADATA_OPTIONS, type MetadataOptions } from '../discovery/metadata.ts'
 import { checkActorName } from '../node/actor-name.ts'
 import { outsideScopes } from '../node/cancel-scope.ts'
-import { checkOptions } from '../node/check-options.ts'
 import { GreenroomError, InvalidArgument, LimitExceeded } from '../node/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { privateMesh } from '../nursery/runtime-options.ts'
 import { startRuntime } from '../nursery/start-runtime.ts'
 import { serveBuiltins } from '../nursery/builtins.ts'
@@ -28,6 +29,12 @@ export interface TestActorOptions extends MetadataOptions {
   /** What others may call in it, as `expose` gave it; default nothing. */
   readonly modules?: readonly ExposedModule[]
   readonly statespace?: Record<string, unknown>
+}
+
+const TEST_ACTOR_OPTIONS: OptionTypes<TestActorOptions> = {
+  modules: option.checkedBy<readonly ExposedModule[]>(checkModules),
+  statespace: option.record,
+  ...METADATA_OPTIONS,
 }
 
 /** A mesh in one process. */
@@ -108,11 +115,9 @@ class InProcessMesh implements TestMesh {
 
   async #start(name: string, options: TestActorOptions): Promise<LiveActor> {
     checkActorName(name)
-    checkOptions('startActor', options, { modules: true, statespace: true, ...METADATA_OPTIONS })
-    const { modules = [], statespace = {} } = options
-    checkModules(modules)
+    const { modules = [], statespace = {}, ...labels } = readOptions('startActor', options, TEST_ACTOR_OPTIONS)
     const copy = copyValue(statespace, 'statespace')
-    const metadata = checkMetadata(options)
+    const metadata = checkMetadata(labels)
     if (this.#actors.length + this.#starting > MAX_TEST_ACTORS)
       throw new LimitExceeded('MAX_TEST_ACTORS', `${MAX_TEST_ACTORS} actors of this test are up`)
     this.#starting++

@@ -5,7 +5,11 @@ export function readEnv(name: string): string | undefined {
   return unquote(process.env[name] ?? '') || undefined
 }
 
-const SWITCH_WORDS = { on: ['on', '1', 'true', 'yes'], off: ['off', '0', 'false', 'no'] }
+/** The words for a flag that is set, and for one that is not. */
+export const SWITCH_WORDS: Readonly<Record<'on' | 'off', readonly string[]>> = {
+  on: ['on', '1', 'true', 'yes'],
+  off: ['off', '0', 'false', 'no'],
+}
 const warned = new Set<string>()
 
 /** A variable that is `on` or `off`; also `1`/`0`, `true`/`false` and `yes`/`no`. */

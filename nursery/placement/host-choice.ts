@@ -2,9 +2,10 @@ import { inspect } from 'node:util'
 import { isRoot } from '../../discovery/record.ts'
 import type { ActorRecord } from '../../discovery/record.ts'
 import type { Registry } from '../../discovery/core/registry.ts'
-import { type FindOptions, selectionOf, type Where } from '../../discovery/selection.ts'
-import { checkOptions } from '../../node/check-options.ts'
+import { FIND_OPTIONS, type FindOptions, selectionOf, type Where } from '../../discovery/selection.ts'
 import { InvalidArgument, showActor } from '../../node/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { readOptions } from '../../node/input/read-options.ts'
 
 /** The group of the roots that start actors for others. */
 export const HOSTS_GROUP = 'greenroom:hosts'
@@ -41,8 +42,13 @@ function selectionFrom(choice: HostChoice, path: string): HostSelection {
   const given: Partial<Record<'id' | 'where' | 'name', unknown>> = choice
   if (typeof given === 'object' && given !== null) {
     if (given.where !== undefined) {
-      checkOptions(path, given, { id: true, where: true, name: true })
-      return ofLookUp(given.name as string | undefined, { where: given.where as Where })
+      const { name } = readOptions(
+        path,
+        given,
+        { id: option.string(), ...FIND_OPTIONS, name: option.string() },
+        `${path}.`,
+      )
+      return ofLookUp(name as string | undefined, { where: given.where as Where })
     }
     const { id } = given
     if (typeof id === 'string')

@@ -1,8 +1,9 @@
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { inspect } from 'node:util'
-import { checkOptions } from '../../node/check-options.ts'
 import { InvalidArgument } from '../../node/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 
 /** Actors that one host peer runs for others, and for each of them, unless told otherwise. */
 export const MAX_PLACED_ACTORS = 64
@@ -23,25 +24,21 @@ export interface HostingOptions {
   readonly maxActorsPerPeer?: number
 }
 
+const HOSTING_OPTIONS: OptionTypes<HostingOptions> = {
+  directory: option.string(),
+  maxActors: option.integer(1, PLACED_ACTORS_BOUND),
+  maxActorsPerPeer: option.integer(1, PLACED_ACTORS_BOUND),
+}
+
 /** @throws InvalidArgument naming the option that cannot be used */
 export function hostingSettings(options: boolean | HostingOptions | undefined): Required<HostingOptions> | undefined {
   if (options === undefined || options === false) return undefined
   if (options !== true && (typeof options !== 'object' || options === null))
     throw new InvalidArgument(`allowSpawn is true, false or an object of options, got ${inspect(options)}`)
-  const given = options === true ? {} : options
-  checkOptions('allowSpawn', given, { directory: true, maxActors: true, maxActorsPerPeer: true })
+  const given = options === true ? {} : readOptions('allowSpawn', options, HOSTING_OPTIONS, 'allowSpawn.')
   const { directory = '.', maxActors = MAX_PLACED_ACTORS } = given
   const { maxActorsPerPeer = Math.min(maxActors, MAX_PLACED_ACTORS_PER_PEER) } = given
-  if (typeof directory !== 'string' || statSync(directory, { throwIfNoEntry: false })?.isDirectory() !== true)
+  if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() !== true)
     throw new InvalidArgument(`allowSpawn.directory is no directory: ${inspect(directory)}`)
-  return {
-    directory: resolve(directory),
-    maxActors: checkCount('maxActors', maxActors),
-    maxActorsPerPeer: checkCount('maxActorsPerPeer', maxActorsPerPeer),
-  }
-}
-
-function checkCount(option: string, count: number): number {
-  if (Number.isInteger(count) && count >= 1 && count <= PLACED_ACTORS_BOUND) return count
-  throw new InvalidArgument(`allowSpawn.${option} is 1 to ${PLACED_ACTORS_BOUND}, got ${inspect(count)}`)
+  return { directory: resolve(directory), maxActors, maxActorsPerPeer }
 }

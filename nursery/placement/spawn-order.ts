@@ -1,14 +1,15 @@
-import { inspect } from 'node:util'
 import { checkMetadata, type MetadataOptions } from '../../discovery/metadata.ts'
 import { checkActorName } from '../../node/actor-name.ts'
 import { InvalidArgument } from '../../node/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { showGiven } from '../../node/input/read-options.ts'
 import { checkLogLevel } from '../../node/log.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes.ts'
-import { checkStackPolicy, TREE_KEY_BYTES } from '../../rpc/kinship.ts'
+import { stackPolicyType, TREE_KEY_BYTES } from '../../rpc/kinship.ts'
 import { BOOT_TIMEOUT_MS } from '../actor-process.ts'
-import { checkLimits } from '../limits.ts'
-import { checkStartMethod } from '../start-method.ts'
-import { checkWarmActors } from '../warm-pool.ts'
+import { LIMIT_OPTIONS } from '../limits.ts'
+import { startMethodType } from '../start-method.ts'
+import { warmActorsType } from '../warm-pool.ts'
 import { checkModuleName } from './module-name.ts'
 import { MAX_LOST_AFTER_MS, MIN_BEAT_MS } from './placement-times.ts'
 import { MAX_PLACED_ADDRESSES, MAX_PLACED_MODULES, type ModuleName, type SpawnOrder } from './spawn-protocol.ts'
@@ -27,11 +28,7 @@ export function checkOrder(wire: unknown): SpawnOrder {
   checkActorName(name as string)
   checkActorName(owner.name as string)
   checkLogLevel(logLevel as SpawnOrder['logLevel'])
-  checkStackPolicy(stacks as SpawnOrder['stacks'])
-  checkStartMethod(startMethod as SpawnOrder['startMethod'])
-  checkWarmActors(warmActors as number)
-  const checkedLimits = object<SpawnOrder['limits']>('limits', limits)
-  checkLimits(checkedLimits, 'process')
+  const checkedLimits = option.nested<SpawnOrder['limits']>(LIMIT_OPTIONS)(limits, 'limits')
   if ((checkedLimits.nice ?? 0) < 0) throw new InvalidArgument('limits.nice is at least 0 on another host')
   if (!(treeKey instanceof Uint8Array && treeKey.byteLength === TREE_KEY_BYTES))
     throw new InvalidArgument(`treeKey has ${TREE_KEY_BYTES} bytes`)
@@ -50,9 +47,9 @@ export function checkOrder(wire: unknown): SpawnOrder {
     bootTimeoutMs: Math.min(BOOT_TIMEOUT_MS, ms('bootTimeoutMs', order.bootTimeoutMs, 1, MAX_TIMEOUT_MS)),
     limits: checkedLimits,
     treeKey,
-    stacks: stacks as SpawnOrder['stacks'],
-    startMethod: startMethod as SpawnOrder['startMethod'],
-    warmActors: warmActors as number,
+    stacks: stackPolicyType(stacks, 'stacks'),
+    startMethod: startMethodType(startMethod, 'startMethod'),
+    warmActors: warmActorsType(warmActors, 'warmActors'),
     trace: order.trace === undefined ? undefined : text('trace', order.trace),
     beatMs,
     lostAfterMs: ms('lostAfterMs', order.lostAfterMs, 2 * beatMs, MAX_LOST_AFTER_MS),
@@ -69,7 +66,7 @@ function moduleIn(wire: unknown): ModuleName {
 
 function object<T>(what: string, value: unknown): T {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as T
-  throw new InvalidArgument(`${what} is an object, got ${show(value)}`)
+  throw new InvalidArgument(`${what} is an object, got ${showGiven(value)}`)
 }
 
 function list(what: string, value: unknown, most: number): readonly unknown[] {
@@ -79,7 +76,7 @@ function list(what: string, value: unknown, most: number): readonly unknown[] {
 
 function text(what: string, value: unknown): string {
   if (typeof value === 'string' && value.length <= MAX_TEXT) return value
-  throw new InvalidArgument(`${what} is a string of at most ${MAX_TEXT} characters, got ${show(value)}`)
+  throw new InvalidArgument(`${what} is a string of at most ${MAX_TEXT} characters, got ${showGiven(value)}`)
 }
 
 /** Characters of an address, or of a namespace. */
@@ -87,9 +84,5 @@ const MAX_TEXT = 512
 
 function ms(what: string, value: unknown, least: number, most: number): number {
   if (typeof value === 'number' && value >= least && value <= most) return value
-  throw new InvalidArgument(`${what} is ${least} to ${most} milliseconds, got ${show(value)}`)
-}
-
-function show(value: unknown): string {
-  return inspect(value, { depth: 0, maxStringLength: 64, breakLength: Infinity }).slice(0, 200)
+  throw new InvalidArgument(`${what} is ${least} to ${most} milliseconds, got ${showGiven(value)}`)
 }

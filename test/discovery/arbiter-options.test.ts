@@ -36,8 +36,23 @@ describe('the electorate', () => {
     expect(checkArbiterOptions({}, 'demo')).toBeUndefined()
   })
 
+  test.each<[string, unknown]>([
+    ['"3"\r', 3],
+    ['3 # one for each zone', 3],
+    ['["a", "b"]', ['a', 'b']],
+    ["'a, b,'", ['a', 'b']],
+  ])('is read from the variable %j', (text, quorum) => {
+    process.env['GREENROOM_QUORUM'] = text
+    expect(checkArbiterOptions({}, 'demo')).toEqual(quorum)
+  })
+
+  test.each(['-1', '2.5', 'a,a'])('of %j in the variable is refused by its name', (text) => {
+    process.env['GREENROOM_QUORUM'] = text
+    expect(() => checkArbiterOptions({}, 'demo')).toThrow('GREENROOM_QUORUM cannot be used')
+  })
+
   const wrong: [string, unknown, RegExp][] = [
-    ['no object', 3, /arbiter is an object such as \{ quorum: 3 \}, got 3/],
+    ['no object', 3, /the options of arbiter are an object, got 3/],
     ['nobody', { quorum: [] }, /a list of 1 to 15 names, or a number, got \[\]/],
     ['too many', { quorum: Array.from({ length: 16 }, (_, i) => `e${i}`) }, /a list of 1 to 15 names/],
     ['a name twice', { quorum: ['a', 'b', 'a'] }, /names 'a' twice/],

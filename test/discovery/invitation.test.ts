@@ -6,9 +6,7 @@ import {
   encodeInvitation,
   type Invitation,
   isGenuine,
-  isInvitation,
   MAX_INVITATION_ADDRESSES,
-  MAX_INVITATION_CHARACTERS,
   MAX_INVITATION_MS,
   MAX_INVITATION_USES,
   newGrant,
@@ -16,6 +14,8 @@ import {
   readInvitation,
 } from '../../discovery/invitation.ts'
 import { Invitations, MAX_COUNTED_INVITATIONS } from '../../discovery/invitations.ts'
+import { invite } from '../../index.ts'
+import { isInvitation, MAX_INVITATION_CHARACTERS } from '../../node/input/find-invitation.ts'
 import { decode } from '../../rpc/codec.ts'
 import { eventually } from '../support/eventually.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
@@ -76,7 +76,7 @@ describe('an invitation', () => {
     [{ uses: 1.5 }],
     [{ uses: MAX_INVITATION_USES + 1 }],
   ])('is not made with %j', async (limits) => {
-    await expect(new Invitations('studio', () => secret, runtime.path).issue(limits)).rejects.toThrow('an invitation')
+    await expect(invite('studio', limits)).rejects.toThrow(`${Object.keys(limits).join()} is `)
   })
 })
 

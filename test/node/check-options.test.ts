@@ -7,11 +7,11 @@ import { film, hi } from '../testing/fixtures/film.ts'
 
 expectNothingLeft()
 
-test('an option that there is not is refused by name, with those that there are, by everything that takes options', async () => {
+test('everything that takes options refuses an unknown option, and a wrong type for each known one, by name', async () => {
   await using mesh = await openTestMesh()
   const { portal } = await mesh.startActor('frank', { modules: [film] })
-  const typo = { tiemout: 1 } as never
-  const placed = { where: {}, ...(typo as object) } as never
+  let typo = { tiemout: 1 } as never
+  const placed = (): never => ({ where: {}, ...(typo as object) }) as never
   await mesh.act(async () => {
     await using observer = await greenroom.observeMesh()
     const [member] = await observer.members()
@@ -23,15 +23,15 @@ test('an option that there is not is refused by name, with those that there are,
         ['backoff: use firstMs or maxMs', () => greenroom.openNursery(() => 1, { backoff: typo })],
         ['startActor: use modules, restart', () => nursery.startActor('one', typo)],
         ['limits: use memoryMb, cpuSeconds or nice', () => nursery.startActor('one', { limits: typo })],
-        ['on: use id, where or name', () => nursery.startActor('one', { on: placed })],
+        ['on: use id, where or name', () => nursery.startActor('one', { on: placed() })],
         ['runInActor: use name, on', () => nursery.runInActor({ name: 'one', ...(typo as object) }, hi)],
         ['start: use restart', () => nursery.start(() => 1, typo)],
         ['portal.with: use signal, timeout or retry', () => portal.with(typo)],
         ['portal.cancelActor: use reason', () => portal.cancelActor(typo)],
         ['fanOut: use buffer', () => greenroom.fanOut((async function* () {})(), typo)],
         ['subscribe: use onLag', () => greenroom.fanOut((async function* () {})()).subscribe(typo)],
-        ['a look-up: use where', () => greenroom.findActors('frank', placed)],
-        ['a look-up: use where', () => greenroom.waitForActor(placed)],
+        ['a look-up: use where', () => greenroom.findActors('frank', placed())],
+        ['a look-up: use where', () => greenroom.waitForActor(placed())],
         ['a broadcast: use name, group, where or timeout', () => greenroom.broadcast(typo, hi)],
         ['claim: use wait', () => greenroom.claim('part', typo)],
         ['arbiter: use quorum or stateDir', () => greenroom.joinMesh({ arbiter: typo })],
@@ -45,27 +45,53 @@ test('an option that there is not is refused by name, with those that there are,
         ['describeTree: use timeoutMs', () => greenroom.describeTree(typo)],
         ['readVitals: use roundTripMs or brief', () => greenroom.readVitals(portal, typo)],
         ['discovery.snapshot: use limit or after', () => greenroom.discovery.snapshot(typo)],
-        ['observeMesh: use mesh, name or join', () => greenroom.observeMesh(typo)],
+        ['observeMesh: use name, mesh or join', () => greenroom.observeMesh(typo)],
         ['snapshot: use limit or after', () => observer.snapshot(typo)],
         ['a look-up: use where', () => observer.members(typo)],
         ['trees: use timeoutMs', () => observer.trees(typo)],
         ['events: use recent, follow, actors or timeoutMs', () => observer.events(typo)],
-        ['logs: use recent, level, follow or actors', () => observer.logs(typo)],
+        ['logs: use recent, follow, actors or level', () => observer.logs(typo)],
         ['setLogLevel: use where or forMs', () => observer.setLogLevel('warn', typo)],
         ['cancel: use reason', () => observer.cancel(member!, typo)],
         ['kill: use reason', () => observer.kill(member!, typo)],
         ['startActor: use modules, statespace', () => mesh.startActor('two', typo)],
       ]
       for (const [said, take] of takers) {
+        typo = { tiemout: 1 } as never
         const refusal = await failureOf((async () => await take())())
         expect(refusal).toMatchObject({
           code: 'INVALID_ARGUMENT',
           message: expect.stringContaining(`'tiemout' is no option of ${said}`) as string,
         })
+        for (const name of (refusal as Error).message.split(': use ')[1]!.split(/, | or /)) {
+          typo = { [name]: 7n } as never
+          expect(await failureOf((async () => await take())())).toMatchObject({
+            code: 'INVALID_ARGUMENT',
+            message: expect.stringContaining(name === 'logLevel' ? 'log level' : name) as string,
+          })
+        }
       }
       expect(await portal.with({ timeout: undefined as never }).run(hi)).toBe('Hi my name is frank')
       expect(() => portal.with(100 as never)).toThrow('the options of portal.with are an object, got 100')
       expect(nursery.report.children).toEqual([])
     })
   })
+})
+
+test.each([
+  [{ identity: 'keep' }, "identity 'keep' is unknown: use one of fresh, kept"],
+  [{ allowSpawn: { maxActors: '8' } }, "allowSpawn.maxActors must be a number, got the string '8'"],
+  [{ mdns: 'lan' }, "mdns is true or false, got 'lan'"],
+  [{ listen: 4001 }, "listen takes addresses as strings, such as 'host:4001' or ':4001', got 4001"],
+  [{ mesh: 'studio\r' }, "mesh 'studio\\r' cannot be used"],
+])('%j is refused with what is wrong', async (options, message) => {
+  await expect(greenroom.joinMesh(options as never)).rejects.toThrow(message)
+})
+
+test('null, falsy flags, inherited options and a numeric string as call timeout are accepted', async () => {
+  const defaults: object = Object.create({ name: 'frank' }) as object
+  const options = Object.assign(defaults, { mesh: null, profile: null, identity: false, mdns: '', modules: [film] })
+  await using _mesh = await greenroom.joinMesh(options as never)
+  const portal = await greenroom.waitForActor('frank')
+  expect(await portal.with({ timeout: '9000' as never }).run(hi)).toBe('Hi my name is frank')
 })

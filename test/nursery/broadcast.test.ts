@@ -163,7 +163,7 @@ describe('a broadcast', () => {
       [{ timeout: 5 }, 'a broadcast needs a name, a group or a condition'],
       [{ group: '' }, 'group is a string of 1 to 128 bytes'],
       [{ groups: ['a'] }, "'groups' is no option of a broadcast"],
-      [{ name: 'a', timeout: 0 }, 'timeout is 1 to 2147483647 ms, got 0'],
+      [{ name: 'a', timeout: 0 }, 'timeout is a whole number from 1 to 2147483647, got 0'],
       [{ where: { tag: 'a' } }, 'where.tag is unknown'],
     ]
     for (const [to, message] of bad) {

@@ -71,7 +71,8 @@ test('pages of a snapshot follow each other, and what is no page is refused', as
   expect(discovery.snapshot({ limit: SNAPSHOT_MEMBERS }).members).toEqual(members)
   for (const limit of [-1, 1.5, MAX_SNAPSHOT_ENTRIES + 1, '3', Number.NaN] as number[])
     expect(() => discovery.snapshot({ limit })).toThrow(InvalidArgument)
-  for (const after of ['', 'x', 7, '1.'] as string[])
+  expect(() => discovery.snapshot({ after: 7 as never })).toThrow('after is a text, got 7')
+  for (const after of ['', 'x', '1.'])
     expect(() => discovery.snapshot({ after })).toThrow("after is the 'next' of a former snapshot")
 })
 

@@ -149,5 +149,5 @@ test('each root has a tree key of its own, also in one named mesh', async () => 
 test('an unknown policy is refused by name', async () => {
   const joining = joinMesh({ stacks: 'all' as StackPolicy })
   await expect(joining).rejects.toThrow(InvalidArgument)
-  await expect(joining).rejects.toThrow("stacks is one of tree, mesh, none, got 'all'")
+  await expect(joining).rejects.toThrow("stacks 'all' is unknown: use one of tree, mesh, none")
 })

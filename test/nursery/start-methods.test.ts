@@ -568,7 +568,7 @@ describe('misuse is refused by name', () => {
     ['too little memory', { limits: { memoryMb: MIN_MEMORY_MB - 1 } }, /memoryMb is at least 64/],
     ['no memory', { limits: { memoryMb: Number.NaN } }, /memoryMb is at least 64/],
     ['no time', { limits: { cpuSeconds: 0 } }, /cpuSeconds is above 0/],
-    ['a priority that there is not', { limits: { nice: 20 } }, /nice is -20 to 19/],
+    ['a priority that there is not', { limits: { nice: 20 } }, /nice is a whole number from -20 to 19/],
   ]
   test.each(refused)('%s', async (_, options, words) => {
     await using _mesh = await joinMesh()
@@ -578,6 +578,6 @@ describe('misuse is refused by name', () => {
   })
 
   test.each([0, 1.5, MAX_WARM_ACTORS + 1])('a pool of %s', async (warmActors) => {
-    await expect(joinMesh({ warmActors })).rejects.toThrow(/warmActors is 1 to 64/)
+    await expect(joinMesh({ warmActors })).rejects.toThrow(/warmActors is a whole number from 1 to 64/)
   })
 })

@@ -328,7 +328,7 @@ describe('bounds', () => {
 
   test('another onLag is refused', () => {
     expect(() => fanOut(counting().source).subscribe({ onLag: 'skip' as 'wait' })).toThrow(
-      "onLag is 'raise' or 'wait', got 'skip'",
+      "onLag 'skip' is unknown: use one of raise, wait",
     )
   })
 

@@ -267,7 +267,9 @@ describe('retry', () => {
     expect(() => portal.run(noteEach, 3)).toThrow('a stream cannot be made twice')
     await expect(portal.openContext(async () => {})).rejects.toMatchObject({ code: 'NOT_EXPOSED' })
     await expect(portal.call('stage#echo', noteEach(1))).rejects.toThrow('whose arguments stream cannot be made twice')
-    expect(() => a.portalTo(b).with({ retry: 'always' as 'idempotent' })).toThrow("retry is 'idempotent' or left out")
+    expect(() => a.portalTo(b).with({ retry: 'always' as 'idempotent' })).toThrow(
+      "retry 'always' is unknown: use one of idempotent",
+    )
   })
 })
 
