@@ -21,7 +21,8 @@ export interface BundledPackage {
  * @param bundle the bundle's folder
  */
 export function whyNotBundle(bundle: string): string | undefined {
-  if (process.env['GREENROOM_BOOT'] === 'modules') return 'GREENROOM_BOOT is set to modules'
+  // Tolerates quotes and spaces as readEnv does, which cannot be imported here.
+  if (/^\W*modules\W*$/i.test(process.env['GREENROOM_BOOT'] ?? '')) return 'GREENROOM_BOOT is set to modules'
   try {
     return firstDifference(bundle, readJson(join(bundle, BUNDLE_MANIFEST)) as BundledPackage[])
   } catch (error) {

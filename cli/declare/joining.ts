@@ -16,8 +16,8 @@ export function declareJoining(declaration: Declaration): void {
       'greenroom up --allow-spawn --max-actors 8 --tag gpu',
     ])
     .option('--port <number>', 'TCP port of all interfaces', readPort, 4001)
-    .option('--listen <address...>', 'multiaddrs to listen on, in place of --port')
-    .option('--announce <address...>', 'multiaddrs that others are told, for a host behind a router')
+    .option('--listen <address...>', 'host:port, :port or multiaddrs to listen on, in place of --port')
+    .option('--announce <address...>', 'host:port or multiaddrs that others are told, for a host behind a router')
     .option('--join <invitation>', 'joins the mesh of an invitation first; - reads it from the standard input')
     .addOption(
       new Option(
@@ -54,7 +54,7 @@ export function declareJoining(declaration: Declaration): void {
     ])
     .option('--expires <time>', 'how long it is good, such as 90s, 30m, 12h or 7d', readDuration)
     .option('--uses <number>', 'how many machines it lets in', readCount)
-    .option('--address <address...>', 'multiaddrs with peer ids, in place of those that programs here listen on')
+    .option('--address <address...>', 'host:port or multiaddrs, in place of those that programs here listen on')
     .action(
       act(
         async (options) =>

@@ -12,20 +12,13 @@ export const SWITCH_WORDS: Readonly<Record<'on' | 'off', readonly string[]>> = {
 }
 const warned = new Set<string>()
 
-/** A variable that is `on` or `off`; also `1`/`0`, `true`/`false` and `yes`/`no`. */
+/** A variable that is `on` or `off`, or a synonym. Switches only tune speed, so another word warns once and is ignored. */
 export function readEnvSwitch(name: string): 'on' | 'off' | undefined {
-  const word = readEnvChoice(name, [...SWITCH_WORDS.on, ...SWITCH_WORDS.off])
-  if (word === undefined) return undefined
-  return SWITCH_WORDS.on.includes(word) ? 'on' : 'off'
-}
-
-/** A variable that is one of some words, in any letter case. These only tune speed, so another value warns and is ignored. */
-export function readEnvChoice<const Word extends string>(name: string, words: readonly Word[]): Word | undefined {
   const given = readEnv(name)
-  const word = words.find((one) => one === given?.toLowerCase())
-  if (given !== undefined && word === undefined && !warned.has(name)) {
-    warned.add(name)
-    process.emitWarning(`${name}=${JSON.stringify(given)} is ignored: use one of ${words.join(', ')}`)
-  }
-  return word
+  if (given === undefined) return undefined
+  if (SWITCH_WORDS.on.includes(given.toLowerCase())) return 'on'
+  if (SWITCH_WORDS.off.includes(given.toLowerCase())) return 'off'
+  if (!warned.has(name)) process.emitWarning(`${name}=${JSON.stringify(given)} is ignored: use on or off`)
+  warned.add(name)
+  return undefined
 }

@@ -19,6 +19,7 @@ import * as ledgerFile from '../../discovery/ledger-file.ts'
 import * as ledgerKeeper from '../../discovery/ledger-keeper.ts'
 import * as rotation from '../../discovery/rotation.ts'
 import * as formerConnections from '../../node/former-connections.ts'
+import * as findInvitation from '../../node/input/find-invitation.ts'
 import * as meshSecrets from '../../node/mesh-secrets.ts'
 import * as surplusConnections from '../../node/surplus-connections.ts'
 import * as invitation from '../../discovery/invitation.ts'
@@ -141,6 +142,7 @@ const limits: Record<string, unknown> = {
   ...surplusConnections,
   ...meshSecrets,
   ...invitation,
+  ...findInvitation,
   ...invitations,
   ...membership,
   ...wireOwners,
