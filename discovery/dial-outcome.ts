@@ -1,5 +1,6 @@
 import { isWrongPeer } from '../node/wrong-peer.ts'
 import type { DialOutcome } from './core/input.ts'
+import { isError } from '../node/is-error.ts'
 
 /** What a failed dial says: `refused`, unlike a timeout, is a certain no, since nobody listens there or somebody else does. */
 export function outcomeOf(error: unknown): Exclude<DialOutcome, 'reached'> {
@@ -7,7 +8,7 @@ export function outcomeOf(error: unknown): Exclude<DialOutcome, 'reached'> {
 }
 
 function isRefusal(error: unknown): boolean {
-  if (!(error instanceof Error)) return false
+  if (!isError(error)) return false
   if (error instanceof AggregateError) return error.errors.length > 0 && error.errors.every(isRefusal)
   const { code } = error as { code?: unknown }
   return code === 'ECONNREFUSED' || isWrongPeer(error) || isRefusal(error.cause)
@@ -16,6 +17,6 @@ function isRefusal(error: unknown): boolean {
 /** Whether somebody answered who may have another secret: libp2p keeps of such an error its message alone. */
 export function isSecretRefused(error: unknown): boolean {
   if (error instanceof AggregateError && error.errors.some(isSecretRefused)) return true
-  if (!(error instanceof Error) || isWrongPeer(error)) return false
+  if (!isError(error) || isWrongPeer(error)) return false
   return error.name === 'EncryptionFailedError' || isSecretRefused(error.cause)
 }

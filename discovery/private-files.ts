@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { GreenroomError, describeError } from '../node/errors.ts'
 import { isOwn, isRunning, isSharingViolation, othersMay, ownStartTime } from '../node/platform.ts'
+import { isError } from '../node/is-error.ts'
 
 /** How often a rename is tried while its target is open on Windows, and the pause in milliseconds. */
 const RENAME_ATTEMPTS = 100
@@ -185,7 +186,7 @@ export async function clearTemporaryFiles(directory: string, names: readonly str
 
 /** The code of a system error. */
 export function codeOf(error: unknown): string | undefined {
-  return error instanceof Error ? (error as NodeJS.ErrnoException).code : undefined
+  return isError(error) ? (error as NodeJS.ErrnoException).code : undefined
 }
 
 /** Whether an error, or its cause, says that a place is read-only, forbidden or missing. */

@@ -1,4 +1,5 @@
 import { Cancelled } from './errors.ts'
+import { isError } from './is-error.ts'
 
 /**
  * Whether an error is nothing but the echo of a cancel: the reason itself, an `AbortError` caused by it, or several of
@@ -44,7 +45,7 @@ export function consistsOf(error: unknown, test: (error: unknown) => boolean): b
 
 /** As `using` makes it when the end of a resource fails after the block has; older platforms have no class for it. */
 export function isSuppressed(error: unknown): error is Error & { error: unknown; suppressed: unknown } {
-  return error instanceof Error && 'suppressed' in error && 'error' in error
+  return isError(error) && 'suppressed' in error && 'error' in error
 }
 
 /** Notes on a cancel what it cut short; the innermost wait, which hears of it first, has the word. */
@@ -53,7 +54,7 @@ export function noteInterrupted(error: unknown, what: string): void {
 }
 
 function isAbort(error: unknown): error is Error {
-  return error instanceof Error && error.name === 'AbortError'
+  return isError(error) && error.name === 'AbortError'
 }
 
 /** What an error only holds together: the `errors` of an AggregateError, both of a SuppressedError. */

@@ -1,3 +1,5 @@
+import { isError } from './is-error.ts'
+
 /** The name and peer id of an actor, as errors and portals show it. */
 export interface ActorRef {
   readonly name: string
@@ -228,7 +230,7 @@ export class InvalidArgument extends GreenroomError {
  */
 export function describeError(error: unknown): string {
   try {
-    if (!(error instanceof Error)) return String(error)
+    if (!isError(error)) return String(error)
     const name = error.name === 'Error' ? (error.constructor?.name ?? 'Error') : error.name
     return error.message === '' ? name : `${name}: ${error.message}`
   } catch {

@@ -48,6 +48,7 @@ export class ExitHandlers {
     scope.deadline = performance.now() + ms
     const over = Promise.withResolvers<void>()
     const timer = setTimeout(() => {
+      areaLog('actor').warn(`onExit handlers did not finish within ${Math.round(ms)} ms and were cut off`)
       scope.cancel(`the ${ms} ms for releasing what was registered with onExit were over`)
       over.resolve()
     }, ms)

@@ -6,6 +6,7 @@ import { InvalidArgument } from './errors.ts'
 import { visible, visibleLogText } from './escape-controls.ts'
 import { LogBook, MAX_LINE_TEXT } from './log-book.ts'
 import { PerActor } from './per-actor.ts'
+import { isError } from './is-error.ts'
 
 /** From the most to the least talkative. */
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'silent'] as const
@@ -142,7 +143,7 @@ function brief(text: string): string {
 }
 
 function show(detail: unknown): string {
-  if (detail instanceof Error) return detail.stack ?? String(detail)
+  if (isError(detail)) return detail.stack ?? String(detail)
   return typeof detail === 'string'
     ? detail
     : inspect(detail, { depth: 4, compact: true, breakLength: Number.POSITIVE_INFINITY })

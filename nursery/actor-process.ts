@@ -23,6 +23,7 @@ import { OwnLadder } from './ladder.ts'
 import { LatestWins } from './latest-wins.ts'
 import type { StepName } from './report.ts'
 import type { ExitKind } from './restart-policy.ts'
+import { hasStopSignal, SAME_SIGNAL_MS } from './stop-signal.ts'
 import { compilerAdvice } from './typescript-imports.ts'
 
 /** Default milliseconds that a child has until it is an actor; generous, because many may boot at once on few cores. */
@@ -48,6 +49,8 @@ export interface ProcessEvents {
   onObserved(items: readonly Observed[]): void
   /** It is gone, and others may have heard of it, whether it was ready or not. */
   onGone(id: string): void
+  /** Whether the owner is stopping, and will therefore stop this child. */
+  isOwnerStopping?(): boolean
 }
 
 /** How a process ended. */
@@ -77,6 +80,8 @@ export class ActorProcess implements Describable, Observable {
   readonly crashed: Promise<ActorDied>
   /** Resolves when the process is gone; never rejects. */
   readonly exited: Promise<ActorExit>
+  /** The most milliseconds from its cancel to SIGKILL. */
+  readonly stopMs: number
   readonly #carrier: Carrier
   readonly #ready = Promise.withResolvers<Target>()
   readonly #crashed = Promise.withResolvers<ActorDied>()
@@ -87,6 +92,9 @@ export class ActorProcess implements Describable, Observable {
   #peerId: string | undefined
   #target: Target | undefined
   #asked = false
+  #stoppingSince: number | undefined
+  #signalTimer: LoopTimer | undefined
+  #obeysSignal = false
   #endedFor: Cancelled | undefined
   #killed: string | undefined
   /** By an error that nobody caught there. */
@@ -111,6 +119,7 @@ export class ActorProcess implements Describable, Observable {
   ) {
     this.name = boot.name
     this.startMethod = startMethod
+    this.stopMs = 1.25 * graceMs
     this.#events = events
     const onStep = (step: StepName, why: string): void => events.onStep(step, why)
     this.ready = this.#ready.promise
@@ -159,6 +168,7 @@ export class ActorProcess implements Describable, Observable {
    */
   end(reason: Cancelled, atMostMs?: number): Promise<ActorExit> {
     this.#endedFor ??= reason
+    this.#stoppingSince ??= performance.now()
     if (atMostMs !== undefined) this.#ladder.hurry(atMostMs)
     if (this.#death !== undefined) return this.exited
     if (!this.#asked) {
@@ -184,6 +194,11 @@ export class ActorProcess implements Describable, Observable {
   /** What {@link end} was first called with, if it was. */
   get endedFor(): Cancelled | undefined {
     return this.#endedFor
+  }
+
+  /** When {@link end} was first called, by `performance.now()`. */
+  get stoppingSince(): number | undefined {
+    return this.#stoppingSince
   }
 
   /** By whom and why it was killed by hand, if it was. */
@@ -257,6 +272,9 @@ export class ActorProcess implements Describable, Observable {
       case 'crashed':
         this.#crash(asThrownThere(decodeFailure(message.failure)))
         return
+      case 'signalled':
+        this.#onSignalled()
+        return
       case 'writing':
         // by force its last words would be lost, for no fault of its own
         this.#ladder.stop()
@@ -282,6 +300,18 @@ export class ActorProcess implements Describable, Observable {
         this.#asked = true
         this.#ladder.descend()
     }
+  }
+
+  /** The child got SIGTERM. If this process gets it too, the tree stops in its usual order; otherwise the child stops alone. */
+  #onSignalled(): void {
+    if (this.#carrier.gone) return
+    if (this.#obeysSignal) return this.#ladder.kill('it received a second SIGTERM')
+    this.#signalTimer ??= new LoopTimer(SAME_SIGNAL_MS, () => {
+      if (hasStopSignal() || this.#events.isOwnerStopping?.() === true) return
+      this.#obeysSignal = true
+      this.#carrier.send({ type: 'obeySignal' })
+      this.#ladder.descend()
+    })
   }
 
   #answered(request: number, answer: unknown): void {
@@ -317,6 +347,7 @@ export class ActorProcess implements Describable, Observable {
   #onExit(how: string, code: number | null): void {
     if (this.#peerId !== undefined) this.#events.onGone(this.#peerId)
     this.#ladder.stop()
+    this.#signalTimer?.stop()
     for (const { reject } of this.#questions.values()) reject(new GreenroomError('ACTOR_DIED', 'it has ended'))
     this.#questions.clear()
     const death = this.#death

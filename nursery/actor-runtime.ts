@@ -19,6 +19,10 @@ import type { RuntimeOptions } from './runtime-options.ts'
 export interface LiveNursery {
   readonly scope: CancelScope
   readonly books: Books
+  /** Its grace period in milliseconds. */
+  readonly graceMs?: number
+  /** The name of its body function while that runs; empty for an anonymous function. */
+  readonly runningBody?: string | undefined
 }
 
 /** Everything that makes this process an actor. */

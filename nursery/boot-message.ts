@@ -89,6 +89,10 @@ export type ParentMessage =
   | SurroundingsMessage
   | AccessMessage
   | { readonly type: 'cancel'; readonly by: string; readonly why: string }
+  /** Answers `signalled` when the parent goes on: the child cleans up, and then dies of the signal. */
+  | { readonly type: 'obeySignal' }
+  /** The grace period is over: the child stops deferring SIGTERM. */
+  | { readonly type: 'graceOver' }
   | Question
 
 /** What an actor that is up is asked. */
@@ -101,6 +105,18 @@ export type Question =
   | { readonly type: 'taken' }
   | { readonly type: 'logLevel'; readonly level: LogLevel; readonly forMs: number | undefined }
 
+const QUESTIONS: Record<Question['type'], true> = {
+  describe: true,
+  observe: true,
+  recall: true,
+  taken: true,
+  logLevel: true,
+}
+
+export function isQuestion(message: ParentMessage): message is Question {
+  return message.type in QUESTIONS
+}
+
 /** From child to parent. */
 export type ChildMessage =
   /** It waits for its name, and for calls. */
@@ -108,6 +124,8 @@ export type ChildMessage =
   /** Its peer id, before others hear of it: its parent tells them of its end, which may come before it is ready. */
   | { readonly type: 'identified'; readonly id: string }
   | { readonly type: 'ready'; readonly target: Target }
+  /** It received SIGTERM, and waits for its parent to decide. */
+  | { readonly type: 'signalled' }
   /** It has cleaned up, and ends when what it wrote has been read. */
   | { readonly type: 'writing' }
   /** What it is and what is below it. */

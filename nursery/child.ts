@@ -23,6 +23,7 @@ import { openParentChannel } from './parent-channel.ts'
 import { outliveTerminal } from './process-signals.ts'
 import { rehearse } from './rehearsal.ts'
 import { measureActor } from './measure-actor.ts'
+import { noteStopSignal } from './stop-signal.ts'
 import { takeOver } from './surroundings.ts'
 import { resolveTypeScriptImports } from './typescript-imports.ts'
 
@@ -54,14 +55,15 @@ const parent = openParentChannel({
     else if (message.type === 'surroundings') takeOver(message)
     else if (message.type === 'access') admit(message)
     else if (message.type === 'cancel') void end(new Cancelled(message.by, message.why))
+    else if (message.type === 'obeySignal') void obeySigterm()
+    else if (message.type === 'graceOver') stopDeferringSigterm()
     else void answering?.ask(message)
   },
   onGone: () => void end(new Cancelled('the parent', ORPHANED)),
 })
 if (!parent.isThread) ownProcess()
 // A terminal sends SIGINT, and SIGHUP when it goes away, to the whole process group, and some tools send SIGUSR2 to all
-// of a tree: the root decides, and cancels its tree in order. SIGTERM is not trapped: a handler would make a busy child
-// immune to it.
+// of a tree: the root decides, and cancels its tree in order.
 process.on('SIGINT', () => {})
 process.on('SIGHUP', outliveTerminal)
 process.on('SIGUSR2', () => {})
@@ -130,6 +132,7 @@ async function boot(message: BootMessage): Promise<void> {
     await measureActor(runtime)
     runtime.scope.onCancel((reason) => void end(reason))
     if (access !== undefined) admit(access)
+    if (!parent.isThread) process.on('SIGTERM', deferSigterm)
     await parent.tell({ type: 'ready', target: runtime.self })
   } catch (error) {
     await parent.tell({ type: 'bootFailed', failure: encodeFailure(error, self, stacks), module })
@@ -160,6 +163,30 @@ async function end(reason: Cancelled): Promise<void> {
   await parent.tell({ type: 'cancelled', by: reason.by, why: reason.why })
   await runtime?.stop(reason)
   if (!crashed) await parent.exit(0)
+}
+
+/** A service manager signals every process at once. Only the parent can tell whether the whole tree is stopping. */
+function deferSigterm(): void {
+  noteStopSignal()
+  void parent.tell({ type: 'signalled' })
+}
+
+/** Dies of SIGTERM now, unless the actor's own code handles that signal. */
+function stopDeferringSigterm(): void {
+  process.off('SIGTERM', deferSigterm)
+  if (process.listenerCount('SIGTERM') === 0) process.kill(process.pid, 'SIGTERM')
+}
+
+/** Cleans up and then dies of the signal. Nobody in the mesh asked for this, so callers and supervisors see a death. */
+async function obeySigterm(): Promise<void> {
+  if (ending) return
+  ending = true
+  const reason = new Cancelled('the operating system', 'SIGTERM was received')
+  answering?.flush()
+  runtime?.rpc.silence(reason)
+  await runtime?.stop(reason)
+  process.once('exit', stopDeferringSigterm)
+  if (!crashed) await parent.exit(143)
 }
 
 /**

@@ -31,9 +31,13 @@ export class Children {
     void process.exited.then(() => this.#guests.delete(process))
   }
 
+  list(): ActorProcess[] {
+    return [...this.#all, ...this.#guests]
+  }
+
   /** By its peer id. */
   find(id: string): ActorProcess | undefined {
-    return [...this.#all, ...this.#guests].find((child) => child.id === id)
+    return this.list().find((child) => child.id === id)
   }
 
   setLogLevel(level: LogLevel, forMs: number | undefined): void {

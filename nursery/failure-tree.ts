@@ -1,5 +1,6 @@
 import { isSuppressed } from '../node/echoes.ts'
 import { describeError, RemoteActorError, showActor } from '../node/errors.ts'
+import { isError } from '../node/is-error.ts'
 
 /** Lines of the text of one failed nursery; what is left out is counted in the last one. */
 export const MAX_TREE_LINES = 200
@@ -40,7 +41,7 @@ function describe(error: unknown, depth: number): string {
       return `${showActor(error.origin)}${way} raised ${describe(error.cause, depth)}`
     }
     const text = describeError(error)
-    if (!(error instanceof Error) || depth >= MAX_TREE_CAUSES) return text
+    if (!isError(error) || depth >= MAX_TREE_CAUSES) return text
     if (isSuppressed(error))
       return `${text}\nraised ${describe(error.error, depth + 1)}\nwhile ending after ${describe(error.suppressed, depth + 1)}`
     // What the words say already is not said again.

@@ -172,6 +172,8 @@ export interface ActorSpec {
   readonly metadata: Metadata
   readonly logLevel: LogLevel
   readonly graceMs: number
+  /** The grace period after a cancel, if that is shorter than the one at its normal end. */
+  readonly cancelGraceMs?: number
   readonly bootTimeoutMs: number
   readonly startMethod: StartMethod
   readonly stdio: ActorStdio

@@ -35,6 +35,7 @@ import { assertKept, preparePlacing, spawnActor, untilReady } from './spawn.ts'
 import { SupervisedActor } from './supervised-actor.ts'
 import { SupervisedTask } from './supervised-task.ts'
 import { Supervisor } from './supervisor.ts'
+import { unfinishedIn, warnIfCancelIgnored } from './unfinished-work.ts'
 import { untilEnded } from './until-ended.ts'
 
 /** Milliseconds by which the outcome of a cancelled call may come after its actor was ended by force. */
@@ -138,6 +139,7 @@ class Block implements Nursery, LiveNursery {
   readonly #unread = new Set<RemoteStream<unknown>>()
   readonly #mainTasks: MainTasks
   #ownCancel: Cancelled | undefined
+  runningBody: string | undefined
 
   constructor(runtime: ActorRuntime, scope: CancelScope, settings: NurserySettings) {
     this.#runtime = runtime
@@ -155,6 +157,10 @@ class Block implements Nursery, LiveNursery {
 
   get [CANNOT_TRAVEL](): string {
     return 'a Nursery (start actors where it is, and send their names)'
+  }
+
+  get graceMs(): number {
+    return this.#settings.graceMs
   }
 
   get cancelled(): boolean {
@@ -189,20 +195,30 @@ class Block implements Nursery, LiveNursery {
     // end in its time: a shield's is not over yet.
     const actor = this.#runtime.scope
     const unlink = this.scope.belongsTo(actor) ? undefined : actor.onCancel((reason) => this.scope.cancel(reason))
+    const unwatch = warnIfCancelIgnored(this.scope, 'a nursery', () => this.#unboundedWork(), this.graceMs)
+    this.runningBody = body.name
     try {
       value = await this.scope.run(async () => await body(this))
     } catch (error) {
       this.#family.fail(error, 'the block')
     }
+    this.runningBody = undefined
     // A stream that nobody asked for must not keep its producer waiting for ever.
     for (const stream of this.#unread) this.#family.adopt(drain(stream))
     await this.#family.gone()
+    unwatch()
     unlink?.()
     this.scope.close()
     this.books.close()
     this.#family.throwFailures()
     if (this.scope.reason !== this.#ownCancel) await this.scope.checkpoint()
     return value as T
+  }
+
+  /** Lists nothing while actors are stopping: their grace periods bound that wait, and local code may be waiting for them. */
+  #unboundedWork(): string[] {
+    const isStopping = this.#runtime.children.list().some(({ stoppingSince }) => stoppingSince !== undefined)
+    return isStopping ? [] : unfinishedIn(this)
   }
 
   start<T>(task: () => T | Promise<T>, options: TaskOptions = {}): LocalTask<T> {
@@ -272,7 +288,7 @@ class Block implements Nursery, LiveNursery {
     const page = this.books.open('one-shot', name)
     const { depth, graceMs } = this.#runtime.options
     // Who has no grace is killed when it is cancelled, and still releases what it holds when it ends by itself.
-    const ownEndMs = spec.graceMs === 0 && spec.on === undefined ? defaultGrace(depth, graceMs) : spec.graceMs
+    const ownEndMs = spec.graceMs === 0 ? defaultGrace(depth, graceMs) : spec.graceMs
     const { process, target } = await this.#boot(spec, page, ownEndMs).catch(async (error: unknown) => {
       await leaveArguments(args)
       throw error
@@ -294,7 +310,7 @@ class Block implements Nursery, LiveNursery {
     page: ChildPage,
     graceMs = spec.graceMs,
   ): Promise<{ process: ActorProcess; target: Target }> {
-    const process = spawnActor(this.#runtime, { ...spec, graceMs }, page)
+    const process = spawnActor(this.#runtime, { ...spec, graceMs, cancelGraceMs: spec.graceMs }, page)
     const end = (reason: Cancelled): void => void process.end(reason, spec.graceMs)
     const unlink = this.scope.onCancel(end)
     this.#family.adopt(process.exited.then(unlink))

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { setPriority } from 'node:os'
 import type { Readable } from 'node:stream'
 import { type ActorStdio, OUTPUT_REST_MS, passOutput } from './actor-output.ts'
-import type { ChildMessage } from './boot-message.ts'
+import type { ChildMessage, ParentMessage } from './boot-message.ts'
 import type { Carrier, CarrierEvents } from './carrier.ts'
 import { childEntry } from './child-entry.ts'
 import { lifelinesForChild } from './lifeline.ts'
@@ -90,7 +90,11 @@ function carry(
     send: (message) => {
       if (child.connected) child.send(message, () => {})
     },
-    kill: (signal) => child.kill(signal),
+    kill: (signal) => {
+      // A child cannot tell our SIGTERM from that of a service manager, which it defers.
+      if (signal === 'SIGTERM' && child.connected) child.send({ type: 'graceOver' } satisfies ParentMessage, () => {})
+      return child.kill(signal)
+    },
     listen: (next) => {
       events = next
     },

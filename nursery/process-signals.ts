@@ -1,25 +1,16 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { inspect } from 'node:util'
-import { Worker } from 'node:worker_threads'
 import { isEcho } from '../node/echoes.ts'
 import { Cancelled, describeError } from '../node/errors.ts'
+import { areaLog } from '../node/log.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS } from './actor-tree.ts'
 import { describeActor } from './describe-tree.ts'
 import { showTree } from './show-tree.ts'
+import { startStopDeadline } from './stop-deadline.ts'
+import { noteStopSignal, SAME_SIGNAL_MS } from './stop-signal.ts'
+import { listWork, MAIN_FUNCTION, unfinishedWork } from './unfinished-work.ts'
 import { untilWritten } from './written-output.ts'
-
-/**
- * Milliseconds that a root has for its end after SIGINT, SIGTERM or SIGHUP; a `main` that does not react is not waited
- * for.
- */
-export const SIGNAL_GRACE_MS = 1_800
-
-/** Milliseconds after that until a root is killed whose event loop turns no more, as in a loop that swallows every cancel. */
-export const DEAF_ROOT_MS = 100
-
-/** Milliseconds within which a repeated SIGINT is the same key press: the terminal sends one, npm passes on another. */
-export const SAME_SIGNAL_MS = 300
 
 /** What a shell says of a process that a signal ended: 128 and the signal's number. */
 const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const
@@ -36,17 +27,21 @@ export class ProcessSignals {
   #receivedAt = 0
   #runtime: ActorRuntime | undefined
   #showing = false
+  /** Whether the function given to `run` is still running. */
+  isMainRunning = false
   readonly #onEnd = (signal: NodeJS.Signals): void => {
     const known = signal as EndingSignal
     if (known === 'SIGHUP') outliveTerminal()
     if (this.#received === undefined) {
       this.#received = known
       this.#receivedAt = performance.now()
-      setTimeout(() => process.exit(EXIT_CODES[known]), SIGNAL_GRACE_MS)
-      killAfter(SIGNAL_GRACE_MS + DEAF_ROOT_MS)
+      noteStopSignal()
+      startStopDeadline(this.#runtime, () =>
+        this.#force(known, `the grace period after ${known} is over (a nursery's graceMs extends it)`),
+      )
       this.#cancel()
-    } else if (known === 'SIGINT' && performance.now() - this.#receivedAt > SAME_SIGNAL_MS) {
-      process.exit(EXIT_CODES.SIGINT)
+    } else if (known !== 'SIGHUP' && performance.now() - this.#receivedAt > SAME_SIGNAL_MS) {
+      this.#force(known === 'SIGINT' ? known : this.#received, `a second signal (${known}) forces the exit`)
     }
   }
   readonly #onShow = (): void => void this.#show()
@@ -76,6 +71,13 @@ export class ProcessSignals {
     process.off('SIGUSR2', this.#onShow)
   }
 
+  #force(signal: EndingSignal, why: string): never {
+    const work = this.#runtime === undefined ? ['the start of the actor'] : unfinishedWork(this.#runtime)
+    if (this.isMainRunning) work.unshift(MAIN_FUNCTION)
+    areaLog('nursery').warn(`${why}; cut off: ${listWork(work) || 'the final clean-up of the actor'}`)
+    process.exit(EXIT_CODES[signal])
+  }
+
   #cancel(): void {
     this.#reason = new Cancelled('the operating system', `${this.#received} was received`)
     this.#runtime?.scope.cancel(this.#reason)
@@ -102,10 +104,4 @@ export class ProcessSignals {
 /** What is written to a terminal that has gone away is lost; that is no reason to end without cleaning up. */
 export function outliveTerminal(): void {
   for (const stream of [process.stdout, process.stderr]) if (stream.isTTY) stream.on('error', () => {})
-}
-
-/** From a thread of its own: timers of the main thread wait for promises that settle one another for ever. */
-function killAfter(ms: number): void {
-  const code = `setTimeout(() => process.kill(process.pid, 'SIGKILL'), ${ms})`
-  new Worker(code, { eval: true, execArgv: [], stdout: true, stderr: true, env: {} }).on('error', () => {}).unref()
 }

@@ -9,6 +9,7 @@ import type { ActorRuntime } from './actor-runtime.ts'
 import { ProcessSignals } from './process-signals.ts'
 import { MESH_OPTIONS, type MeshOptions, startRoot } from './root.ts'
 import { passOverStrayEchoes } from './stray-echoes.ts'
+import { MAIN_FUNCTION, unfinishedWork, warnIfCancelIgnored } from './unfinished-work.ts'
 
 export interface RunOptions extends MeshOptions {
   /** Cancels the whole actor; `run` then rejects with its reason. */
@@ -22,7 +23,8 @@ export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: o
  *
  * A scope around it cancels it. Without a mesh name the mesh is private: a fresh secret, this machine only, nothing
  * on disk. SIGINT, SIGTERM and SIGHUP cancel the root scope; the process then exits with 130, 143 or 129 when everything
- * is gone, after 1,800 ms in any case, and at once on a second SIGINT. SIGUSR2 writes the tree of actors to stderr.
+ * is gone. It waits 1,800 ms for that, or as long as `graceMs` and `shutdownMs` allow. A second SIGINT or SIGTERM forces
+ * the exit. SIGUSR2 writes the tree of actors to stderr.
  *
  * @returns the function's value, after every child process has ended
  * @throws whatever the function throws; GreenroomError `ALREADY_RUNNING` while this process is an actor
@@ -44,9 +46,15 @@ export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {
   try {
     runtime = await startRoot(options, true)
     signals.cancelOn(runtime)
-    const { scope } = runtime
+    const root = runtime
+    const { scope } = root
     const reason = linkSignal(runtime, options.signal)
     const unlink = outer.onCancel((cancelled) => scope.cancel(cancelled))
+    // An open nursery warns by itself.
+    const unwatch = warnIfCancelIgnored(scope, 'run()', () =>
+      root.nurseries().length > 0 ? [] : [MAIN_FUNCTION, ...unfinishedWork(root)],
+    )
+    signals.isMainRunning = true
     try {
       const value = await scope.run(async () => await main())
       if (scope.reason !== undefined && scope.reason === reason()) throw scope.reason
@@ -55,6 +63,8 @@ export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {
       thrown = reason() !== undefined && isEcho(error, reason()) ? options.signal?.reason : error
       throw thrown
     } finally {
+      signals.isMainRunning = false
+      unwatch()
       unlink()
     }
   } finally {

@@ -96,6 +96,7 @@ function eventsOf(runtime: ActorRuntime, page: ChildPage): ProcessEvents {
   return {
     // its host tells the mesh
     onGone: () => {},
+    isOwnerStopping: () => runtime.scope.cancelled,
     onStep: (step, why) => page.step(step, why),
     onAskedToEnd: (reason) => page.askedToEnd(whyCancelled(reason)),
     onObserved: (items) => runtime.observation.fromBelow(items),

@@ -33,6 +33,7 @@ import { findTracing, recordJoin, watchElections } from './telemetry.ts'
 import { tellWitnesses } from './witnesses.ts'
 import { endTheDeaf } from './unheard-cancels.ts'
 import { atMost, STOP_TIMEOUT_MS, stopAll } from './stop-all.ts'
+import { listWork, unfinishedCalls } from './unfinished-work.ts'
 
 /** Milliseconds of a child's grace that are left to what was registered with `onExit`; a quarter of a short grace. */
 const RELEASE_MS = 200
@@ -264,6 +265,9 @@ async function boot(options: RuntimeOptions): Promise<ActorRuntime> {
       const { graceMs = STOP_TIMEOUT_MS } = options
       const releaseMs = Math.min(RELEASE_MS, graceMs / 4)
       await atMost(graceMs - releaseMs, rpc.idle())
+      const cut = unfinishedCalls(started)
+      if (cut.length > 0)
+        areaLog('nursery').warn(`the grace period of ${graceMs} ms is over; cut off: ${listWork(cut)}`)
       const leftMs = (options.graceMs ?? Infinity) - (performance.now() - begun)
       await exits.run(Math.max(releaseMs, Math.min(EXIT_HANDLERS_MS, leftMs)))
       // What clean-up has opened since then and not ended: its children get as long as any.

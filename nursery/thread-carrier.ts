@@ -7,6 +7,7 @@ import { childEntry } from './child-entry.ts'
 import { LIMIT_SIGNALS, overLimit } from './limits.ts'
 import { isText, startupAdvice } from './node-options.ts'
 import type { CarrierOptions } from './process-carrier.ts'
+import { isError } from '../node/is-error.ts'
 
 /** What a thread is told before its first message. */
 export interface ThreadData {
@@ -68,7 +69,7 @@ function explain(cause: unknown): Error {
       cause,
     })
   if (String(code).endsWith('MODULE_NOT_FOUND')) return new Error(`${message}${startupAdvice()}`, { cause })
-  return cause instanceof Error ? cause : new Error(String(cause))
+  return isError(cause) ? cause : new Error(String(cause))
 }
 
 /** The text of a thread that is that file. */

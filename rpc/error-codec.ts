@@ -1,6 +1,7 @@
 import { classId, type ErrorClass, errorClass } from '../node/error-classes.ts'
 import { type ActorRef, describeError, ProtocolError, RemoteActorError, showActor } from '../node/errors.ts'
-import { ErrorValue, isError, replaceErrors } from './error-value.ts'
+import { isError } from '../node/is-error.ts'
+import { ErrorValue, replaceErrors } from './error-value.ts'
 import { isPlain, transferable } from './transferable.ts'
 
 /** Links of a `cause` chain, and levels of nested `errors`, that travel. */

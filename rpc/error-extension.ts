@@ -1,5 +1,6 @@
 import { decodeErrorValue, encodeErrorValue } from './error-codec.ts'
-import { ErrorValue, isError } from './error-value.ts'
+import { isError } from '../node/is-error.ts'
+import { ErrorValue } from './error-value.ts'
 import { addExtension } from './msgpack.ts'
 
 /** The msgpack extension of errors that are part of a value. */

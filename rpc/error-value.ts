@@ -1,4 +1,5 @@
 import { types } from 'node:util'
+import { isError } from '../node/is-error.ts'
 import { ValueGraph } from './value-graph.ts'
 
 /** An error that is part of a value, encoded. */
@@ -7,17 +8,6 @@ export class ErrorValue {
 
   constructor(thrown: unknown) {
     this.thrown = thrown
-  }
-}
-
-/** Errors of other realms, as `node:vm` makes them, included. */
-export function isError(value: unknown): value is Error {
-  if (types.isNativeError(value)) return true
-  try {
-    return value instanceof Error
-  } catch {
-    // A proxy that refuses to be looked at.
-    return false
   }
 }
 

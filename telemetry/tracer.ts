@@ -15,6 +15,7 @@ import {
 import { Cancelled, DeadlineExceeded, describeError, GreenroomError, RemoteActorError } from '../node/errors.ts'
 import { areaLog } from '../node/log.ts'
 import type { SpanAttributes, SpanOutcome, SpanStart, TraceSpan, Tracing } from '../node/tracing.ts'
+import { isError } from '../node/is-error.ts'
 
 /** Characters of a message, or of a reason, in a span. */
 export const MAX_SPAN_TEXT = 1_000
@@ -116,7 +117,7 @@ class OpenSpan implements TraceSpan {
   #stackOf(error: unknown): string | undefined {
     if (this.#kind === 'client' || error instanceof RemoteActorError) return undefined
     try {
-      const stack = error instanceof Error ? error.stack : undefined
+      const stack = isError(error) ? error.stack : undefined
       return typeof stack === 'string' ? stack.slice(0, MAX_SPAN_STACK) : undefined
     } catch {
       return undefined
@@ -130,7 +131,7 @@ function typeOf(error: unknown): string {
     if (error instanceof RemoteActorError) return typeOf(error.cause)
     if (error instanceof Cancelled && error.cause instanceof DeadlineExceeded) return error.cause.code
     if (error instanceof GreenroomError) return error.code
-    return error instanceof Error ? brief(error.name) : typeof error
+    return isError(error) ? brief(error.name) : typeof error
   } catch {
     return 'unknown'
   }

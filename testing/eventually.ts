@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { inspect } from 'node:util'
+import { isError } from '../node/is-error.ts'
 
 /** Milliseconds between two looks. */
 const POLL_MS = 10
@@ -27,7 +28,7 @@ export async function eventually<T>(what: string, condition: () => T | Promise<T
       last = `was ${inspect(value)}`
     } catch (error) {
       cause = error
-      last = `threw ${error instanceof Error ? error.message : inspect(error)}`
+      last = `threw ${isError(error) ? error.message : inspect(error)}`
     }
     if (performance.now() > end) throw new Error(`${what}: not within ${ms} ms, at last it ${last}`, { cause })
     await delay(POLL_MS)

@@ -8,7 +8,7 @@ import { importModule } from '../nursery/import-module.ts'
 import type { ActorRuntime } from '../nursery/actor-runtime.ts'
 import { startRuntime } from '../nursery/start-runtime.ts'
 import { Answering } from '../nursery/answering.ts'
-import type { BootMessage, ParentMessage } from '../nursery/boot-message.ts'
+import { type BootMessage, isQuestion, type ParentMessage } from '../nursery/boot-message.ts'
 import type { Carrier, CarrierEvents } from '../nursery/carrier.ts'
 import type { CarrierStarter } from '../nursery/carriers.ts'
 import type { StartMethod } from '../nursery/start-method.ts'
@@ -79,8 +79,7 @@ class InProcessCarrier implements Carrier {
     if (message.type === 'boot') this.#boot = this.#start(message)
     else if (message.type === 'cancel') void this.#end(new Cancelled(message.by, message.why))
     else if (message.type === 'access') this.#runtime?.admit(message)
-    else if (message.type !== 'prepare' && message.type !== 'surroundings')
-      void this.#runtime?.scope.run(async () => await this.#answering?.ask(message))
+    else if (isQuestion(message)) void this.#runtime?.scope.run(async () => await this.#answering?.ask(message))
   }
 
   listen(events: CarrierEvents): void {

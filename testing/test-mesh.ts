@@ -155,6 +155,10 @@ class InProcessMesh implements TestMesh {
           async (ended) => await this.#forget(ended),
         )
         this.#actors.push(actor)
+        // Like a service under joinMesh, it has no main function that would end with its scope.
+        runtime.scope.onCancel((reason) =>
+          queueMicrotask(() => void runtime.stop(reason).then(() => this.#remove(actor))),
+        )
         await this.#untilAllKnow(`that '${name}' is there`, (known) => known(actor.id))
         return actor
       })
@@ -163,10 +167,13 @@ class InProcessMesh implements TestMesh {
     }
   }
 
-  async #forget(ended: LiveActor): Promise<void> {
+  #remove(ended: LiveActor): void {
     const at = this.#actors.indexOf(ended)
-    if (at < 0) return
-    this.#actors.splice(at, 1)
+    if (at >= 0) this.#actors.splice(at, 1)
+  }
+
+  async #forget(ended: LiveActor): Promise<void> {
+    this.#remove(ended)
     await this.#untilAllKnow(`that '${ended.name}' is gone`, (known) => !known(ended.id))
   }
 

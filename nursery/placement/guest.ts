@@ -74,11 +74,13 @@ export class Guest {
     this.placement = options.placement
     this.owner = options.owner
     this.#ownerWasThere = runtime.discovery.state.registry.get(this.owner) !== undefined
-    const { owner, name, graceMs, bootTimeoutMs } = order
+    const { owner, name, bootTimeoutMs } = order
+    const graceMs = order.normalGraceMs ?? order.graceMs
     this.#process = new ActorProcess(
       (events) => this.#start(events),
       makeBootMessage(runtime, {
         ...order,
+        graceMs,
         modules: order.modules.map(({ namespace }, index) => ({ url: urls[index]!, namespace })),
         owner: { name: owner.name, id: this.owner, addresses: owner.addresses },
       }),
@@ -124,7 +126,10 @@ export class Guest {
         this.#answered = Math.max(this.#answered, Math.min(frame.beat, this.#elapsed))
         return
       case END:
-        void this.#process.end(new Cancelled(frame.by, frame.why))
+        void this.#process.end(
+          new Cancelled(frame.by, frame.why),
+          frame.isNormal ? undefined : this.#options.order.graceMs,
+        )
         return
       case PASS:
         this.#pass(frame.message)
@@ -150,12 +155,15 @@ export class Guest {
     this.#ownerWasThere ||= isThere
   }
 
-  /** Ends it by this host's own decision. */
-  giveUp(why: string): void {
-    if (this.#exited || this.#told.some(({ type }) => type === 'givenUp')) return
-    log.warn(`ends '${this.#options.order.name}', which it runs for ${this.#options.order.owner.name}: ${why}`)
-    this.#tell({ type: 'givenUp', why })
-    void this.#process.end(new Cancelled(this.#options.runtime.actor.name, why), LOST_GRACE_MS)
+  /** Ends it by this host's own decision, with at most `maxGraceMs` of grace. A later call may shorten that. */
+  giveUp(why: string, maxGraceMs = LOST_GRACE_MS): void {
+    if (this.#exited) return
+    const { runtime, order } = this.#options
+    if (!this.#told.some(({ type }) => type === 'givenUp')) {
+      log.warn(`ends '${order.name}', which it runs for ${order.owner.name}: ${why}`)
+      this.#tell({ type: 'givenUp', why })
+    }
+    void this.#process.end(new Cancelled(runtime.actor.name, why), Math.min(order.graceMs, maxGraceMs))
   }
 
   /** Its owner will not come back, or need not. */
@@ -213,6 +221,7 @@ export class Guest {
         this.#send([PASSED, message satisfies Answered])
         return
       case 'identified':
+      case 'signalled':
       case 'writing':
       case 'prepared':
     }

@@ -91,7 +91,7 @@ export class HostLink {
   #heardAt = 0
   #lookedAt = 0
   #heard = 0
-  #end: { readonly by: string; readonly why: string } | undefined
+  #end: readonly [type: typeof END, by: string, why: string, isNormal: boolean] | undefined
   #watch: NodeJS.Timeout | undefined
   #wake: (() => void) | undefined
   #probing = false
@@ -103,11 +103,11 @@ export class HostLink {
   }
 
   /** Asks the host to end the actor, now or as soon as it is reached again. */
-  end(by: string, why: string): void {
+  end(by: string, why: string, isNormal: boolean): void {
     if (this.#end !== undefined || this.#state === 'over') return
-    this.#end = { by, why }
+    this.#end = [END, by, why, isNormal]
     if (this.#state === 'dialling') this.#dialling.abort(new Error('it was given up'))
-    else this.#send([END, by, why])
+    else this.#send(this.#end)
   }
 
   /** Dropped while the host cannot be reached: whoever asks has a bound. */
@@ -234,7 +234,7 @@ export class HostLink {
         this.#reconnecting = false
         this.#attach(wire)
         this.#send([RESUME, placement, this.#heard])
-        if (this.#end !== undefined) this.#send([END, this.#end.by, this.#end.why])
+        if (this.#end !== undefined) this.#send(this.#end)
         return
       } catch (error) {
         refusals = outcomeOf(error) === 'refused' ? refusals + 1 : 0

@@ -20,6 +20,7 @@ import {
   SPAWN,
   SPAWN_PROTOCOL,
 } from './spawn-protocol.ts'
+import { HOST_STOP_GRACE_MS } from './placement-times.ts'
 
 /** Milliseconds in which whoever opens a stream has to say what for. */
 export const SPAWN_WAIT_MS = 5_000
@@ -83,7 +84,7 @@ class Hosting {
     scope.onCancel((reason) => {
       unlisten()
       for (const guest of this.#guests.values()) {
-        if (this.#running.has(guest)) guest.giveUp(`its host leaves (${reason.by}: ${reason.why})`)
+        if (this.#running.has(guest)) guest.giveUp(`its host leaves (${reason.by}: ${reason.why})`, HOST_STOP_GRACE_MS)
         else guest.forget()
       }
     })

@@ -9,7 +9,7 @@ import { MAX_FRAME_BYTES } from '../../rpc/frame-reader.ts'
 import { transferable } from '../../rpc/transferable.ts'
 import { passOutput } from '../actor-output.ts'
 import type { ActorRuntime } from '../actor-runtime.ts'
-import type { BootMessage, ParentMessage } from '../boot-message.ts'
+import { type BootMessage, isQuestion, type ParentMessage } from '../boot-message.ts'
 import type { Carrier, CarrierEvents, Ladder } from '../carrier.ts'
 import type { ActorSpec } from '../nursery-options.ts'
 import { type HostSelection, noHost, rankHosts } from './host-choice.ts'
@@ -52,6 +52,7 @@ export class PlacedCarrier implements Carrier, Ladder {
   #order: SpawnOrder | undefined
   #reason: { readonly by: string; readonly why: string } | undefined
   #started = false
+  #isHurried = false
   #gone = false
   #late: NodeJS.Timeout | undefined
 
@@ -84,12 +85,7 @@ export class PlacedCarrier implements Carrier, Ladder {
       this.#order = this.#orderFrom(message)
       this.#started = true
       void this.#place(this.#order)
-    } else if (
-      message.type !== 'cancel' &&
-      message.type !== 'prepare' &&
-      message.type !== 'surroundings' &&
-      message.type !== 'access'
-    )
+    } else if (isQuestion(message))
       // who may connect it hears from its host
       this.#link?.pass(message)
   }
@@ -106,20 +102,23 @@ export class PlacedCarrier implements Carrier, Ladder {
   }
 
   end({ by, why }: Cancelled): void {
-    this.#end(by, why)
+    this.#end(by, why, !this.#isHurried)
   }
 
   descend(): void {}
 
-  hurry(): void {}
+  /** The host has both grace periods from the order, and is told which one applies. */
+  hurry(): void {
+    this.#isHurried = true
+  }
 
   stop(): void {
     clearTimeout(this.#late)
   }
 
-  #end(by: string, why: string): void {
+  #end(by: string, why: string, isNormal = false): void {
     this.#reason ??= { by, why }
-    this.#link?.end(by, why)
+    this.#link?.end(by, why, isNormal)
   }
 
   /** Asks one host after the other, the best one first, until it is up on one: a host may refuse, and may be lost meanwhile. */
@@ -265,7 +264,8 @@ export class PlacedCarrier implements Carrier, Ladder {
       statespace: transferable(decode(boot.statespace), 'statespace') as Record<string, unknown>,
       metadata: boot.metadata,
       logLevel: boot.logLevel,
-      graceMs: boot.graceMs,
+      graceMs: spec.cancelGraceMs ?? boot.graceMs,
+      normalGraceMs: boot.graceMs,
       bootTimeoutMs: spec.bootTimeoutMs,
       limits: boot.limits,
       treeKey: boot.treeKey,

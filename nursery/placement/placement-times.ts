@@ -30,6 +30,8 @@ export function placementTimes({ probe, suspicion }: Profile): PlacementTimes {
  * promised to the owner may be days.
  */
 export const LOST_GRACE_MS = 1_000
+/** The longest grace period, in milliseconds, that a stopping host gives the actors of others. */
+export const HOST_STOP_GRACE_MS = 60_000
 /** Milliseconds beyond the ladder within which a process is surely gone on a host that runs. */
 export const LATE_END_MS = 500
 

@@ -44,6 +44,7 @@ export function checkOrder(wire: unknown): SpawnOrder {
     metadata: checkMetadata(object<MetadataOptions>('metadata', metadata)),
     logLevel: logLevel as SpawnOrder['logLevel'],
     graceMs: ms('graceMs', order.graceMs, 0, MAX_TIMEOUT_MS),
+    normalGraceMs: ms('normalGraceMs', order.normalGraceMs ?? order.graceMs, 0, MAX_TIMEOUT_MS),
     bootTimeoutMs: Math.min(BOOT_TIMEOUT_MS, ms('bootTimeoutMs', order.bootTimeoutMs, 1, MAX_TIMEOUT_MS)),
     limits: checkedLimits,
     treeKey,

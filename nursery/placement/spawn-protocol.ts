@@ -54,6 +54,8 @@ export interface SpawnOrder {
   readonly metadata: Metadata
   readonly logLevel: LogLevel
   readonly graceMs: number
+  /** The grace period at a normal end, such as that of a finished one-shot; default `graceMs`. */
+  readonly normalGraceMs?: number
   readonly bootTimeoutMs: number
   readonly limits: ActorLimits
   /** What the actor, those below it, and its owner know of each other. */
@@ -87,7 +89,7 @@ export type OwnerFrame =
   | { readonly type: typeof SPAWN; readonly placement: string; readonly order: unknown }
   /** Goes on after a lost connection; `heard` is the number of what was last told. */
   | { readonly type: typeof RESUME; readonly placement: string; readonly heard: number }
-  | { readonly type: typeof END; readonly by: string; readonly why: string }
+  | { readonly type: typeof END; readonly by: string; readonly why: string; readonly isNormal: boolean }
   | { readonly type: typeof BEAT_BACK; readonly beat: number }
   | { readonly type: typeof PASS; readonly message: Asked }
 
@@ -106,14 +108,14 @@ const QUESTIONS: readonly string[] = ['describe', 'observe', 'recall', 'taken', 
 
 /** @throws ProtocolError when an owner sent something else */
 export function parseOwnerFrame(frame: unknown): OwnerFrame {
-  const [type, a, b] = fields(frame)
+  const [type, a, b, c] = fields(frame)
   switch (type) {
     case SPAWN:
       return { type, placement: placementId(a), order: b }
     case RESUME:
       return { type, placement: placementId(a), heard: count(b) }
     case END:
-      return { type, by: words(a), why: words(b) }
+      return { type, by: words(a), why: words(b), isNormal: c === true }
     case BEAT_BACK:
       return { type, beat: count(a) }
     case PASS:

@@ -10,7 +10,9 @@ import * as lifeline from '../../nursery/lifeline.ts'
 import * as processLimits from '../../nursery/limits.ts'
 import * as mainTasks from '../../nursery/main-tasks.ts'
 import * as nurseryOptions from '../../nursery/nursery-options.ts'
-import * as processSignals from '../../nursery/process-signals.ts'
+import * as stopDeadline from '../../nursery/stop-deadline.ts'
+import * as stopSignal from '../../nursery/stop-signal.ts'
+import * as unfinishedWork from '../../nursery/unfinished-work.ts'
 import * as warmPool from '../../nursery/warm-pool.ts'
 
 const page = readFileSync(new URL('../../docs/lifetimes.md', import.meta.url), 'utf8')
@@ -25,7 +27,9 @@ const limits: Record<string, unknown> = {
   ...processLimits,
   ...mainTasks,
   ...nurseryOptions,
-  ...processSignals,
+  ...stopDeadline,
+  ...stopSignal,
+  ...unfinishedWork,
   ...warmPool,
 }
 const rows = [...page.matchAll(/^\| ((?:`[A-Z_]+`(?:, )?)+) \| ([^|]+) \|$/gm)].map(([, names = '', text = '']) => ({

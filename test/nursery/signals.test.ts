@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SIGNAL_GRACE_MS } from '../../nursery/process-signals.ts'
+import { SIGNAL_GRACE_MS } from '../../nursery/stop-deadline.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'

@@ -235,12 +235,18 @@ describe('jest', () => {
 
   test('runs actors, a named mesh and a test mesh with that option', async () => {
     const tests = `${IMPORTS}
+      import { setTimeout as delay } from 'node:timers/promises'
+      import { currentSignal, moveOnAfter } from 'greenroom'
       import { openTestMesh } from 'greenroom/testing'
       const value = { list: [1], map: new Map([[1, new Date(0)]]), bytes: new Uint8Array(3) }
       test.each(['process', 'thread'])('%s', (method) => run(async () => {
         expect(await inActor(method, echo, value)).toEqual(value)
         expect((await inActor(method, fail).catch((error) => error)).cause).toBeInstanceOf(RangeError)
       }, { mesh: 'jest' }))
+      test('cancel', () => run(async () => {
+        const { cancelled } = await moveOnAfter(1, () => delay(60_000, null, { signal: currentSignal() }))
+        expect(cancelled).toBe(true)
+      }))
       test('test mesh', async () => {
         const mesh = await openTestMesh()
         try {
@@ -254,7 +260,7 @@ describe('jest', () => {
     await write({ 'esm.test.mjs': tests })
     const env = { NODE_OPTIONS: '--experimental-vm-modules' }
     const result: unknown = JSON.parse(await shell('jest --no-watchman --json --testTimeout 30000 esm.test.mjs', env))
-    expect(result).toMatchObject({ success: true, numPassedTests: 3 })
+    expect(result).toMatchObject({ success: true, numPassedTests: 4 })
   })
 })
 

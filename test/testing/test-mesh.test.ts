@@ -26,6 +26,17 @@ import { countDown, fail, film, hi, rest, sayHello } from './fixtures/film.ts'
 expectNothingLeft()
 
 describe('a mesh in one process', () => {
+  test('removes an actor that was cancelled, after running its onExit handlers', async () => {
+    await using mesh = await openTestMesh()
+    const donny = await mesh.startActor('donny')
+    const release = vi.fn<() => void>()
+    await donny.act(() => currentActor().onExit(release))
+    await donny.portal.cancelActor()
+    await eventually('the mesh has removed it', () => mesh.actors.length === 0)
+    expect(release).toHaveBeenCalledOnce()
+    await eventually('nobody finds it', async () => (await mesh.act(() => findActor('donny'))) === undefined)
+  })
+
   test('has actors that find and call each other, and each knows who it is', async () => {
     await using mesh = await openTestMesh()
     const donny = await mesh.startActor('donny', { modules: [film] })
