@@ -2,6 +2,7 @@ import { describeError } from '../node/errors.ts'
 import { startCallingHost } from '../node/host.ts'
 import { openIdentity } from '../node/identity.ts'
 import { areaLog } from '../node/log.ts'
+import { loopTimeout } from '../node/loop-timer.ts'
 import type { MeshSecrets } from '../node/mesh-secrets.ts'
 import type { PeerHint } from './core/input.ts'
 
@@ -14,7 +15,7 @@ export async function identifyRoots(addresses: readonly string[], secret: MeshSe
   const host = await startCallingHost({ identity: await openIdentity(), secret })
   const identify = async (address: string): Promise<PeerHint[]> => {
     try {
-      const peerId = await host.meet(address, AbortSignal.timeout(IDENTIFY_TIMEOUT_MS))
+      const peerId = await host.meet(address, loopTimeout(IDENTIFY_TIMEOUT_MS))
       return [{ peerId, addrs: [`${address}/p2p/${peerId}`], eager: true }]
     } catch (error) {
       areaLog('discovery').warn(`no root of the mesh answers at ${address}: ${describeError(error)}`)

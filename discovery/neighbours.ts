@@ -1,7 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import type { ProtocolError } from '../node/errors.ts'
 import type { Host } from '../node/host.ts'
-import { withLoopTimeout } from '../node/loop-timer.ts'
+import { loopTimeout, withLoopTimeout } from '../node/loop-timer.ts'
 import { FrameStream } from '../rpc/frame-stream.ts'
 import { negotiate } from '../rpc/open-stream.ts'
 import { libp2pWire } from '../rpc/wire.ts'
@@ -143,7 +143,7 @@ export class Neighbours {
     const former = [...streams].filter((stream) => this.#openedHere.has(stream))
     if (former.length === 0) return
     // without a better way it stays where it is
-    const opened = await openStream(this.#host, peer, [], AbortSignal.timeout(MOVE_MS)).catch(() => undefined)
+    const opened = await openStream(this.#host, peer, [], loopTimeout(MOVE_MS)).catch(() => undefined)
     if (opened === undefined) return
     if (!former.some((stream) => streams.has(stream))) return opened.abort(new Error('it is no neighbour any more'))
     if (this.#add(opened, peer).closed) return

@@ -3,6 +3,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { describeError } from '../node/errors.ts'
 import type { Host } from '../node/host.ts'
 import { areaLog } from '../node/log.ts'
+import { loopTimeout } from '../node/loop-timer.ts'
 import type { Discovery } from './discovery.ts'
 
 /** Addresses of one name that are dialled; a service with more is joined by some of its roots. */
@@ -70,7 +71,7 @@ export class PlaceWatch {
   async #meet(address: string): Promise<void> {
     const { host, discovery } = this.#options
     const { dialTimeout } = discovery.state.profile
-    const signal = AbortSignal.any([AbortSignal.timeout(dialTimeout), this.#closing.signal])
+    const signal = AbortSignal.any([loopTimeout(dialTimeout), this.#closing.signal])
     try {
       const peerId = await host.meet(address, signal)
       this.#met.set(address, peerId)

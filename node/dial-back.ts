@@ -6,6 +6,7 @@ import { outsideScopes } from './cancel-scope.ts'
 import { ownIpOf } from './libp2p-internals/connection-fields.ts'
 import { firstToAnswer } from './dial-race.ts'
 import type { InnerParts } from './dialling.ts'
+import { loopTimeout } from './loop-timer.ts'
 import { interfacesNow, ipOf, isOwn, ownInterfaces } from './own-interfaces.ts'
 import { leadsOutside } from './relay.ts'
 import { readAddress } from './seen-from.ts'
@@ -48,7 +49,7 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
   const answer = async (stream: Stream, { remotePeer, remoteAddr }: Connection): Promise<void> => {
     const peer = remotePeer.toString()
     const frames = lpStream(stream, { maxDataLength: MAX_ASKED_BYTES })
-    const over = AbortSignal.any([closing, AbortSignal.timeout(DIAL_BACK_MS)])
+    const over = AbortSignal.any([closing, loopTimeout(DIAL_BACK_MS)])
     const isBusy = dialled.has(peer) || dialled.size >= MAX_DIALLED_BACK
     try {
       if (isBusy) throw new Error('it is busy with others, or has just been asked')
@@ -60,8 +61,8 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
       const found = await reach(peer, whereToTry(told, withoutPeer(remoteAddr), ownPorts(node, parts)), over)
       // sooner it would tell which ports of others are open, and which are not
       if (found === '' && !over.aborted) await ended
-      await frames.write(Buffer.from(found), { signal: AbortSignal.timeout(DIAL_BACK_MS) })
-      await stream.close({ signal: AbortSignal.timeout(DIAL_BACK_MS) })
+      await frames.write(Buffer.from(found), { signal: loopTimeout(DIAL_BACK_MS) })
+      await stream.close({ signal: loopTimeout(DIAL_BACK_MS) })
     } catch (error) {
       stream.abort(error as Error)
     }

@@ -6,6 +6,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { outsideScopes } from './cancel-scope.ts'
 import type { Identity } from './identity.ts'
+import { loopTimeout } from './loop-timer.ts'
 import { deriveFrom, MAX_SECRETS } from './mesh-secrets.ts'
 import { offerKeys, takeOffer } from './offer.ts'
 import { throwIfWrongPeer } from './wrong-peer.ts'
@@ -129,7 +130,7 @@ async function receive(
   stream: MessageStream,
   options: SecureConnectionOptions,
 ): Promise<void> {
-  const signal = AbortSignal.any([AbortSignal.timeout(VISIT_TIMEOUT_MS), ...(options.signal ? [options.signal] : [])])
+  const signal = AbortSignal.any([loopTimeout(VISIT_TIMEOUT_MS), ...(options.signal ? [options.signal] : [])])
   const keys = door.keys().slice(0, MAX_DOOR_KEYS)
   const key = keys[await takeOffer(stream, keys.map(offerKeyOf), { signal })]!
   const { connection, remotePeer } = await doorNoise(key)(components).secureInbound(stream, {
@@ -141,7 +142,7 @@ async function receive(
   const question = (await frames.read({ signal })).subarray()
   await frames.write(await door.answer(question, remotePeer.toString(), key), { signal })
   // whoever throws here has the connection aborted: the visitor leaves once it has read the answer
-  await frames.read({ signal: AbortSignal.timeout(LEAVE_MS) }).catch(() => {})
+  await frames.read({ signal: loopTimeout(LEAVE_MS) }).catch(() => {})
 }
 
 async function ask(

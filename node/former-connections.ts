@@ -4,7 +4,7 @@ import { lpStream } from '@libp2p/utils'
 import { outsideScopes } from './cancel-scope.ts'
 import { describeError } from './errors.ts'
 import { areaLog } from './log.ts'
-import { withLoopTimeout } from './loop-timer.ts'
+import { loopTimeout, withLoopTimeout } from './loop-timer.ts'
 import { deriveFrom, MAX_SECRETS, type MeshSecrets } from './mesh-secrets.ts'
 
 /** How members show each other, over a connection that is up, which secrets they know. */
@@ -158,7 +158,7 @@ export class FormerConnections {
   }
 
   #signal(): AbortSignal {
-    return AbortSignal.any([AbortSignal.timeout(SHOW_WITHIN_MS), this.#closing.signal])
+    return AbortSignal.any([loopTimeout(SHOW_WITHIN_MS), this.#closing.signal])
   }
 }
 

@@ -7,6 +7,7 @@ import { firstToAnswer } from './dial-race.ts'
 import type { InnerParts } from './dialling.ts'
 import { describeError } from './errors.ts'
 import { areaLog } from './log.ts'
+import { loopTimeout } from './loop-timer.ts'
 import { ownInterfaces } from './own-interfaces.ts'
 import { isOfThisMachine, relayIn } from './relay.ts'
 import { MAX_SEEN_BYTES, readAddress, type SeenPort, SeenPorts } from './seen-from.ts'
@@ -53,7 +54,7 @@ export class HolePunching {
 
   /** Tries it with the other end of a relayed connection, which stays open for when the direct one breaks. */
   async begin(connection: Connection): Promise<void> {
-    const signal = AbortSignal.any([this.#closing, AbortSignal.timeout(PUNCH_MS)])
+    const signal = AbortSignal.any([this.#closing, loopTimeout(PUNCH_MS)])
     try {
       const stream = await connection.newStream(PUNCH_PROTOCOL, { signal, runOnLimitedConnection: true })
       await this.#punch(stream, connection, 'lead')
@@ -65,7 +66,7 @@ export class HolePunching {
   async #punch(stream: Stream, connection: Connection, role: 'lead' | 'follow'): Promise<void> {
     const frames = lpStream(stream, { maxDataLength: MAX_SEEN_BYTES })
     const peer = connection.remotePeer.toString()
-    const signal = AbortSignal.any([this.#closing, AbortSignal.timeout(PUNCH_MS)])
+    const signal = AbortSignal.any([this.#closing, loopTimeout(PUNCH_MS)])
     try {
       if (this.#peers.has(peer) || this.#peers.size >= MAX_PUNCHING) throw new Error('it is busy with others')
       const relay = relayIn(connection.remoteAddr.toString())

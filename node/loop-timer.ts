@@ -51,7 +51,18 @@ export class LoopTimer {
   }
 }
 
-/** Runs `work` with a signal that a {@link LoopTimer} aborts with a `TimeoutError`, as `AbortSignal.timeout` does. */
+/** `AbortSignal.timeout` on a {@link LoopTimer}. */
+export function loopTimeout(ms: number): AbortSignal {
+  const controller = new AbortController()
+  new LoopTimer(ms, () => controller.abort(timeoutError(ms))).unref()
+  return controller.signal
+}
+
+function timeoutError(ms: number): DOMException {
+  return new DOMException(`no answer within ${ms} ms`, 'TimeoutError')
+}
+
+/** Runs `work` with a signal like that of {@link loopTimeout}, and stops the timer when the work ends. */
 export async function withLoopTimeout<T>(
   ms: number,
   work: (signal: AbortSignal) => Promise<T>,
@@ -59,7 +70,7 @@ export async function withLoopTimeout<T>(
 ): Promise<T> {
   signal?.throwIfAborted()
   const controller = new AbortController()
-  const onTimeout = (): void => controller.abort(new DOMException(`no answer within ${ms} ms`, 'TimeoutError'))
+  const onTimeout = (): void => controller.abort(timeoutError(ms))
   const onAbort = (): void => controller.abort(signal?.reason)
   const timer = new LoopTimer(ms, onTimeout, keepWaiting).unref()
   signal?.addEventListener('abort', onAbort)

@@ -1,6 +1,7 @@
 import type { Host } from './host.ts'
 import { describeError } from './errors.ts'
 import { areaLog } from './log.ts'
+import { loopTimeout } from './loop-timer.ts'
 import { interfacesNow } from './own-interfaces.ts'
 import { leadsOutside } from './relay.ts'
 
@@ -90,7 +91,7 @@ export class RelayPlaces {
     const outside = addrs.find(leadsOutside) ?? addrs[0]
     if (outside === undefined) throw new Error('it has no address')
     const address = /\/p2p\/[^/]+$/.test(outside) ? outside : `${outside}/p2p/${peerId}`
-    const signal = AbortSignal.any([AbortSignal.timeout(ASK_MS), this.#closing.signal])
+    const signal = AbortSignal.any([loopTimeout(ASK_MS), this.#closing.signal])
     await this.#host.reach(peerId, addrs, signal)
     if (this.#unlessReached) {
       const interfaces = this.#interfaces

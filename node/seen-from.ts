@@ -4,6 +4,7 @@ import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { firstToAnswer } from './dial-race.ts'
 import type { InnerParts } from './dialling.ts'
+import { loopTimeout } from './loop-timer.ts'
 import { ipOf } from './own-interfaces.ts'
 import { SEEN_PROTOCOL } from './relay.ts'
 
@@ -28,7 +29,7 @@ export interface SeenPort {
 /** Lets members find out at this relay what their routers make of their addresses. */
 export async function tellSeen(node: Libp2p): Promise<void> {
   await node.handle(SEEN_PROTOCOL, (stream, { remoteAddr }) => {
-    const signal = AbortSignal.timeout(SEEN_MS)
+    const signal = loopTimeout(SEEN_MS)
     void lpStream(stream)
       .write(Buffer.from(remoteAddr.toString()), { signal })
       .then(async () => await stream.close({ signal }))
@@ -75,7 +76,7 @@ export class SeenPorts {
   }
 
   async #make(relay: string): Promise<SeenPort & { connection: Connection }> {
-    const signal = AbortSignal.any([this.#closing, AbortSignal.timeout(SEEN_MS)])
+    const signal = AbortSignal.any([this.#closing, loopTimeout(SEEN_MS)])
     const localAddress = relay.startsWith('/ip6/') ? '::' : '0.0.0.0'
     for (let tried = 1; ; tried++) {
       const localPort = randomInt(FIRST_PORT, LAST_PORT + 1)

@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
 import { outsideScopes } from './cancel-scope.ts'
 import { answers } from './deaf-connections.ts'
+import { loopTimeout } from './loop-timer.ts'
 import { hasPlace, isRelayed, SEEN_PROTOCOL } from './relay.ts'
 
 /** Milliseconds after which a second connection of a peer is looked at: whoever has just connected is about to call. */
@@ -129,7 +130,7 @@ function isLeft({ streams }: Connection): boolean {
 /** Tells the peer that nothing new is to go over a connection; false when nothing comes back. */
 async function markLeft(connection: Connection): Promise<boolean> {
   if (isLeft(connection)) return true
-  const signal = AbortSignal.timeout(ANSWER_MS)
+  const signal = loopTimeout(ANSWER_MS)
   // one that does not know the protocol uses the connection that it knew first
   await connection.newStream(SURPLUS_PROTOCOL, { signal }).catch(() => {})
   return !signal.aborted

@@ -1,5 +1,6 @@
 import { CancelScope, currentScope, untilCancelled } from '../node/cancel-scope.ts'
 import { ActorDied, type ActorRef, describeError } from '../node/errors.ts'
+import { LoopTimer } from '../node/loop-timer.ts'
 import { sleep } from '../node/scopes.ts'
 import { MAX_KEPT_NEWS } from '../discovery/recent-news.ts'
 import { builtinId } from '../rpc/builtins.ts'
@@ -144,11 +145,11 @@ class Following {
   async #past(): Promise<Followed[]> {
     if (this.#recalling === undefined) return []
     const late = Promise.withResolvers<void>()
-    const timer = setTimeout(late.resolve, this.#request.timeoutMs)
+    const timer = new LoopTimer(this.#request.timeoutMs, late.resolve)
     try {
       await untilCancelled(currentScope(), Promise.race([this.#allRecalled.promise, late.promise]))
     } finally {
-      clearTimeout(timer)
+      timer.stop()
     }
     this.#recalling = undefined
     // where none of the oldest answers, the gate's news will do

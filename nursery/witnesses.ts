@@ -2,6 +2,7 @@ import type { Discovery } from '../discovery/discovery.ts'
 import type { ActorEvent } from '../node/actor-events.ts'
 import { CancelScope, currentScope } from '../node/cancel-scope.ts'
 import { InvalidArgument } from '../node/errors.ts'
+import { LoopTimer } from '../node/loop-timer.ts'
 import { builtinId } from '../rpc/builtins.ts'
 import type { Rpc } from '../rpc/rpc.ts'
 import { isRef, readObserved } from './observed.ts'
@@ -25,10 +26,10 @@ export async function tellWitnesses(rpc: Rpc, discovery: Discovery, act: ActorEv
         ),
     )
   const late = Promise.withResolvers<void>()
-  const timer = setTimeout(late.resolve, WITNESS_MS)
+  const timer = new LoopTimer(WITNESS_MS, late.resolve)
   // the actor's own scope is about to be cancelled
   await CancelScope.beside(currentScope()).run(async () => await Promise.race([tell(), late.promise]))
-  clearTimeout(timer)
+  timer.stop()
 }
 
 /** What a root tells of its own end, and nothing else of it. @throws InvalidArgument when it is something else */

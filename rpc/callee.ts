@@ -3,6 +3,7 @@ import { type CancelScope, currentScope } from '../node/cancel-scope.ts'
 import { isEcho } from '../node/echoes.ts'
 import { type ActorRef, type Cancelled, InvalidArgument, LimitExceeded, NotExposed } from '../node/errors.ts'
 import { describeLookalike } from '../node/input/names.ts'
+import { LoopTimer } from '../node/loop-timer.ts'
 import type { RelayDesk } from './broadcast.ts'
 import { type Builtins, isBuiltin } from './builtins.ts'
 import { type AnyFunction, type ExposedFunction, exposedAs, exposedNamespace, type FunctionKind } from './exposed.ts'
@@ -166,9 +167,9 @@ export class Callee {
     for (const lane of all) lane.close()
     this.#arrivals.close()
     const late = Promise.withResolvers<void>()
-    const timer = setTimeout(late.resolve, readMs)
+    const timer = new LoopTimer(readMs, late.resolve)
     await Promise.race([read, late.promise])
-    clearTimeout(timer)
+    timer.stop()
   }
 
   /** Connections that died unnoticed leave lanes behind, so it is the oldest that gives way. */

@@ -1,4 +1,5 @@
 import type { CallingHost } from '../node/host.ts'
+import { loopTimeout } from '../node/loop-timer.ts'
 import { LANE_PROTOCOL } from './protocol.ts'
 import type { WireOwners } from './wire-owners.ts'
 import { libp2pWire, type Wire } from './wire.ts'
@@ -49,7 +50,7 @@ export class WiresAhead {
   }
 
   async #open(id: string): Promise<Wire | undefined> {
-    const signal = AbortSignal.timeout(AHEAD_MS)
+    const signal = loopTimeout(AHEAD_MS)
     try {
       const connection = await this.#host.reach(id, [], signal)
       return libp2pWire(await connection.newStream(LANE_PROTOCOL, { signal }), this.#owners.of(id))

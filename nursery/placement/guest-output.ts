@@ -1,4 +1,5 @@
 import type { Readable } from 'node:stream'
+import { LoopTimer } from '../../node/loop-timer.ts'
 import { OUTPUT_REST_MS } from '../actor-output.ts'
 import { MAX_OUTPUT_PIECE } from './spawn-protocol.ts'
 
@@ -40,9 +41,9 @@ export class GuestOutput {
   /** Resolves when all of it was read, within a bound. */
   async rest(): Promise<void> {
     const late = Promise.withResolvers<void>()
-    const timer = setTimeout(late.resolve, OUTPUT_REST_MS)
+    const timer = new LoopTimer(OUTPUT_REST_MS, late.resolve)
     await Promise.race([this.#ended, late.promise])
-    clearTimeout(timer)
+    timer.stop()
     for (const source of this.#sources) source.destroy()
   }
 

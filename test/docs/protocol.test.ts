@@ -84,6 +84,7 @@ import * as retry from '../../rpc/retry.ts'
 import * as servedLane from '../../rpc/served-lane.ts'
 import * as builtins from '../../rpc/builtins.ts'
 import * as caller from '../../rpc/caller.ts'
+import * as callQueue from '../../rpc/call-queue.ts'
 import * as callee from '../../rpc/callee.ts'
 import * as callsInFlight from '../../rpc/calls-in-flight.ts'
 import * as misconduct from '../../rpc/misconduct.ts'
@@ -173,6 +174,7 @@ const limits: Record<string, unknown> = {
   ...frameReader,
   ...frameStream,
   ...lane,
+  ...callQueue,
   ...callee,
   ...callsInFlight,
   ...pendingCall,

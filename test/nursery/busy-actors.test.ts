@@ -14,6 +14,7 @@ import {
   blockWhileOwning,
   busy,
   callByName,
+  cancelByName,
   count,
   lookUp,
   measure,
@@ -55,6 +56,14 @@ const scenarios: Record<string, (start: Start) => Promise<void>> = {
     const { result } = await startBlocked(start, 'solver')
     expect(await Promise.race([visitor.run(lookUp, 'solver'), result])).toBe('solver')
     expect(await Promise.all([visitor.run(callByName, 'solver'), result])).toEqual([4, 'done'])
+  },
+  'a sibling that never connected can still end a blocked child': async (start) => {
+    const [sibling, stuck] = [await start('sibling'), await start('stuck')]
+    const marker = join(directory.path, 'stuck')
+    const outcome = stuck.run(block, 600_000, marker).catch((error: unknown) => error)
+    await eventually('it blocks', () => existsSync(marker))
+    await expect(sibling.run(cancelByName, 'stuck')).rejects.toThrow('did not acknowledge its cancel')
+    expect(await outcome).toMatchObject({ code: 'ACTOR_DIED' })
   },
   'the command calls a blocked child': async (start) => {
     const { result } = await startBlocked(start, 'asked')

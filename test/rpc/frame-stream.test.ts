@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { LimitExceeded, ProtocolError } from '../../node/errors.ts'
 import { MAX_FRAME_BYTES } from '../../rpc/frame-reader.ts'
 import { FrameStream, MAX_QUEUED_BYTES } from '../../rpc/frame-stream.ts'
+import { FrameWriter } from '../../rpc/frame-writer.ts'
 import { eventually } from '../support/eventually.ts'
 import { framed, unframed, withLength } from './fixtures/frames.ts'
 import { RecordingWire } from './fixtures/recording-wire.ts'
@@ -320,4 +321,13 @@ test('a frame that comes byte by byte costs the memory of its bytes, not of what
   })
   wire.onData?.(bytes.subarray(-1))
   expect(frames).toEqual([new Uint8Array(100_000).fill(7)])
+})
+
+test('the memory of a frame that was refused as too large is not kept', () => {
+  const writer = new FrameWriter(MAX_FRAME_BYTES)
+  writer.open()
+  writer.value(new Uint8Array(500_000))
+  expect(() => writer.close(1_000)).toThrow(LimitExceeded)
+  writer.take()
+  expect(writer.waiting.buffer.byteLength).toBeLessThan(500_000)
 })
