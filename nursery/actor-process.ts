@@ -262,7 +262,8 @@ export class ActorProcess implements Describable, Observable {
         const { origin, cause } = decodeFailure(message.failure)
         const where = message.module === undefined ? '' : `${message.module}: `
         log.debug(`boot of ${origin.name} failed`, cause)
-        this.#failBoot(`${where}${describeError(cause)}${compilerAdvice(message.module, cause)}`, {
+        const advice = compilerAdvice(message.module, cause, this.startMethod === 'thread')
+        this.#failBoot(`${where}${describeError(cause)}${advice}`, {
           cause,
           module: message.module,
         })
