@@ -1,9 +1,12 @@
 import { randomBytes } from 'node:crypto'
+import { createSocket, type Socket } from 'node:dgram'
+import { isIPv4 } from 'node:net'
 import type { MulticastDNS, ResponsePacket } from 'multicast-dns'
 import { describeError } from '../node/errors.ts'
 import type { Host } from '../node/host.ts'
 import { areaLog } from '../node/log.ts'
 import type { MeshSecrets } from '../node/mesh-secrets.ts'
+import { ownInterfaces } from '../node/own-interfaces.ts'
 import { leadsOutside } from '../node/relay.ts'
 import type { Discovery } from './discovery.ts'
 import { openAnnouncement, sealAnnouncement, type LanAnnouncement } from './lan-announcement.ts'
@@ -33,14 +36,17 @@ export interface LanWatchOptions {
 export class LanWatch {
   readonly #options: LanWatchOptions
   readonly #mdns: MulticastDNS
+  readonly #socket: Socket
   readonly #closing = new AbortController()
   readonly #log = areaLog('discovery')
   readonly #closed = Promise.withResolvers<void>()
   #timer: NodeJS.Timeout | undefined
+  #sending = Promise.resolve()
   #second = 0
   #reads = 0
 
-  private constructor(options: LanWatchOptions, mdns: MulticastDNS) {
+  private constructor(options: LanWatchOptions, mdns: MulticastDNS, socket: Socket) {
+    this.#socket = socket
     this.#options = options
     this.#mdns = mdns
     this.#mdns.on('response', (packet) => this.#hear(packet))
@@ -55,7 +61,9 @@ export class LanWatch {
   static async open(options: LanWatchOptions): Promise<LanWatch> {
     // few look around, and whatever is imported at the top is loaded by every actor
     const { default: multicastDns } = await import('multicast-dns')
-    return new LanWatch(options, multicastDns(options.port === undefined ? {} : { port: options.port }))
+    const socket = createSocket({ type: 'udp4', reuseAddr: true })
+    const mdns = multicastDns({ socket, ...(options.port === undefined ? {} : { port: options.port }) })
+    return new LanWatch(options, mdns, socket)
   }
 
   /** Tells the local network anew where this root is. */
@@ -75,6 +83,15 @@ export class LanWatch {
     if (this.#closing.signal.aborted) return
     this.#timer = setTimeout(() => this.#announce(), LAN_ANNOUNCE_MS * (0.5 + Math.random()))
     this.#timer.unref()
+    // A multicast packet leaves by one interface, which is a setting of the socket: so they take turns.
+    for (const ip of multicastInterfaces())
+      this.#sending = this.#sending
+        .then(async () => await this.#announceOn(ip))
+        .catch((error: unknown) => this.#log.debug(`multicast DNS on ${ip}: ${describeError(error)}`))
+  }
+
+  async #announceOn(ip: string): Promise<void> {
+    if (this.#closing.signal.aborted) return
     const { discovery, host, secrets } = this.#options
     const addrs = discovery.self.addresses.filter(leadsOutside)
     if (addrs.length === 0) return
@@ -82,7 +99,10 @@ export class LanWatch {
     const name = `${randomBytes(NAME_BYTES).toString('hex')}.${SERVICE}`
     const data: Buffer[] = []
     for (let at = 0; at < sealed.length; at += TXT_BYTES) data.push(sealed.subarray(at, at + TXT_BYTES))
-    this.#mdns.respond([{ name, type: 'TXT', ttl: 0, data }])
+    this.#socket.setMulticastInterface(ip)
+    await new Promise<void>((resolve, reject) => {
+      this.#mdns.respond([{ name, type: 'TXT', ttl: 0, data }], (error) => (error ? reject(error) : resolve()))
+    })
   }
 
   #hear({ answers = [] }: ResponsePacket): void {
@@ -119,4 +139,11 @@ export class LanWatch {
     }
     if (!this.#closing.signal.aborted) discovery.hint([{ peerId, addrs, eager: true }])
   }
+}
+
+/** One IPv4 address of each network interface; loopback if there is no other. */
+function multicastInterfaces(): string[] {
+  const byName = new Map<string, string>()
+  for (const [ip, name] of ownInterfaces()) if (isIPv4(ip) && !ip.startsWith('127.')) byName.set(name, ip)
+  return byName.size === 0 ? ['127.0.0.1'] : [...byName.values()]
 }

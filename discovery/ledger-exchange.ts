@@ -15,7 +15,7 @@ import {
   summaryOf,
   unpackNews,
 } from './ledger-messages.ts'
-import { compareRotations } from './rotation.ts'
+import { compareRotations, FutureRotation } from './rotation.ts'
 
 /** What two roots compare their ledgers by. */
 export const LEDGER_PROTOCOL = '/greenroom/ledger/1'
@@ -44,6 +44,7 @@ export class LedgerExchange {
   readonly #listener: LedgerListener
   readonly #closing = new AbortController()
   #answering = 0
+  #warnedOfClock = false
 
   constructor(host: Host, ledger: Ledger, secrets: MeshSecrets, listener: LedgerListener) {
     this.#host = host
@@ -119,6 +120,10 @@ export class LedgerExchange {
       await talk(frames, { id: peer, hasNewest: this.#secrets.hasNewest(peer) })
       await stream.close({ signal })
     } catch (error) {
+      if (error instanceof FutureRotation && !this.#warnedOfClock) {
+        this.#warnedOfClock = true
+        areaLog('discovery').warn(error.message)
+      }
       stream.abort(error as Error)
       throw error
     }

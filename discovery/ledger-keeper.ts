@@ -16,7 +16,7 @@ import type { MeshFiles } from './mesh-files.ts'
 import type { Observation } from './observation.ts'
 import { proves } from './proof.ts'
 import type { ActorRecord } from './record.ts'
-import type { Rotation } from './rotation.ts'
+import { FutureRotation, type Rotation } from './rotation.ts'
 
 /** Comparisons that one root begins at the same time, when there is news. */
 export const MAX_TELLING = 16
@@ -278,7 +278,7 @@ export class LedgerKeeper {
 
   /** Somebody of the mesh has another secret: perhaps this one was away when it changed. */
   async #renew(peer: string, addrs: readonly string[]): Promise<void> {
-    if (this.#renewing || Date.now() < this.#renewAt || this.#closing.signal.aborted) return
+    if (this.#renewing || performance.now() < this.#renewAt || this.#closing.signal.aborted) return
     this.#renewing = true
     try {
       const { identity } = this.#options
@@ -299,7 +299,7 @@ export class LedgerKeeper {
     } catch (error) {
       if (this.#closing.signal.aborted) return
       this.#log[this.#levelOf(error)](`the newest secret of the mesh was not to be had: ${describeError(error)}`)
-      this.#renewAt = Date.now() + this.#renewPause * (0.5 + Math.random())
+      this.#renewAt = performance.now() + this.#renewPause * (0.5 + Math.random())
       this.#renewPause = Math.min(2 * this.#renewPause, MAX_RENEW_PAUSE_MS)
     } finally {
       this.#renewing = false
@@ -309,7 +309,7 @@ export class LedgerKeeper {
   /** A shut door says the same each time, and is that of another mesh, or of a root that ends, where others are connected. */
   #levelOf(error: unknown): 'warn' | 'debug' {
     const code = error instanceof GreenroomError ? error.code : undefined
-    if (code === 'RENEWAL_REFUSED') return 'warn'
+    if (code === 'RENEWAL_REFUSED' || error instanceof FutureRotation) return 'warn'
     if (code !== 'DOORS_SHUT' || this.#foundShut || this.#neighbours().length > 0) return 'debug'
     this.#foundShut = true
     return 'warn'

@@ -16,8 +16,8 @@ export const MIN_OVERLAP_MS = 1_000
 export const MAX_OVERLAP_MS = 3_600_000
 /** Former secrets that a rotation names. */
 export const MAX_ANCESTORS = 4
-/** Milliseconds by which the clock of whoever rotates may be ahead. */
-const MAX_SKEW_MS = 600_000
+/** Milliseconds by which a rotation may be dated ahead of our clock: more than any wrong time zone. */
+const MAX_SKEW_MS = 48 * 3_600_000
 const DOMAIN = 'greenroom/rotation'
 const LAYOUT = 1
 const SECRET_BYTES = 32
@@ -45,6 +45,16 @@ export interface SignedRotation {
   readonly signature: Uint8Array
   /** Shows that whoever made it knew the secret before it: HMAC-SHA256. */
   readonly mac: Uint8Array
+}
+
+/** A rotation is refused because of its date. Unlike other bad rotations, the user can put this right. */
+export class FutureRotation extends GreenroomError {
+  constructor(aheadMs: number) {
+    super(
+      'BAD_ROTATION',
+      `a change of the mesh secret is dated ${Math.round(aheadMs / 3_600_000)} hours ahead of this machine, which will lose access to the mesh without it: correct the clocks of this machine and of the one that made the change`,
+    )
+  }
 }
 
 /** Tells one secret from another, and nothing about it. */
@@ -81,7 +91,7 @@ export function openRotation(
   if (domain !== DOMAIN || layout !== LAYOUT || of !== mesh) throw bad('it is not of this mesh and version')
   if (!isCount(epoch) || epoch < 1 || !isCount(at) || !isCount(overlapMs) || overlapMs > MAX_OVERLAP_MS)
     throw bad('a number makes no sense')
-  if (at > now + MAX_SKEW_MS) throw bad('it is of a time to come: look at the clocks')
+  if (at > now + MAX_SKEW_MS) throw new FutureRotation(at - now)
   if (typeof id !== 'string' || typeof name !== 'string' || name.length > 256)
     throw bad('it does not say by whom it is')
   if (!(secret instanceof Uint8Array) || secret.byteLength !== SECRET_BYTES) throw bad('it has no secret')

@@ -19,6 +19,7 @@ import { listenAt } from './listen-at.ts'
 import type { Liveness } from './liveness.ts'
 import { MeshSecrets } from './mesh-secrets.ts'
 import { type Services, servicesOf } from './node-services.ts'
+import type { PortMapper } from './port-mapper.ts'
 import { stopNode } from './stop-node.ts'
 import { type StreamHandler, StreamHandlers } from './stream-handlers.ts'
 import { bestOf, SurplusConnections } from './surplus-connections.ts'
@@ -125,11 +126,15 @@ export async function startHost(given: HostOptions): Promise<Host> {
     }
     const host = wrap(node, secret, barred, floods, dialling)
     if (gossip !== undefined) introductions?.follow(host.surplus, gossip)
+    const mapper = await startPortMapper(options, parts)
+    // Announced addresses replace all others.
+    const mapped = (): string[] =>
+      mapper === undefined || options.announce?.length ? [] : mapper.addresses.map((one) => `${one}/p2p/${host.peerId}`)
     let dialledBack: DialledBack | undefined
     let near: { readonly addresses: readonly string[]; readonly until: number } = { addresses: [], until: 0 }
     return {
       ...host,
-      addresses: () => toldAddresses(node, parts.addressManager, dialledBack?.found),
+      addresses: () => toldAddresses(node, parts.addressManager, [...mapped(), ...(dialledBack?.found ?? [])]),
       nearby: () => {
         const now = performance.now()
         if (now >= near.until) near = { addresses: nearbyAddresses(node, parts), until: now + NEARBY_MS }
@@ -138,7 +143,7 @@ export async function startHost(given: HostOptions): Promise<Host> {
       stop: async () => {
         direct.close()
         closing.abort(new Error('the actor ends'))
-        await host.stop()
+        await Promise.all([mapper?.close(), host.stop()])
       },
       gossip,
       isReachedBy: async (relay, signal) =>
@@ -177,6 +182,16 @@ export async function startCallingHost(options: Pick<HostOptions, 'identity' | '
   const node = await outsideScopes(async () => await startNode({ ...options, secret }, [], barred, floods, {}))
   const { parts } = node.services as unknown as Pick<Services, 'parts'>
   return wrap(node, secret, barred, floods, new Dialling(node, barred, parts))
+}
+
+async function startPortMapper(
+  { portMapping = false, announce = [] }: HostOptions,
+  { transportManager }: Services['parts'],
+): Promise<PortMapper | undefined> {
+  if (portMapping === false) return undefined
+  const { PortMapper } = await import('./port-mapper.ts')
+  const listening = (): string[] => transportManager.getListeners().flatMap((one) => one.getAddrs().map(String))
+  return outsideScopes(() => new PortMapper({ routers: portMapping, listening, announce }))
 }
 
 function secretsOf({ secret }: Pick<HostOptions, 'secret'>): MeshSecrets {

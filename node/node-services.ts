@@ -12,18 +12,12 @@ export interface Services {
 }
 
 /** What the options ask for. */
-export async function servicesOf({ relays, portMapping = false, gossips = true }: HostOptions): Promise<ServiceMakers> {
+export async function servicesOf({ relays, gossips = true }: HostOptions): Promise<ServiceMakers> {
   return {
-    ...(portMapping === false ? {} : { portMapping: await portMappingBy(portMapping) }),
     ...(relays === undefined || relays === false
       ? {}
       : { relay: (await import('./libp2p-internals/circuit-relay.ts')).relayService() }),
     // Few actors do, and each start would load it.
     ...(gossips ? (await import('./gossip-services.ts')).gossipServices() : {}),
   } as ServiceMakers
-}
-
-async function portMappingBy(routers: true | readonly string[]): Promise<unknown> {
-  const { portMapping } = await import('./port-mapping.ts')
-  return await portMapping(routers === true ? undefined : routers)
 }

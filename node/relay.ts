@@ -49,6 +49,14 @@ export function relayIn(address: string): string | undefined {
   return isRelayed(address) ? address.split(CIRCUIT)[0] : undefined
 }
 
+/** The relays that some listen addresses lead through. */
+export function relaysIn(addresses: readonly string[]): { peerId: string; addrs: string[] }[] {
+  return addresses.flatMap((address) => {
+    const [relay, peerId] = /^.+\/p2p\/([^/]+)$/.exec(relayIn(address) ?? '') ?? []
+    return relay === undefined || peerId === undefined ? [] : [{ peerId, addrs: [relay] }]
+  })
+}
+
 /** Whether a connection comes from the machine that this actor runs on. */
 export function isOfThisMachine(address: string, own: ReadonlyMap<string, string>): boolean {
   return !isRelayed(address) && (!leadsOutside(address) || own.has(ipOf(address) ?? ''))

@@ -13,7 +13,7 @@ import { EXIT_HANDLERS_MS, ExitHandlers } from '../node/exit-handlers.ts'
 import { type Host, startHost } from '../node/host.ts'
 import { areaLog, nameLogs } from '../node/log.ts'
 import { ProcessMeter } from '../node/process-meter.ts'
-import { outerRelay, relayAddress } from '../node/relay.ts'
+import { outerRelay, relayAddress, relaysIn } from '../node/relay.ts'
 import type { RelayPlaces } from '../node/relay-places.ts'
 import { isTrace, tracing } from '../node/tracing.ts'
 import type { Target } from '../rpc/target.ts'
@@ -220,7 +220,7 @@ async function boot(options: RuntimeOptions): Promise<ActorRuntime> {
       stops.push(() => watch.close())
       await atMost(profiles[options.profile].joinWait, watch.first)
     }
-    const through = options.through ?? []
+    const through = [...(options.through ?? []), ...relaysIn(typeof listen === 'object' ? listen : [])]
     let places: RelayPlaces | undefined
     if (through.length > 0) {
       const { RelayPlaces } = await import('../node/relay-places.ts')
@@ -233,10 +233,6 @@ async function boot(options: RuntimeOptions): Promise<ActorRuntime> {
     }
     if (options.root !== undefined)
       stops.push(followRootRelay(host, discovery, options.root, (options.warm ?? { relay }).relay))
-    if (portMapping !== undefined && portMapping !== false) {
-      const { watchPortMapping } = await import('../node/port-mapping.ts')
-      stops.push(watchPortMapping(host))
-    }
     let lan: LanWatch | undefined
     if (options.mdns === true) {
       const { LanWatch } = await import('../discovery/lan-watch.ts')

@@ -139,7 +139,7 @@ export class Caller {
     const why = reason ?? `${this.self.name} cancelled ${target.name}`
     const late = Promise.withResolvers<never>()
     const giveUp = async ({ name, id }: ActorRef, ms: number): Promise<void> => {
-      this.#cancelledHere.add(id)
+      this.#noteCancel(id)
       await this.onUnheardCancel?.({ name, id }, why)
       target.comeback?.willEnd(id)
       late.reject(new ActorTooSlow({ name, id }, ms))
@@ -149,13 +149,19 @@ export class Caller {
     const opening = new LoopTimer(CANCEL_OPENING_MS, () => void giveUp(target, CANCEL_OPENING_MS), isAway)
     const lane = await Promise.race([this.#openLaneTo(target, scope), late.promise]).finally(() => opening.stop())
     const { name, id } = target
-    this.#cancelledHere.add(id)
+    this.#noteCancel(id)
     const { outcome } = cancelActor(lane, new Cancelled(this.self.name, why))
     // Whoever has asked may wait no more by then: the actor has to end all the same.
     const timer = new LoopTimer(ackMs, () => void giveUp({ name, id }, ackMs))
     const acknowledged = Promise.race([outcome, late.promise]).finally(() => timer.stop())
     await untilCancelled(scope, acknowledged)
     target.comeback?.willEnd(id)
+  }
+
+  /** A child is forgotten after its exit. The exit of any other actor is not seen here. */
+  #noteCancel(id: string): void {
+    this.#cancelledHere.add(id)
+    this.#obituaries.unlessExpected(id, () => this.#cancelledHere.delete(id))
   }
 
   /** Whether a child of this process was asked to end through a portal of this process. */

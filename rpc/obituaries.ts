@@ -26,6 +26,13 @@ export class Obituaries {
     })
   }
 
+  /** Calls `onForget` after a while, unless the actor has turned out to be a child, which may still be starting. */
+  unlessExpected(id: string, onForget: () => void): void {
+    setTimeout(() => {
+      if (!this.#deaths.has(id)) onForget()
+    }, OBITUARY_MS).unref()
+  }
+
   /** Whether its end was seen here, and how it died unless that was asked for. */
   endOf(id: string): { readonly death: ActorDied | undefined } | undefined {
     return this.#ended.has(id) ? { death: this.#ended.get(id) } : undefined

@@ -20,7 +20,9 @@ const COMMAND_PACKAGES = /[\\/]node_modules[\\/]commander[\\/]/
 const OF_TELEMETRY = [/^@opentelemetry\//, '@libp2p/prometheus-metrics', 'prom-client']
 
 /** What reaches, or finds, other hosts in networks that let nobody in. */
-const OF_NETWORKS = ['@libp2p/circuit-relay-v2', '@libp2p/upnp-nat', 'multicast-dns']
+const OF_NETWORKS = ['@libp2p/circuit-relay-v2', '@achingbrain/nat-port-mapper', 'multicast-dns']
+/** Modules that import those packages. In the library's chunk they would make every actor load them. */
+const USES_NETWORKS = /[\\/]node[\\/](port-mapper|libp2p-internals[\\/]circuit-relay)\.[jt]s$/
 
 /** What `greenroom watch` draws with: many files, which nobody else loads. */
 const OF_WATCH = [/^react(\/|$)/, 'ink']
@@ -71,7 +73,11 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
           {
             name: 'library',
             test: (id) =>
-              !ofCommand(id) && id !== child && !OF_GOSSIP.test(id) && !apart.some((folder) => id.startsWith(folder)),
+              !ofCommand(id) &&
+              id !== child &&
+              !OF_GOSSIP.test(id) &&
+              !USES_NETWORKS.test(id) &&
+              !apart.some((folder) => id.startsWith(folder)),
           },
         ],
       },

@@ -11,6 +11,6 @@ export function warnMissing(field: string, consequence: string): void {
   if (reported.has(field)) return
   reported.add(field)
   areaLog('node').warn(
-    `${consequence}: '${field}' is missing or has changed in the installed libp2p. Install the libp2p versions that greenroom's package.json names, and remove any overrides of them`,
+    `${consequence}: '${field}' is missing or has changed in the installed libp2p. Update greenroom, or install the libp2p versions that its package.json names`,
   )
 }

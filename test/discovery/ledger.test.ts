@@ -232,7 +232,8 @@ describe('a change of the secret', () => {
   test('is read as it was signed, and not from a time to come', () => {
     const { bytes, signature, mac, rotation } = rotate(fresh(), ada, [ada])
     expect(openRotation(bytes, signature, mac, mesh, now).rotation).toEqual(rotation)
-    expect(() => openRotation(bytes, signature, mac, mesh, now - 3_600_000)).toThrow('clocks')
+    expect(openRotation(bytes, signature, mac, mesh, now - 26 * 3_600_000).rotation).toEqual(rotation)
+    expect(() => openRotation(bytes, signature, mac, mesh, now - 49 * 3_600_000)).toThrow('clocks')
     expect(() => openRotation(bytes, signature, mac, 'other', now)).toThrow('not of this mesh')
     expect(() => openRotation(bytes, new Uint8Array(64), mac, mesh, now)).toThrow('not signed')
   })

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -57,6 +58,22 @@ describe.skipIf(reason !== undefined)(`a local network${reason === undefined ? '
     expect(new Set(said.map(({ length }) => length)).size).toBe(1)
     expect(new Set(said.map((bytes) => bytes.toString('hex', 12, 50))).size).toBe(said.length)
     for (const member of [stranger, b, a]) await member.leave()
+  }, 90_000)
+
+  test('lets roots find each other when their default route leads elsewhere', async () => {
+    using network = makeNetwork(2, 'switched')
+    const secret = randomBytes(32)
+    const members = []
+    for (const host of network.hosts) {
+      network.addInterface(host, 'uplink', `198.19.${host.number}.2`)
+      const [program = '', ...args] = host.command
+      execFileSync(program, [...args, 'ip', 'route', 'replace', 'default', 'dev', 'uplink'])
+      const runtimeDir = join(runtime.path, `host${host.number}`)
+      shareSecret('hosts', [runtimeDir], secret)
+      members.push(await startMember({ name: `root${host.number}`, host, runtimeDir, also: { mdns: true } }))
+    }
+    await expectAgreement(members, ['root1', 'root2'], 15_000)
+    for (const member of members) await member.leave()
   }, 90_000)
 
   test('hears nothing of a root that was not told to speak there', async () => {
