@@ -51,6 +51,10 @@ function showCharacter(character: string): string {
 function advice(before: string, after: string): string[] {
   const text = (before + after).trim()
   if (/^['‘’“”„]/.test(after)) return ['JSON takes straight double quotes']
+  if (/^\/[/*]/.test(after)) return ['JSON has no comments']
+  if (after.startsWith('```')) return ['remove the Markdown fence']
+  if (/^(NaN|Infinity|undefined|None|True|False)\b/.test(after))
+    return ['the only words of JSON are true, false and null']
   if (!/^["[{]/.test(text)) return [`a text is given with its quotes, as in '${JSON.stringify(text.slice(0, 60))}'`]
   if (before.trimEnd().endsWith(',') && /^[\]}]/.test(after)) return ['remove the comma before it']
   if (before.endsWith('\\')) return ['write a backslash as \\\\']

@@ -41,6 +41,8 @@ describe('JSON arguments', () => {
     ['"C:\\Users"', /column 5.*backslash/s],
     ['[1,\u00A02]', /unexpected U\+00A0/],
     ['{"a": [null, -1.5e3, "\\u00e9"\n', /unexpected end at line 1, column 30/],
+    ['// note\n{}', /no comments/],
+    ['[NaN]', /true, false and null/],
     ['{} {}', /column 4/],
     ['nobody', /as in '"nobody"'/],
     [' ', /it is empty/],
