@@ -40,7 +40,9 @@ export function encode(value: unknown): Uint8Array {
 function pack(value: unknown, mode?: number): Buffer {
   encoding = true
   try {
-    return packr.pack(value, mode)
+    const bytes = packr.pack(value, mode)
+    if (bytes.buffer.byteLength > MAX_KEPT_BYTES) packr.useBuffer(Buffer.allocUnsafeSlow(FIRST_KEPT_BYTES))
+    return bytes
   } finally {
     encoding = false
   }
@@ -56,7 +58,6 @@ export function encodeInPlace(value: unknown): Encoded {
   // Typed for callers that know nothing of the modes: with them it gives its whole buffer, with `start` and `end` set.
   const whole = pack(value, REUSE_BUFFER_MODE | RESET_BUFFER_MODE) as Buffer & { start: number; end: number }
   const { start, end } = whole
-  if (whole.byteLength > MAX_KEPT_BYTES) packr.useBuffer(Buffer.allocUnsafeSlow(FIRST_KEPT_BYTES))
   return { bytes: whole, start, end }
 }
 
