@@ -5,6 +5,7 @@ import type { MulticastDNS, ResponsePacket } from 'multicast-dns'
 import { describeError } from '../node/errors.ts'
 import type { Host } from '../node/host.ts'
 import { areaLog } from '../node/log.ts'
+import { loopTimeout } from '../node/loop-timer.ts'
 import type { MeshSecrets } from '../node/mesh-secrets.ts'
 import { ownInterfaces } from '../node/own-interfaces.ts'
 import { leadsOutside } from '../node/relay.ts'
@@ -132,7 +133,7 @@ export class LanWatch {
     if (peerId === host.peerId || links.has(peerId)) return
     // a root that is known is dialled where it was; now it may be elsewhere
     if (registry.get(peerId) !== undefined && !host.isConnected(peerId)) {
-      const signal = AbortSignal.any([AbortSignal.timeout(profile.dialTimeout), this.#closing.signal])
+      const signal = AbortSignal.any([loopTimeout(profile.dialTimeout), this.#closing.signal])
       await host.connect(peerId, addrs, signal).catch((error: unknown) => {
         this.#log.debug(`a root of the local network was not reached: ${describeError(error)}`)
       })

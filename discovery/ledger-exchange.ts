@@ -3,6 +3,7 @@ import { lpStream } from '@libp2p/utils'
 import { describeError, GreenroomError } from '../node/errors.ts'
 import type { Host } from '../node/host.ts'
 import { areaLog } from '../node/log.ts'
+import { loopTimeout } from '../node/loop-timer.ts'
 import type { MeshSecrets } from '../node/mesh-secrets.ts'
 import { decode, encode } from '../rpc/codec.ts'
 import type { Ledger, Teller } from './ledger.ts'
@@ -150,6 +151,6 @@ export class LedgerExchange {
   }
 
   #signal(): AbortSignal {
-    return AbortSignal.any([AbortSignal.timeout(EXCHANGE_TIMEOUT_MS), this.#closing.signal])
+    return AbortSignal.any([loopTimeout(EXCHANGE_TIMEOUT_MS), this.#closing.signal])
   }
 }

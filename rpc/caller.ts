@@ -190,7 +190,7 @@ export class Caller {
   async roundTrips(peers: readonly ActorRef[], withinMs: number): Promise<Map<string, number>> {
     const found = new Map<string, number>()
     const late = Promise.withResolvers<void>()
-    const timer = setTimeout(late.resolve, withinMs)
+    const timer = new LoopTimer(withinMs, late.resolve)
     const scope = currentScope()
     const pings = peers.slice(0, MAX_PINGED).map(async ({ name, id }) => {
       const lane = await this.laneTo({ name, id, addresses: [] }, scope)
@@ -201,7 +201,7 @@ export class Caller {
       found.set(id, performance.now() - sent)
     })
     await Promise.race([Promise.allSettled(pings), late.promise])
-    clearTimeout(timer)
+    timer.stop()
     late.resolve()
     return new Map(found)
   }

@@ -9,6 +9,7 @@ import { type Connection, type Listener, type PeerId, serviceDependencies, type 
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { RelayListener } from '../relay-listener.ts'
 import { isRelayed, MAX_RELAYED_ACTORS, MAX_RELAYED_CONNECTIONS, relayIn } from '../relay.ts'
+import { withSingleReader } from './hop-streams.ts'
 import { tieReservationsToConnections } from './relay-server.ts'
 import { reservationStoreOf } from './reservation-store.ts'
 
@@ -32,7 +33,7 @@ export function relayService(): (components: ServerComponents) => CircuitRelaySe
   })
   return (components) => {
     const direct = withDirectOnly(withoutSockets(components))
-    const server = make(direct)
+    const server = make(withSingleReader(direct))
     tieReservationsToConnections(server, direct)
     return server
   }

@@ -1,4 +1,6 @@
 import { randomBytes } from 'node:crypto'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import { type Host, startHost } from '../../node/host.ts'
 import { openIdentity } from '../../node/identity.ts'
@@ -41,6 +43,31 @@ describe('a root that relays', () => {
     for (let i = 0; i < pieces; i++) if (!stream.send(new Uint8Array(64 * 1024))) await within('room', stream.onDrain())
     await stream.close()
     expect(await within('all of it', received.promise)).toEqual({ bytes: pieces * 64 * 1024, peer: caller.peerId })
+  })
+
+  test('does not keep the bytes that it has passed on', async () => {
+    setFlagsFromString('--expose-gc')
+    const collect = runInNewContext('gc') as () => void
+    const held = (): number => {
+      collect()
+      collect()
+      return process.memoryUsage().arrayBuffers
+    }
+    await using root = await host({ relays: true })
+    const relay = relayAddress(root.addresses())!
+    await using child = await host({ relay, listen: [], gossips: false })
+    await using caller = await host()
+    let received = 0
+    await child.handle(PROTOCOL, (inbound) =>
+      inbound.addEventListener('message', ({ data }) => void (received += data.byteLength)),
+    )
+    const stream = await (await caller.connect(child.peerId, [relayedBy(relay)])).newStream(PROTOCOL)
+    const before = held()
+    for (let sent = 1; sent <= 20; sent++) {
+      stream.send(new Uint8Array(1e6))
+      await eventually('it has arrived', () => received === sent * 1e6)
+    }
+    expect(held() - before).toBeLessThan(received / 4)
   })
 
   test('is no way to whoever does not listen there', async () => {
