@@ -39,6 +39,7 @@ export class RelayPlaces {
   #timer: NodeJS.Timeout | undefined
   #pause = RELAY_RETRY_MS
   #asking = false
+  #warned = false
 
   /** @param unlessReached whether a place is kept at those alone that cannot connect to this actor; default at any */
   constructor(host: RelayedHost, relays: readonly Relay[], unlessReached = false) {
@@ -77,9 +78,12 @@ export class RelayPlaces {
       if (this.#isSettled(relay.peerId)) continue
       try {
         await this.#settle(relay)
-        if (this.#isSettled(relay.peerId)) this.#pause = RELAY_RETRY_MS
+        if (!this.#isSettled(relay.peerId)) continue
+        this.#pause = RELAY_RETRY_MS
+        this.#warned = false
       } catch (error) {
         this.#log.info(`${relay.peerId.slice(-8)} relays for this actor no connections: ${describeError(error)}`)
+        this.#warnIfUnreachable(error)
       }
     }
     this.#asking = false
@@ -113,6 +117,14 @@ export class RelayPlaces {
     if (!this.#unlessReached) return this.#places().has(peerId)
     const found = this.#found.get(peerId)
     return found !== undefined && performance.now() < found.until && (found.reached || this.#places().has(peerId))
+  }
+
+  /** Warns once per outage, when the retries have reached their longest pause. */
+  #warnIfUnreachable(error: unknown): void {
+    if (this.#warned || this.#pause < MAX_RELAY_RETRY_MS || this.#closing.signal.aborted) return
+    if (this.#relays.some(({ peerId }) => this.#isSettled(peerId))) return
+    this.#warned = true
+    this.#log.warn(`other hosts may not reach this actor until a relay accepts it; retrying: ${describeError(error)}`)
   }
 
   #retry(): void {

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { redirectLogs } from '../../node/log.ts'
 import {
   DIAL_BACK_AGAIN_MS,
   MAX_RELAY_RETRY_MS,
@@ -89,6 +90,15 @@ test('who gives none is asked ever more seldom, and not at all once it is over',
   const before = asked.length
   await vi.advanceTimersByTimeAsync(10 * MAX_RELAY_RETRY_MS)
   expect(asked).toHaveLength(before)
+})
+
+test('an actor that no relay accepts warns once', async ({ onTestFinished }) => {
+  const lines: string[] = []
+  onTestFinished(redirectLogs((line) => lines.push(line)))
+  const keeping = new RelayPlaces(actor(new Set()).host, relays)
+  await vi.advanceTimersByTimeAsync(10 * MAX_RELAY_RETRY_MS)
+  keeping.close()
+  expect(lines).toEqual([expect.stringContaining('other hosts may not reach this actor')])
 })
 
 describe('who wants places only where they are needed', () => {

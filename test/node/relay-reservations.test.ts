@@ -8,6 +8,7 @@ import { relayAddress, relayedBy } from '../../node/relay.ts'
 import { libp2pMetrics } from '../../telemetry/libp2p-metrics.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { releasedBuild } from '../support/released.ts'
 
 expectNothingLeft()
 afterEach(() => {
@@ -18,8 +19,8 @@ afterEach(() => {
 const HOUR_MS = 3_600_000
 const secret = randomBytes(32)
 
-async function host(options: Partial<HostOptions> = {}): Promise<Host & AsyncDisposable> {
-  const started = await startHost({ identity: await openIdentity(), secret, gossips: false, ...options })
+async function host(options: Partial<HostOptions> = {}, start = startHost): Promise<Host & AsyncDisposable> {
+  const started = await start({ identity: await openIdentity(), secret, gossips: false, ...options })
   return Object.assign(started, { [Symbol.asyncDispose]: async () => await started.stop() })
 }
 
@@ -93,3 +94,15 @@ test('a reservation can be taken over the unix socket that a child has to its ro
   await child.listenAt(relay)
   await expectRelayed(child, relay)
 })
+
+test.each(['relay', 'holder'])(
+  'a reservation works when its %s is the first release',
+  async (old) => {
+    const released = (await import(`${await releasedBuild()}/node/host.ts`)) as { startHost: typeof startHost }
+    await using root = await host({ relays: true }, old === 'relay' ? released.startHost : startHost)
+    const relay = relayAddress(root.addresses())!
+    await using child = await host({ relay }, old === 'holder' ? released.startHost : startHost)
+    await expectRelayed(child, relay)
+  },
+  300_000,
+)
