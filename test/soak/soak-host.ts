@@ -42,7 +42,7 @@ export class SoakHost {
     mkdirSync(runtime, { recursive: true, mode: 0o700 })
     this.#network.plug(this.#host, 'up')
     const [program = '', ...prefix] = this.#host.command
-    const args = [...prefix, process.execPath, 'workload.ts', this.#host.address, this.name, ...workersOf(this.name)]
+    const args = [...prefix, process.execPath, 'workload.js', this.#host.address, this.name, ...workersOf(this.name)]
     const child = spawn(program, args, {
       cwd: this.#project,
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],

@@ -1,4 +1,5 @@
 import { readFile, rm, writeFile } from 'node:fs/promises'
+import { stripTypeScriptTypes } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { makeNetwork, type Network } from '../hosts/support/network.ts'
@@ -23,7 +24,11 @@ export async function soak(size: SoakSize, seed: number, print: Print): Promise<
   const project = await newProject()
   try {
     const source = await readFile(new URL('fixtures/workload.ts', import.meta.url), 'utf8')
-    await writeFile(join(project, 'workload.ts'), source.replace('../../../index.ts', 'greenroom'))
+    // As JavaScript, so that thousands of actors do not each load the type stripper.
+    await writeFile(
+      join(project, 'workload.js'),
+      stripTypeScriptTypes(source).replace('../../../index.ts', 'greenroom'),
+    )
     using network = makeNetwork(3)
     return await new Soak(network, project, size, print).run(seed)
   } finally {
