@@ -84,6 +84,8 @@ import * as retry from '../../rpc/retry.ts'
 import * as servedLane from '../../rpc/served-lane.ts'
 import * as builtins from '../../rpc/builtins.ts'
 import * as caller from '../../rpc/caller.ts'
+import * as inboundHandshakes from '../../node/inbound-handshakes.ts'
+import * as openStream from '../../rpc/open-stream.ts'
 import * as callQueue from '../../rpc/call-queue.ts'
 import * as callee from '../../rpc/callee.ts'
 import * as callsInFlight from '../../rpc/calls-in-flight.ts'
@@ -175,6 +177,8 @@ const limits: Record<string, unknown> = {
   ...frameStream,
   ...lane,
   ...callQueue,
+  ...openStream,
+  ...inboundHandshakes,
   ...callee,
   ...callsInFlight,
   ...pendingCall,

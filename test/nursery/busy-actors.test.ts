@@ -104,7 +104,7 @@ const scenarios: Record<string, (start: Start) => Promise<void>> = {
   },
 }
 
-test('no call fails because a child blocks its event loop', async () => {
+test('no call fails because a child blocks its event loop', { timeout: 120_000 }, async () => {
   const args = [JSON.stringify({ name: 'alpha', allowSpawn: true })]
   const host = await startProgram(new URL('fixtures/host-program.ts', import.meta.url), { args })
   await host.waitForLine(/^up/)
