@@ -1,10 +1,10 @@
 import { step } from '../discovery/core/core.ts'
-import type { Effect } from '../discovery/core/effect.ts'
-import type { Fact, Known } from '../discovery/core/fact.ts'
-import type { Input, TimerName } from '../discovery/core/input.ts'
-import { createCore } from '../discovery/core/state.ts'
-import { profiles } from '../discovery/profile.ts'
-import type { ActorRecord } from '../discovery/record.ts'
+import type { Effect } from '../discovery/core/state/effect.ts'
+import type { Fact, Known } from '../discovery/core/registry/fact.ts'
+import type { Input, TimerName } from '../discovery/core/state/input.ts'
+import { createCore } from '../discovery/core/state/state.ts'
+import { profiles } from '../discovery/records/profile.ts'
+import type { ActorRecord } from '../discovery/records/record.ts'
 
 /** Roots of the mesh that the core knows; each has a child. */
 const ROOTS = 1_000

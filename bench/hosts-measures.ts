@@ -1,4 +1,4 @@
-import { profiles } from '../discovery/profile.ts'
+import { profiles } from '../discovery/records/profile.ts'
 import { whyNoNetwork } from '../test/hosts/support/network.ts'
 import type { Measure } from './measure.ts'
 

@@ -1,5 +1,5 @@
 import { EXIT, type ExitCode } from './exit-code.ts'
-import { visible } from './text.ts'
+import { visible } from './output/text.ts'
 
 /** What was asked for cannot be done; the message says what to do about it. */
 export class CommandError extends Error {

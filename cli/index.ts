@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { unsupportedNode } from '../node/node-version.ts'
+import { unsupportedNode } from '../node/system/node-version.ts'
 import type { main as Main } from './main.ts'
 
 /** Milliseconds that what still runs has to end by itself when all is printed. */
@@ -32,9 +32,9 @@ async function start(): Promise<{ main: typeof Main }> {
 async function bootFile(): Promise<string | undefined> {
   const packaged = fileURLToPath(new URL('../boot/boot.mjs', import.meta.url))
   if (existsSync(packaged)) {
-    const { whyNotBundle } = await import('../nursery/bundle-versions.ts')
+    const { whyNotBundle } = await import('../nursery/process/bundle-versions.ts')
     return whyNotBundle(dirname(packaged)) === undefined ? packaged : undefined
   }
-  const { findBootFile } = await import('../nursery/child-entry.ts')
+  const { findBootFile } = await import('../nursery/process/child-entry.ts')
   return await findBootFile()
 }

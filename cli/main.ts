@@ -1,7 +1,7 @@
 import { CommanderError } from 'commander'
 import { CommandError, describeFailure, exitCodeOf, reportOf } from './command-error.ts'
 import { EXIT } from './exit-code.ts'
-import { allWritten, watchReader } from './output.ts'
+import { allWritten, watchReader } from './output/output.ts'
 import { greenroomCommand } from './program.ts'
 
 /** Runs the command; gives its exit code. @param args what follows its name */

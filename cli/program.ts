@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 // not by way of index.ts: help would load the library
-import { GREENROOM_VERSION } from '../node/version.ts'
+import { GREENROOM_VERSION } from '../node/system/version.ts'
 import { declareActing } from './declare/acting.ts'
 import { type Act, Declaration } from './declare/declaration.ts'
 import { declareJoining } from './declare/joining.ts'

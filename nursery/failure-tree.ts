@@ -1,6 +1,6 @@
-import { isSuppressed } from '../node/echoes.ts'
-import { describeError, RemoteActorError, showActor } from '../node/errors.ts'
-import { isError } from '../node/is-error.ts'
+import { isSuppressed } from '../node/scopes/cancellation-errors.ts'
+import { describeError, RemoteActorError, showActor } from '../node/errors/errors.ts'
+import { isError } from '../node/errors/is-error.ts'
 
 /** Lines of the text of one failed nursery; what is left out is counted in the last one. */
 export const MAX_TREE_LINES = 200

@@ -1,10 +1,10 @@
-import type { CancelScope } from '../node/cancel-scope.ts'
-import { ActorDied, Cancelled, describeDeath, describeError, RemoteActorError } from '../node/errors.ts'
-import { LoopTimer } from '../node/loop-timer.ts'
-import type { ActorProcess } from './actor-process.ts'
-import type { ActorRuntime } from './actor-runtime.ts'
-import type { Family } from './family.ts'
-import type { ChildPage } from './report.ts'
+import type { CancelScope } from '../node/scopes/cancel-scope.ts'
+import { ActorDied, Cancelled, describeDeath, describeError, RemoteActorError } from '../node/errors/errors.ts'
+import { LoopTimer } from '../node/scopes/loop-timer.ts'
+import type { ActorProcess } from './process/actor-process.ts'
+import type { ActorRuntime } from './runtime/actor-runtime.ts'
+import type { Family } from './task-group.ts'
+import type { ChildPage } from './events/report.ts'
 
 /**
  * Milliseconds that a one-shot whose main task is done stays for the one-shots that were running beside it: they may be

@@ -1,15 +1,15 @@
-import { checkMetadata, type Metadata, METADATA_OPTIONS, type MetadataOptions } from '../discovery/metadata.ts'
-import { checkActorName } from '../node/actor-name.ts'
-import { InvalidArgument } from '../node/errors.ts'
+import { checkMetadata, type Metadata, METADATA_OPTIONS, type MetadataOptions } from '../discovery/records/metadata.ts'
+import { checkActorName } from '../node/input/actor-name.ts'
+import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
-import { checkLogLevel, lastingLogLevel, type LogLevel } from '../node/log.ts'
-import { MAX_TIMEOUT_MS } from '../node/scopes.ts'
-import { checkModules, type ExposedModule } from '../rpc/exposed.ts'
-import { transferable } from '../rpc/transferable.ts'
-import { type ActorStdio, checkStdio, STDIO } from './actor-output.ts'
-import { BOOT_TIMEOUT_MS } from './actor-process.ts'
-import { type ActorLimits, checkLimits, LIMIT_OPTIONS } from './limits.ts'
+import { checkLogLevel, lastingLogLevel, type LogLevel } from '../node/actor/log.ts'
+import { MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
+import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
+import { transferable } from '../rpc/codec/transferable.ts'
+import { type ActorStdio, checkStdio, STDIO } from './process/actor-output.ts'
+import { BOOT_TIMEOUT_MS } from './process/actor-process.ts'
+import { type ActorLimits, checkLimits, LIMIT_OPTIONS } from './process/limits.ts'
 import { type HostChoice, hostSelection, type HostSelection } from './placement/host-choice.ts'
 import {
   type Backoff,
@@ -22,8 +22,8 @@ import {
   RESTARTS_BOUND,
   STRATEGIES,
   type Strategy,
-} from './restart-policy.ts'
-import { type StartMethod, startMethodType } from './start-method.ts'
+} from './supervision/restart-policy.ts'
+import { type StartMethod, startMethodType } from './events/start-method.ts'
 
 /** Milliseconds that a child of a root has to end after it was asked to, before force is used. */
 export const CANCEL_GRACE_MS = 1_000

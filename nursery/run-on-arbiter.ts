@@ -1,12 +1,12 @@
 import { inspect } from 'node:util'
-import { enterOffice, type Office } from '../discovery/office.ts'
-import { checkActorName } from '../node/actor-name.ts'
-import { currentActor } from '../node/current-actor.ts'
-import { InvalidArgument } from '../node/errors.ts'
+import { enterOffice, type Office } from '../discovery/arbiter/office.ts'
+import { checkActorName } from '../node/input/actor-name.ts'
+import { currentActor } from '../node/actor/current-actor.ts'
+import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
-import { cancelScope } from '../node/scopes.ts'
-import { checkModules, type ExposedModule } from '../rpc/exposed.ts'
+import { cancelScope } from '../node/scopes/timeouts.ts'
+import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
 import { openNursery } from './nursery.ts'
 
 export interface RunOnArbiterOptions {

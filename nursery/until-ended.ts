@@ -1,5 +1,5 @@
-import { currentScope, untilCancelled } from '../node/cancel-scope.ts'
-import { noteInterrupted } from '../node/echoes.ts'
+import { currentScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
+import { noteInterrupted } from '../node/scopes/cancellation-errors.ts'
 
 /** What a child ends with, for whoever waits for it; when nobody does, its failure is still the nursery's. */
 export function untilEnded<T>(result: Promise<T>, name: string): Promise<T> {

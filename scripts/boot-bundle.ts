@@ -28,7 +28,7 @@ const USES_NETWORKS = /[\\/]node[\\/](port-mapper|libp2p-internals[\\/]circuit-r
 const OF_WATCH = [/^react(\/|$)/, 'ink']
 
 /** What roots gossip with, and no actor below them. */
-const OF_GOSSIP = /[\\/](@libp2p[\\/](gossipsub|identify)[\\/]|node[\\/](gossip-services|introductions)\.[jt]s$)/
+const OF_GOSSIP = /[\\/](@libp2p[\\/](gossipsub|identify)[\\/]|(gossip-services|gossip-peers)\.[jt]s$)/
 
 /** What is imported before all else, so that it is kept as it was compiled. */
 const KEEP_COMPILED = 'keep-compiled'
@@ -45,7 +45,7 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   const sources = realpathSync(from)
   const command = join(sources, 'cli', sep)
   // What makes a process a child when it is imported: the command, which has the same library, is none.
-  const child = join(sources, 'nursery', `child${extension}`)
+  const child = join(sources, 'nursery', 'child', `child${extension}`)
   const telemetry = join(sources, 'telemetry', sep)
   // A mesh in one process, for the demo of the command.
   const testing = join(sources, 'testing', sep)
@@ -98,13 +98,13 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
 const BOOT = `import './redirect.mjs'
 // what an actor's own modules import of it; whole before they come: Node 24.2 lets none in CommonJS have what is still being imported
 await import('./index.mjs')
-await import('./nursery/child.mjs')
+await import('./nursery/child/child.mjs')
 `
 
 /** `greenroom/bundled`. It does nothing when the installed packages differ from the bundled ones. */
 function bundledFile(root: string, extension: string): string {
-  return `import ${JSON.stringify(`${root}node/check-node-version${extension}`)}
-import { whyNotBundle } from ${JSON.stringify(`${root}nursery/bundle-versions${extension}`)}
+  return `import ${JSON.stringify(`${root}node/system/check-node-version${extension}`)}
+import { whyNotBundle } from ${JSON.stringify(`${root}nursery/process/bundle-versions${extension}`)}
 
 // No top-level await, so that this file can also be loaded by require().
 if (whyNotBundle(import.meta.dirname) === undefined)

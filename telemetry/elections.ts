@@ -1,5 +1,5 @@
-import type { Discovery } from '../discovery/discovery.ts'
-import { currentTracing, type TraceSpan } from '../node/tracing.ts'
+import type { Discovery } from '../discovery/shell/discovery.ts'
+import { currentTracing, type TraceSpan } from '../node/scopes/tracing.ts'
 
 /**
  * A span for each election that this actor stands in, until there is an arbiter, or it stands again in a higher term.

@@ -1,8 +1,8 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { describeError, GreenroomError, InvalidArgument } from '../node/errors.ts'
+import { describeError, GreenroomError, InvalidArgument } from '../node/errors/errors.ts'
 import { splitHostPort } from '../node/input/address.ts'
-import { areaLog } from '../node/log.ts'
+import { areaLog } from '../node/actor/log.ts'
 
 /** Connections at a time; more are closed. */
 export const MAX_SCRAPERS = 16

@@ -1,6 +1,6 @@
 import { type BatchObservableResult, type Meter, metrics, type Observable } from '@opentelemetry/api'
-import { describeError } from '../node/errors.ts'
-import { areaLog } from '../node/log.ts'
+import { describeError } from '../node/errors/errors.ts'
+import { areaLog } from '../node/actor/log.ts'
 import { bucketsOf, LATENCIES, LATENCY_BOUNDS, MAX_MEASURED_FUNCTIONS, METRICS } from './metrics.ts'
 import type { ActorReading } from './reading.ts'
 

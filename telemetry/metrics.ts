@@ -1,4 +1,4 @@
-import type { CallStats } from '../node/actor-stats.ts'
+import type { CallStats } from '../node/actor/actor-stats.ts'
 import type { ActorReading } from './reading.ts'
 
 /** What tells the series of one metric apart, beside the actor. */

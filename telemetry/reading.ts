@@ -1,6 +1,6 @@
-import type { ActorStats } from '../node/actor-stats.ts'
-import type { ActorRef } from '../node/errors.ts'
-import type { ProcessReading } from '../node/process-meter.ts'
+import type { ActorStats } from '../node/actor/actor-stats.ts'
+import type { ActorRef } from '../node/errors/errors.ts'
+import type { ProcessReading } from '../node/actor/process-meter.ts'
 
 /** What metrics are made of: of how an actor is at one moment, that which is a number. Times are milliseconds since 1970. */
 export interface ActorReading extends ActorRef, ProcessReading {

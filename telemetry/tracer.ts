@@ -12,10 +12,10 @@ import {
   trace,
   type Tracer,
 } from '@opentelemetry/api'
-import { Cancelled, DeadlineExceeded, describeError, GreenroomError, RemoteActorError } from '../node/errors.ts'
-import { areaLog } from '../node/log.ts'
-import type { SpanAttributes, SpanOutcome, SpanStart, TraceSpan, Tracing } from '../node/tracing.ts'
-import { isError } from '../node/is-error.ts'
+import { Cancelled, DeadlineExceeded, describeError, GreenroomError, RemoteActorError } from '../node/errors/errors.ts'
+import { areaLog } from '../node/actor/log.ts'
+import type { SpanAttributes, SpanOutcome, SpanStart, TraceSpan, Tracing } from '../node/scopes/tracing.ts'
+import { isError } from '../node/errors/is-error.ts'
 
 /** Characters of a message, or of a reason, in a span. */
 export const MAX_SPAN_TEXT = 1_000

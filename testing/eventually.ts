@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { inspect } from 'node:util'
-import { isError } from '../node/is-error.ts'
+import { isError } from '../node/errors/is-error.ts'
 
 /** Milliseconds between two looks. */
 const POLL_MS = 10

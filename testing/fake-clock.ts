@@ -1,6 +1,6 @@
-import { type Clock, type ClockTimer, useClock } from '../node/clock.ts'
-import { InvalidArgument, LimitExceeded } from '../node/errors.ts'
-import { MAX_TIMEOUT_MS } from '../node/scopes.ts'
+import { type Clock, type ClockTimer, useClock } from '../node/scopes/clock.ts'
+import { InvalidArgument, LimitExceeded } from '../node/errors/errors.ts'
+import { MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
 
 /** Timers that may fire within one {@link FakeClock.advance}: what sleeps for no time, again and again, ends there. */
 export const MAX_FIRINGS = 100_000

@@ -1,5 +1,5 @@
-import '../node/check-node-version.ts'
-import '../node/check-launcher.ts'
+import '../node/system/check-node-version.ts'
+import '../node/system/check-launcher.ts'
 
 export { eventually } from './eventually.ts'
 export { fakeClock, type FakeClock } from './fake-clock.ts'

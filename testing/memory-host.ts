@@ -1,7 +1,7 @@
 import { memory } from '@libp2p/memory'
-import { type Host, startHost } from '../node/host.ts'
-import { type Identity, openIdentity } from '../node/identity.ts'
-import type { MeshSecrets } from '../node/mesh-secrets.ts'
+import { type Host, startHost } from '../node/network/host.ts'
+import { type Identity, openIdentity } from '../node/network/security/identity.ts'
+import type { MeshSecrets } from '../node/network/security/mesh-secrets.ts'
 
 type Transport = ReturnType<typeof memory>
 

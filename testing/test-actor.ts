@@ -1,6 +1,6 @@
-import type { Portal } from '../rpc/portal.ts'
+import type { Portal } from '../rpc/caller/portal.ts'
 import type { Rpc } from '../rpc/rpc.ts'
-import type { ActorRuntime } from '../nursery/actor-runtime.ts'
+import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
 
 /** A root of a mesh in one process, with a libp2p node, scopes and a registry of its own. */
 export interface TestActor {

@@ -15,7 +15,7 @@ const PROTOCOL = '/greenroom-bench/floor/1'
 const MAX_STREAMS = 2_560
 const DAY_MS = 24 * 60 * 60 * 1_000
 
-/** libp2p as its packages come, over loopback TCP, with the windows and limits of node/host.ts and no services. */
+/** libp2p as its packages come, over loopback TCP, with the windows and limits of node/network/host.ts and no services. */
 async function startNode(): Promise<Libp2p> {
   return await createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },

@@ -1,8 +1,8 @@
 import type { MemberSnapshot } from '../../index.ts'
-import { type LookOptions, lookInto } from '../look-into.ts'
-import type { MeshSight } from '../mesh-sight.ts'
-import { shortId, visible } from '../text.ts'
-import { type Condition, holds } from '../where.ts'
+import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
+import { shortId, visible } from '../output/text.ts'
+import { type Condition, holds } from '../input/where.ts'
 
 /** A live actor, as `actors --json` prints it. */
 export interface ActorReport {

@@ -1,8 +1,8 @@
 import type { ArbiterSnapshot, ElectionSnapshot, ReignSnapshot } from '../../index.ts'
-import { type LookOptions, lookInto } from '../look-into.ts'
+import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
 import { EXIT } from '../exit-code.ts'
-import type { MeshSight } from '../mesh-sight.ts'
-import { shortId, showMs, showTime, visible } from '../text.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
+import { shortId, showMs, showTime, visible } from '../output/text.ts'
 
 /** Who rules a mesh, as `arbiter --json` prints it. */
 export interface ArbiterReport {

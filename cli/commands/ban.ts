@@ -1,10 +1,10 @@
 import { type BannedMember, banMember, unbanMember } from '../../index.ts'
 import { EXIT } from '../exit-code.ts'
-import { joinKnown } from '../join-known.ts'
-import { lookInto } from '../look-into.ts'
-import { openOutput } from '../output.ts'
-import type { Column } from '../table.ts'
-import { shortId, visible } from '../text.ts'
+import { joinKnown } from '../mesh/join-known.ts'
+import { lookInto } from '../mesh/with-mesh.ts'
+import { openOutput } from '../output/output.ts'
+import type { Column } from '../output/table.ts'
+import { shortId, visible } from '../output/text.ts'
 import { drawRotation, rotateHere } from './rotate.ts'
 
 export interface BanCommandOptions {

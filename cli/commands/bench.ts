@@ -1,11 +1,11 @@
 import type { MemberSnapshot } from '../../index.ts'
-import { MAX_BENCH_MS } from '../bench-service.ts'
+import { MAX_BENCH_MS } from '../mesh/bench-service.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { type LookOptions, lookInto } from '../look-into.ts'
-import { type BenchNumbers, measure } from '../measure.ts'
-import type { MeshSight } from '../mesh-sight.ts'
-import { shortId, showBytes, showMs, visible } from '../text.ts'
+import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import { type BenchNumbers, measure } from '../mesh/measure.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
+import { shortId, showBytes, showMs, visible } from '../output/text.ts'
 
 /** Milliseconds that each of the four measures lasts, unless told otherwise. */
 export const BENCH_MS = 1_000

@@ -3,12 +3,12 @@ import { type FunctionDescription, type Portal, RemoteActorError } from '../../i
 import { filterByName } from '../../node/input/names.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { type LookOptions, lookInto, within } from '../look-into.ts'
-import type { MeshSight } from '../mesh-sight.ts'
-import type { Output } from '../output.ts'
-import { visible } from '../text.ts'
-import { readArguments } from '../read-arguments.ts'
-import { toJson } from '../value.ts'
+import { type LookOptions, lookInto, within } from '../mesh/with-mesh.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
+import type { Output } from '../output/output.ts'
+import { visible } from '../output/text.ts'
+import { readArguments } from '../input/read-arguments.ts'
+import { toJson } from '../output/value.ts'
 
 /** Levels of a value that are shown to people. */
 const SHOWN_DEPTH = 8

@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import type { MemberSnapshot } from '../../index.ts'
-import { chooseMesh } from '../choose-mesh.ts'
-import { readContexts } from '../contexts.ts'
-import type { MeshSight } from '../mesh-sight.ts'
+import { chooseMesh } from '../mesh/choose-mesh.ts'
+import { readContexts } from '../mesh/contexts.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
 import { greenroomCommand } from '../program.ts'
-import { shortId, visible } from '../text.ts'
+import { shortId, visible } from '../output/text.ts'
 
 /** Milliseconds in which names of actors and functions have to be found: nobody waits longer for a completion. */
 const COMPLETION_MS = 800
@@ -186,7 +186,7 @@ async function functionNames(options: ReadonlyMap<string, string>, actor: string
 
 async function seen(options: ReadonlyMap<string, string>): Promise<MeshSight> {
   const [mesh, context] = [options.get('mesh'), options.get('context')]
-  const { seeMesh } = await import('../mesh-sight.ts')
+  const { seeMesh } = await import('../mesh/mesh-view.ts')
   return await seeMesh(
     chooseMesh({ ...(mesh === undefined ? {} : { mesh }), ...(context === undefined ? {} : { context }) }),
   )

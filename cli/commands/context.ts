@@ -1,12 +1,12 @@
 import { isInvitation } from '../../node/input/find-invitation.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { CommandError } from '../command-error.ts'
-import { checkContextName, type Contexts, contextsFile, keepContexts, meshOf, readContexts } from '../contexts.ts'
+import { checkContextName, type Contexts, contextsFile, keepContexts, meshOf, readContexts } from '../mesh/contexts.ts'
 import { EXIT } from '../exit-code.ts'
-import { givenInvitation } from '../given-invitation.ts'
-import { openOutput } from '../output.ts'
-import { readInputLine } from '../read-input.ts'
-import type { Column } from '../table.ts'
+import { givenInvitation } from '../input/given-invitation.ts'
+import { openOutput } from '../output/output.ts'
+import { readInputLine } from '../input/read-input.ts'
+import type { Column } from '../output/table.ts'
 
 /** A named mesh, as `context list --json` prints it. */
 export interface ContextReport {

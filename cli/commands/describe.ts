@@ -1,7 +1,7 @@
-import { drawActor } from '../draw-actor.ts'
+import { drawActor } from '../output/draw-actor.ts'
 import { EXIT } from '../exit-code.ts'
-import { type LookOptions, lookInto } from '../look-into.ts'
-import { readActor } from '../read-actor.ts'
+import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import { readActor } from '../mesh/read-actor.ts'
 
 /** Milliseconds that the actor has to tell of itself. */
 const DESCRIBE_MS = 2_000

@@ -1,4 +1,4 @@
-import { chooseMesh, type MeshChoice } from '../choose-mesh.ts'
+import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
 import { describeFailure, exitCodeOf } from '../command-error.ts'
 import { judgeBoot } from '../doctor/boot.ts'
 import { type Finding, problem, SEVERITIES, type Severity } from '../doctor/finding.ts'
@@ -6,8 +6,8 @@ import { judgeMachine, readMachine } from '../doctor/machine.ts'
 import { judgeMesh } from '../doctor/mesh.ts'
 import { readMesh } from '../doctor/read-mesh.ts'
 import { EXIT } from '../exit-code.ts'
-import { lookInto } from '../look-into.ts'
-import { openOutput, type Output } from '../output.ts'
+import { lookInto } from '../mesh/with-mesh.ts'
+import { openOutput, type Output } from '../output/output.ts'
 
 /** Milliseconds that each root has to say how it is. */
 export const EXAMINE_MS = 3_000

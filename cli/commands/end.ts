@@ -1,6 +1,6 @@
 import { failAfter } from '../../index.ts'
-import { type LookOptions, lookInto } from '../look-into.ts'
-import { shortId, visible } from '../text.ts'
+import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import { shortId, visible } from '../output/text.ts'
 
 /** Milliseconds that the end of an actor is waited for: its ladder is over before. */
 export const END_MS = 15_000

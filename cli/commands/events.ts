@@ -1,10 +1,10 @@
 import type { MeshEvent } from '../../index.ts'
 import { includesName } from '../../node/input/names.ts'
 import { CommandError } from '../command-error.ts'
-import { type LookOptions, lookInto } from '../look-into.ts'
-import type { MeshSight } from '../mesh-sight.ts'
-import { showEvent } from '../show-event.ts'
-import { showTime } from '../text.ts'
+import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
+import { showEvent } from '../output/show-event.ts'
+import { showTime } from '../output/text.ts'
 
 /** Events of before that are shown, unless told otherwise. */
 export const RECENT_EVENTS = 50

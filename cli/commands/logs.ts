@@ -1,12 +1,12 @@
 import { styleText } from 'node:util'
 import type { FindOptions, LogLine, LogLevel } from '../../index.ts'
-import { visibleLogText } from '../../node/escape-controls.ts'
+import { visibleLogText } from '../../node/actor/escape-controls.ts'
 import { includesName } from '../../node/input/names.ts'
-import { findEach } from '../find-one.ts'
-import { type LookOptions, lookInto } from '../look-into.ts'
-import type { MeshSight } from '../mesh-sight.ts'
-import { showGap } from '../show-event.ts'
-import { shortId, showTime, visible } from '../text.ts'
+import { findEach } from '../mesh/find-one.ts'
+import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
+import { showGap } from '../output/show-event.ts'
+import { shortId, showTime, visible } from '../output/text.ts'
 
 /** Lines of before that are shown, unless told otherwise. */
 export const RECENT_LINES = 100

@@ -1,10 +1,10 @@
 import type { MemberSnapshot } from '../../index.ts'
-import { type Answer, askAll } from '../ask-all.ts'
-import { type LookOptions, lookInto } from '../look-into.ts'
-import type { MeshSight } from '../mesh-sight.ts'
-import { roundTrip } from '../round-trip.ts'
-import type { Column } from '../table.ts'
-import { shortId, showMs, visible } from '../text.ts'
+import { type Answer, askAll } from '../mesh/ask-all.ts'
+import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
+import { roundTrip } from '../mesh/round-trip.ts'
+import type { Column } from '../output/table.ts'
+import { shortId, showMs, visible } from '../output/text.ts'
 
 /** A root of the mesh, as `members --json` prints it. */
 export interface MemberReport {

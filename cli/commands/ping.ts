@@ -1,12 +1,12 @@
 import { failAfter, sleep } from '../../index.ts'
-import { ANSWER_MS, askAll } from '../ask-all.ts'
+import { ANSWER_MS, askAll } from '../mesh/ask-all.ts'
 import { describeFailure } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { findEach } from '../find-one.ts'
-import { type LookOptions, lookInto } from '../look-into.ts'
-import { roundTrip } from '../round-trip.ts'
-import type { Column } from '../table.ts'
-import { shortId, showMs, visible } from '../text.ts'
+import { findEach } from '../mesh/find-one.ts'
+import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import { roundTrip } from '../mesh/round-trip.ts'
+import type { Column } from '../output/table.ts'
+import { shortId, showMs, visible } from '../output/text.ts'
 
 /** Times that an actor is asked, and milliseconds in between, unless told otherwise. */
 export const PINGS = 5

@@ -1,7 +1,7 @@
 import { rotateSecret } from '../../index.ts'
-import { joinKnown } from '../join-known.ts'
-import { openOutput, type Output } from '../output.ts'
-import { visible } from '../text.ts'
+import { joinKnown } from '../mesh/join-known.ts'
+import { openOutput, type Output } from '../output/output.ts'
+import { visible } from '../output/text.ts'
 
 export interface RotateCommandOptions {
   readonly mesh: string

@@ -1,13 +1,13 @@
 import { sleep } from '../../index.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { type LookOptions, lookInto } from '../look-into.ts'
+import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
 import type { ActorView } from '../model/mesh-model.ts'
 import { MeshReader } from '../model/mesh-reader.ts'
-import type { Output } from '../output.ts'
-import type { Column } from '../table.ts'
-import type { TopOrder } from '../top-orders.ts'
-import { shortId, showBytes, showMs, visible } from '../text.ts'
+import type { Output } from '../output/output.ts'
+import type { Column } from '../output/table.ts'
+import type { TopOrder } from '../input/top-orders.ts'
+import { shortId, showBytes, showMs, visible } from '../output/text.ts'
 
 /** Milliseconds over which the actors are watched before something is shown. */
 export const TOP_INTERVAL_MS = 1_000

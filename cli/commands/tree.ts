@@ -1,9 +1,9 @@
 import { type ActorTree, describeTree, showTree } from '../../index.ts'
-import { askAll } from '../ask-all.ts'
+import { askAll } from '../mesh/ask-all.ts'
 import { EXIT } from '../exit-code.ts'
-import { type LookOptions, lookInto } from '../look-into.ts'
-import type { MeshSight } from '../mesh-sight.ts'
-import { shortId, visible } from '../text.ts'
+import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
+import { shortId, visible } from '../output/text.ts'
 
 /** Milliseconds that the actors of a tree have to answer. */
 export const TREE_MS = 1_000

@@ -1,9 +1,9 @@
 import { type WriteStream } from 'node:tty'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { lookInto } from '../look-into.ts'
-import type { MeshChoice } from '../choose-mesh.ts'
-import { seeMesh } from '../mesh-sight.ts'
+import { lookInto } from '../mesh/with-mesh.ts'
+import type { MeshChoice } from '../mesh/choose-mesh.ts'
+import { seeMesh } from '../mesh/mesh-view.ts'
 
 /** Milliseconds between two looks at the mesh, unless told otherwise. */
 export const WATCH_INTERVAL_MS = 1_000

@@ -1,7 +1,7 @@
 import { Argument } from 'commander'
 import type { LogLevel } from '../../index.ts'
-import { LEVELS } from '../levels.ts'
-import { readCount, readTimeout } from '../read-option.ts'
+import { LEVELS } from '../input/levels.ts'
+import { readCount, readTimeout } from '../input/read-option.ts'
 import type { Declaration } from './declaration.ts'
 
 /** Subcommands that do something in a mesh. */

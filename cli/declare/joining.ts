@@ -1,8 +1,8 @@
 import { Option } from 'commander'
 // not by way of index.ts: help would load the library
-import { profiles } from '../../discovery/profile.ts'
-import { readCount, readDuration, readPort } from '../read-option.ts'
-import { chooseMesh } from '../choose-mesh.ts'
+import { profiles } from '../../discovery/records/profile.ts'
+import { readCount, readDuration, readPort } from '../input/read-option.ts'
+import { chooseMesh } from '../mesh/choose-mesh.ts'
 import type { Declaration } from './declaration.ts'
 
 /** Subcommands that make this machine one of a mesh, and end that. */
@@ -46,7 +46,7 @@ export function declareJoining(declaration: Declaration): void {
       readCount,
     )
     .option('--detach', 'goes on in the background once it is up')
-    .action(act(async (options) => await (await import('../up.ts')).up(options)))
+    .action(act(async (options) => await (await import('../commands/up.ts')).up(options)))
   declaration
     .ofMesh('invite', 'prints a line by which other machines join', [
       'greenroom invite',
@@ -58,7 +58,7 @@ export function declareJoining(declaration: Declaration): void {
     .action(
       act(
         async (options) =>
-          await (await import('../membership.ts')).printInvitation({ ...options, mesh: chooseMesh(options) }),
+          await (await import('../commands/membership.ts')).printInvitation({ ...options, mesh: chooseMesh(options) }),
       ),
     )
   declaration
@@ -73,7 +73,7 @@ export function declareJoining(declaration: Declaration): void {
     .action(
       act(
         async (invitation: string, options) =>
-          await (await import('../membership.ts')).joinByInvitation(invitation, options),
+          await (await import('../commands/membership.ts')).joinByInvitation(invitation, options),
       ),
     )
   declaration
@@ -121,5 +121,7 @@ export function declareJoining(declaration: Declaration): void {
     )
   declaration
     .ofMesh('leave', 'ends the peer of this host and forgets the mesh', ['greenroom leave --mesh studio'])
-    .action(act(async (options) => await (await import('../membership.ts')).leaveMesh(chooseMesh(options), options)))
+    .action(
+      act(async (options) => await (await import('../commands/membership.ts')).leaveMesh(chooseMesh(options), options)),
+    )
 }

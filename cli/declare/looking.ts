@@ -1,8 +1,8 @@
 import { Option } from 'commander'
-import { EVENT_TYPES } from '../event-types.ts'
-import { LEVELS } from '../levels.ts'
-import { readConditions, readCount, readPort, readRecent, readTimeout } from '../read-option.ts'
-import { TOP_ORDERS } from '../top-orders.ts'
+import { EVENT_TYPES } from '../input/event-types.ts'
+import { LEVELS } from '../input/levels.ts'
+import { readConditions, readCount, readPort, readRecent, readTimeout } from '../input/read-option.ts'
+import { TOP_ORDERS } from '../input/top-orders.ts'
 import type { Declaration } from './declaration.ts'
 
 const TIMEOUT = ['--timeout <time>', 'how long answers are waited for, such as 500ms or 5s', readTimeout] as const

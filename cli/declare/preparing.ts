@@ -1,5 +1,5 @@
 import { Argument } from 'commander'
-import type { Shell } from '../shell-scripts.ts'
+import type { Shell } from '../commands/shell-scripts.ts'
 import { type Declaration, withExamples } from './declaration.ts'
 
 /** Subcommands that concern this user's shell and settings. */
@@ -59,7 +59,8 @@ export function declarePreparing(declaration: Declaration): void {
     .addArgument(new Argument('<shell>', 'which one').choices(['bash', 'zsh', 'fish']))
     .action(
       act(
-        async (shell: Shell) => void process.stdout.write((await import('../shell-scripts.ts')).SHELL_SCRIPTS[shell]),
+        async (shell: Shell) =>
+          void process.stdout.write((await import('../commands/shell-scripts.ts')).SHELL_SCRIPTS[shell]),
       ),
     )
 }

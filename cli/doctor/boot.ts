@@ -1,4 +1,4 @@
-import { chooseBoot } from '../../nursery/child-entry.ts'
+import { chooseBoot } from '../../nursery/process/child-entry.ts'
 import { type Finding, note, ok } from './finding.ts'
 
 /** Says whether child actors and the command load the boot bundle or the installed modules. */

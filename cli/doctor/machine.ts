@@ -4,9 +4,9 @@ import { availableParallelism, freemem, loadavg, networkInterfaces, totalmem } f
 import { dirname, join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { type KnownMesh, knownMeshes } from '../../index.ts'
-import { isOwn, othersMay, runtimeDirectory, stateDirectory, userDirectory } from '../../node/platform.ts'
+import { isOwn, othersMay, runtimeDirectory, stateDirectory, userDirectory } from '../../node/system/platform.ts'
 import { describeFailure } from '../command-error.ts'
-import { readContexts } from '../contexts.ts'
+import { readContexts } from '../mesh/contexts.ts'
 import { type Finding, note, ok, problem, warning } from './finding.ts'
 
 /** Open files that a process may have, below which a mesh of some size does not fit. */

@@ -1,5 +1,5 @@
 import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../index.ts'
-import { shortId, showMs, visible } from '../text.ts'
+import { shortId, showMs, visible } from '../output/text.ts'
 import { type Finding, note, ok, problem, warning } from './finding.ts'
 
 /** Milliseconds that the clocks of two machines may differ by. */

@@ -1,8 +1,8 @@
 import { connect } from 'node:net'
 import { hostname } from 'node:os'
 import { type MemberSnapshot, type Portal, readVitals } from '../../index.ts'
-import { askAll } from '../ask-all.ts'
-import type { MeshSight } from '../mesh-sight.ts'
+import { askAll } from '../mesh/ask-all.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
 import { isOutward, type MeshFacts, type RootFacts } from './mesh.ts'
 
 /** Roots that are looked at closely; the oldest. */

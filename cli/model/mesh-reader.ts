@@ -1,6 +1,6 @@
 import { type MemberSnapshot, readVitals } from '../../index.ts'
-import { askAll } from '../ask-all.ts'
-import type { MeshSight } from '../mesh-sight.ts'
+import { askAll } from '../mesh/ask-all.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
 import { MeshModel } from './mesh-model.ts'
 
 /** Actors that are asked how they are in one round: what looking costs a mesh, however large it is. */

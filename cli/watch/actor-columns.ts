@@ -1,4 +1,4 @@
-import { shortId, showBytes, showMs, visible } from '../text.ts'
+import { shortId, showBytes, showMs, visible } from '../output/text.ts'
 import type { ActorRow } from './actor-rows.ts'
 import type { GridColumn } from './grid.ts'
 import { healthOf } from './health.ts'

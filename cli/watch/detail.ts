@@ -1,6 +1,6 @@
 import type { ActorTree, ChildTree, FunctionStats } from '../../index.ts'
 import type { ActorView } from '../model/mesh-model.ts'
-import { shortId, showBytes, showMs, visible } from '../text.ts'
+import { shortId, showBytes, showMs, visible } from '../output/text.ts'
 import { showUs } from './actor-columns.ts'
 import { healthOf } from './health.ts'
 import { cell, type Line, plain, rule, span } from './line.ts'

@@ -1,8 +1,8 @@
 import type { ActorRef, MeshEvent } from '../../index.ts'
 import type { GoneView, MeshModel } from '../model/mesh-model.ts'
 import { REPEAT_MS, repeatKey } from '../model/repeats.ts'
-import { showEvent } from '../show-event.ts'
-import { shortId, showMs, showTime, visible } from '../text.ts'
+import { showEvent } from '../output/show-event.ts'
+import { shortId, showMs, showTime, visible } from '../output/text.ts'
 import type { GridColumn, GridRow } from './grid.ts'
 import { type Span, span, type Tone } from './line.ts'
 

@@ -1,4 +1,4 @@
-import { shortId, visible } from '../text.ts'
+import { shortId, visible } from '../output/text.ts'
 import { cutLine, type Line, span } from './line.ts'
 import { showCount } from './numbers.ts'
 import type { Seen } from './seen.ts'

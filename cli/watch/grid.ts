@@ -1,5 +1,5 @@
 import { cell, type Line, type Span, span } from './line.ts'
-import { widthOf } from '../text.ts'
+import { widthOf } from '../output/text.ts'
 
 /** A column of a list on the screen: as wide as it always is, so that nothing moves when a number grows. */
 export interface GridColumn<T> {

@@ -1,4 +1,4 @@
-import { fit, widthOf } from '../text.ts'
+import { fit, widthOf } from '../output/text.ts'
 
 /** What a piece of text is, which is more than its colour: without colour the words have to say it as well. */
 export type Tone = 'plain' | 'dim' | 'strong' | 'good' | 'warn' | 'bad' | 'accent' | 'chosen'

@@ -1,6 +1,6 @@
 import type { LogLevel } from '../../index.ts'
-import { LEVELS } from '../levels.ts'
-import { showTime, visible } from '../text.ts'
+import { LEVELS } from '../input/levels.ts'
+import { showTime, visible } from '../output/text.ts'
 import { cutLine, type Line, span, type Tone } from './line.ts'
 import type { ShownLine } from './seen.ts'
 

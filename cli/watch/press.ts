@@ -1,6 +1,6 @@
 import type { ActorRef } from '../../index.ts'
-import { LEVELS } from '../levels.ts'
-import { visible } from '../text.ts'
+import { LEVELS } from '../input/levels.ts'
+import { visible } from '../output/text.ts'
 import { type Asking, MAX_FILTER, TABS, type ViewState, WATCH_ORDERS } from './view-state.ts'
 
 /** A row that can be chosen. */

@@ -1,5 +1,5 @@
 import { cancelScope } from '../../index.ts'
-import type { MeshSight } from '../mesh-sight.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
 import { press } from './press.ts'
 import { drawScreen, type Screen } from './screen.ts'
 import { openShell, type ShellOptions, type Show } from './shell.ts'

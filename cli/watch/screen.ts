@@ -1,5 +1,5 @@
 import type { LogLevel } from '../../index.ts'
-import { shortId, showTime, visible, wrap } from '../text.ts'
+import { shortId, showTime, visible, wrap } from '../output/text.ts'
 import { actorColumns, showUs } from './actor-columns.ts'
 import { flatRows, treeRows } from './actor-rows.ts'
 import { detailLines } from './detail.ts'

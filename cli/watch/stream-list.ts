@@ -1,6 +1,6 @@
 import type { ActorRef, StreamVitals } from '../../index.ts'
 import type { MeshModel } from '../model/mesh-model.ts'
-import { shortId, showBytes, showMs, visible } from '../text.ts'
+import { shortId, showBytes, showMs, visible } from '../output/text.ts'
 import { matches } from './actor-rows.ts'
 import type { GridColumn, GridRow } from './grid.ts'
 import { span } from './line.ts'

@@ -1,10 +1,10 @@
 import { type ActorRef, cancelScope, describeTree, failAfter, moveOnAfter, sleep } from '../../index.ts'
 import { describeFailure } from '../command-error.ts'
 import { END_MS } from '../commands/end.ts'
-import type { MeshSight } from '../mesh-sight.ts'
+import type { MeshSight } from '../mesh/mesh-view.ts'
 import { MeshReader } from '../model/mesh-reader.ts'
-import { showGap } from '../show-event.ts'
-import { shortId, visible } from '../text.ts'
+import { showGap } from '../output/show-event.ts'
+import { shortId, visible } from '../output/text.ts'
 import type { Asking, ViewState } from './view-state.ts'
 import type { Seen, ShownLine } from './seen.ts'
 

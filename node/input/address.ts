@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { isMultiaddr } from '@multiformats/multiaddr'
-import { InvalidArgument } from '../errors.ts'
-import { isOwn, ownInterfaces } from '../own-interfaces.ts'
+import { InvalidArgument } from '../errors/errors.ts'
+import { isOwn, ownInterfaces } from '../network/connections/local-interfaces.ts'
 import { showGiven } from './read-options.ts'
 import { unquote } from './unquote.ts'
 

@@ -1,4 +1,4 @@
-import { InvalidArgument } from '../errors.ts'
+import { InvalidArgument } from '../errors/errors.ts'
 
 /**
  * Decodes a text file or piped text: UTF-8 or UTF-16 of either byte order. A byte order mark is dropped, line ends are kept.

@@ -1,5 +1,5 @@
-import { InvalidArgument } from '../errors.ts'
-import { MAX_TIMEOUT_MS } from '../scopes.ts'
+import { InvalidArgument } from '../errors/errors.ts'
+import { MAX_TIMEOUT_MS } from '../scopes/timeouts.ts'
 import { SWITCH_WORDS } from './environment.ts'
 import { type OptionType, type OptionTypes, readOptions, showGiven } from './read-options.ts'
 

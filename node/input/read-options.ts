@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { InvalidArgument } from '../errors.ts'
+import { InvalidArgument } from '../errors/errors.ts'
 
 /**
  * Checks one value and returns it in its canonical form.

@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream'
-import { LoopTimer } from '../../node/loop-timer.ts'
-import { OUTPUT_REST_MS } from '../actor-output.ts'
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { OUTPUT_REST_MS } from '../process/actor-output.ts'
 import { MAX_OUTPUT_PIECE } from './spawn-protocol.ts'
 
 /** Bytes of output that a host keeps for an owner who is out of reach; what comes beyond them is lost, and counted. */

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
-import { InvalidArgument } from '../../node/errors.ts'
-import type { ExposedModule } from '../../rpc/exposed.ts'
-import { packagePath } from '../../rpc/package-path.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import type { ExposedModule } from '../../rpc/functions/exposed.ts'
+import { packagePath } from '../../rpc/functions/package-path.ts'
 import { MAX_MODULE_NAME, MAX_PLACED_MODULES, type ModuleName } from './spawn-protocol.ts'
 
 /**

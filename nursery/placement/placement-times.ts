@@ -1,5 +1,5 @@
-import type { Profile } from '../../discovery/profile.ts'
-import { ROOT_BLOCK_ADVICE } from '../../node/liveness.ts'
+import type { Profile } from '../../discovery/records/profile.ts'
+import { ROOT_BLOCK_ADVICE } from '../../node/network/connections/liveness.ts'
 
 /** When the two ends of a placement ask for each other, and give each other up; milliseconds. */
 export interface PlacementTimes {

@@ -2,8 +2,8 @@ import { statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { InvalidArgument } from '../../node/errors.ts'
-import { packageAround } from '../../rpc/package-path.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { packageAround } from '../../rpc/functions/package-path.ts'
 import { checkModuleName } from './module-name.ts'
 
 /**

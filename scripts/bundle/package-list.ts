@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import type { Plugin } from 'rolldown'
-import { BUNDLE_MANIFEST, type BundledPackage } from '../../nursery/bundle-versions.ts'
+import { BUNDLE_MANIFEST, type BundledPackage } from '../../nursery/process/bundle-versions.ts'
 import { licenceNotices } from './licence-notices.ts'
 
 /** Writes the versions and the licences of the packages that went into the bundle. */

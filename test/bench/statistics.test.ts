@@ -31,9 +31,9 @@ test('the time of a profile is summed by function and by place, without idling a
     nodes: [
       node(1, '(idle)'),
       node(2, 'post', 'node:inspector'),
-      node(3, 'send', new URL('../../rpc/lane.ts', import.meta.url).href),
+      node(3, 'send', new URL('../../rpc/caller/lane.ts', import.meta.url).href),
       node(4, 'seal', 'file:///somewhere/node_modules/@libp2p/noise/dist/x.js'),
-      node(5, 'send', new URL('../../rpc/lane.ts', import.meta.url).href),
+      node(5, 'send', new URL('../../rpc/caller/lane.ts', import.meta.url).href),
       node(6, 'writeBuffer'),
     ],
     startTime: 0,
@@ -45,7 +45,7 @@ test('the time of a profile is summed by function and by place, without idling a
     idle: 50,
     functions: [
       ['seal  @libp2p/noise/dist/x.js:10', 60],
-      ['send  rpc/lane.ts:10', 20],
+      ['send  rpc/caller/lane.ts:10', 20],
       ['writeBuffer', 20],
     ],
     places: [

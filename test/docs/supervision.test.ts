@@ -1,13 +1,13 @@
 import { globSync, readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import * as exitHandlers from '../../node/exit-handlers.ts'
+import * as exitHandlers from '../../node/actor/exit-handlers.ts'
 import * as failureTree from '../../nursery/failure-tree.ts'
-import * as report from '../../nursery/report.ts'
-import * as restartPolicy from '../../nursery/restart-policy.ts'
-import * as supervisedActor from '../../nursery/supervised-actor.ts'
+import * as report from '../../nursery/events/report.ts'
+import * as restartPolicy from '../../nursery/supervision/restart-policy.ts'
+import * as supervisedActor from '../../nursery/supervision/supervised-actor.ts'
 
 const page = readFileSync(new URL('../../docs/supervision.md', import.meta.url), 'utf8')
-const laws = globSync(new URL('../nursery/*.test.ts', import.meta.url).pathname)
+const laws = globSync(new URL('../nursery/**/*.test.ts', import.meta.url).pathname)
   .map((file) => readFileSync(file, 'utf8'))
   .join('\n')
 const limits: Record<string, unknown> = {

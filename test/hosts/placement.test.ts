@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { profiles } from '../../discovery/profile.ts'
+import { profiles } from '../../discovery/records/profile.ts'
 import { lostEndMs, placementTimes } from '../../nursery/placement/placement-times.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'

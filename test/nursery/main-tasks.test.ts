@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { CancelScope } from '../../node/cancel-scope.ts'
-import type { ActorProcess } from '../../nursery/actor-process.ts'
-import type { ActorRuntime } from '../../nursery/actor-runtime.ts'
-import { Family } from '../../nursery/family.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import type { ActorProcess } from '../../nursery/process/actor-process.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { Family } from '../../nursery/task-group.ts'
 import { LINGER_MS, MainTasks } from '../../nursery/main-tasks.ts'
-import { ChildPage } from '../../nursery/report.ts'
+import { ChildPage } from '../../nursery/events/report.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { claim, InvalidArgument, joinMesh, type JoinedMesh, NotExposed, openNursery } from '../../index.ts'
-import { MAX_NAME_BYTES } from '../../node/actor-name.ts'
+import { MAX_NAME_BYTES } from '../../node/input/actor-name.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { failureOf } from '../support/failure-of.ts'
 import { actors, fail } from './fixtures/actors.ts'

@@ -1,11 +1,16 @@
 import { describe, expect, test } from 'vitest'
-import { MAX_TIMEOUT_MS } from '../../node/scopes.ts'
-import { BOOT_TIMEOUT_MS } from '../../nursery/actor-process.ts'
-import type { ActorRuntime } from '../../nursery/actor-runtime.ts'
-import { MAX_DEPTH } from '../../nursery/lifeline.ts'
+import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
+import { BOOT_TIMEOUT_MS } from '../../nursery/process/actor-process.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { MAX_DEPTH } from '../../nursery/process/orphan-guard.ts'
 import { actorSpec, CANCEL_GRACE_MS, GRACE_PER_LEVEL, nurserySettings } from '../../nursery/nursery-options.ts'
-import { ChildPage } from '../../nursery/report.ts'
-import { BACKOFF_MAX_MS, BACKOFF_MS, MAX_RESTARTS, RESTART_WINDOW_MS } from '../../nursery/restart-policy.ts'
+import { ChildPage } from '../../nursery/events/report.ts'
+import {
+  BACKOFF_MAX_MS,
+  BACKOFF_MS,
+  MAX_RESTARTS,
+  RESTART_WINDOW_MS,
+} from '../../nursery/supervision/restart-policy.ts'
 import { spawnActor } from '../../nursery/spawn.ts'
 
 test('a nursery of a root has the defaults that the documentation says', () => {

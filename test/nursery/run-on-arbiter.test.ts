@@ -15,7 +15,7 @@ import {
   sleep,
   waitForActor,
 } from '../../index.ts'
-import { profiles } from '../../discovery/profile.ts'
+import { profiles } from '../../discovery/records/profile.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'

@@ -3,7 +3,7 @@ import { appendFile, cp, readFile, realpath, rm, writeFile } from 'node:fs/promi
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
-import type { BundledPackage } from '../../nursery/bundle-versions.ts'
+import type { BundledPackage } from '../../nursery/process/bundle-versions.ts'
 import { checkout as root, execute, INSTALL_MS, newProject, nodeBinary, packedTarball } from '../support/installed.ts'
 import { README_OUTPUT, readmeProgram } from './support/readme-program.ts'
 

@@ -1,7 +1,7 @@
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
-import type { UpReport } from '../../cli/up.ts'
+import type { UpReport } from '../../cli/commands/up.ts'
 import { eventually } from '../support/eventually.ts'
 import { checkout, execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { startProgram } from '../support/program.ts'

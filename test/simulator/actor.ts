@@ -1,7 +1,7 @@
-import type { Known } from '../../discovery/core/fact.ts'
-import type { TimerName } from '../../discovery/core/input.ts'
-import type { CoreState } from '../../discovery/core/state.ts'
-import type { ActorRecord, SignedRecord } from '../../discovery/record.ts'
+import type { Known } from '../../discovery/core/registry/fact.ts'
+import type { TimerName } from '../../discovery/core/state/input.ts'
+import type { CoreState } from '../../discovery/core/state/state.ts'
+import type { ActorRecord, SignedRecord } from '../../discovery/records/record.ts'
 
 /** A machine: one for each tree. Its clocks are wrong in their own way. */
 export interface Place {

@@ -1,4 +1,4 @@
-import type { DialOutcome, Input } from '../../discovery/core/input.ts'
+import type { DialOutcome, Input } from '../../discovery/core/state/input.ts'
 import { otherEnd } from './actor.ts'
 import type { Link, SimulatedActor } from './actor.ts'
 import type { Network } from './network.ts'

@@ -1,5 +1,5 @@
-import type { Input } from '../../discovery/core/input.ts'
-import type { KeptVotes } from '../../discovery/core/quorum.ts'
+import type { Input } from '../../discovery/core/state/input.ts'
+import type { KeptVotes } from '../../discovery/core/state/quorum.ts'
 import type { SimulatedActor } from './actor.ts'
 import { between } from './rng.ts'
 import type { Rng } from './rng.ts'

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
-import { profiles } from '../../discovery/profile.ts'
-import type { ProfileName } from '../../discovery/profile.ts'
+import { profiles } from '../../discovery/records/profile.ts'
+import type { ProfileName } from '../../discovery/records/profile.ts'
 import { faultNames } from './faults/all.ts'
 import type { FaultName } from './faults/all.ts'
 import type { Electorate } from './laws/law.ts'

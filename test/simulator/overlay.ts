@@ -1,4 +1,4 @@
-import type { Facts } from '../../discovery/core/messages.ts'
+import type { Facts } from '../../discovery/core/state/messages.ts'
 import { otherEnd } from './actor.ts'
 import type { Link, SimulatedActor } from './actor.ts'
 import type { Network } from './network.ts'

@@ -1,5 +1,5 @@
-import { profiles } from '../../discovery/profile.ts'
-import type { ProfileName } from '../../discovery/profile.ts'
+import { profiles } from '../../discovery/records/profile.ts'
+import type { ProfileName } from '../../discovery/records/profile.ts'
 import { faults, usualFaults } from './faults/all.ts'
 import type { FaultName } from './faults/all.ts'
 import type { Electorate } from './laws/law.ts'

@@ -1,4 +1,4 @@
-import type { PeerHint } from '../../discovery/core/input.ts'
+import type { PeerHint } from '../../discovery/core/state/input.ts'
 import { shuffled } from './rng.ts'
 import type { Rng } from './rng.ts'
 

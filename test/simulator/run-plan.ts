@@ -1,4 +1,4 @@
-import { sameDigest } from '../../discovery/core/fact.ts'
+import { sameDigest } from '../../discovery/core/registry/fact.ts'
 import type { SimulatedActor } from './actor.ts'
 import { faults } from './faults/all.ts'
 import { Broken } from './laws/law.ts'

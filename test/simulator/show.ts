@@ -1,5 +1,5 @@
-import type { Effect } from '../../discovery/core/effect.ts'
-import type { Input } from '../../discovery/core/input.ts'
+import type { Effect } from '../../discovery/core/state/effect.ts'
+import type { Input } from '../../discovery/core/state/input.ts'
 
 /** An input in a few words, for a trace. */
 export function describeInput(input: Input): string {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { arbiterOf } from '../../discovery/core/election.ts'
+import { arbiterOf } from '../../discovery/core/election/election.ts'
 import type { SimulatedActor } from './actor.ts'
 import { partition } from './faults/network-faults.ts'
 import { cut } from './network.ts'

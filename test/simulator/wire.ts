@@ -1,6 +1,6 @@
-import { encodeMessage, parseMessage } from '../../discovery/core/messages.ts'
-import type { Message } from '../../discovery/core/messages.ts'
-import { encode } from '../../rpc/codec.ts'
+import { encodeMessage, parseMessage } from '../../discovery/core/state/messages.ts'
+import type { Message } from '../../discovery/core/state/messages.ts'
+import { encode } from '../../rpc/codec/codec.ts'
 import { unseal } from './actor.ts'
 
 /** What a frame, yamux and noise put around a message, in bytes: 4 + 12 + 18. */

@@ -1,5 +1,5 @@
 import { pathToFileURL } from 'node:url'
-import { findBootFile } from '../../nursery/child-entry.ts'
+import { findBootFile } from '../../nursery/process/child-entry.ts'
 
 /**
  * Options of node for a program that is to load the library from its bundle, as with `--import greenroom/bundled`: to load its

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { UpReport } from '../../cli/up.ts'
+import type { UpReport } from '../../cli/commands/up.ts'
 import { type Program, type ProgramOptions, startProgram } from './program.ts'
 
 interface MachineOptions extends ProgramOptions {

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { type Host, startHost } from '../../node/host.ts'
-import { openIdentity } from '../../node/identity.ts'
+import { type Host, startHost } from '../../node/network/host.ts'
+import { openIdentity } from '../../node/network/security/identity.ts'
 
 /** Two hosts of one mesh without anything on them, which stop when the test leaves its block. */
 export async function twoHosts(): Promise<{ here: Host; there: Host } & AsyncDisposable> {

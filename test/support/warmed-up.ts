@@ -1,5 +1,5 @@
-import { currentRuntime } from '../../nursery/actor-runtime.ts'
-import { WARM_ACTORS } from '../../nursery/warm-pool.ts'
+import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { WARM_ACTORS } from '../../nursery/process/warm-pool.ts'
 import { eventually } from './eventually.ts'
 
 /** Resolves when so many processes wait for their names: a test of warm actors would start cold ones before. */

@@ -1,7 +1,7 @@
 import { request } from 'node:http'
 import { afterEach, expect, test } from 'vitest'
-import { GreenroomError, InvalidArgument } from '../../node/errors.ts'
-import { redirectLogs } from '../../node/log.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { redirectLogs } from '../../node/actor/log.ts'
 import { type MetricsEndpoint, readEndpointAddress, serveText } from '../../telemetry/endpoint.ts'
 import { failureOf } from '../support/failure-of.ts'
 

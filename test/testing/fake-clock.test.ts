@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { DeadlineExceeded, failAfter, moveOnAfter, openNursery, shield, sleep, TooManyRestarts } from '../../index.ts'
-import { setLogLevel } from '../../node/log.ts'
+import { setLogLevel } from '../../node/actor/log.ts'
 import { fakeClock, MAX_FIRINGS } from '../../testing/fake-clock.ts'
 import { openTestMesh } from '../../testing/index.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'

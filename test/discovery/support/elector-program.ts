@@ -1,4 +1,4 @@
-import { openVoteFile } from '../../../discovery/vote-file.ts'
+import { openVoteFile } from '../../../discovery/shell/vote-file.ts'
 
 // A program of its own that keeps a vote and its lock: arguments are the state directory, the mesh and the name.
 const [, , stateDir = '', mesh = '', name = ''] = process.argv

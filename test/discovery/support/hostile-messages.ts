@@ -1,4 +1,4 @@
-import type { ActorRecord } from '../../../discovery/record.ts'
+import type { ActorRecord } from '../../../discovery/records/record.ts'
 import type { RandomSource } from '../../rpc/fixtures/random.ts'
 import { seal } from '../../simulator/actor.ts'
 

@@ -1,6 +1,6 @@
-import { Neighbours } from '../../../discovery/neighbours.ts'
-import { newTraffic } from '../../../discovery/traffic.ts'
-import type { Host } from '../../../node/host.ts'
+import { Neighbours } from '../../../discovery/shell/neighbours.ts'
+import { newTraffic } from '../../../discovery/shell/traffic.ts'
+import type { Host } from '../../../node/network/host.ts'
 
 /**
  * Neighbours of a host, with what happens to them in words.

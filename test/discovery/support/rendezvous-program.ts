@@ -1,4 +1,4 @@
-import { openMesh } from '../../../discovery/mesh-files.ts'
+import { openMesh } from '../../../discovery/admission/mesh-files.ts'
 
 // A program of its own for tests with real processes: arguments are the mesh and the peer id.
 const [, , mesh = '', peerId = ''] = process.argv

@@ -9,7 +9,7 @@ import {
   randomBytes,
 } from 'node:crypto'
 import { connect, type Socket } from 'node:net'
-import { deriveFrom } from '../../../node/mesh-secrets.ts'
+import { deriveFrom } from '../../../node/network/security/mesh-secrets.ts'
 import { within } from '../../support/within.ts'
 
 /** What a stranger got out of an open port. */

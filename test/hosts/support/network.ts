@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ownStartTime, isRunning } from '../../../node/platform.ts'
+import { ownStartTime, isRunning } from '../../../node/system/platform.ts'
 import { isAlive } from '../../support/process-watcher.ts'
 
 /** Namespaces of this project: owner's process id, when that process started, and the host's number. */

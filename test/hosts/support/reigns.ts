@@ -1,4 +1,4 @@
-import type { Discovery } from '../../../discovery/discovery.ts'
+import type { Discovery } from '../../../discovery/shell/discovery.ts'
 import { monotonic } from './monotonic.ts'
 import type { ReignSpan } from './sight.ts'
 

@@ -1,4 +1,4 @@
-import type { ProfileName } from '../../../discovery/profile.ts'
+import type { ProfileName } from '../../../discovery/records/profile.ts'
 import type { LawFamily } from '../../simulator/laws/law.ts'
 import { Simulation } from '../../simulator/simulation.ts'
 

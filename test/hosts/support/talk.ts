@@ -1,5 +1,5 @@
-import { Neighbours } from '../../../discovery/neighbours.ts'
-import { encode } from '../../../rpc/codec.ts'
+import { Neighbours } from '../../../discovery/shell/neighbours.ts'
+import { encode } from '../../../rpc/codec/codec.ts'
 
 /** What a frame, yamux and noise put around a message, in bytes: 4 + 12 + 18; the simulator counts the same. */
 const FRAMING = 34

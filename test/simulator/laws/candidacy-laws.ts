@@ -1,4 +1,4 @@
-import { majority } from '../../../discovery/core/token.ts'
+import { majority } from '../../../discovery/core/state/token.ts'
 import type { SimulatedActor } from '../actor.ts'
 import { Broken } from './law.ts'
 import type { Law, LawFamily, World } from './law.ts'

@@ -1,5 +1,5 @@
-import { profiles } from '../../../discovery/profile.ts'
-import { compareLives } from '../../../discovery/core/version.ts'
+import { profiles } from '../../../discovery/records/profile.ts'
+import { compareLives } from '../../../discovery/core/registry/version.ts'
 import type { SimulatedActor } from '../actor.ts'
 import { Broken } from './law.ts'
 import type { Law, LawFamily, World } from './law.ts'

@@ -1,5 +1,5 @@
-import type { Effect } from '../../../discovery/core/effect.ts'
-import type { Input } from '../../../discovery/core/input.ts'
+import type { Effect } from '../../../discovery/core/state/effect.ts'
+import type { Input } from '../../../discovery/core/state/input.ts'
 import type { SimulatedActor } from '../actor.ts'
 
 /** One step of one core, as it was taken. */

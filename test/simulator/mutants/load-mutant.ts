@@ -33,7 +33,7 @@ export async function loadMutant(...changes: readonly Mutation[]): Promise<CoreU
   mutations.set(name, changes)
   const load = async (file: string): Promise<unknown> => await import(`${new URL(file, core).href}?${key}=${name}`)
   const [{ step }, { createCore }, { isArbiter }] = (await Promise.all(
-    ['core.ts', 'state.ts', 'election.ts'].map(load),
+    ['core.ts', 'state/state.ts', 'election/election.ts'].map(load),
   )) as [Pick<CoreUnderTest, 'step'>, Pick<CoreUnderTest, 'createCore'>, Pick<CoreUnderTest, 'isArbiter'>]
   return { step, createCore, isArbiter }
 }

@@ -31,7 +31,12 @@ describe('a core with one rule turned off is caught', () => {
 })
 
 describe('turning rules off', () => {
-  const rule = { rule: 'no rule', file: 'token.ts', find: 'return Math.floor(size / 2) + 1', replace: 'return size' }
+  const rule = {
+    rule: 'no rule',
+    file: 'state/token.ts',
+    find: 'return Math.floor(size / 2) + 1',
+    replace: 'return size',
+  }
 
   test('changes the loaded core, and not the real one', async () => {
     const everybody = await loadMutant({ ...rule, find: 'Math.floor(size / 2) + 1', replace: 'size + 1' })
@@ -51,7 +56,7 @@ describe('turning rules off', () => {
     ['stands there twice', 'return', 3],
   ])('a rule whose text %s is an error that says what to do', async (_, find, times) => {
     await expect(loadMutant({ ...rule, find })).rejects.toThrow(
-      `does not stand once in discovery/core/token.ts, but ${times} times: ${find}. Where it has moved`,
+      `does not stand once in discovery/core/state/token.ts, but ${times} times: ${find}. Where it has moved`,
     )
   })
 })

@@ -1,5 +1,5 @@
-import { profiles } from '../../../discovery/profile.ts'
-import type { Profile } from '../../../discovery/profile.ts'
+import { profiles } from '../../../discovery/records/profile.ts'
+import type { Profile } from '../../../discovery/records/profile.ts'
 import type { SimulatedActor } from '../actor.ts'
 import type { LawFamily } from '../laws/law.ts'
 import { loadMutant } from '../mutants/load-mutant.ts'

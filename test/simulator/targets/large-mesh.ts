@@ -1,4 +1,4 @@
-import type { Known } from '../../../discovery/core/fact.ts'
+import type { Known } from '../../../discovery/core/registry/fact.ts'
 import { addressOf, signAs } from '../actor.ts'
 import type { LawFamily } from '../laws/law.ts'
 import { epoch, Simulation } from '../simulation.ts'

@@ -1,4 +1,4 @@
-import { profiles } from '../../../discovery/profile.ts'
+import { profiles } from '../../../discovery/records/profile.ts'
 import { cut } from '../network.ts'
 import type { Disturbance } from '../network.ts'
 import type { SimulatedActor } from '../actor.ts'

@@ -1,4 +1,4 @@
-import { profiles } from '../../../discovery/profile.ts'
+import { profiles } from '../../../discovery/records/profile.ts'
 import { minute } from './bench.ts'
 import type { Bench, Measured, Target } from './bench.ts'
 import { countFalsePositives, plainSwim, withoutLifeguard } from './false-positives.ts'

@@ -1,10 +1,10 @@
-import { Buckets } from '../../../discovery/core/buckets.ts'
-import type { Slot } from '../../../discovery/core/buckets.ts'
-import { hashVersion, placeOf } from '../../../discovery/core/digest.ts'
-import type { Known } from '../../../discovery/core/fact.ts'
-import type { Member } from '../../../discovery/core/members.ts'
-import { Multimap } from '../../../discovery/core/multimap.ts'
-import { sameTexts } from '../../../discovery/core/version.ts'
+import { Buckets } from '../../../discovery/core/registry/buckets.ts'
+import type { Slot } from '../../../discovery/core/registry/buckets.ts'
+import { hashVersion, placeOf } from '../../../discovery/core/registry/digest.ts'
+import type { Known } from '../../../discovery/core/registry/fact.ts'
+import type { Member } from '../../../discovery/core/registry/members.ts'
+import { Multimap } from '../../../discovery/core/registry/multimap.ts'
+import { sameTexts } from '../../../discovery/core/registry/version.ts'
 
 /** An actor that registries of this process may know, with all records of it that were met. */
 export interface Entry extends Slot {

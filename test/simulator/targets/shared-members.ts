@@ -1,8 +1,8 @@
-import { LEVELS, SPAN } from '../../../discovery/core/buckets.ts'
-import type { Difference, Slot, Stretch } from '../../../discovery/core/buckets.ts'
-import type { Digest, Known } from '../../../discovery/core/fact.ts'
-import { Members } from '../../../discovery/core/members.ts'
-import type { Member } from '../../../discovery/core/members.ts'
+import { LEVELS, SPAN } from '../../../discovery/core/registry/buckets.ts'
+import type { Difference, Slot, Stretch } from '../../../discovery/core/registry/buckets.ts'
+import type { Digest, Known } from '../../../discovery/core/registry/fact.ts'
+import { Members } from '../../../discovery/core/registry/members.ts'
+import type { Member } from '../../../discovery/core/registry/members.ts'
 import type { Entry, Pool, Pooled } from './pool.ts'
 
 /** Notes that are copied together when the first of them changes. */

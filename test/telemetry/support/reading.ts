@@ -1,5 +1,5 @@
-import type { ActorStats, FunctionStats } from '../../../node/actor-stats.ts'
-import { CallCounter } from '../../../rpc/stats.ts'
+import type { ActorStats, FunctionStats } from '../../../node/actor/actor-stats.ts'
+import { CallCounter } from '../../../rpc/stats/stats.ts'
 import type { ActorReading } from '../../../telemetry/reading.ts'
 
 /** How an actor is that has served calls of some functions, each as often as it says and each in a millisecond. */

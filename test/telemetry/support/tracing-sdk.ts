@@ -7,7 +7,7 @@ import {
   SimpleSpanProcessor,
   TracerProvider,
 } from '@opentelemetry/sdk-trace'
-import { setTracing } from '../../../node/tracing.ts'
+import { setTracing } from '../../../node/scopes/tracing.ts'
 import { openTelemetryTracing } from '../../../telemetry/tracer.ts'
 import { eventually } from '../../support/eventually.ts'
 

@@ -1,0 +1,34 @@
+import type { MeshEvent } from '../../index.ts'
+
+const SHOWN: Readonly<Record<MeshEvent['type'], true>> = {
+  joined: true,
+  up: true,
+  updated: true,
+  down: true,
+  suspected: true,
+  refuted: true,
+  accused: true,
+  arbiter: true,
+  stands: true,
+  electorate: true,
+  spawned: true,
+  restarting: true,
+  forced: true,
+  ended: true,
+  act: true,
+  claimed: true,
+  claimLost: true,
+  banned: true,
+  unbanned: true,
+  rotated: true,
+  linkUp: true,
+  linkDown: true,
+  breach: true,
+  seedLost: true,
+  conflict: true,
+  lagged: true,
+  silent: true,
+}
+
+/** What can happen in a mesh, and be missing of it. */
+export const EVENT_TYPES = Object.keys(SHOWN) as readonly MeshEvent['type'][]

@@ -1,0 +1,84 @@
+import { visible } from '../output/text.ts'
+
+/** Characters that are shown on each side of a mistake. */
+const EXCERPT = 30
+
+/**
+ * Parses JSON that a person wrote. An integer that a `number` would round becomes a `bigint`.
+ *
+ * @throws SyntaxError with the line and column of the mistake, an excerpt and, for common mistakes, the cure
+ */
+export function parseJson(text: string): unknown {
+  try {
+    // A reviver is slow, and integers of up to 15 digits are always exact.
+    return JSON.parse(text, /\d{16}/.test(text) ? keepInteger : undefined) as unknown
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause
+    throw new SyntaxError(describeMistake(text), { cause })
+  }
+}
+
+function keepInteger(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
+  if (typeof value !== 'number' || Number.isSafeInteger(value)) return value
+  const digits = /^(-?\d+)(?:\.0+)?$/.exec(context?.source ?? '')?.[1]
+  if (digits === undefined) return value
+  return String(value) === digits && BigInt(value) === BigInt(digits) ? value : BigInt(digits)
+}
+
+function describeMistake(text: string): string {
+  if (text.trim() === '') return 'it is empty'
+  const at = mistakeOffset(text.trimEnd())
+  const [before, after] = [text.slice(0, at), text.slice(at)]
+  const lines = before.split('\n')
+  const line = lines.at(-1)!
+  const left = visible(line.slice(-EXCERPT))
+  const right = visible(after.slice(0, EXCERPT).split(/\r?\n/)[0]!)
+  const [found] = after.trimEnd()
+  const what = found === undefined ? 'unexpected end' : `unexpected ${showCharacter(found)}`
+  return [
+    `${what} at line ${lines.length}, column ${line.length + 1}`,
+    `  ${left}${right}`,
+    `  ${' '.repeat(left.length)}^`,
+    ...advice(before, after),
+  ].join('\n')
+}
+
+function showCharacter(character: string): string {
+  if (!/[\p{C}\p{Z}]/u.test(character)) return character
+  return `U+${character.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0')}`
+}
+
+function advice(before: string, after: string): string[] {
+  const text = (before + after).trim()
+  if (/^['‘’“”„]/.test(after)) return ['JSON takes straight double quotes']
+  if (/^\/[/*]/.test(after)) return ['JSON has no comments']
+  if (after.startsWith('```')) return ['remove the Markdown fence']
+  if (/^(NaN|Infinity|undefined|None|True|False)\b/.test(after))
+    return ['the only words of JSON are true, false and null']
+  if (!/^["[{]/.test(text)) return [`a text is given with its quotes, as in '${JSON.stringify(text.slice(0, 60))}'`]
+  if (before.trimEnd().endsWith(',') && /^[\]}]/.test(after)) return ['remove the comma before it']
+  if (before.endsWith('\\')) return ['write a backslash as \\\\']
+  if (/^\p{L}/u.test(after)) return ['keys and texts need double quotes; check that the shell did not remove them']
+  return []
+}
+
+/** V8 gives no position for an unexpected token, so this searches for the longest prefix that can still become JSON. */
+function mistakeOffset(text: string): number {
+  let [good, bad] = [0, text.length + 1]
+  while (bad - good > 1) {
+    const middle = Math.floor((good + bad) / 2)
+    if (startsJson(text.slice(0, middle))) good = middle
+    else bad = middle
+  }
+  return good
+}
+
+function startsJson(prefix: string): boolean {
+  try {
+    JSON.parse(prefix)
+    return true
+  } catch (error) {
+    const { message } = error as SyntaxError
+    return message.startsWith('Unexpected end') || message.includes(`at position ${prefix.length} `)
+  }
+}

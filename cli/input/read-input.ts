@@ -1,0 +1,64 @@
+import { decodeLoosely, decodeText } from '../../node/input/decode-text.ts'
+import { findInvitation, invitationLine, isInvitation } from '../../node/input/find-invitation.ts'
+import { unquote } from '../../node/input/unquote.ts'
+import { CommandError } from '../command-error.ts'
+import { EXIT } from '../exit-code.ts'
+
+/** Bytes that are read from the standard input. */
+export const MAX_INPUT_BYTES = 64 * 1024 * 1024
+/** Bytes of a line that is read from it, such as an invitation. */
+export const MAX_INPUT_LINE_BYTES = 64 * 1024
+/** Milliseconds without input, after a whole line, until a wrapped invitation counts as cut off. */
+const NEXT_LINE_MS = 1_000
+
+const SOURCE = 'the standard input'
+
+/**
+ * All of the standard input.
+ *
+ * @throws CommandError `INPUT_TOO_LARGE`
+ * @throws InvalidArgument when it is neither UTF-8 nor UTF-16
+ */
+export async function readInput(): Promise<string> {
+  return decodeText(Buffer.concat(await Array.fromAsync(chunks(MAX_INPUT_BYTES))), SOURCE)
+}
+
+/**
+ * The invitation on the standard input, unwrapped; without one, the first line that is not empty. The input need not end.
+ *
+ * @throws CommandError `INPUT_TOO_LARGE`
+ */
+export async function readInputLine(): Promise<string> {
+  const { stdin } = process
+  if (stdin.isTTY) process.stderr.write('the line, and then the enter key: ')
+  const pieces: Buffer[] = []
+  const idle = new Error('no further line came')
+  let text = ''
+  let timer: NodeJS.Timeout | undefined
+  try {
+    for await (const piece of chunks(MAX_INPUT_LINE_BYTES)) {
+      clearTimeout(timer)
+      pieces.push(piece)
+      text = decodeLoosely(Buffer.concat(pieces))
+      const body = findInvitation(text)
+      if (body !== undefined) return invitationLine(body)
+      if (text.trimStart().includes('\n')) timer = setTimeout(() => stdin.destroy(idle), NEXT_LINE_MS)
+    }
+  } catch (error) {
+    if (error !== idle) throw error
+  } finally {
+    clearTimeout(timer)
+  }
+  const lines = text.trim().split('\n')
+  return unquote(lines.find(isInvitation) ?? lines[0]!)
+}
+
+/** Leaving the loop closes the input, so that its writer does not keep the command running. */
+async function* chunks(most: number): AsyncGenerator<Buffer> {
+  let bytes = 0
+  for await (const piece of process.stdin as AsyncIterable<Buffer>) {
+    bytes += piece.byteLength
+    if (bytes > most) throw new CommandError('INPUT_TOO_LARGE', EXIT.usage, `${SOURCE} is larger than ${most} bytes`)
+    yield piece
+  }
+}

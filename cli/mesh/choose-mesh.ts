@@ -1,0 +1,29 @@
+import { readEnv } from '../../node/input/environment.ts'
+import { unquote } from '../../node/input/unquote.ts'
+import { CommandError } from '../command-error.ts'
+import { meshOf, readContexts } from './contexts.ts'
+import { EXIT } from '../exit-code.ts'
+
+/** Which mesh is looked at when nobody says which. */
+export const DEFAULT_MESH = 'default'
+
+export interface MeshChoice {
+  readonly mesh?: string
+  readonly context?: string
+}
+
+/**
+ * The mesh that is meant: `--mesh`, else that of `--context`, else `GREENROOM_MESH`, else that of `GREENROOM_CONTEXT`, else
+ * that of the context in use, else `default`.
+ */
+export function chooseMesh({ mesh, context }: MeshChoice): string {
+  if (mesh !== undefined && context !== undefined)
+    throw new CommandError('TWO_MESHES', EXIT.usage, '--mesh and --context both say which mesh: give one of them')
+  if (mesh !== undefined) return unquote(mesh)
+  if (context !== undefined) return meshOf(readContexts(), unquote(context))
+  const [meshOfShell, contextOfShell] = [readEnv('GREENROOM_MESH'), readEnv('GREENROOM_CONTEXT')]
+  if (meshOfShell) return meshOfShell
+  const contexts = readContexts()
+  if (contextOfShell) return meshOf(contexts, contextOfShell)
+  return contexts.current === undefined ? DEFAULT_MESH : meshOf(contexts, contexts.current)
+}

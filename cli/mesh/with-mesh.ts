@@ -1,0 +1,72 @@
+import { cancelScope, failAfter } from '../../index.ts'
+import { chooseMesh, type MeshChoice } from './choose-mesh.ts'
+import { watchForClosedPipe } from '../output/closed-pipe.ts'
+import { type MeshSight, seeMesh } from './mesh-view.ts'
+import { openOutput, type Output } from '../output/output.ts'
+
+/** Milliseconds that a subcommand has to end what it has under way after SIGINT or SIGTERM. */
+const SIGNAL_GRACE_MS = 1_800
+
+const EXIT_CODES = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const
+type EndingSignal = keyof typeof EXIT_CODES
+
+export interface LookOptions extends MeshChoice {
+  readonly json?: boolean
+  /** Whether the subcommand goes on printing until it is stopped. */
+  readonly follow?: boolean
+  /** Milliseconds that connecting to the mesh may take, and then what the subcommand waits for. */
+  readonly timeout?: number
+}
+
+/**
+ * Looks into a mesh: lets a function see it, print, and act. Ctrl-C, or the end of whoever reads what is printed, cancels
+ * what it has under way, in other actors as well, before the command ends.
+ *
+ * @param look gives the exit code, 0 when it gives none
+ * @param see gets into the mesh of that name
+ */
+export async function lookInto(
+  options: LookOptions,
+  look: (sight: MeshSight, output: Output) => Promise<number | void>,
+  see: (mesh: string) => Promise<MeshSight> = seeMesh,
+): Promise<number> {
+  const output = openOutput(options.json === true)
+  const mesh = chooseMesh(options)
+  if (options.follow === true) watchForClosedPipe()
+  let code = 0
+  await cancelScope(async (scope) => {
+    output.unread.addEventListener('abort', () => scope.cancel('nobody reads what is printed'), { once: true })
+    const release = onSignal((signal) => {
+      code = EXIT_CODES[signal]
+      scope.cancel(`${signal} was received`)
+    })
+    try {
+      await using sight = await within(options.timeout, async () => await see(mesh))
+      const result = await look(sight, output)
+      if (code === 0) code = result ?? 0
+    } finally {
+      release()
+    }
+  })
+  return code
+}
+
+/** Runs a function for as long as `--timeout` allows. @throws DeadlineExceeded */
+export async function within<T>(timeoutMs: number | undefined, body: () => Promise<T>): Promise<T> {
+  return timeoutMs === undefined ? await body() : await failAfter(timeoutMs, body)
+}
+
+function onSignal(end: (signal: EndingSignal) => void): () => void {
+  let timer: NodeJS.Timeout | undefined
+  const listener = (signal: NodeJS.Signals): void => {
+    const known = signal as EndingSignal
+    if (timer !== undefined) process.exit(EXIT_CODES[known])
+    timer = setTimeout(() => process.exit(EXIT_CODES[known]), SIGNAL_GRACE_MS)
+    end(known)
+  }
+  for (const signal of Object.keys(EXIT_CODES) as EndingSignal[]) process.on(signal, listener)
+  return () => {
+    clearTimeout(timer)
+    for (const signal of Object.keys(EXIT_CODES) as EndingSignal[]) process.off(signal, listener)
+  }
+}

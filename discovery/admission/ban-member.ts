@@ -1,0 +1,113 @@
+import { inspect } from 'node:util'
+import { type ActorRef, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { filterByName, sameName } from '../../node/input/names.ts'
+import * as option from '../../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { MAX_BAN_REASON } from '../records/ban.ts'
+import { type BannedMember, bannedMemberOf } from './banned-member.ts'
+import { currentDiscovery } from '../shell/discovery.ts'
+import { currentLedger, type Telling } from './ledger-keeper.ts'
+import { publicKeyIn } from '../records/signing.ts'
+
+/** Characters that the end of a peer id has at least when it stands for it. */
+const MIN_ID_CHARACTERS = 4
+
+export interface BanOptions {
+  /** For whoever reads the list of bans, at most 256 characters. */
+  readonly why?: string
+}
+
+const BAN_OPTIONS: OptionTypes<BanOptions> = { why: option.string(MAX_BAN_REASON) }
+
+/**
+ * Keeps a root, and the actors below it, out of a named mesh: every root closes its connections to it, takes it out of the
+ * registry and lets it in no more under that peer id, until {@link unbanMember}. Kept over restarts; at most 1,024.
+ *
+ * It still knows the secret of the mesh, and could come back under another identity: {@link rotateSecret} afterwards is the full
+ * cut.
+ *
+ * @param member its name, when no other root has that, or its peer id, known or not, or the end of that, 4 characters at least.
+ * Who is not here now is known by them for 30 days
+ * @throws InvalidArgument when it is this actor's own root, or not a root
+ * @throws GreenroomError `UNKNOWN_MEMBER`, `TOO_MANY_BANS`, `NO_LEDGER` when this process is no root of a named mesh
+ * @example
+ * ```ts
+ * await banMember('stolen-laptop', { why: 'stolen on Monday' })
+ * await rotateSecret()
+ * ```
+ */
+export async function banMember(
+  member: string,
+  options: BanOptions = {},
+): Promise<Telling & { readonly member: BannedMember }> {
+  const { why = '' } = readOptions('banMember', options, BAN_OPTIONS)
+  const keeper = currentLedger()
+  const { id, name } = rootOf(member, keeper.ledger.seen)
+  if (id === currentDiscovery().self.id) throw new InvalidArgument('a root cannot ban itself: call this in another one')
+  const { ban, told, untold } = await keeper.setBan(id, name, true, why)
+  return { member: bannedMemberOf(ban), told, untold }
+}
+
+/**
+ * Lets a banned root back in. It comes by itself, within the pauses in which it tries; when the secret of the mesh has changed
+ * meanwhile, it needs a new invitation.
+ *
+ * @param member its name, when nobody else of that name is banned, or its peer id, or the end of that
+ * @throws GreenroomError `UNKNOWN_MEMBER` when it is not banned, `NO_LEDGER` when this process is no root of a named mesh
+ */
+export async function unbanMember(member: string): Promise<Telling & { readonly member: BannedMember }> {
+  const keeper = currentLedger()
+  const { id, name } = only(member, bannedMembers(), 'banned member')
+  const { ban, told, untold } = await keeper.setBan(id, name, false, '')
+  return { member: bannedMemberOf(ban), told, untold }
+}
+
+/**
+ * Who is banned from the mesh, as this root knows; who was banned last comes last.
+ *
+ * @throws GreenroomError `NO_LEDGER` when this process is no root of a named mesh
+ */
+export function bannedMembers(): BannedMember[] {
+  return currentLedger().ledger.banned.map(bannedMemberOf)
+}
+
+function rootOf(member: string, seen: readonly ActorRef[]): ActorRef {
+  const { registry } = currentDiscovery().state
+  const known = registry.get(member)
+  if (known?.parent !== undefined)
+    throw new InvalidArgument(
+      `'${known.name}' is an actor below '${registry.get(known.root)?.name ?? known.root}': whole programs are banned, by their root`,
+    )
+  if (known !== undefined) return { id: member, name: known.name }
+  if (isPeerId(member)) return seen.find(({ id }) => id === member) ?? { id: member, name: '' }
+  const here = [...registry.roots()].map(({ peerId: id, name }) => ({ id, name }))
+  // who is here stands before those of the same name that were
+  if (here.some(({ name }) => sameName(name, String(member)))) return only(member, here, 'root')
+  const ids = new Set(here.map(({ id }) => id))
+  return only(member, [...here, ...seen.filter(({ id }) => !ids.has(id))], 'root')
+}
+
+/** By its id or name, else by the end of its id. */
+function only(member: string, all: readonly ActorRef[], what: string): ActorRef {
+  const named = filterByName(all, String(member), ({ id, name }) => (id === member ? id : name))
+  const isEnd = named.length === 0 && typeof member === 'string' && member.length >= MIN_ID_CHARACTERS
+  const found = isEnd ? all.filter(({ id }) => id.endsWith(member)) : named
+  if (found.length === 1) return found[0]!
+  const shown = inspect(member, { depth: 0, maxStringLength: 80 })
+  const ids = found.map(({ id }) => id)
+  throw new GreenroomError(
+    'UNKNOWN_MEMBER',
+    found.length === 0
+      ? `no ${what} ${shown} is known here: give its name, its peer id, or the last ${MIN_ID_CHARACTERS} characters of that or more`
+      : `${found.length} are meant by ${shown}: give the peer id, one of ${ids.slice(0, 8).join(', ')}`,
+  )
+}
+
+function isPeerId(text: string): boolean {
+  try {
+    publicKeyIn(text)
+    return true
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,164 @@
+import { constants, existsSync } from 'node:fs'
+import { access, open, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { GreenroomError } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import type { OptionTypes } from '../../node/input/read-options.ts'
+import { type Grant, isGenuine, MAX_INVITATION_MS, MAX_INVITATION_USES, newGrant } from './invitation-format.ts'
+import { codeOf, isDenied, namesIn, openPrivateDirectory, syncDirectory } from '../rendezvous/private-files.ts'
+
+/** Counted invitations of one mesh that this machine keeps count of at a time. */
+export const MAX_COUNTED_INVITATIONS = 256
+
+/** How long and how often an invitation is good. */
+export interface InvitationLimits {
+  /** Milliseconds from now, one second to 366 days; default for ever. */
+  readonly expiresInMs?: number | undefined
+  /** Actors that it lets in, 1 to 10,000; default any number. A counted one is good at the machine that made it alone. */
+  readonly uses?: number | undefined
+}
+
+export const INVITATION_LIMITS: OptionTypes<InvitationLimits> = {
+  expiresInMs: option.number('one second to 366 days, in milliseconds', (ms) => ms >= 1_000 && ms <= MAX_INVITATION_MS),
+  uses: option.integer(1, MAX_INVITATION_USES),
+}
+
+/** Why the door stays shut, in words for whoever holds the invitation. */
+export type Refusal = string
+
+/**
+ * The invitations of a mesh, as one machine makes and honours them.
+ *
+ * Whoever has the mesh secret can tell a genuine one by its MAC (HMAC, RFC 2104), so nothing is kept of those that are
+ * not counted. Of a counted one there is a directory with a file for each use, which its maker creates exclusively:
+ * several roots of a machine never let in more than it says. The directory is kept in the state directory, which survives a
+ * reboot, and in the runtime directory, where the first release counts.
+ */
+export class Invitations {
+  readonly #mesh: string
+  readonly #secret: () => Uint8Array
+  readonly #directories: readonly string[]
+
+  /**
+   * @param secret the newest of the mesh
+   * @param folders of the mesh, private to this user
+   */
+  constructor(mesh: string, secret: () => Uint8Array, ...folders: string[]) {
+    this.#mesh = mesh
+    this.#secret = secret
+    this.#directories = folders.map((folder) => join(folder, 'invitations'))
+  }
+
+  /** @throws GreenroomError `TOO_MANY_INVITATIONS` */
+  async issue({ expiresInMs, uses }: InvitationLimits): Promise<Grant> {
+    const expires = expiresInMs === undefined ? undefined : Date.now() + Math.ceil(expiresInMs)
+    const grant = newGrant(this.#secret(), this.#mesh, { expires, uses })
+    if (uses === undefined) return grant
+    await this.#makeRoom()
+    await this.#open(nameOf(grant))
+    return grant
+  }
+
+  /** Lets a peer in, who may come again by the same use; gives why not when it does not. */
+  async admit(grant: Grant, peer: string): Promise<Refusal | undefined> {
+    if (grant.mesh !== this.#mesh || !isGenuine(this.#secret(), grant))
+      return 'it is not one of this mesh, or from before the secret of the mesh was changed: ask for a new one'
+    if (grant.expires !== undefined && Date.now() >= grant.expires)
+      return `it expired at ${new Date(grant.expires).toISOString()}: ask for a new one`
+    return grant.uses === undefined ? undefined : await this.#count(nameOf(grant), grant.uses, peer)
+  }
+
+  /** Copies the counts of open invitations to the folders that lack them. */
+  async synchronize(): Promise<void> {
+    for (const name of await this.#list()) {
+      if (hasExpired(name)) continue
+      const used = await this.#list(name)
+      for (const place of await this.#open(name))
+        for (const file of used.difference(new Set(await namesIn(place)))) await createNew(join(place, file))
+    }
+  }
+
+  async #count(name: string, uses: number, peer: string): Promise<Refusal | undefined> {
+    if (!this.#directories.some((directory) => existsSync(join(directory, name))))
+      return 'its uses are counted on the machine that made it: join by that one'
+    const used = await this.#list(name)
+    if (used.has(peer)) return undefined
+    const places = await this.#open(name)
+    for (let use = 0; use < uses; use++) {
+      // The number is taken first, so two roots that count at the same moment cannot both take the last one.
+      if (used.has(`.${use}`) || !(await createInAll(places, `.${use}`))) continue
+      await createInAll(places, peer)
+      for (const place of places) await syncDirectory(place)
+      return undefined
+    }
+    return `it was used ${uses === 1 ? 'already' : `${uses} times already, as often as it may be`}: ask for a new one`
+  }
+
+  /** Creates an invitation's directory in each writable folder, and returns their paths. */
+  async #open(name: string): Promise<string[]> {
+    const places: string[] = []
+    for (const place of this.#directories.map((directory) => join(directory, name))) {
+      try {
+        await openPrivateDirectory(dirname(place))
+        await access(await openPrivateDirectory(place), constants.W_OK)
+        places.push(place)
+      } catch (error) {
+        const isLastChance = places.length === 0 && dirname(place) === this.#directories.at(-1)
+        if (isLastChance || !isDenied(error)) throw error
+      }
+    }
+    return places
+  }
+
+  /** The invitations of all folders, or the files of one invitation. */
+  async #list(name = ''): Promise<Set<string>> {
+    const lists = await Promise.all(this.#directories.map(async (directory) => await namesIn(join(directory, name))))
+    return new Set(lists.flat())
+  }
+
+  async #makeRoom(): Promise<void> {
+    const names = await this.#list()
+    for (const name of names) {
+      // A used-up invitation stays while there is room, so that its holder is told why it is refused.
+      if (!hasExpired(name) && !(names.size >= MAX_COUNTED_INVITATIONS && (await this.#isUsedUp(name)))) continue
+      for (const directory of this.#directories) await rm(join(directory, name), { recursive: true, force: true })
+      names.delete(name)
+    }
+    if (names.size < MAX_COUNTED_INVITATIONS) return
+    throw new GreenroomError(
+      'TOO_MANY_INVITATIONS',
+      `${names.size} counted invitations of mesh '${this.#mesh}' are open: remove some from ${this.#directories.join(' and ')}, and give new ones an expiry`,
+    )
+  }
+
+  async #isUsedUp(name: string): Promise<boolean> {
+    return [...(await this.#list(name))].filter((file) => file.startsWith('.')).length >= Number(name.split('.')[2])
+  }
+}
+
+function nameOf({ id, expires, uses }: Grant): string {
+  return `${id}.${expires ?? 0}.${uses}`
+}
+
+function hasExpired(name: string): boolean {
+  const expires = Number(name.split('.')[1])
+  return expires > 0 && expires <= Date.now()
+}
+
+/** Creates a file in each directory in turn. Returns false as soon as one has it already. */
+async function createInAll(directories: readonly string[], name: string): Promise<boolean> {
+  for (const directory of directories) if (!(await createNew(join(directory, name)))) return false
+  return true
+}
+
+/** Gives whether the file was not there before. */
+async function createNew(file: string): Promise<boolean> {
+  try {
+    const handle = await open(file, constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY, 0o600)
+    await handle.close()
+    return true
+  } catch (error) {
+    if (codeOf(error) === 'EEXIST') return false
+    throw error
+  }
+}

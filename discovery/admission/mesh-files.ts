@@ -1,0 +1,182 @@
+import { createHash, randomBytes } from 'node:crypto'
+import { readdir, rm, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import type { KeyStore } from '../../node/network/security/identity.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
+import { MAX_ADDRESS_BOOK_BYTES } from '../seeds/address-book.ts'
+import { Invitations } from './invitation-issuer.ts'
+import { keepLedger } from './ledger-file.ts'
+import { type Ledger, newLedger } from './ledger.ts'
+import {
+  foundMembership,
+  isFounder,
+  keepMembership,
+  type Membership,
+  readMembership,
+} from '../rendezvous/membership.ts'
+import { type MeshPaths, meshPaths } from '../rendezvous/mesh-paths.ts'
+import {
+  clearTemporaryFiles,
+  isDenied,
+  keepOnce,
+  namesIn,
+  openPrivateDirectory,
+  readPrivateFile,
+} from '../rendezvous/private-files.ts'
+import { openRendezvousFolder } from '../rendezvous/rendezvous-directory.ts'
+import { rendezvousLimits } from '../rendezvous/rendezvous-entry.ts'
+import { Rendezvous } from '../rendezvous/rendezvous.ts'
+import { createRuntimeSecret, readGivenSecret, SECRET_BYTES, updateRuntimeSecret } from './secret-file.ts'
+import { belongsTo, nameInUse, readRuntimeLedger, readStoredMesh, type StoredMesh } from './stored-mesh.ts'
+
+/** Milliseconds after which the list of running programs of another boot or host is removed. */
+const STALE_RUNNING_MS = 24 * 3_600_000
+
+/** What this machine keeps of a named mesh. */
+export interface MeshFiles {
+  readonly rendezvous: Rendezvous
+  readonly ledger: Ledger
+  readonly invitations: Invitations
+  /** The file of the addresses of its roots on other machines. */
+  readonly addresses: string
+  /** Stores the identity of an actor name from one start to the next. */
+  keyFor(name: string): KeyStore
+  /** Saves the ledger and the secret. Returns whether another program of this machine had saved something new. */
+  keep(): Promise<boolean>
+  /** The secrets that open connections, as another program of this machine may have saved them meanwhile. */
+  readSecrets(): Promise<readonly TimedSecret[]>
+}
+
+/**
+ * Opens the files of a mesh, and founds the mesh if this machine has no secret for it. Files that the first release left
+ * in the runtime directory are copied to the state directory.
+ *
+ * @throws InvalidArgument when the mesh name cannot be used
+ * @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE`, `MESH_NAME_IN_USE`
+ */
+export async function openMesh(mesh: string): Promise<MeshFiles> {
+  const paths = meshPaths(mesh)
+  const given = await readGivenSecret()
+  await openRendezvousFolder(paths.runtime)
+  let stored = await readStoredMesh(paths)
+  if (given !== undefined && stored.ledger !== undefined)
+    if (stored.hasConflict || !belongsTo(stored.ledger, stored.membership, given)) throw nameInUse(mesh)
+  const first = given ?? stored.ledger?.newest ?? randomBytes(SECRET_BYTES)
+  if (stored.membership === undefined && (await foundMembership(paths, first)) !== undefined)
+    stored = await readStoredMesh(paths)
+  const { membership, ledger, hasConflict } = stored
+  if (membership === undefined || ledger === undefined)
+    return await openTransient(
+      paths,
+      first,
+      `${paths.state} is not writable. Set XDG_STATE_HOME to a directory that is`,
+    )
+  if (!hasConflict) return await openDurable(paths, { ...stored, membership, ledger })
+  if (!isFounder(membership)) throw nameInUse(mesh)
+  // The first release founded one mesh for each runtime directory. Only one of them can have the state directory.
+  return await openTransient(
+    paths,
+    first,
+    `${paths.membership} holds another mesh of that name. Set XDG_STATE_HOME to another directory to keep both, or move ${paths.runtime} aside to use the saved one`,
+  )
+}
+
+async function openDurable(
+  paths: MeshPaths,
+  { membership, ledger, copies, hasUnsaved }: StoredMesh & { membership: Membership; ledger: Ledger },
+): Promise<MeshFiles> {
+  const { mesh, runtime, kept } = paths
+  const folders = [...new Set([runtime, ...copies])]
+  const invitations = new Invitations(mesh, () => ledger.newest, ...folders, kept)
+  // Scripts read the copy. The shared temporary directory gets none, because a `leave` in a session would miss it.
+  const copySecret = async (): Promise<void> => {
+    if (runtime === paths.session) await createRuntimeSecret(runtime, ledger.newest)
+  }
+  const keep = async (): Promise<boolean> => {
+    const news = await keepLedger(paths.ledger, ledger)
+    const saved = await readMembership(mesh, paths)
+    if (saved === undefined || !Buffer.from(saved.secret).equals(ledger.newest))
+      await keepMembership(mesh, { ...(saved ?? membership), secret: ledger.newest }, paths)
+    for (const folder of folders) await updateRuntimeSecret(folder, ledger.newest)
+    return news
+  }
+  await openPrivateDirectory(kept)
+  try {
+    for (const folder of copies) await migrate(folder, kept)
+    if (hasUnsaved) await keep()
+    await invitations.synchronize()
+    await openRendezvousFolder(paths.running)
+    await removeLeftovers(paths)
+  } catch (error) {
+    // A sandboxed service may only be allowed to read the state directory.
+    if (!isDenied(error)) throw error
+  }
+  await copySecret()
+  await updateRuntimeSecret(runtime, ledger.newest)
+  return {
+    rendezvous: new Rendezvous(runtime, { mirrors: [...copies, paths.running], afterRepair: copySecret }),
+    ledger,
+    invitations,
+    addresses: join(kept, 'addresses.json'),
+    keyFor: (name) => keyStore(kept, name),
+    keep,
+    readSecrets: async () => ((await readStoredMesh(paths)).ledger ?? ledger).secrets,
+  }
+}
+
+let lastWarning: string | undefined
+
+/** Keeps everything in the runtime folder, as the first release did. */
+async function openTransient({ mesh, runtime }: MeshPaths, secret: Uint8Array, reason: string): Promise<MeshFiles> {
+  const warning = `mesh '${mesh}' is stored only in ${runtime} and may not survive a reboot: ${reason}`
+  if (warning !== lastWarning) areaLog('discovery').warn(warning)
+  lastWarning = warning
+  await createRuntimeSecret(runtime, secret)
+  const keys = await openPrivateDirectory(join(runtime, 'keys'))
+  const ledger = (await readRuntimeLedger(runtime, mesh)) ?? newLedger(mesh, secret)
+  return {
+    rendezvous: new Rendezvous(runtime, { afterRepair: async () => await createRuntimeSecret(runtime, ledger.newest) }),
+    ledger,
+    invitations: new Invitations(mesh, () => ledger.newest, runtime),
+    addresses: join(runtime, 'addresses.json'),
+    keyFor: (name) => keyStore(keys, name),
+    keep: async () => {
+      const news = await keepLedger(join(runtime, 'ledger.json'), ledger)
+      await updateRuntimeSecret(runtime, ledger.newest)
+      return news
+    },
+    readSecrets: async () => ((await readRuntimeLedger(runtime, mesh)) ?? ledger).secrets,
+  }
+}
+
+/** Copies identities and addresses. It replaces and removes nothing, so it is safe to repeat after a crash. */
+async function migrate(runtime: string, kept: string): Promise<void> {
+  const copy = async (from: string, name: string, mostBytes: number): Promise<void> => {
+    const bytes = await readPrivateFile(join(from, name), mostBytes)
+    if (bytes !== undefined) await keepOnce(join(kept, name), () => bytes, mostBytes)
+  }
+  const keys = join(runtime, 'keys')
+  for (const name of await namesIn(keys)) if (name.endsWith('.key')) await copy(keys, name, rendezvousLimits.keyBytes)
+  await copy(runtime, 'addresses.json', MAX_ADDRESS_BOOK_BYTES)
+}
+
+/** A program that still runs on another host with this state directory recreates its list. */
+async function removeLeftovers({ kept, running }: MeshPaths): Promise<void> {
+  await clearTemporaryFiles(kept, await readdir(kept))
+  for (const name of await readdir(dirname(running))) {
+    const folder = join(dirname(running), name)
+    if (folder !== running && Date.now() - (await stat(folder)).mtimeMs > STALE_RUNNING_MS)
+      await rm(folder, { recursive: true, force: true }).catch(() => {})
+  }
+}
+
+function keyStore(directory: string, name: string): KeyStore {
+  // A name may hold any character, a file name may not.
+  const file = join(directory, `${createHash('sha256').update(name).digest('hex')}.key`)
+  return {
+    path: file,
+    load: async () => await readPrivateFile(file, rendezvousLimits.keyBytes),
+    store: async (key) => await keepOnce(file, () => key, rendezvousLimits.keyBytes),
+  }
+}

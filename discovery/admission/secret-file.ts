@@ -1,0 +1,91 @@
+import { constants } from 'node:fs'
+import { access, lstat, readFile, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describeError, GreenroomError } from '../../node/errors/errors.ts'
+import { decodeText } from '../../node/input/decode-text.ts'
+import { readEnv } from '../../node/input/environment.ts'
+import { unquote } from '../../node/input/unquote.ts'
+import { isOwn, othersMay } from '../../node/system/platform.ts'
+import { isDenied, keepOnce, readPrivateFile, replacePrivateFile } from '../rendezvous/private-files.ts'
+
+export const SECRET_BYTES = 32
+const MAX_SECRET_FILE_BYTES = 1024
+
+/** The secret in the file that GREENROOM_SECRET_FILE names, if it is set. */
+export async function readGivenSecret(): Promise<Uint8Array | undefined> {
+  const path = readEnv('GREENROOM_SECRET_FILE')
+  return path ? await readMounted(path) : undefined
+}
+
+/** Reads the `secret` in a mesh's runtime folder. The caller has checked that the folder is private. */
+export async function readRuntimeSecret(directory: string): Promise<Uint8Array | undefined> {
+  const path = join(directory, 'secret')
+  if ((await kindOf(path)) === 'mounted') return await readMounted(path)
+  const bytes = await readPrivateFile(path, MAX_SECRET_FILE_BYTES)
+  return bytes === undefined ? undefined : decode(bytes, path)
+}
+
+/** Writes the `secret` in a runtime folder if there is none. */
+export async function createRuntimeSecret(directory: string, secret: Uint8Array): Promise<void> {
+  const path = join(directory, 'secret')
+  if ((await kindOf(path)) === 'missing') await keepOnce(path, () => secret, SECRET_BYTES)
+}
+
+/** Updates the `secret` in a runtime folder, unless it is missing or mounted. */
+export async function updateRuntimeSecret(directory: string, secret: Uint8Array): Promise<void> {
+  const path = join(directory, 'secret')
+  if ((await kindOf(path)) !== 'own') return
+  const stored = await readPrivateFile(path, MAX_SECRET_FILE_BYTES)
+  if (stored !== undefined && !Buffer.from(stored).equals(secret)) await replacePrivateFile(path, secret)
+}
+
+async function kindOf(path: string): Promise<'missing' | 'own' | 'mounted'> {
+  const info = await lstat(path).catch(() => undefined)
+  if (info === undefined) return 'missing'
+  const isReadOnly = await access(path, constants.W_OK).then(() => false, isDenied)
+  return info.isSymbolicLink() || isReadOnly ? 'mounted' : 'own'
+}
+
+/** Kubernetes and Docker mount secrets through symbolic links, owned by root and readable by the whole container. */
+async function readMounted(path: string): Promise<Uint8Array> {
+  const unreadable = (cause: unknown): never => {
+    throw new GreenroomError(
+      'RENDEZVOUS_UNUSABLE',
+      `the secret file ${path} cannot be read (${describeError(cause)}): check that it is mounted and that this user may read it`,
+      { cause },
+    )
+  }
+  const info = await stat(path).catch(unreadable)
+  if (!info.isFile() || info.size > MAX_SECRET_FILE_BYTES) throw notASecret(path, 'is not a small file')
+  if ((!isOwn(info) && info.uid !== 0) || othersMay('write', info)) {
+    throw new GreenroomError(
+      'RENDEZVOUS_UNSAFE',
+      `other users can change the secret file ${path}: make this user or root its owner, and run chmod go-w ${path}`,
+    )
+  }
+  return decode(await readFile(path).catch(unreadable), path)
+}
+
+function decode(bytes: Uint8Array, path: string): Uint8Array {
+  if (bytes.length === SECRET_BYTES) return new Uint8Array(bytes)
+  const text = textOf(bytes, path)
+  if (/^[0-9a-f]{64}$/i.test(text)) return new Uint8Array(Buffer.from(text, 'hex'))
+  if (/^[\w+/-]{43}=?$/.test(text)) return new Uint8Array(Buffer.from(text, 'base64'))
+  throw notASecret(path, `has ${bytes.length} bytes instead of ${SECRET_BYTES}`)
+}
+
+function textOf(bytes: Uint8Array, path: string): string {
+  try {
+    return unquote(decodeText(bytes, path))
+  } catch {
+    // Raw bytes of the wrong length.
+    return ''
+  }
+}
+
+function notASecret(path: string, problem: string): GreenroomError {
+  return new GreenroomError(
+    'RENDEZVOUS_UNUSABLE',
+    `${path} ${problem}: put the mesh's secret there, as ${SECRET_BYTES} raw bytes, in hex or in base64`,
+  )
+}

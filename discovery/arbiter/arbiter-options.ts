@@ -1,0 +1,93 @@
+import { checkActorName } from '../../node/input/actor-name.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { readEnv } from '../../node/input/environment.ts'
+import { describeLookalike } from '../../node/input/names.ts'
+import * as option from '../../node/input/option-types.ts'
+import { readOptions, type OptionTypes, showGiven } from '../../node/input/read-options.ts'
+import { splitList } from '../../node/input/unquote.ts'
+import { MAX_ELECTORS } from '../core/state/quorum.ts'
+
+/** Who elects the arbiter of a mesh. */
+export interface ArbiterOptions {
+  /**
+   * The electors: the names of at most 15 roots, or how many there are, 1 to 15; a majority of them has to agree. With a
+   * number, the electors are the roots that meet first: no more than that many may be started before they have met.
+   * All roots of a mesh declare the same. Default `GREENROOM_QUORUM`, a number or names separated by commas, in a named
+   * mesh, else elastic: the five oldest roots that are alive.
+   */
+  readonly quorum?: readonly string[] | number
+  /**
+   * Directory in which an elector keeps its votes over its processes: on a disk of its own that survives restarts.
+   * Default `$XDG_STATE_HOME`, else `~/.local/state`.
+   */
+  readonly stateDir?: string
+}
+
+export const ARBITER_OPTIONS: OptionTypes<ArbiterOptions> = {
+  quorum: option.checkedBy(checkQuorum),
+  stateDir: option.checkedBy(checkStateDir),
+}
+
+/** @throws InvalidArgument naming what cannot be used */
+export function checkArbiterOptions(
+  options: ArbiterOptions,
+  mesh: string | undefined,
+): readonly string[] | number | undefined {
+  // what is set for all programs of a machine is not meant for a private mesh
+  const { quorum = mesh === undefined ? undefined : fromEnvironment() } = readOptions(
+    'arbiter',
+    options,
+    ARBITER_OPTIONS,
+  )
+  if (quorum === undefined) return undefined
+  if (mesh === undefined)
+    throw new InvalidArgument(
+      "electors meet in a named mesh: give run() or joinMesh() a 'mesh' as well as arbiter.quorum",
+    )
+  return quorum
+}
+
+function checkQuorum(quorum: readonly string[] | number): void {
+  if (typeof quorum === 'number') {
+    if (Number.isInteger(quorum) && quorum >= 1 && quorum <= MAX_ELECTORS) return
+    throw new InvalidArgument(`arbiter.quorum is a whole number from 1 to ${MAX_ELECTORS}, or names, got ${quorum}`)
+  }
+  if (!Array.isArray(quorum) || quorum.length === 0 || quorum.length > MAX_ELECTORS)
+    throw new InvalidArgument(
+      `arbiter.quorum is a list of 1 to ${MAX_ELECTORS} names, or a number, got ${showGiven(quorum)}`,
+    )
+  for (const name of quorum as string[]) checkActorName(name)
+  const twice = (quorum as string[]).find((name, index) => quorum.indexOf(name) !== index)
+  if (twice !== undefined) throw new InvalidArgument(`arbiter.quorum names '${twice}' twice`)
+}
+
+function checkStateDir(stateDir: string): void {
+  if (typeof stateDir !== 'string' || stateDir === '')
+    throw new InvalidArgument(`arbiter.stateDir is the path of a directory, got ${showGiven(stateDir)}`)
+}
+
+function fromEnvironment(): readonly string[] | number | undefined {
+  const text = readEnv('GREENROOM_QUORUM')
+  if (text === undefined) return undefined
+  // Taken as part of a name, a comment or JSON's brackets would leave the mesh waiting for an elector that never comes.
+  const names = splitList(text.replace(/\s+#\s.*/, '').replace(/^\[(.*)\]$/s, '$1'))
+  const quorum = /^[+-]?\d+(\.\d+)?$/.test(names.join()) ? Number(names[0]) : names
+  try {
+    checkQuorum(quorum)
+  } catch (cause) {
+    throw new InvalidArgument(`GREENROOM_QUORUM cannot be used: ${(cause as Error).message}`, { cause })
+  }
+  return quorum
+}
+
+/**
+ * Whether a root of this name may vote. Electors compare and store their names exactly.
+ *
+ * @throws InvalidArgument when the quorum has the name in another Unicode normalisation
+ */
+export function mayVote(quorum: readonly string[] | number | undefined, name: string): boolean {
+  if (typeof quorum !== 'object') return quorum !== undefined
+  const difference = describeLookalike(name, quorum)
+  if (difference === undefined) return quorum.includes(name)
+  throw new InvalidArgument(`spell this root's name as arbiter.quorum does: ${difference}`)
+}

@@ -1,0 +1,167 @@
+import { isBanned } from './banned.ts'
+import type { End, Fact, Known } from '../registry/fact.ts'
+import { pages, tell } from '../state/outbox.ts'
+import { followParent, outbid, refute } from './refutation.ts'
+import type { Merge } from '../registry/change.ts'
+import { ownRecord, send } from '../state/state.ts'
+import type { CoreState, Turn } from '../state/state.ts'
+import { suspend, takeAccusation } from './suspicion.ts'
+import { applyChanges, declareDead } from './verdict.ts'
+import { compareLives, compareVersions } from '../registry/version.ts'
+import type { Life } from '../registry/version.ts'
+
+/** How a fact came: told on a neighbour's stream, in a page of its registry, or by gossip that it passed on. */
+type Via = 'stream' | 'sync' | 'gossip'
+
+type SuspectFact = Extract<Fact, { kind: 'suspect' }>
+
+/**
+ * Merges what others said and sees to it that whoever has to know gets to know.
+ *
+ * What a child tells is passed on to the whole mesh, since nobody else hears it; whatever else is news, to the own
+ * children, which have no other neighbour.
+ *
+ * A record whose end is known here is left at that: to tell everybody of the end (as in hashicorp/memberlist issue 311)
+ * would hide the living from everybody for a moment where one alone is wrong. The digests differ, so that a neighbour
+ * pulls the end, takes it for a suspicion and tells the owner, who refutes it (0.36 s instead of 0.15, simulated).
+ */
+export function absorb(turn: Turn, from: string, via: Via, facts: readonly Fact[]): void {
+  const { state } = turn
+  const self = ownRecord(state).peerId
+  const news: Fact[] = []
+  const replies: Fact[] = []
+  let fromChild = isChild(turn, from)
+  for (const fact of facts) {
+    const before = replies.length
+    if (fact.kind === 'suspect') {
+      takeSuspect(turn, from, via, fact, replies)
+      if (via !== 'stream') replies.length = before
+      continue
+    }
+    // a root's own verdicts are gossip; what another tells on its stream is what it has heard, and may be old
+    const late = via !== 'gossip' && !fromChild
+    if (fact.kind === 'end' && via !== 'gossip' && isHearsay(state, fact.end, fromChild)) continue
+    const merge =
+      fact.kind === 'record' ? takeRecord(turn, from, fact.known, replies) : takeEnd(turn, fact.end, via, late, replies)
+    if (merge === undefined) continue
+    applyChanges(turn, merge.changes)
+    if (merge.changes.length > 0) news.push(fact)
+    else if (merge.outcome === 'full') state.counters.dropped++
+    else if (merge.outcome === 'incredible') state.counters.incredible++
+    else if (merge.outcome === 'older') state.counters.outdated++
+    if (fact.kind === 'record' && via !== 'gossip') followParent(turn, from, fact.known.record)
+    // a page is answered as a whole, and gossip never
+    if (via !== 'stream') replies.length = before
+  }
+  fromChild ||= isChild(turn, from)
+  for (const fact of news) {
+    if (fromChild) tell(turn, 'mesh', fact)
+    // what was pulled may be a whole mesh: children pull it themselves
+    else if (via !== 'sync') tell(turn, 'children', fact)
+  }
+  if (via === 'stream') {
+    for (const page of pages(state, replies, false)) {
+      send(turn, from, { type: 'facts', facts: page, claim: state.election.claim ?? null })
+    }
+  }
+  for (const fact of news) warn(turn, from, self, fact)
+}
+
+function takeRecord(turn: Turn, from: string, known: Known, replies: Fact[]): Merge | undefined {
+  const { state, now } = turn
+  const { record } = known
+  const own = ownRecord(state)
+  if (record.peerId === own.peerId) {
+    // an earlier life of this peer id, or another process with its key
+    if (compareVersions(record, own) > 0) outbid(turn, record, record)
+    return undefined
+  }
+  if (isBanned(state, record)) return undefined
+  if (record.parent === own.peerId && state.exited.has(record.peerId) && record.status !== 'left') {
+    // a word of the child that was still on its way when its process ended
+    declareDead(turn, record)
+  }
+  // a child knows of roots what its parent says, which may take back that one is dead
+  if (from === own.parent && record.parent === undefined) state.registry.revive(record.peerId)
+  const tombstone = state.registry.tombstone(record.peerId)
+  const merge = state.registry.mergeRecord(known, now)
+  if (merge.outcome === 'new' && tombstone?.by === own.peerId && tombstone.inc === record.inc)
+    state.counters.falseVerdicts++
+  if (merge.outcome === 'older') {
+    const newer = state.registry.kept(record.peerId)
+    if (newer !== undefined) replies.push({ kind: 'record', known: newer })
+  }
+  return merge
+}
+
+function takeEnd(turn: Turn, end: End, via: Via, late: boolean, replies: Fact[]): Merge | undefined {
+  const { state, now } = turn
+  if (end.peerId === ownRecord(state).peerId) {
+    answerAccusation(turn, end, replies)
+    return undefined
+  }
+  // nor do the dead pass verdicts: one that hears nobody thinks that it is alone
+  if (end.state === 'dead' && (late || state.registry.tombstone(end.by) !== undefined) && suspend(turn, end)) {
+    send(turn, end.peerId, { type: 'facts', facts: [{ kind: 'end', end }], claim: null })
+    return undefined
+  }
+  const merge = state.registry.mergeEnd(end, now)
+  const kept = state.registry.kept(end.peerId)
+  if (merge.outcome === 'older' && kept !== undefined && via === 'stream') replies.push({ kind: 'record', known: kept })
+  if (merge.outcome === 'same') {
+    const queued = state.outbox.mesh.get(end.peerId)
+    if (via === 'gossip' && queued?.kind === 'end' && compareLives(queued.end, end) === 0) {
+      state.outbox.mesh.delete(end.peerId)
+      // they alone have not heard it by that
+      tell(turn, 'children', queued)
+    }
+  }
+  return merge
+}
+
+/**
+ * Whether the word that somebody is dead is of no use here: who was never here need not be remembered, so that whoever
+ * joins a part that is cut off has nothing to take back when the mesh is whole again; and a child knows of roots what it
+ * heard here, which may have been taken back meanwhile.
+ */
+function isHearsay({ registry, own }: CoreState, { peerId, state }: End, fromChild: boolean): boolean {
+  if (state === 'left' || peerId === own?.record.peerId) return false
+  const kept = registry.kept(peerId)
+  if (kept === undefined) return registry.tombstone(peerId) === undefined
+  return fromChild && kept.record.parent === undefined
+}
+
+function takeSuspect(turn: Turn, from: string, via: Via, fact: SuspectFact, replies: Fact[]): void {
+  const { state } = turn
+  const { accusation } = fact
+  const { peerId } = accusation
+  if (peerId === ownRecord(state).peerId) {
+    answerAccusation(turn, accusation, replies)
+    return
+  }
+  const kept = state.registry.kept(peerId)
+  if (kept !== undefined && compareLives(accusation, kept.record) < 0) {
+    replies.push({ kind: 'record', known: kept })
+    return
+  }
+  if (takeAccusation(turn, accusation) && via === 'gossip' && peerId !== from)
+    send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
+}
+
+/** Refutes what is said of this actor; who says it of a former life gets to know the present one. */
+function answerAccusation(turn: Turn, accusation: Life & { readonly by: string }, replies: Fact[]): void {
+  const { own } = turn.state
+  if (!refute(turn, accusation) && own !== undefined && compareLives(accusation, own.record) < 0)
+    replies.push({ kind: 'record', known: own })
+}
+
+/** Whoever is called dead and is a neighbour hears it from here at once: it may live. */
+function warn(turn: Turn, from: string, self: string, fact: Fact): void {
+  if (fact.kind !== 'end' || fact.end.state !== 'dead') return
+  const { peerId } = fact.end
+  if (peerId !== from && peerId !== self) send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
+}
+
+function isChild({ state }: Turn, peerId: string): boolean {
+  return state.registry.kept(peerId)?.record.parent === ownRecord(state).peerId
+}

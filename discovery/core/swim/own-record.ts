@@ -1,0 +1,69 @@
+import type { ActorStatus } from '../../records/record.ts'
+import { electorateOfClaims } from '../state/electorate.ts'
+import type { Fact, Known } from '../registry/fact.ts'
+import { sendBooks } from '../leases/grants.ts'
+import { flush, tell } from '../state/outbox.ts'
+import type { Change } from '../registry/change.ts'
+import { emit, ownRecord, send } from '../state/state.ts'
+import type { Turn } from '../state/state.ts'
+import { compareVersions } from '../registry/version.ts'
+import type { Version } from '../registry/version.ts'
+
+/** Asks the shell to sign the own record; a higher version that is being signed already is never undercut. */
+export function requestSign(turn: Turn, version: Version, status?: ActorStatus): void {
+  const { state, effects } = turn
+  const own = ownRecord(state)
+  const wanted = { ...version, status: status ?? state.signing?.status ?? own.status }
+  state.signing = wanted
+  effects.push({ type: 'sign', ...wanted })
+}
+
+/** Asks for the next version of the own record, because its content or its status has changed. */
+export function requestNext(turn: Turn, status?: ActorStatus): void {
+  const { inc, rev, seq } = turn.state.signing ?? ownRecord(turn.state)
+  requestSign(turn, { inc, rev, seq: seq + 1 }, status)
+}
+
+/**
+ * Takes the own record as it was signed and tells everybody; gives the changes of the registry, if it is a later one.
+ */
+export function takeOwn(turn: Turn, own: Known): readonly Change[] | undefined {
+  const { state, now } = turn
+  const before = state.own?.record
+  if (before !== undefined && compareVersions(own.record, before) <= 0) return undefined
+  state.own = own
+  if (state.signing !== undefined && compareVersions(own.record, state.signing) >= 0) state.signing = undefined
+  turn.review = true
+  const { changes } = state.registry.mergeRecord(own, now)
+  const fact = { kind: 'record', known: own } as const
+  tell(turn, 'mesh', fact)
+  if (before?.inc === own.record.inc && before.rev < own.record.rev) tellNeighbours(turn, fact)
+  return changes
+}
+
+/** Who accuses a root has often just come back to it, and its gossip not yet. */
+function tellNeighbours(turn: Turn, fact: Fact): void {
+  const { links, registry } = turn.state
+  for (const peerId of links.keys())
+    if (registry.kept(peerId)?.record.parent === undefined)
+      send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
+}
+
+/**
+ * Says the last word to every neighbour: the streams close right after this, and gossip might be cut off on its first
+ * hop.
+ */
+export function sayGoodbye(turn: Turn, own: Known): void {
+  const { state } = turn
+  const facts = [{ kind: 'record', known: own }] as const
+  for (const peerId of state.links.keys()) {
+    send(turn, peerId, { type: 'facts', facts, claim: state.election.claim ?? null })
+  }
+  const { successor } = state.election
+  if (successor !== undefined) {
+    sendBooks(turn, successor)
+    send(turn, successor.peerId, { type: 'handover', token: successor.token, ...electorateOfClaims(state) })
+  }
+  flush(turn)
+  emit(turn, { type: 'left' })
+}

@@ -1,0 +1,15 @@
+import { createHmac, timingSafeEqual } from 'node:crypto'
+import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
+
+/** Bytes of a {@link proofOf proof}. */
+export const PROOF_BYTES = 16
+
+/** Shows in the record of a root, to all who know that secret as well, that its owner knows it: good for one peer id. */
+export function proofOf(secret: Uint8Array, peerId: string): Uint8Array {
+  const key = deriveFrom(secret, 'greenroom/members/1')
+  return new Uint8Array(createHmac('sha256', key).update(peerId).digest().subarray(0, PROOF_BYTES))
+}
+
+export function proves(proof: Uint8Array | undefined, secret: Uint8Array, peerId: string): boolean {
+  return proof !== undefined && timingSafeEqual(proofOf(secret, peerId), proof)
+}

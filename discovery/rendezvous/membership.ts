@@ -1,0 +1,115 @@
+import { mkdir, readdir, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { GreenroomError } from '../../node/errors/errors.ts'
+import { decodeText } from '../../node/input/decode-text.ts'
+import { type MeshPaths, meshPaths } from './mesh-paths.ts'
+import {
+  clearTemporaryFiles,
+  isDenied,
+  keepOnce,
+  openPrivateDirectory,
+  readPrivateFile,
+  replacePrivateFile,
+} from './private-files.ts'
+import { secretIdOf } from '../admission/rotation.ts'
+
+/** Bytes of the file of one membership. */
+export const MAX_MEMBERSHIP_BYTES = 64 * 1024
+const FOUNDED = 'founded:'
+
+/** The durable record that this machine is in a mesh. A founder's has the same fields, so the first release reads it. */
+export interface Membership {
+  readonly secret: Uint8Array
+  /** The id of the invitation that it joined by, or else `founded:` and the id of its first secret. */
+  readonly invitation: string
+  /** Where roots of the mesh were said to be. */
+  readonly addresses: readonly string[]
+}
+
+/** Whether the machine came into the mesh without an invitation. */
+export function isFounder({ invitation }: Membership): boolean {
+  return invitation.startsWith(FOUNDED)
+}
+
+/** Whether a founder began with this secret, however often it was rotated since. */
+export function beganWith({ invitation }: Membership, secret: Uint8Array): boolean {
+  return invitation === FOUNDED + secretIdOf(secret)
+}
+
+/** @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE` */
+export async function readMembership(
+  mesh: string,
+  paths: MeshPaths = meshPaths(mesh),
+): Promise<Membership | undefined> {
+  const bytes = await readPrivateFile(paths.membership, MAX_MEMBERSHIP_BYTES)
+  if (bytes === undefined) return await readFormerFile(paths)
+  const membership = decode(bytes)
+  if (membership !== undefined) return membership
+  throw new GreenroomError(
+    'RENDEZVOUS_UNUSABLE',
+    `${paths.membership} is damaged, and may hold the only copy of the secret of mesh '${mesh}': restore it from a backup, or move it aside to use the secret in ${paths.ledger} if that exists`,
+  )
+}
+
+/** Saves a membership, replacing an earlier one of that mesh. */
+export async function keepMembership(
+  mesh: string,
+  membership: Membership,
+  paths: MeshPaths = meshPaths(mesh),
+): Promise<void> {
+  await openStateDirectory(paths)
+  await replacePrivateFile(paths.membership, encode(membership))
+}
+
+/**
+ * Saves a founder's membership, unless another process is first. Returns the one that was saved, or undefined if the
+ * state directory is not writable.
+ */
+export async function foundMembership(paths: MeshPaths, secret: Uint8Array): Promise<Membership | undefined> {
+  const membership = { secret, invitation: FOUNDED + secretIdOf(secret), addresses: [] }
+  try {
+    await openStateDirectory(paths)
+    await keepOnce(paths.membership, () => encode(membership), MAX_MEMBERSHIP_BYTES)
+  } catch (error) {
+    if (!isDenied(error)) throw error
+  }
+  return await readMembership(paths.mesh, paths)
+}
+
+/** Removes the durable files of a mesh. */
+export async function forgetMembership(paths: MeshPaths): Promise<void> {
+  if ((await readFormerFile(paths)) !== undefined) await rm(formerFile(paths))
+  for (const path of [paths.ledger, paths.kept, paths.membership]) await rm(path, { recursive: true, force: true })
+}
+
+async function openStateDirectory({ state }: MeshPaths): Promise<void> {
+  await mkdir(dirname(state), { recursive: true, mode: 0o700 })
+  await openPrivateDirectory(state)
+  await clearTemporaryFiles(state, await readdir(state))
+}
+
+/** The first release used this name also for meshes called `*.ledger`, where it may be another mesh's ledger. */
+function formerFile({ state, mesh }: MeshPaths): string {
+  return join(state, `${mesh}.json`)
+}
+
+async function readFormerFile(paths: MeshPaths): Promise<Membership | undefined> {
+  if (formerFile(paths) === paths.membership) return undefined
+  const bytes = await readPrivateFile(formerFile(paths), MAX_MEMBERSHIP_BYTES).catch(() => undefined)
+  return bytes === undefined ? undefined : decode(bytes)
+}
+
+function encode({ secret, invitation, addresses }: Membership): Uint8Array {
+  return Buffer.from(JSON.stringify({ secret: Buffer.from(secret).toString('hex'), invitation, addresses }))
+}
+
+function decode(bytes: Uint8Array): Membership | undefined {
+  try {
+    const { secret, invitation, addresses } = JSON.parse(decodeText(bytes, 'the membership')) as Record<string, unknown>
+    if (typeof secret !== 'string' || !/^[0-9a-f]{64}$/.test(secret) || typeof invitation !== 'string') return undefined
+    if (!Array.isArray(addresses) || !addresses.every((address) => typeof address === 'string')) return undefined
+    return { secret: new Uint8Array(Buffer.from(secret, 'hex')), invitation, addresses }
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,217 @@
+import { randomBytes } from 'node:crypto'
+import { constants, type Stats } from 'node:fs'
+import { link, lstat, mkdir, open, readdir, rename, rm, unlink } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { GreenroomError, describeError } from '../../node/errors/errors.ts'
+import { isOwn, isRunning, isSharingViolation, othersMay, ownStartTime } from '../../node/system/platform.ts'
+import { isError } from '../../node/errors/is-error.ts'
+
+/** How often a rename is tried while its target is open on Windows, and the pause in milliseconds. */
+const RENAME_ATTEMPTS = 100
+const RENAME_PAUSE_MS = 20
+
+/**
+ * Makes a directory that only this user can enter, or checks that the one which is there is such; gives its path.
+ *
+ * @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE`
+ */
+export async function openPrivateDirectory(path: string): Promise<string> {
+  try {
+    await mkdir(path, { mode: 0o700 })
+  } catch (error) {
+    if (codeOf(error) !== 'EEXIST') {
+      throw unusable(
+        `${path} cannot be made`,
+        error,
+        `make ${dirname(path)} writable, or set XDG_RUNTIME_DIR and XDG_STATE_HOME to directories that are`,
+      )
+    }
+  }
+  const stat = await lstat(path).catch((error: unknown) => {
+    throw unusable(`${path} cannot be read`, error, `look at its permissions`)
+  })
+  if (stat.isSymbolicLink()) throw unsafe(`${path} is a symbolic link`, 'put its target in its place')
+  if (!stat.isDirectory()) throw unsafe(`${path} is not a directory`, 'move it aside')
+  checkOwner(path, stat)
+  if (othersMay('use', stat)) {
+    throw unsafe(`${path} has mode ${showMode(stat.mode)}, so other users can get at it`, `run chmod 700 ${path}`)
+  }
+  return path
+}
+
+/** Whether a directory exists that only this user can change. */
+export async function isPrivateDirectory(path: string): Promise<boolean> {
+  const stat = await lstat(path).catch(() => undefined)
+  return stat !== undefined && stat.isDirectory() && isOwn(stat) && !othersMay('write', stat)
+}
+
+/** The names in a directory; none if it is missing. */
+export async function namesIn(directory: string): Promise<string[]> {
+  return await readdir(directory).catch((error: unknown) => {
+    if (codeOf(error) === 'ENOENT') return []
+    throw error
+  })
+}
+
+/**
+ * Reads a small file that only this user can read; undefined when there is none.
+ *
+ * @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE`
+ */
+export async function readPrivateFile(path: string, mostBytes: number): Promise<Uint8Array | undefined> {
+  const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(
+    (error: unknown) => {
+      if (codeOf(error) === 'ENOENT') return undefined
+      if (codeOf(error) === 'ELOOP') throw unsafe(`${path} is a symbolic link`, 'put its target in its place')
+      throw unusable(`${path} cannot be read`, error, 'look at its permissions')
+    },
+  )
+  if (handle === undefined) return undefined
+  try {
+    const stat = await handle.stat()
+    if (!stat.isFile()) throw unsafe(`${path} is not a file`, 'move it aside')
+    checkOwner(path, stat)
+    if (othersMay('use', stat)) {
+      throw unsafe(
+        `${path} has mode ${showMode(stat.mode)}, so other users may have read it`,
+        `run chmod 600 ${path}, and 'greenroom rotate' if the secret may have leaked`,
+      )
+    }
+    if (stat.size > mostBytes) {
+      throw unusable(
+        `${path} has ${stat.size} bytes, more than ${mostBytes}`,
+        undefined,
+        'restore it from a backup, or move it aside',
+      )
+    }
+    return new Uint8Array(await handle.readFile())
+  } finally {
+    await handle.close()
+  }
+}
+
+/**
+ * Reads a private file, or makes it with the bytes of `make`. Of several processes that do this at once one wins, and
+ * all get its bytes.
+ */
+export async function keepOnce(path: string, make: () => Uint8Array, mostBytes: number): Promise<Uint8Array> {
+  const kept = await readPrivateFile(path, mostBytes)
+  if (kept !== undefined) return kept
+  const temporary = await writeBeside(path, make())
+  try {
+    // unlike a rename, a link never replaces what another process has put there
+    await link(temporary, path)
+  } catch (error) {
+    if (codeOf(error) !== 'EEXIST') throw error
+  } finally {
+    await unlink(temporary)
+  }
+  await syncDirectory(dirname(path))
+  const stored = await readPrivateFile(path, mostBytes)
+  if (stored === undefined) throw unusable(`${path} vanished while it was made`, undefined, 'try again')
+  return stored
+}
+
+/** Puts a private file in the place of another one, or of none: whoever reads it meanwhile gets one of them, whole. */
+export async function replacePrivateFile(path: string, data: string | Uint8Array): Promise<void> {
+  const temporary = await writeBeside(path, data)
+  try {
+    await renameOver(temporary, path)
+  } catch (error) {
+    await rm(temporary, { force: true })
+    throw error
+  }
+  await syncDirectory(dirname(path))
+}
+
+/** Renames a file, replacing the target. */
+export async function renameOver(from: string, to: string): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await rename(from, to)
+    } catch (error) {
+      if (attempt === RENAME_ATTEMPTS || !isSharingViolation(codeOf(error))) throw error
+      await delay(RENAME_PAUSE_MS)
+    }
+  }
+}
+
+/** Writes a temporary file next to `path`, flushes it to disk and returns its path. */
+async function writeBeside(path: string, data: string | Uint8Array): Promise<string> {
+  const temporary = join(dirname(path), temporaryName())
+  const handle = await open(temporary, 'wx', 0o600)
+  try {
+    await handle.writeFile(data)
+    await handle.sync()
+    return temporary
+  } catch (error) {
+    await rm(temporary, { force: true })
+    throw error
+  } finally {
+    await handle.close()
+  }
+}
+
+/** A file's new name survives a power cut only once its directory is flushed. */
+export async function syncDirectory(path: string): Promise<void> {
+  const handle = await open(path, constants.O_RDONLY)
+  try {
+    await handle.sync()
+  } catch (error) {
+    // Not every system can flush a directory.
+    if (!['EINVAL', 'EPERM', 'EISDIR', 'ENOTSUP'].includes(codeOf(error) ?? '')) throw error
+  } finally {
+    await handle.close()
+  }
+}
+
+/**
+ * A name for a file that is being written; it tells whose it is, so that others can remove what a dead program left.
+ */
+export function temporaryName(): string {
+  return `.${process.pid}-${ownStartTime() ?? ''}-${randomBytes(6).toString('hex')}`
+}
+
+/** Removes those of the named files that programs left half written when they died. */
+export async function clearTemporaryFiles(directory: string, names: readonly string[]): Promise<void> {
+  for (const name of names) {
+    const [, pid, startedAt] = /^\.(\d{1,10})-(\d*)-[0-9a-f]+$/.exec(name) ?? []
+    if (pid === undefined || startedAt === undefined) continue
+    if (isRunning(Number(pid), startedAt === '' ? null : startedAt)) continue
+    // another program may have removed it just now
+    await unlink(join(directory, name)).catch(() => {})
+  }
+}
+
+/** The code of a system error. */
+export function codeOf(error: unknown): string | undefined {
+  return isError(error) ? (error as NodeJS.ErrnoException).code : undefined
+}
+
+/** Whether an error, or its cause, says that a place is read-only, forbidden or missing. */
+export function isDenied(error: unknown): boolean {
+  const code = codeOf(error instanceof GreenroomError ? error.cause : error)
+  return ['EACCES', 'EPERM', 'EROFS', 'ENOENT'].includes(code ?? '')
+}
+
+function checkOwner(path: string, stat: Stats): void {
+  if (isOwn(stat)) return
+  throw unsafe(
+    `${path} belongs to user ${stat.uid}, not to user ${process.getuid?.()} who runs this program`,
+    'run the program as that user, or set XDG_RUNTIME_DIR and XDG_STATE_HOME to directories of your own',
+  )
+}
+
+function showMode(mode: number): string {
+  return (mode & 0o777).toString(8).padStart(4, '0')
+}
+
+function unsafe(what: string, todo: string): GreenroomError {
+  return new GreenroomError('RENDEZVOUS_UNSAFE', `the rendezvous is not safe: ${what}; ${todo}`)
+}
+
+function unusable(what: string, cause: unknown, todo: string): GreenroomError {
+  const why = cause === undefined ? '' : ` (${describeError(cause)})`
+  return new GreenroomError('RENDEZVOUS_UNUSABLE', `the rendezvous cannot be used: ${what}${why}; ${todo}`, { cause })
+}

@@ -1,0 +1,190 @@
+import { constants } from 'node:fs'
+import { link, open, readdir, unlink } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { isRunning, ownStartTime } from '../../node/system/platform.ts'
+import {
+  clearTemporaryFiles,
+  codeOf,
+  namesIn,
+  openPrivateDirectory,
+  renameOver,
+  temporaryName,
+} from './private-files.ts'
+import { type Announcement, type Entry, readEntry, rendezvousLimits } from './rendezvous-entry.ts'
+
+/**
+ * Creates a rendezvous folder, its parent and its `roots/`, or checks that they are private.
+ *
+ * @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE`
+ */
+export async function openRendezvousFolder(folder: string): Promise<void> {
+  for (const path of [dirname(folder), folder, join(folder, 'roots')]) await openPrivateDirectory(path)
+  await clearTemporaryFiles(folder, await readdir(folder))
+}
+
+/** One folder of a `Rendezvous`, with a file for each running root. */
+export class RendezvousDirectory {
+  readonly roots: string
+  /** Own entries by peer id, as they were announced. */
+  readonly #own = new Map<string, string>()
+  /** By peer id: the text in which an entry was last given out. */
+  readonly #seen = new Map<string, string>()
+  /** The last write under way; never rejects. */
+  #writing: Promise<void> = Promise.resolve()
+
+  constructor(folder: string) {
+    this.roots = join(folder, 'roots')
+  }
+
+  async announce({ peerId, addrs, name }: Announcement): Promise<void> {
+    const entry: Entry = { peerId, pid: process.pid, startedAt: ownStartTime(), addrs: [...addrs], name }
+    const text = JSON.stringify(entry)
+    if (readEntry(text, peerId) === undefined || text.length > rendezvousLimits.entryBytes) {
+      throw new InvalidArgument(
+        `the root '${name}' cannot be announced with peer id '${peerId}' and ${addrs.length} addresses`,
+      )
+    }
+    await this.#inTurn(async () => {
+      const before = this.#own.get(peerId)
+      this.#own.set(peerId, text)
+      try {
+        await this.#write(peerId, text, before !== undefined)
+      } catch (error) {
+        // A cleaner removed the folder. The next rescan writes the entry.
+        if (codeOf(error) === 'ENOENT') return
+        if (before === undefined) this.#own.delete(peerId)
+        else this.#own.set(peerId, before)
+        throw error
+      }
+    })
+  }
+
+  async entries(): Promise<Entry[]> {
+    const found: Entry[] = []
+    const names = (await namesIn(this.roots)).sort()
+    await clearTemporaryFiles(this.roots, names)
+    for (const name of names.slice(0, rendezvousLimits.entries)) {
+      if (name.startsWith('.') || !name.endsWith('.json')) continue
+      const peerId = name.slice(0, -'.json'.length)
+      if (this.#own.has(peerId)) continue
+      const text = await this.#read(peerId)
+      if (text === undefined) continue
+      const entry = readEntry(text, peerId)
+      // Start times are costly outside Linux, so each entry's is compared once.
+      const isChecked = this.#seen.get(peerId) === text
+      if (entry === undefined || !isRunning(entry.pid, isChecked ? null : entry.startedAt)) {
+        await this.#remove(peerId, text)
+        continue
+      }
+      this.#seen.set(peerId, text)
+      found.push(entry)
+    }
+    for (const peerId of this.#seen.keys()) {
+      if (!found.some((entry) => entry.peerId === peerId)) this.#seen.delete(peerId)
+    }
+    return found
+  }
+
+  async forget(peerId: string): Promise<void> {
+    const seen = this.#seen.get(peerId)
+    if (seen === undefined || this.#own.has(peerId)) return
+    await this.#remove(peerId, seen)
+  }
+
+  async close(): Promise<void> {
+    await this.#inTurn(async () => {
+      for (const [peerId, text] of this.#own) await this.#remove(peerId, text)
+      this.#own.clear()
+    })
+  }
+
+  /** Writes happen one after another: what is written again and what is taken away must not cross. */
+  async #inTurn(write: () => Promise<void>): Promise<void> {
+    const turn = this.#writing.then(write)
+    this.#writing = turn.catch(() => {})
+    await turn
+  }
+
+  /** Recreates this root's entry. A cleaner may have removed it, or a program whose dial failed. */
+  async restore(): Promise<void> {
+    await this.#inTurn(async () => {
+      for (const [peerId, text] of this.#own) {
+        if ((await this.#read(peerId)) === undefined) await this.#write(peerId, text, false)
+      }
+    })
+  }
+
+  #file(peerId: string): string {
+    return join(this.roots, `${peerId}.json`)
+  }
+
+  /** Written aside and put in place as a whole: nobody ever reads half an entry. */
+  async #write(peerId: string, text: string, replace: boolean): Promise<void> {
+    const temporary = join(this.roots, temporaryName())
+    const handle = await open(temporary, 'wx', 0o600)
+    try {
+      await handle.writeFile(text)
+    } finally {
+      await handle.close()
+    }
+    try {
+      if (replace) await renameOver(temporary, this.#file(peerId))
+      else await this.#place(temporary, peerId)
+    } finally {
+      await unlink(temporary).catch(ignoreMissing)
+    }
+  }
+
+  /** Puts a new entry in the place of none, or of one whose program is gone. */
+  async #place(temporary: string, peerId: string): Promise<void> {
+    for (let attempt = 0; attempt < 10; attempt++) {
+      try {
+        await link(temporary, this.#file(peerId))
+        return
+      } catch (error) {
+        if (codeOf(error) !== 'EEXIST') throw error
+      }
+      const text = await this.#read(peerId)
+      if (text === undefined) continue
+      const entry = readEntry(text, peerId)
+      if (entry !== undefined && entry.pid !== process.pid && isRunning(entry.pid, entry.startedAt)) {
+        throw new GreenroomError(
+          'IDENTITY_IN_USE',
+          `process ${entry.pid} ('${entry.name}') is already running with the identity ${peerId}: end it, or start this one under another name or with a fresh identity`,
+        )
+      }
+      await this.#remove(peerId, text)
+    }
+    throw new GreenroomError('RENDEZVOUS_UNUSABLE', `${this.#file(peerId)} is replaced again and again by others`)
+  }
+
+  /** The text of an entry; undefined when there is none. What cannot be an entry comes as an empty text. */
+  async #read(peerId: string): Promise<string | undefined> {
+    try {
+      const handle = await open(this.#file(peerId), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+      try {
+        const stat = await handle.stat()
+        return stat.isFile() && stat.size <= rendezvousLimits.entryBytes ? await handle.readFile('utf8') : ''
+      } finally {
+        await handle.close()
+      }
+    } catch (error) {
+      return codeOf(error) === 'ENOENT' ? undefined : ''
+    }
+  }
+
+  /** Removes an entry, unless it has become another since it was read. */
+  async #remove(peerId: string, text: string): Promise<void> {
+    if ((await this.#read(peerId)) !== text) return
+    // a directory of that name is not ours to delete
+    await unlink(this.#file(peerId)).catch(ignore)
+    this.#seen.delete(peerId)
+  }
+}
+
+function ignoreMissing(error: unknown): void {
+  if (codeOf(error) !== 'ENOENT') throw error
+}
+
+function ignore(): void {}

@@ -1,0 +1,113 @@
+import { dirname } from 'node:path'
+import { describeError } from '../../node/errors/errors.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import { isDenied } from './private-files.ts'
+import { openRendezvousFolder, RendezvousDirectory } from './rendezvous-directory.ts'
+import type { Announcement, Entry } from './rendezvous-entry.ts'
+import { watchEntries } from './watch-entries.ts'
+
+export type { Entry } from './rendezvous-entry.ts'
+
+/** Milliseconds between checks for changed entries and for files that a cleaner removed. */
+export const RESCAN_MS = 2_000
+
+export interface RendezvousOptions {
+  /** More folders to register in and to read. They may be missing or read-only. */
+  readonly mirrors?: readonly string[]
+  /** Recreates other files of the main folder. Called at each rescan, once the folder exists and is private. */
+  readonly afterRepair?: () => Promise<void>
+  /** Default {@link RESCAN_MS}. */
+  readonly rescan?: number
+}
+
+/** The list of one user's running roots of one mesh on one machine. */
+export class Rendezvous {
+  /** The main folder, then the mirrors. */
+  readonly folders: readonly string[]
+  readonly #main: RendezvousDirectory
+  readonly #all: readonly RendezvousDirectory[]
+  readonly #options: RendezvousOptions
+  readonly #watches = new Set<() => void>()
+  #repairing: Promise<void> | undefined
+  #isClosed = false
+
+  constructor(folder: string, options: RendezvousOptions = {}) {
+    this.folders = [...new Set([folder, ...(options.mirrors ?? [])])]
+    this.#all = this.folders.map((path) => new RendezvousDirectory(path))
+    this.#main = this.#all[0]!
+    this.#options = options
+  }
+
+  /**
+   * Registers this root, or updates its entry. Announce before reading `entries`: then of two programs that start at the
+   * same moment at least one sees the other.
+   *
+   * @throws GreenroomError `IDENTITY_IN_USE` when another running process has announced this peer id
+   */
+  async announce(announcement: Announcement): Promise<void> {
+    for (const directory of this.#all) {
+      if (this.#isClosed) return
+      await directory.announce(announcement).catch((error: unknown) => {
+        if (directory === this.#main || !isDenied(error)) throw error
+      })
+    }
+  }
+
+  /** The other running roots. Removes entries of programs that are gone, and files that are no entries. */
+  async entries(): Promise<Entry[]> {
+    const found = new Map<string, Entry>()
+    for (const directory of this.#all)
+      for (const entry of await directory.entries()) if (!found.has(entry.peerId)) found.set(entry.peerId, entry)
+    return [...found.values()]
+  }
+
+  /** Calls back with the entries now and after each change, and recreates removed files. Returns a stop function. */
+  watch(onChange: (entries: Entry[]) => void): () => void {
+    let last: string | undefined
+    const read = async (isRescan: boolean): Promise<Entry[]> => {
+      this.#repairing = this.#repair(isRescan)
+      await this.#repairing
+      return await this.entries()
+    }
+    const unwatch = watchEntries(this.#main.roots, this.#options.rescan ?? RESCAN_MS, read, (entries) => {
+      const now = JSON.stringify(entries)
+      if (now === last) return
+      last = now
+      onChange(entries)
+    })
+    const stop = (): void => {
+      this.#watches.delete(stop)
+      unwatch()
+    }
+    this.#watches.add(stop)
+    return stop
+  }
+
+  /** Removes the entry of a root that refused a dial, unless it changed since it was read. A live root restores it. */
+  async forget(peerId: string): Promise<void> {
+    for (const directory of this.#all.toReversed()) await directory.forget(peerId)
+  }
+
+  /** Stops watching and removes this root's entry. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const stop of this.#watches) stop()
+    await this.#repairing
+    // Others watch the main folder, so it changes last.
+    for (const directory of this.#all.toReversed()) await directory.close()
+  }
+
+  /** Restores this root's entry at each file event, and folders and other files at a rescan. */
+  async #repair(isRescan: boolean): Promise<void> {
+    for (const directory of this.#all) {
+      try {
+        if (isRescan) await openRendezvousFolder(dirname(directory.roots))
+        await directory.restore()
+        if (isRescan && directory === this.#main) await this.#options.afterRepair?.()
+      } catch (error) {
+        // After a logout the runtime directory is missing until the next login.
+        areaLog('discovery').debug(`${directory.roots} cannot be restored yet: ${describeError(error)}`)
+      }
+    }
+  }
+}

@@ -1,0 +1,116 @@
+import { describeError } from '../../node/errors/errors.ts'
+import { decodeText } from '../../node/input/decode-text.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import { ipOf } from '../../node/network/connections/local-interfaces.ts'
+import type { Discovery } from '../shell/discovery.ts'
+import type { Observation } from '../shell/observation.ts'
+import { readPrivateFile, replacePrivateFile } from '../rendezvous/private-files.ts'
+import type { Rendezvous } from '../rendezvous/rendezvous.ts'
+
+/** Roots on other machines whose addresses are written down. */
+export const MAX_KEPT_ROOTS = 16
+/** Bytes of the file of them. */
+export const MAX_ADDRESS_BOOK_BYTES = 128 * 1024
+/** Milliseconds from a change until it is written down, with all others of that time. */
+const KEEP_ADDRESSES_MS = 1_000
+
+/** Where a root was last. */
+interface KeptRoot {
+  readonly peerId: string
+  readonly addrs: readonly string[]
+}
+
+export interface AddressBookOptions {
+  readonly path: string
+  readonly discovery: Pick<Discovery, 'hint' | 'onEvent' | 'state' | 'self'>
+  /** Whose roots find each other without it. */
+  readonly rendezvous: Pick<Rendezvous, 'entries'>
+}
+
+/**
+ * Keeps where roots on other machines are, and looks for them there after a restart: whoever has invited this machine may be gone
+ * by then. As the snapshots of HashiCorp's Serf.
+ */
+export class AddressBook {
+  readonly #options: AddressBookOptions
+  readonly #unlisten: () => void
+  #kept: readonly KeptRoot[] = []
+  #keeping: NodeJS.Timeout | undefined
+  #written: Promise<void> = Promise.resolve()
+
+  private constructor(options: AddressBookOptions) {
+    this.#options = options
+    this.#unlisten = options.discovery.onEvent((event) => this.#onEvent(event))
+  }
+
+  static async open(options: AddressBookOptions): Promise<AddressBook> {
+    const book = new AddressBook(options)
+    book.#kept = await readRoots(options.path)
+    options.discovery.hint(book.#kept.map((root) => ({ ...root, eager: true })))
+    book.#keepSoon()
+    return book
+  }
+
+  async close(): Promise<void> {
+    this.#unlisten()
+    if (this.#keeping !== undefined) this.#keep()
+    await this.#written
+  }
+
+  #onEvent(event: Observation): void {
+    if ((event.type === 'up' || event.type === 'updated') && event.record.parent === undefined) this.#keepSoon()
+  }
+
+  #keepSoon(): void {
+    this.#keeping ??= setTimeout(() => this.#keep(), KEEP_ADDRESSES_MS)
+  }
+
+  #keep(): void {
+    clearTimeout(this.#keeping)
+    this.#keeping = undefined
+    this.#written = this.#written.then(async () => {
+      try {
+        await this.#write()
+      } catch (error) {
+        areaLog('discovery').warn(`addresses of other roots could not be written down: ${describeError(error)}`)
+      }
+    })
+  }
+
+  /** Those that are there now, then those that were; of each machine the root that has run the longest, then others. */
+  async #write(): Promise<void> {
+    const { path, discovery, rendezvous } = this.#options
+    const here = new Set([discovery.self.id, ...(await rendezvous.entries()).map(({ peerId }) => peerId)])
+    const present = [...discovery.state.registry.roots()]
+      .filter(({ peerId, addrs }) => !here.has(peerId) && addrs.length > 0)
+      .sort((a, b) => a.inc - b.inc)
+    if (present.length === 0) return
+    const machines = Map.groupBy(present, ({ peerId, addrs }) => ipOf(addrs[0]!) ?? peerId)
+    const first = [...machines.values()].map(([oldest]) => oldest!)
+    const all = new Map<string, readonly string[]>()
+    for (const { peerId, addrs } of [...first, ...present, ...(await readRoots(path))])
+      if (all.size < MAX_KEPT_ROOTS && !all.has(peerId) && !discovery.state.banned.has(peerId)) all.set(peerId, addrs)
+    const kept = [...all].map(([peerId, addrs]) => ({ peerId, addrs }))
+    if (JSON.stringify(kept) === JSON.stringify(this.#kept)) return
+    await replacePrivateFile(path, JSON.stringify(kept))
+    this.#kept = kept
+  }
+}
+
+/** What cannot be read is written anew: nothing but a shorter way is lost with it. */
+async function readRoots(path: string): Promise<KeptRoot[]> {
+  try {
+    const bytes = await readPrivateFile(path, MAX_ADDRESS_BOOK_BYTES)
+    const roots: unknown = bytes === undefined ? [] : JSON.parse(decodeText(bytes, 'the address book'))
+    return Array.isArray(roots) ? roots.filter(isKeptRoot).slice(0, MAX_KEPT_ROOTS) : []
+  } catch (error) {
+    areaLog('discovery').warn(`${path} cannot be read: ${describeError(error)}`)
+    return []
+  }
+}
+
+function isKeptRoot(value: unknown): value is KeptRoot {
+  if (typeof value !== 'object' || value === null) return false
+  const { peerId, addrs } = value as Record<string, unknown>
+  return typeof peerId === 'string' && Array.isArray(addrs) && addrs.every((address) => typeof address === 'string')
+}

@@ -1,0 +1,30 @@
+import { describeError } from '../../node/errors/errors.ts'
+import { startCallingHost } from '../../node/network/host.ts'
+import { openIdentity } from '../../node/network/security/identity.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import { loopTimeout } from '../../node/scopes/loop-timer.ts'
+import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
+import type { PeerHint } from '../core/state/input.ts'
+
+/** Milliseconds that a root has to finish the handshake. */
+const IDENTIFY_TIMEOUT_MS = 5_000
+
+/** Learns the peer ids of the roots at addresses that lack them. An address where no member answers is logged and left out. */
+export async function identifyRoots(addresses: readonly string[], secret: MeshSecrets): Promise<PeerHint[]> {
+  if (addresses.length === 0) return []
+  const host = await startCallingHost({ identity: await openIdentity(), secret })
+  const identify = async (address: string): Promise<PeerHint[]> => {
+    try {
+      const peerId = await host.meet(address, loopTimeout(IDENTIFY_TIMEOUT_MS))
+      return [{ peerId, addrs: [`${address}/p2p/${peerId}`], eager: true }]
+    } catch (error) {
+      areaLog('discovery').warn(`no root of the mesh answers at ${address}: ${describeError(error)}`)
+      return []
+    }
+  }
+  try {
+    return (await Promise.all(addresses.map(identify))).flat()
+  } finally {
+    await host.stop()
+  }
+}

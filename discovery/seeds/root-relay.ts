@@ -1,0 +1,48 @@
+import type { Host } from '../../node/network/host.ts'
+import { leadsOutside, outerRelay, relayAddress } from '../../node/network/nat/relay.ts'
+import type { RelayPlaces } from '../../node/network/nat/relay-reservations.ts'
+import type { Discovery } from '../shell/discovery.ts'
+
+/**
+ * Keeps a place for an actor where its root is reached by others: at the root itself, or at the relay that the root has now. Gives
+ * the function that ends that.
+ *
+ * @param root its peer id
+ * @param relay where the actor listens since it started; undefined when nowhere
+ */
+export function followRootRelay(
+  host: Host,
+  discovery: Pick<Discovery, 'state' | 'onEvent'>,
+  root: string,
+  relay: string | undefined,
+): () => void {
+  let at = peerIn(relay)
+  let places: RelayPlaces | undefined
+  let over = false
+  const keep = async (address: string): Promise<void> => {
+    const peerId = (at = peerIn(address) ?? '')
+    const { RelayPlaces } = await import('../../node/network/nat/relay-reservations.ts')
+    if (over || peerId !== at) return
+    places?.close()
+    places = new RelayPlaces(host, [{ peerId, addrs: [address] }])
+  }
+  const follow = (addresses: readonly string[]): void => {
+    const now = outerRelay(addresses) ?? (addresses.some(leadsOutside) ? relayAddress(addresses) : undefined)
+    if (now !== undefined && peerIn(now) !== at) void keep(now)
+  }
+  if (relay !== undefined) void keep(relay)
+  const unlisten = discovery.onEvent((event) => {
+    if ((event.type === 'up' || event.type === 'updated') && event.record.peerId === root) follow(event.record.addrs)
+  })
+  follow(discovery.state.registry.get(root)?.addrs ?? [])
+  return () => {
+    over = true
+    unlisten()
+    places?.close()
+  }
+}
+
+/** The peer id that an address ends in. */
+function peerIn(address: string | undefined): string | undefined {
+  return /\/p2p\/([^/]+)$/.exec(address ?? '')?.[1]
+}

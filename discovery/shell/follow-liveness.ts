@@ -1,0 +1,33 @@
+import { type Liveness, ROOT_BLOCK_ADVICE } from '../../node/network/connections/liveness.ts'
+import type { Discovery } from './discovery.ts'
+
+/**
+ * Makes the registry the source of an actor's {@link Liveness}.
+ *
+ * @returns a listener for the lateness of the core's timers, which shows when this root was blocked
+ */
+export function followLiveness(liveness: Liveness, discovery: Discovery): (lateMs: number) => void {
+  const { state } = discovery
+  const { registry, profile } = state
+  const limitMs = profile.suspicion.min
+  // A tombstone does not say whether it is a root's.
+  const rootTombstones = new WeakSet<object>()
+  discovery.onEvent((event) => {
+    if (event.type !== 'down' || event.why !== 'dead' || event.record.parent !== undefined) return
+    const tombstone = registry.tombstone(event.record.peerId)
+    if (tombstone !== undefined) rootTombstones.add(tombstone)
+  })
+  liveness.follow({
+    isAlive: (peer) => registry.get(peer) !== undefined,
+    explainLoss: (peer) => {
+      const root = registry.kept(peer)?.record.root ?? peer
+      const tombstone = registry.tombstone(root)
+      if (tombstone === undefined || !rootTombstones.has(tombstone)) return undefined
+      return `${root === peer ? 'this' : 'its'} root was declared dead: it has crashed, is cut off, or has blocked its event loop for more than ${limitMs} ms; in that case ${ROOT_BLOCK_ADVICE}`
+    },
+  })
+  return (lateMs) => {
+    const isProbed = state.own?.record.parent === undefined && state.liveness.rings.others > 0
+    if (lateMs > limitMs && isProbed) liveness.noteBlocked(lateMs, limitMs)
+  }
+}

@@ -1,0 +1,204 @@
+import type { Stream } from '@libp2p/interface'
+import type { ProtocolError } from '../../node/errors/errors.ts'
+import type { Host } from '../../node/network/host.ts'
+import { loopTimeout, withLoopTimeout } from '../../node/scopes/loop-timer.ts'
+import { FrameStream } from '../../rpc/wire/frame-stream.ts'
+import { negotiate } from '../../rpc/wire/open-stream.ts'
+import { libp2pWire } from '../../rpc/wire/wire.ts'
+import type { DiscoveryTraffic } from './traffic.ts'
+
+/** Carries the version: a peer that speaks another one is refused by libp2p's protocol negotiation. */
+export const DISCOVERY_PROTOCOL = '/greenroom/discovery/1'
+/** The same over a stream that was opened early: who opened it is no neighbour before it has said something. */
+export const EARLY_PROTOCOL = '/greenroom/discovery-early/1'
+
+/** Streams of one neighbour: one that each side opened, and as many again while a lost one is made anew. */
+export const MAX_NEIGHBOUR_STREAMS = 4
+
+export interface NeighbourEvents {
+  /** A peer that is about to be an actor below this one has opened its stream. */
+  onEarly(peer: string): void
+  onConnected(peer: string): void
+  /** A further stream is up, perhaps over another connection. */
+  onStream(peer: string): void
+  onDisconnected(peer: string): void
+  /** `bytes` is the size of the message on the wire. */
+  onMessage(peer: string, message: unknown, bytes: number): void
+  /** What the peer sent is no frame. */
+  onBreach(peer: string, error: ProtocolError): void
+}
+
+/** A stream to a neighbour that was opened before there was anybody to talk over it. */
+export interface EarlyStream {
+  readonly peer: string
+  /** Undefined when it could not be opened. */
+  readonly stream: Promise<Stream | undefined>
+}
+
+/** Milliseconds for a stream over a connection that is better than the one before. */
+const MOVE_MS = 5_000
+
+/** Opens a stream to the parent, which is silent on it until this actor speaks. Waits while the parent is busy. */
+export function openEarly(host: Host, peer: string, addresses: readonly string[]): EarlyStream {
+  // This process does not outlive its parent.
+  host.liveness.assumeAlive(peer)
+  const open = async (): Promise<Stream> =>
+    await negotiate(await host.reach(peer, addresses), EARLY_PROTOCOL, () => true)
+  return { peer, stream: open().catch(() => undefined) }
+}
+
+async function openStream(
+  host: Host,
+  peer: string,
+  addresses: readonly string[],
+  signal: AbortSignal,
+): Promise<Stream> {
+  const connection = await host.connect(peer, addresses, signal)
+  return await connection.newStream(DISCOVERY_PROTOCOL, { signal })
+}
+
+/**
+ * The long-lived streams to neighbours.
+ *
+ * When both ends open one at a time there are two: the link lives as long as one of them does, and sends go over the
+ * one that was heard last, since the other one may lead to where the neighbour no longer is.
+ */
+export class Neighbours {
+  readonly #host: Host
+  readonly #events: NeighbourEvents
+  readonly #traffic: DiscoveryTraffic
+  readonly #streams = new Map<string, Set<FrameStream>>()
+  readonly #opening = new Map<string, Promise<void>>()
+  readonly #openedHere = new WeakSet<FrameStream>()
+
+  #early: EarlyStream | undefined
+
+  constructor(host: Host, traffic: DiscoveryTraffic, events: NeighbourEvents, early?: EarlyStream) {
+    this.#early = early
+    this.#traffic = traffic
+    this.#host = host
+    this.#events = events
+  }
+
+  /** Takes the streams that others open. */
+  async listen(): Promise<void> {
+    await this.#host.handle(DISCOVERY_PROTOCOL, (stream, peer) => this.#add(stream, peer))
+    await this.#host.handle(EARLY_PROTOCOL, (stream, peer) => {
+      this.#add(stream, peer, true)
+      this.#events.onEarly(peer)
+    })
+    this.#host.surplus.moveBy([DISCOVERY_PROTOCOL, EARLY_PROTOCOL], ({ remotePeer }) =>
+      this.#move(remotePeer.toString()),
+    )
+  }
+
+  /** Connects and opens a stream unless there is one. @throws Error when nobody, or somebody else, answers */
+  async open(peer: string, addresses: readonly string[], withinMs: number): Promise<void> {
+    if (this.#streams.has(peer)) return
+    let opening = this.#opening.get(peer)
+    if (opening === undefined) {
+      opening = this.#dial(peer, addresses, withinMs).finally(() => this.#opening.delete(peer))
+      this.#opening.set(peer, opening)
+    }
+    await opening
+  }
+
+  /** Dropped when there is no stream: the core hears of that as a disconnect. */
+  send(peer: string, message: unknown): void {
+    const streams = this.#streams.get(peer) ?? []
+    for (const stream of streams instanceof Set && streams.size > 1 ? [...streams].toReversed() : streams) {
+      if (stream.closed) continue
+      try {
+        this.#traffic.neighbourSentBytes += stream.send(message)
+        this.#traffic.neighbourSent += 1
+      } catch (error) {
+        // A neighbour that does not read is no neighbour; the link is dialled anew.
+        stream.abort(error as Error)
+      }
+      return
+    }
+  }
+
+  /** Closes the streams to a peer, not the connection. */
+  drop(peer: string): void {
+    for (const stream of this.#streams.get(peer) ?? []) stream.abort(new Error('it is no neighbour any more'))
+  }
+
+  close(): void {
+    for (const streams of this.#streams.values()) for (const stream of streams) stream.close()
+  }
+
+  async #dial(peer: string, addresses: readonly string[], withinMs: number): Promise<void> {
+    const open = async (signal: AbortSignal): Promise<Stream> => await openStream(this.#host, peer, addresses, signal)
+    const early = this.#early?.peer === peer ? await this.#early.stream : undefined
+    this.#early = undefined
+    const isOpen = early?.status === 'open'
+    this.#add(isOpen ? early : await withLoopTimeout(withinMs, open), peer)
+  }
+
+  /** Lets what was opened here go over to the connection that is the best one now. */
+  async #move(peer: string): Promise<void> {
+    await this.#opening.get(peer)?.catch(() => {})
+    const streams = this.#streams.get(peer) ?? new Set()
+    const former = [...streams].filter((stream) => this.#openedHere.has(stream))
+    if (former.length === 0) return
+    // without a better way it stays where it is
+    const opened = await openStream(this.#host, peer, [], loopTimeout(MOVE_MS)).catch(() => undefined)
+    if (opened === undefined) return
+    if (!former.some((stream) => streams.has(stream))) return opened.abort(new Error('it is no neighbour any more'))
+    if (this.#add(opened, peer).closed) return
+    for (const stream of former) {
+      streams.delete(stream)
+      // the peer ends its side when it hears of that: what it has sent before still arrives
+      stream.closeWriting()
+    }
+  }
+
+  /** @param isEarly whether the peer is a neighbour from its first message on */
+  #add(libp2pStream: Stream, peer: string, isEarly = false): FrameStream {
+    let streams: Set<FrameStream> | undefined
+    const wire = libp2pWire(libp2pStream, {
+      blame: (error) => this.#events.onBreach(peer, error),
+      isPeerAlive: () => this.#host.liveness.isAlive(peer),
+    })
+    const stream: FrameStream = new FrameStream(wire, {
+      onFrame: (frame, bytes) => {
+        if (streams === undefined && !this.#hasRoom(stream, peer)) return
+        this.#traffic.neighbourReceived += 1
+        this.#traffic.neighbourReceivedBytes += bytes
+        if (streams !== undefined && streams.size > 1 && streams.delete(stream)) streams.add(stream)
+        this.#events.onMessage(peer, frame, bytes)
+        // after it has said who it is: a child need not be asked
+        if (!stream.closed) streams ??= this.#join(stream, peer)
+      },
+      onClose: () => {
+        if (streams?.delete(stream) !== true || streams.size > 0 || this.#streams.get(peer) !== streams) return
+        this.#streams.delete(peer)
+        this.#events.onDisconnected(peer)
+      },
+    })
+    if (libp2pStream.direction === 'outbound') this.#openedHere.add(stream)
+    if (!isEarly && this.#hasRoom(stream, peer)) streams = this.#join(stream, peer)
+    return stream
+  }
+
+  /** Of more streams than one peer may have the last one ends. */
+  #hasRoom(stream: FrameStream, peer: string): boolean {
+    const { size } = this.#streams.get(peer) ?? new Set()
+    if (size >= MAX_NEIGHBOUR_STREAMS) stream.abort(new Error(`${size} streams of one neighbour are open`))
+    return !stream.closed
+  }
+
+  /** Gives the streams of the peer, which this one is now among. */
+  #join(stream: FrameStream, peer: string): Set<FrameStream> {
+    const streams = this.#streams.get(peer) ?? new Set()
+    streams.add(stream)
+    if (streams.size > 1) {
+      this.#events.onStream(peer)
+      return streams
+    }
+    this.#streams.set(peer, streams)
+    this.#events.onConnected(peer)
+    return streams
+  }
+}

@@ -1,0 +1,283 @@
+import { setMaxListeners } from 'node:events'
+import type { Connection, Libp2p } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import type { BarredPeers } from './blocked-peers.ts'
+import { outsideScopes } from '../../scopes/cancel-scope.ts'
+import { firstToAnswer } from './dial-race.ts'
+import { forgetIfGone } from './peer-store-cleanup.ts'
+import { MAX_HANDSHAKE_MS } from './inbound-handshakes.ts'
+import { Liveness } from './liveness.ts'
+import { withLoopTimeout } from '../../scopes/loop-timer.ts'
+import { ipOf, isOwn, ownInterfaces } from './local-interfaces.ts'
+import { isRelayed, leadsOutside } from '../nat/relay.ts'
+import { bestOf } from './duplicate-connections.ts'
+
+/** Milliseconds that a dial may take, handshake included, unless the peer is alive and busy. */
+export const DIAL_TIMEOUT_MS = 5_000
+
+const UNIX = '/unix/'
+/** Progress events after which only the peer's answer is missing: its system, or its relay, has accepted the connection. */
+const ACCEPTED = new Set(['upgrader:encrypt-outbound-connection', 'circuit-relay:open-hop-stream'])
+
+type OnProgress = (event: { readonly type: string }) => void
+
+/** What reaches the transport that dials, and the upgrader. */
+interface TransportDialOptions {
+  readonly signal: AbortSignal
+  readonly onProgress?: OnProgress
+  readonly localAddress?: string
+  readonly localPort?: number
+  /** Whether it begins the handshakes, as who dials does; default yes. */
+  readonly initiator?: boolean
+}
+
+/** Parts of libp2p that are used directly; it hands them to its services. */
+export interface InnerParts {
+  readonly addressManager: {
+    getAddressesWithMetadata(): { readonly multiaddr: Multiaddr; readonly type: string; readonly verified: boolean }[]
+    confirmObservedAddr(address: Multiaddr, options: { readonly type: 'transport' }): void
+  }
+  readonly transportManager: {
+    dial(address: Multiaddr, options: TransportDialOptions): Promise<Connection>
+    listen(addresses: Multiaddr[]): Promise<void>
+    getListeners(): { getAddrs(): Multiaddr[] }[]
+  }
+  /** Where it listened at no relay when it started. */
+  readonly loadRelay?: () => Promise<void>
+}
+
+/** The latest addresses of a peer; undefined when nothing is known of it. */
+export type AddressBook = (peer: string) => readonly string[] | undefined
+/**
+ * Calls back when a peer that is called dead, before it was dialled or since, has had its time to answer; gives the function
+ * that unlinks.
+ */
+export type Patience = (peer: string, giveUp: () => void) => () => void
+
+const endless: Patience = () => () => {}
+
+/** Makes the connections of one actor. */
+export class Dialling {
+  readonly liveness = new Liveness()
+  readonly #node: Libp2p
+  readonly #barred: BarredPeers
+  readonly #parts: InnerParts
+  /** By peer: dials of several addresses at once, which libp2p does not know as dials. */
+  readonly #races = new Map<string, Promise<Connection>>()
+  /** By peer: dials that wait for a busy peer. */
+  readonly #redials = new Map<string, Promise<Connection>>()
+  /** The attempts that were accepted and wait for the peer's handshake. */
+  readonly #accepted = new Set<{ readonly peer: string }>()
+  readonly #closing = new AbortController()
+  #book: AddressBook = () => undefined
+  #patience = endless
+
+  constructor(node: Libp2p, barred: BarredPeers, parts: InnerParts) {
+    this.#node = node
+    this.#barred = barred
+    this.#parts = parts
+    setMaxListeners(0, this.#closing.signal)
+  }
+
+  follow(book: AddressBook, patience = endless): void {
+    this.#book = book
+    this.#patience = patience
+  }
+
+  /** Ends what libp2p does not know as dials: a connection that came after its end would be closed by nobody. */
+  close(): void {
+    this.#closing.abort(new Error('the actor ends'))
+  }
+
+  /** The live connection to a peer, else a dial of its latest addresses, and then of these, while there is patience with it. */
+  async reach(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+    const open = this.#open(peer)
+    if (open !== undefined) return open
+    const given = new AbortController()
+    // the system of a process that is frozen takes connections for it: nothing refuses them, and each address takes its time
+    const unlink = this.#patience(peer, () => given.abort(new Error('it is called dead, and does not answer')))
+    try {
+      return await abandonable(this.#connectOrRedial(peer, addresses, signal), given.signal)
+    } finally {
+      unlink()
+    }
+  }
+
+  /** Whether there is a connection to a peer, or one that only waits for the peer's handshake. */
+  hasRoute(peer: string): boolean {
+    return this.#open(peer) !== undefined || this.#accepted.values().some((attempt) => attempt.peer === peer)
+  }
+
+  async #connectOrRedial(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+    const latest = (): string[] => [...new Set([...(this.#book(peer) ?? []), ...addresses])]
+    const running = this.#redials.get(peer)
+    if (running !== undefined) return await abandonable(running, signal)
+    try {
+      return await this.connect(peer, latest(), signal)
+    } catch (error) {
+      if (signal?.aborted === true || !this.liveness.isAlive(peer)) throw error
+      const redial =
+        this.#redials.get(peer) ??
+        outsideScopes(async () => await this.#redial(peer, latest, error)).finally(() => this.#redials.delete(peer))
+      this.#redials.set(peer, redial)
+      return await abandonable(redial, signal)
+    }
+  }
+
+  /**
+   * Dials for as long as a peer is alive and connections to it are accepted but not answered: it is busy then. Each attempt
+   * has twice the time, because the peer may run a long job between any two steps of the handshake. libp2p's dial queue is
+   * bypassed, since its timeouts are fixed and busy peers would hold all its slots.
+   */
+  async #redial(peer: string, latest: () => string[], firstError: unknown): Promise<Connection> {
+    for (let ms = DIAL_TIMEOUT_MS; ; ms = Math.min(2 * ms, MAX_HANDSHAKE_MS)) {
+      const all = latest()
+      const addresses = new Set([...all.filter((address) => address.startsWith(UNIX)), ...ofThatMachine(all)])
+      const stalled = new Set<Multiaddr>()
+      const dialled = this.#open(peer) ?? (await this.#race(peer, [...addresses], ms, stalled).catch(() => undefined))
+      const connection = this.#open(peer) ?? dialled
+      if (connection !== undefined) return connection
+      if (stalled.size === 0 || !this.liveness.isAlive(peer)) throw firstError
+    }
+  }
+
+  async #track(
+    peer: string,
+    dial: (onProgress: OnProgress) => Promise<Connection>,
+    onAccepted?: () => void,
+  ): Promise<Connection> {
+    const attempt = { peer, ended: false }
+    try {
+      return await dial(({ type }) => {
+        if (attempt.ended || !ACCEPTED.has(type)) return
+        this.#accepted.add(attempt)
+        onAccepted?.()
+      })
+    } finally {
+      attempt.ended = true
+      this.#accepted.delete(attempt)
+    }
+  }
+
+  /** The live connection to a peer, the best one of several, else a dial of exactly these addresses. */
+  async connect(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+    const open = this.#open(peer)
+    if (open !== undefined) return open
+    const dialled = await outsideScopes(async () => await this.#dialLocalFirst(peer, addresses, signal))
+    // the peer may have dialled at the same moment
+    return this.#open(peer) ?? dialled
+  }
+
+  #open(peer: string): Connection | undefined {
+    const all = this.#node.getConnections(peerIdFromString(peer))
+    return bestOf(
+      all.filter(({ status }) => status === 'open'),
+      this.#node.peerId,
+    )
+  }
+
+  /** Connects to a peer that is connected by a relay, at its latest addresses. @throws Error when it answers at none */
+  async connectDirectly(peer: string): Promise<void> {
+    const latest = ofThatMachine(this.#book(peer) ?? [])
+    const direct = latest.filter((address) => address.includes('/tcp/') && !isRelayed(address))
+    await this.#race(peer, direct)
+  }
+
+  /** Unix sockets first: one of another machine does not exist here and fails at once. */
+  async #dialLocalFirst(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+    const local = addresses.filter((address) => address.startsWith(UNIX))
+    const rest = addresses.filter((address) => !address.startsWith(UNIX))
+    if (local.length === 0) return await this.#dialRest(peer, rest, signal)
+    try {
+      return await this.#dial(peer, local, signal)
+    } catch (error) {
+      if (rest.length === 0 || signal?.aborted) throw error
+      return await this.#dialRest(peer, rest, signal)
+    }
+  }
+
+  async #dialRest(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+    const targets = addresses.length < 2 ? addresses : ofThatMachine(addresses)
+    // libp2p tries one after the other: one that swallows what it is sent would use up the time of all
+    if (targets.length < 2 || targets.some(needsLookup)) return await this.#dial(peer, targets, signal)
+    const racing = this.#races.get(peer)
+    if (racing !== undefined) return await abandonable(racing, signal)
+    const race = this.#race(peer, targets).finally(() => this.#races.delete(peer))
+    this.#races.set(peer, race)
+    return await abandonable(race, signal)
+  }
+
+  async #dial(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+    try {
+      const targets = addresses.map((address) => withPeer(address, peer))
+      const options = signal === undefined ? {} : { signal }
+      return await this.#track(peer, async (onProgress) => await this.#node.dial(targets, { ...options, onProgress }))
+    } catch (error) {
+      forgetIfGone(this.#node, peerIdFromString(peer))
+      throw error
+    }
+  }
+
+  /** @param stalled collects the addresses that accepted a connection and then were silent */
+  async #race(
+    peer: string,
+    addresses: readonly string[],
+    ms = DIAL_TIMEOUT_MS,
+    stalled?: Set<Multiaddr>,
+  ): Promise<Connection> {
+    if (this.#barred.has(peer)) throw new Error('the peer was dropped')
+    const attempt = async (address: Multiaddr, signal: AbortSignal): Promise<Connection> => {
+      const dial = async (onProgress: OnProgress): Promise<Connection> =>
+        await this.#parts.transportManager.dial(address, { signal, onProgress })
+      const start = performance.now()
+      try {
+        return await this.#track(peer, dial, () => stalled?.add(address))
+      } catch (error) {
+        // A quick failure is a refusal. A late one may be the timeout of the peer or its relay.
+        if (!signal.aborted && performance.now() - start < DIAL_TIMEOUT_MS) stalled?.delete(address)
+        throw error
+      }
+    }
+    const discard = (late: Connection): void => late.abort(new Error('another address of the peer answered first'))
+    const targets = addresses.map((address) => withPeer(address, peer))
+    const race = async (signal: AbortSignal): Promise<Connection> =>
+      await firstToAnswer(targets, attempt, discard, signal)
+    return await withLoopTimeout(ms, race, { signal: this.#closing.signal })
+  }
+}
+
+/** The loopback addresses of a peer on another machine lead to this one: they are left out. */
+function ofThatMachine(addresses: readonly string[]): readonly string[] {
+  const outside = addresses.filter(leadsOutside)
+  if (outside.length === 0) return addresses
+  const own = ownInterfaces()
+  const isHere = outside.some((address) => !isRelayed(address) && isOwn(ipOf(address), own))
+  return isHere ? addresses : outside
+}
+
+/** Whether libp2p has to find out what an address stands for. */
+function needsLookup(address: string): boolean {
+  return address.startsWith('/dnsaddr/')
+}
+
+/** Lets one of those who wait for a dial go; the others go on waiting. */
+async function abandonable<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return await work
+  const abandoned = Promise.withResolvers<never>()
+  const onAbort = (): void => abandoned.reject(signal.reason as Error)
+  signal.addEventListener('abort', onAbort)
+  if (signal.aborted) onAbort()
+  try {
+    return await Promise.race([work, abandoned.promise])
+  } finally {
+    signal.removeEventListener('abort', onAbort)
+    work.catch(() => {})
+  }
+}
+
+/** A dial without the peer id would make a second connection to a peer that is connected (js-libp2p #2714). */
+function withPeer(address: string, peer: string): Multiaddr {
+  // of a relayed address the first peer id is that of the relay
+  return multiaddr(/\/p2p\/[^/]+$/.test(address) ? address : `${address}/p2p/${peer}`)
+}

@@ -1,0 +1,51 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Connection } from '@libp2p/interface'
+import { withLoopTimeout } from '../../scopes/loop-timer.ts'
+
+/** Nobody speaks it: to refuse it takes a connection that carries bytes both ways, and a peer whose event loop turns. */
+const NOTHING = '/greenroom/nothing/1'
+/** Answers over a newer connection that prove that the peer had time to answer over the older one. */
+const ROUNDS = 5
+
+/**
+ * Aborts those connections over which nothing comes back in time, because their peer is frozen or gone, or because
+ * somebody between has forgotten them. TCP itself gives up after a quarter of an hour, and until then every dial finds
+ * the connection that is there.
+ */
+export async function abortDeaf(connections: readonly Connection[], withinMs: number): Promise<void> {
+  const abortIfDeaf = async (connection: Connection): Promise<void> => {
+    if (!(await answers(connection, withinMs))) connection.abort(new Error(`nothing came back within ${withinMs} ms`))
+  }
+  await Promise.all(connections.map(abortIfDeaf))
+}
+
+/** Whether something comes back over a connection in time; also one that ends meanwhile is not silent. */
+export async function answers(connection: Connection, withinMs: number): Promise<boolean> {
+  return await withLoopTimeout(withinMs, async (signal) => await probe(connection, signal))
+}
+
+/**
+ * Aborts a connection that stays silent for `withinMs` while its peer keeps answering over a newer one. A busy peer is
+ * silent on both, and keeps both.
+ */
+export async function abortIfReplaced(older: Connection, newer: Connection, withinMs: number): Promise<void> {
+  const done = new AbortController()
+  void probe(older, done.signal).then(() => done.abort())
+  for (let round = 0; round < ROUNDS && !done.signal.aborted; round++) {
+    await probe(newer, done.signal)
+    await delay(withinMs / ROUNDS, undefined, { ref: false })
+  }
+  if (!done.signal.aborted && newer.status === 'open') older.abort(new Error(`nothing came back within ${withinMs} ms`))
+  done.abort()
+}
+
+async function probe(connection: Connection, signal: AbortSignal): Promise<boolean> {
+  try {
+    const stream = await connection.newStream(NOTHING, { signal, runOnLimitedConnection: true })
+    stream.abort(new Error('nothing was to be said'))
+    return true
+  } catch {
+    // anything but silence is an answer: mostly that the protocol is not known
+    return !signal.aborted
+  }
+}

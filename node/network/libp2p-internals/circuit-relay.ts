@@ -1,0 +1,93 @@
+import {
+  circuitRelayServer,
+  type CircuitRelayServerComponents,
+  type CircuitRelayService,
+  circuitRelayTransport,
+  type CircuitRelayTransportComponents as Components,
+} from '@libp2p/circuit-relay-v2'
+import { type Connection, type Listener, type PeerId, serviceDependencies, type Transport } from '@libp2p/interface'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { RelayListener } from '../nat/relay-listener.ts'
+import { isRelayed, MAX_RELAYED_ACTORS, MAX_RELAYED_CONNECTIONS, relayIn } from '../nat/relay.ts'
+import { withSingleReader } from './hop-streams.ts'
+import { tieReservationsToConnections } from './relay-server.ts'
+import { reservationStoreOf } from './reservation-store.ts'
+
+/** Milliseconds that a request to or through a relay may take. A busy peer answers late; callers set shorter limits. */
+const RELAY_REQUEST_MS = 3_600_000
+
+type ServerComponents = CircuitRelayServerComponents & Pick<Components, 'events'>
+type Connections = Pick<Components['connectionManager'], 'getConnections'>
+
+/**
+ * Lets a root pass on connections to the actors of its host, whose own ports are closed to others: libp2p's circuit relay v2,
+ * without the limits that it has for strangers. What passes is encrypted between its ends.
+ */
+export function relayService(): (components: ServerComponents) => CircuitRelayService {
+  const make = circuitRelayServer({
+    hopTimeout: RELAY_REQUEST_MS,
+    reservations: { maxReservations: MAX_RELAYED_ACTORS, applyDefaultLimit: false },
+    maxInboundHopStreams: MAX_RELAYED_CONNECTIONS,
+    maxOutboundHopStreams: MAX_RELAYED_CONNECTIONS,
+    maxOutboundStopStreams: MAX_RELAYED_CONNECTIONS,
+  })
+  return (components) => {
+    const direct = withDirectOnly(withoutSockets(components))
+    const server = make(withSingleReader(direct))
+    tieReservationsToConnections(server, direct)
+    return server
+  }
+}
+
+/** The package knows of relays at ports alone: an actor to which one names a unix socket as well does not start. */
+function withoutSockets<C extends { readonly addressManager: { getAddresses(): Multiaddr[] } }>(components: C): C {
+  const { addressManager } = components
+  const ports = (): Multiaddr[] =>
+    addressManager.getAddresses().filter((address) => address.toString().includes('/tcp/'))
+  const narrowed = Object.create(addressManager, { getAddresses: { value: ports } }) as C['addressManager']
+  return Object.create(components, { addressManager: { value: narrowed } }) as C
+}
+
+/** The transport of an actor that listens at a relay. */
+export function relayTransport(): (components: Components) => Transport {
+  const make = circuitRelayTransport({
+    reservationCompletionTimeout: RELAY_REQUEST_MS,
+    // libp2p discards queued requests, without settling them, whenever one succeeds.
+    reservationConcurrency: Number.POSITIVE_INFINITY,
+    maxInboundStopStreams: MAX_RELAYED_CONNECTIONS,
+    maxOutboundStopStreams: MAX_RELAYED_CONNECTIONS,
+  })
+  // It wants identify to find relays by what they speak: here they are named, and an actor below a root has none.
+  return (components) => {
+    const transport = make(withDirectOnly(withoutUpkeep(components)))
+    const store = reservationStoreOf(transport)
+    if (store !== undefined) transport.createListener = (): Listener => new RelayListener(store, components)
+    const dialBy: Transport['dial'] = transport.dial.bind(transport)
+    const dial: Transport['dial'] = async (address, options) => {
+      // a relay that this actor is connected to by another one alone is dialled itself
+      await components.connectionManager.openConnection(multiaddr(relayIn(address.toString())), options)
+      return await dialBy(address, options)
+    }
+    return Object.defineProperties(transport, { [serviceDependencies]: { value: [] }, dial: { value: dial } })
+  }
+}
+
+/** Turns off the transport's own upkeep of reservations, which `RelayPlaces` does instead. */
+function withoutUpkeep(components: Components): Components {
+  const skip = { value: async (): Promise<void> => {} }
+  return Object.create(components, {
+    // It would tag the relay until the expiry, which throws when our clock is two hours ahead.
+    peerStore: { value: { merge: skip.value, all: async () => [] } },
+    // It would add a listener for each connection that arrives while the reservation is lost.
+    transportManager: { value: Object.create(components.transportManager, { listen: skip }) as unknown },
+  }) as Components
+}
+
+/** A relay passes on nothing that comes to it by another relay, or leads to one: such connections do not count here. */
+function withDirectOnly<C extends { readonly connectionManager: Connections }>(components: C): C {
+  const { connectionManager } = components
+  const getConnections = (peer?: PeerId): Connection[] =>
+    connectionManager.getConnections(peer).filter(({ remoteAddr }) => !isRelayed(remoteAddr.toString()))
+  const narrowed = Object.create(connectionManager, { getConnections: { value: getConnections } }) as unknown
+  return Object.create(components, { connectionManager: { value: narrowed } }) as C
+}

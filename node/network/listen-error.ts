@@ -1,0 +1,22 @@
+import { GreenroomError } from '../errors/errors.ts'
+
+/** What a person can do about it, by the system's code. */
+const ADVICE: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'another program has that port: end it, or listen on another one',
+  EADDRNOTAVAIL: 'this machine does not have that address',
+  EACCES: 'this user may not take that port: choose one above 1023',
+}
+
+/** An error of a node that has not started: where it cannot listen, and what to do, when that is why. */
+export function cannotListen(error: unknown): unknown {
+  if (!(error instanceof Error && error.name === 'UnsupportedListenAddressesError')) return error
+  const failed = [...error.message.matchAll(/^ {2}(\/\S+): (?:Error: )?(.*)$/gm)].map(([, address, why = '']) => {
+    const [code = ''] = /\bE[A-Z]+\b/.exec(why) ?? []
+    if (code === 'EADDRINUSE' && process.getBuiltinModule('node:cluster').isWorker)
+      return `${address} (the port is in use, and cluster workers cannot share one: use port 0 in 'listen', or another port for each worker)`
+    return `${address} (${ADVICE[code] ?? why})`
+  })
+  return failed.length === 0
+    ? error
+    : new GreenroomError('CANNOT_LISTEN', `cannot listen on ${failed.join(', ')}`, { cause: error })
+}

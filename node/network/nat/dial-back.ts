@@ -1,0 +1,191 @@
+import { once } from 'node:events'
+import type { Connection, Libp2p, Stream } from '@libp2p/interface'
+import { isPrivate, lpStream } from '@libp2p/utils'
+import { multiaddr } from '@multiformats/multiaddr'
+import { outsideScopes } from '../../scopes/cancel-scope.ts'
+import { ownIpOf } from '../libp2p-internals/connection-fields.ts'
+import { firstToAnswer } from '../connections/dial-race.ts'
+import type { InnerParts } from '../connections/dialling.ts'
+import { loopTimeout } from '../../scopes/loop-timer.ts'
+import { interfacesNow, ipOf, isOwn, ownInterfaces } from '../connections/local-interfaces.ts'
+import { leadsOutside } from './relay.ts'
+import { readAddress } from './observed-ports.ts'
+import { toldAddresses } from '../connections/announced-addresses.ts'
+
+/** Asks a relay at which address it can connect to whoever asks. */
+export const DIAL_BACK_PROTOCOL = '/greenroom/dial-back/1'
+/** Milliseconds in which a relay has to have connected: else it cannot, and says so then. One question a member in that time. */
+export const DIAL_BACK_MS = 3_000
+/** Addresses that a member tells; as many are tried where the relay sees it. */
+export const MAX_DIAL_BACK_ADDRESSES = 8
+/** Members that one relay tries at a time; one more gets no answer. */
+export const MAX_DIALLED_BACK = 64
+/** Milliseconds for which an address that a relay found is told to others, unless that relay is asked again. */
+export const MAX_FOUND_AGE_MS = 1_200_000
+/** Bytes of a question. */
+const MAX_ASKED_BYTES = 1_024
+
+const PORT = /^(\/ip[46]\/[^/]+)\/tcp\/(\d+)$/
+
+/**
+ * Lets members find out whether others can connect to them: this relay tries it, at the addresses that they tell and at those
+ * ports of the one that it sees (the dial back of libp2p's AutoNAT).
+ */
+export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSignal): Promise<void> {
+  const dialled = new Set<string>()
+
+  const reach = async (peer: string, addresses: readonly string[], signal: AbortSignal): Promise<string> => {
+    const attempt = async (address: string, one: AbortSignal): Promise<string> => {
+      const connection = await parts.transportManager.dial(multiaddr(`${address}/p2p/${peer}`), { signal: one })
+      connection.abort(new Error('it has shown that it can be made'))
+      // as to a container of this machine, which nobody else gets to
+      const ip = ownIpOf(connection)
+      if (ip !== undefined && !isOwn(ip, ownInterfaces())) throw new Error('it leads to nowhere else')
+      return address
+    }
+    return await firstToAnswer(addresses, attempt, () => {}, signal).catch(() => '')
+  }
+
+  const answer = async (stream: Stream, { remotePeer, remoteAddr }: Connection): Promise<void> => {
+    const peer = remotePeer.toString()
+    const frames = lpStream(stream, { maxDataLength: MAX_ASKED_BYTES })
+    const over = AbortSignal.any([closing, loopTimeout(DIAL_BACK_MS)])
+    const isBusy = dialled.has(peer) || dialled.size >= MAX_DIALLED_BACK
+    try {
+      if (isBusy) throw new Error('it is busy with others, or has just been asked')
+      dialled.add(peer)
+      const ended = once(over, 'abort')
+      void ended.then(() => dialled.delete(peer))
+      const asked = await frames.read({ signal: over })
+      const told = Buffer.from(asked.subarray()).toString().split('\n')
+      const found = await reach(peer, whereToTry(told, withoutPeer(remoteAddr), ownPorts(node, parts)), over)
+      // sooner it would tell which ports of others are open, and which are not
+      if (found === '' && !over.aborted) await ended
+      await frames.write(Buffer.from(found), { signal: loopTimeout(DIAL_BACK_MS) })
+      await stream.close({ signal: loopTimeout(DIAL_BACK_MS) })
+    } catch (error) {
+      stream.abort(error as Error)
+    }
+  }
+
+  await node.handle(
+    DIAL_BACK_PROTOCOL,
+    (stream, connection) => void outsideScopes(async () => await answer(stream, connection)),
+  )
+}
+
+/** Where this relay listens, and where others are told that it does. */
+function ownPorts(node: Libp2p, { addressManager, transportManager }: InnerParts): string[] {
+  const listening = transportManager.getListeners().flatMap((listener) => listener.getAddrs())
+  return [...listening, ...toldAddresses(node, addressManager)].map(withoutPeer)
+}
+
+/**
+ * The ports of a member at the address that it is seen at, as a router may pass on what comes there, and those that it tells. Only
+ * where others could try it as well: who comes to this relay by a public address does not get into the network of a home, and who
+ * has no IPv6 not there.
+ */
+function whereToTry(told: readonly string[], seen: string, own: readonly string[]): string[] {
+  const ports = portsOf(told).slice(0, MAX_DIAL_BACK_ADDRESSES)
+  const [, ip] = PORT.exec(seen) ?? []
+  const outside = ip === undefined ? [] : ports.map((address) => `${ip}/tcp/${PORT.exec(address)?.[2]}`)
+  const hasIpv4 = portsOf(own).some(isIpv4)
+  const isPublic = own.some(
+    (address) =>
+      address.startsWith('/dns') || (isPort(address) && isIpv4(address) === hasIpv4 && !isPrivate(multiaddr(address))),
+  )
+  const here = ownInterfaces()
+  return portsOf([...outside, ...ports]).filter(
+    (address) =>
+      isIpv4(address) === hasIpv4 && !here.has(ipOf(address)!) && !(isPublic && isPrivate(multiaddr(address))),
+  )
+}
+
+/** Whether it is a port of another machine. */
+function isPort(address: string): boolean {
+  return PORT.test(address) && leadsOutside(address) && !/^\/ip(4\/0\.|6\/::(\/|ffff:))/i.test(address)
+}
+
+function isIpv4(address: string): boolean {
+  return address.startsWith('/ip4/')
+}
+
+/** The ports of machines among some addresses, each once, whatever way it was written. */
+function portsOf(addresses: readonly string[]): string[] {
+  const ports = addresses.flatMap((address) => {
+    try {
+      return withoutPeer(multiaddr(address))
+    } catch {
+      return []
+    }
+  })
+  return [...new Set(ports)].filter(isPort)
+}
+
+function withoutPeer(address: { toString(): string }): string {
+  return address.toString().replace(/\/p2p\/[^/]+$/, '')
+}
+
+/** An address that a relay found, and how long it is one: until then, as long as the machine stays where it is. */
+interface Found {
+  readonly address: string
+  readonly until: number
+  readonly interfaces: string
+}
+
+/** Finds out whether others can connect to an actor. */
+export class DialledBack {
+  readonly #node: Libp2p
+  readonly #addresses: InnerParts['addressManager']
+  /** By the relay that found it: addresses that this actor did not know of, as those of routers that pass on to it. */
+  readonly #found = new Map<string, Found>()
+
+  constructor(node: Libp2p, { addressManager }: InnerParts) {
+    this.#node = node
+    this.#addresses = addressManager
+  }
+
+  /** What others are to be told beside the addresses that the actor knows of itself. */
+  get found(): string[] {
+    if (this.#found.size === 0) return []
+    const interfaces = interfacesNow()
+    for (const [relay, found] of this.#found)
+      if (found.interfaces !== interfaces || performance.now() > found.until) this.#found.delete(relay)
+    const addresses = new Set([...this.#found.values()].map(({ address }) => address))
+    return [...addresses].map((address) => `${address}/p2p/${this.#node.peerId.toString()}`)
+  }
+
+  /**
+   * Asks a relay. An address at which it could connect, and that the actor did not know of, is told to others from then on, until
+   * that relay finds another one or none, has not been asked for long, or the machine has other addresses.
+   *
+   * @param relay a connection to it, which leads through no other one
+   * @throws Error when it relays for no members, and so does not tell
+   */
+  async by(relay: Connection, signal: AbortSignal): Promise<boolean> {
+    const interfaces = interfacesNow()
+    const known = portsOf(toldAddresses(this.#node, this.#addresses))
+    const reached = await ask(relay, known.slice(0, MAX_DIAL_BACK_ADDRESSES), signal)
+    const peer = relay.remotePeer.toString()
+    if (reached === '' || known.includes(reached)) this.#found.delete(peer)
+    else {
+      const address = readAddress(Buffer.from(reached))
+      this.#found.set(peer, { address, interfaces, until: performance.now() + MAX_FOUND_AGE_MS })
+    }
+    return reached !== ''
+  }
+}
+
+async function ask(relay: Connection, ports: readonly string[], signal: AbortSignal): Promise<string> {
+  const stream = await relay.newStream(DIAL_BACK_PROTOCOL, { signal })
+  try {
+    const frames = lpStream(stream, { maxDataLength: MAX_ASKED_BYTES })
+    await frames.write(Buffer.from(ports.join('\n')), { signal })
+    const reached = Buffer.from((await frames.read({ signal })).subarray()).toString()
+    await stream.close({ signal })
+    return reached
+  } catch (error) {
+    stream.abort(error as Error)
+    throw error
+  }
+}

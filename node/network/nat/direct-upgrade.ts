@@ -1,0 +1,119 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Connection, Libp2p } from '@libp2p/interface'
+import { outsideScopes } from '../../scopes/cancel-scope.ts'
+import type { Dialling, InnerParts } from '../connections/dialling.ts'
+import { describeError } from '../../errors/errors.ts'
+import type { HolePunching } from './hole-punching.ts'
+import { areaLog } from '../../actor/log.ts'
+import { ownInterfaces } from '../connections/local-interfaces.ts'
+import { isOfThisMachine, isRelayed, relayIn } from './relay.ts'
+
+/** Times that both ends dial each other until a connection stays at its relay: both ends may begin at once, or be busy. */
+export const DIRECT_TRIES = 4
+/** Milliseconds between two of them, doubled each time, with jitter. */
+export const DIRECT_PAUSE_MS = 1_000
+
+/**
+ * Looks for a direct way whenever a connection came by a relay of another machine, and when the direct way to such a peer has
+ * broken: first to the addresses of the peer, which may be open to others though this one is not, then by hole punching. That on
+ * Linux: elsewhere a port that is in use cannot be dialled from. What does it is loaded with the first such connection.
+ */
+export class DirectWays {
+  readonly #node: Libp2p
+  readonly #parts: InnerParts
+  readonly #dialling: Pick<Dialling, 'connectDirectly'>
+  readonly #closing = new AbortController()
+  readonly #sought = new Set<string>()
+  #loading: Promise<HolePunching | undefined> | undefined
+
+  constructor(node: Libp2p, parts: InnerParts, dialling: Pick<Dialling, 'connectDirectly'>) {
+    this.#node = node
+    this.#parts = parts
+    this.#dialling = dialling
+    node.addEventListener('connection:open', this.#onOpen)
+    node.addEventListener('connection:close', this.#onClose)
+  }
+
+  close(): void {
+    this.#node.removeEventListener('connection:open', this.#onOpen)
+    this.#node.removeEventListener('connection:close', this.#onClose)
+    this.#closing.abort(new Error('the actor ends'))
+  }
+
+  readonly #onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
+    if (!isFromAfar(connection)) return
+    // whoever was reached has a place at the relay, and so a router that lets nobody in
+    void outsideScopes(async () => {
+      // whoever has connected is about to call, and has the processor to itself for that
+      if (this.#loading === undefined) await this.#pause(DIRECT_PAUSE_MS / 2)
+      if (this.#closing.signal.aborted) return
+      this.#loading ??= this.#load()
+      if (connection.direction === 'inbound') await this.#seek(connection)
+      else await this.#dialAfter(2 * DIRECT_PAUSE_MS, connection)
+    })
+  }
+
+  readonly #onClose = ({ detail: { remoteAddr, remotePeer } }: CustomEvent<Connection>): void => {
+    if (this.#loading === undefined || isRelayed(remoteAddr.toString())) return
+    const relayed = this.#node
+      .getConnections(remotePeer)
+      .find((other) => other.direction === 'inbound' && isFromAfar(other))
+    if (relayed !== undefined) void outsideScopes(async () => await this.#seek(relayed))
+  }
+
+  async #load(): Promise<HolePunching | undefined> {
+    if (process.platform !== 'linux') return undefined
+    try {
+      const { HolePunching } = await import('./hole-punching.ts')
+      const punching = new HolePunching(this.#node, this.#parts, this.#closing.signal)
+      await punching.answer()
+      return punching
+    } catch (error) {
+      if (!this.#closing.signal.aborted)
+        areaLog('node').warn(`all connections stay at their relays: ${describeError(error)}`)
+      return undefined
+    }
+  }
+
+  async #seek(connection: Connection): Promise<void> {
+    const peer = connection.remotePeer.toString()
+    if (this.#sought.has(peer)) return
+    this.#sought.add(peer)
+    try {
+      // an address that swallows what it is sent would hold up the rest
+      if (this.#isNeeded(connection))
+        await Promise.race([this.#dialling.connectDirectly(peer).catch(() => {}), this.#pause(DIRECT_PAUSE_MS)])
+      const punching = await this.#loading
+      for (let tried = 0; punching !== undefined && tried < DIRECT_TRIES && this.#isNeeded(connection); tried++) {
+        if (tried > 0) await this.#pause(DIRECT_PAUSE_MS * 2 ** (tried - 1))
+        if (this.#isNeeded(connection)) await punching.begin(connection)
+      }
+      if (this.#isNeeded(connection)) areaLog('node').info(`the connection to ${peer.slice(-8)} stays at its relay`)
+    } finally {
+      this.#sought.delete(peer)
+    }
+  }
+
+  /** Whoever was dialled may be open to others all the same: its relay has answered first. */
+  async #dialAfter(ms: number, connection: Connection): Promise<void> {
+    await this.#pause(ms)
+    if (this.#isNeeded(connection))
+      await this.#dialling.connectDirectly(connection.remotePeer.toString()).catch(() => {})
+  }
+
+  async #pause(ms: number): Promise<void> {
+    const options = { signal: this.#closing.signal, ref: false }
+    await delay(ms * (0.5 + Math.random()), undefined, options).catch(() => {})
+  }
+
+  #isNeeded({ status, remotePeer }: Connection): boolean {
+    if (this.#closing.signal.aborted || status !== 'open') return false
+    return this.#node.getConnections(remotePeer).every(({ remoteAddr }) => isRelayed(remoteAddr.toString()))
+  }
+}
+
+/** Whether a connection came by a relay of another machine. */
+function isFromAfar({ remoteAddr }: Connection): boolean {
+  const relay = relayIn(remoteAddr.toString())
+  return relay !== undefined && !isOfThisMachine(relay, ownInterfaces())
+}

@@ -1,0 +1,118 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Connection, Libp2p, Stream } from '@libp2p/interface'
+import { lpStream } from '@libp2p/utils'
+import { multiaddr } from '@multiformats/multiaddr'
+import { outsideScopes } from '../../scopes/cancel-scope.ts'
+import { firstToAnswer } from '../connections/dial-race.ts'
+import type { InnerParts } from '../connections/dialling.ts'
+import { describeError } from '../../errors/errors.ts'
+import { areaLog } from '../../actor/log.ts'
+import { loopTimeout } from '../../scopes/loop-timer.ts'
+import { ownInterfaces } from '../connections/local-interfaces.ts'
+import { isOfThisMachine, relayIn } from './relay.ts'
+import { MAX_SEEN_BYTES, readAddress, type SeenPort, SeenPorts } from './observed-ports.ts'
+
+/** How two actors tell each other where they are seen, and begin to dial each other. */
+export const PUNCH_PROTOCOL = '/greenroom/punch/1'
+/** Milliseconds for one attempt. */
+export const PUNCH_MS = 10_000
+/** Milliseconds between two dials, with jitter. */
+const PUNCH_PAUSE_MS = 200
+/** Peers with which one actor does this at a time; the connections to others stay at their relay. */
+export const MAX_PUNCHING = 64
+
+/**
+ * Makes connections direct that came by a relay, through routers that let nobody in but who answers: both ends dial each other
+ * at the same moment, each to the address at which the relay sees the other ("Peer-to-Peer Communication Across Network Address
+ * Translators", Ford, Srisuresh and Kegel, 2005; the exchange is that of libp2p's DCUtR).
+ *
+ * Node does not dial from a port that it listens at. So each end opens a connection to the relay from a port of its own, which
+ * Linux lets it dial others from as well. That needs no listener: TCP knows connections that both ends open.
+ */
+export class HolePunching {
+  readonly #node: Libp2p
+  readonly #parts: InnerParts
+  readonly #ports: SeenPorts
+  readonly #closing: AbortSignal
+  readonly #peers = new Set<string>()
+
+  constructor(node: Libp2p, parts: InnerParts, closing: AbortSignal) {
+    this.#node = node
+    this.#parts = parts
+    this.#ports = new SeenPorts(parts, closing)
+    this.#closing = closing
+  }
+
+  /** Takes part when the other end begins. */
+  async answer(): Promise<void> {
+    await this.#node.handle(
+      PUNCH_PROTOCOL,
+      (stream, connection) => void outsideScopes(async () => await this.#punch(stream, connection, 'follow')),
+      { runOnLimitedConnection: true },
+    )
+  }
+
+  /** Tries it with the other end of a relayed connection, which stays open for when the direct one breaks. */
+  async begin(connection: Connection): Promise<void> {
+    const signal = AbortSignal.any([this.#closing, loopTimeout(PUNCH_MS)])
+    try {
+      const stream = await connection.newStream(PUNCH_PROTOCOL, { signal, runOnLimitedConnection: true })
+      await this.#punch(stream, connection, 'lead')
+    } catch (error) {
+      this.#say(connection, error)
+    }
+  }
+
+  async #punch(stream: Stream, connection: Connection, role: 'lead' | 'follow'): Promise<void> {
+    const frames = lpStream(stream, { maxDataLength: MAX_SEEN_BYTES })
+    const peer = connection.remotePeer.toString()
+    const signal = AbortSignal.any([this.#closing, loopTimeout(PUNCH_MS)])
+    try {
+      if (this.#peers.has(peer) || this.#peers.size >= MAX_PUNCHING) throw new Error('it is busy with others')
+      const relay = relayIn(connection.remoteAddr.toString())
+      if (relay === undefined || isOfThisMachine(relay, ownInterfaces())) throw new Error('its relay is no way outside')
+      this.#peers.add(peer)
+      try {
+        await this.#ports.use(relay, signal, async (port) => {
+          await frames.write(Buffer.from(port.address), { signal })
+          const theirs = readAddress((await frames.read({ signal })).subarray())
+          if (theirs.startsWith('/ip6/') !== port.address.startsWith('/ip6/'))
+            throw new Error('one of the two reaches the relay by IPv6, and the other one does not')
+          await this.#dialUntilMet(`${theirs}/p2p/${peer}`, port, role, signal)
+        })
+      } finally {
+        this.#peers.delete(peer)
+      }
+      await stream.close({ signal })
+    } catch (error) {
+      stream.abort(error as Error)
+      this.#say(connection, error)
+    }
+  }
+
+  /** Dials until it has an answer: whoever is first may be refused by the other one's router, which knows of nothing yet. */
+  async #dialUntilMet(address: string, port: SeenPort, role: 'lead' | 'follow', signal: AbortSignal): Promise<void> {
+    const { localAddress, localPort } = port
+    // both have dialled, and one of them has to be the one that was
+    const options = { localAddress, localPort, initiator: role === 'lead' }
+    for (;;) {
+      try {
+        await firstToAnswer(
+          [multiaddr(address)],
+          async (target, own) => await this.#parts.transportManager.dial(target, { ...options, signal: own }),
+          (late) => late.abort(new Error('it came too late')),
+          signal,
+        )
+        return
+      } catch (error) {
+        if (signal.aborted) throw error
+        await delay(PUNCH_PAUSE_MS * (0.5 + Math.random()), undefined, { signal })
+      }
+    }
+  }
+
+  #say({ remotePeer }: Connection, error: unknown): void {
+    if (this.#closing.aborted) return
+    areaLog('node').info(`no direct way to ${remotePeer.toString().slice(-8)}: ${describeError(error)}`)
+  }
+}

@@ -1,0 +1,146 @@
+import type { Host } from '../host.ts'
+import { describeError } from '../../errors/errors.ts'
+import { areaLog } from '../../actor/log.ts'
+import { loopTimeout } from '../../scopes/loop-timer.ts'
+import { interfacesNow } from '../connections/local-interfaces.ts'
+import { leadsOutside } from './relay.ts'
+
+/** Relays at which one actor keeps places. */
+export const MAX_RELAYS = 2
+/** Milliseconds between two attempts to get a place at a relay, doubled up to {@link MAX_RELAY_RETRY_MS}, with jitter. */
+export const RELAY_RETRY_MS = 1_000
+export const MAX_RELAY_RETRY_MS = 60_000
+/** Milliseconds after which a relay is asked again whether it can connect to an actor, with jitter. */
+export const DIAL_BACK_AGAIN_MS = 600_000
+/** Milliseconds that one relay has to give a place. */
+const ASK_MS = 5_000
+
+/** A root that may pass on connections. */
+export interface Relay {
+  readonly peerId: string
+  readonly addrs: readonly string[]
+}
+
+type RelayedHost = Pick<Host, 'addresses' | 'ends' | 'isReachedBy' | 'listenAt' | 'reach' | 'peerId'>
+
+/** Keeps places at relays, by which an actor behind a router is reached: one that is lost is asked for again. */
+export class RelayPlaces {
+  /** Resolves when all relays have been asked once; never rejects. */
+  readonly first: Promise<void>
+  readonly #host: RelayedHost
+  readonly #relays: readonly Relay[]
+  readonly #unlessReached: boolean
+  /** By relay: whether it can connect to this actor, and until when that counts. */
+  readonly #found = new Map<string, { readonly reached: boolean; readonly until: number }>()
+  readonly #log = areaLog('discovery')
+  readonly #closing = new AbortController()
+  readonly #unlink: () => void
+  #interfaces = interfacesNow()
+  #timer: NodeJS.Timeout | undefined
+  #pause = RELAY_RETRY_MS
+  #asking = false
+  #warned = false
+
+  /** @param unlessReached whether a place is kept at those alone that cannot connect to this actor; default at any */
+  constructor(host: RelayedHost, relays: readonly Relay[], unlessReached = false) {
+    this.#host = host
+    this.#unlessReached = unlessReached
+    this.#relays = relays.filter(({ peerId }) => peerId !== host.peerId)
+    this.#unlink = host.ends.onListening(() => {
+      if (!this.#asking && !this.#isDone()) this.#retry()
+    })
+    this.first = this.#ask()
+  }
+
+  close(): void {
+    this.#closing.abort(new Error('the actor ends'))
+    this.#unlink()
+    clearTimeout(this.#timer)
+  }
+
+  /** This actor has other addresses: who could connect to it may not be able to any more. */
+  moved(): void {
+    const now = interfacesNow()
+    if (!this.#unlessReached || now === this.#interfaces) return
+    this.#interfaces = now
+    this.#found.clear()
+    this.#pause = RELAY_RETRY_MS
+    if (!this.#asking) this.#retry()
+  }
+
+  async #ask(): Promise<void> {
+    this.#asking = true
+    // those that have given a place first: at others there would soon be more places than are needed
+    const places = this.#places()
+    const relays = this.#relays.toSorted((a, b) => Number(places.has(b.peerId)) - Number(places.has(a.peerId)))
+    for (const relay of relays) {
+      if (this.#closing.signal.aborted || this.#isDone()) break
+      if (this.#isSettled(relay.peerId)) continue
+      try {
+        await this.#settle(relay)
+        if (!this.#isSettled(relay.peerId)) continue
+        this.#pause = RELAY_RETRY_MS
+        this.#warned = false
+      } catch (error) {
+        this.#log.info(`${relay.peerId.slice(-8)} relays for this actor no connections: ${describeError(error)}`)
+        this.#warnIfUnreachable(error)
+      }
+    }
+    this.#asking = false
+    if (!this.#isDone()) this.#retry()
+    else if (this.#unlessReached) this.#later(DIAL_BACK_AGAIN_MS)
+  }
+
+  async #settle({ peerId, addrs }: Relay): Promise<void> {
+    const outside = addrs.find(leadsOutside) ?? addrs[0]
+    if (outside === undefined) throw new Error('it has no address')
+    const address = /\/p2p\/[^/]+$/.test(outside) ? outside : `${outside}/p2p/${peerId}`
+    const signal = AbortSignal.any([loopTimeout(ASK_MS), this.#closing.signal])
+    await this.#host.reach(peerId, addrs, signal)
+    if (this.#unlessReached) {
+      const interfaces = this.#interfaces
+      const reached = await this.#host.isReachedBy(address, signal)
+      if (interfaces !== this.#interfaces) throw new Error('this machine has other addresses by now')
+      this.#found.set(peerId, { reached, until: performance.now() + DIAL_BACK_AGAIN_MS / 2 })
+      if (reached) return
+    }
+    if (!this.#places().has(peerId)) await this.#host.listenAt(address)
+  }
+
+  /** Whether as many relays as it needs have given it a place, or can connect to it. */
+  #isDone(): boolean {
+    const settled = this.#relays.filter(({ peerId }) => this.#isSettled(peerId))
+    return settled.length >= Math.min(MAX_RELAYS, this.#relays.length)
+  }
+
+  #isSettled(peerId: string): boolean {
+    if (!this.#unlessReached) return this.#places().has(peerId)
+    const found = this.#found.get(peerId)
+    return found !== undefined && performance.now() < found.until && (found.reached || this.#places().has(peerId))
+  }
+
+  /** Warns once per outage, when the retries have reached their longest pause. */
+  #warnIfUnreachable(error: unknown): void {
+    if (this.#warned || this.#pause < MAX_RELAY_RETRY_MS || this.#closing.signal.aborted) return
+    if (this.#relays.some(({ peerId }) => this.#isSettled(peerId))) return
+    this.#warned = true
+    this.#log.warn(`other hosts may not reach this actor until a relay accepts it; retrying: ${describeError(error)}`)
+  }
+
+  #retry(): void {
+    this.#later(this.#pause)
+    this.#pause = Math.min(this.#pause * 2, MAX_RELAY_RETRY_MS)
+  }
+
+  #later(ms: number): void {
+    if (this.#closing.signal.aborted) return
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(() => void this.#ask(), ms * (0.5 + Math.random()))
+    this.#timer.unref()
+  }
+
+  /** Peer ids of the relays where it has a place. */
+  #places(): ReadonlySet<string> {
+    return new Set(this.#host.addresses().flatMap((address) => /\/p2p\/([^/]+)\/p2p-circuit/.exec(address)?.[1] ?? []))
+  }
+}

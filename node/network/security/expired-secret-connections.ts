@@ -1,0 +1,169 @@
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
+import type { Connection, Libp2p, Stream } from '@libp2p/interface'
+import { lpStream } from '@libp2p/utils'
+import { outsideScopes } from '../../scopes/cancel-scope.ts'
+import { describeError } from '../../errors/errors.ts'
+import { areaLog } from '../../actor/log.ts'
+import { loopTimeout, withLoopTimeout } from '../../scopes/loop-timer.ts'
+import { deriveFrom, MAX_SECRETS, type MeshSecrets } from './mesh-secrets.ts'
+
+/** How members show each other, over a connection that is up, which secrets they know. */
+export const KNOWS_PROTOCOL = '/greenroom/knows/1'
+/** Milliseconds that a peer has to show a valid secret, once the one that it connected with has ended. */
+export const SHOW_WITHIN_MS = 5_000
+/** Answers to one another that an actor gives at a time; more are turned away. */
+export const MAX_SHOWING = 64
+
+const BYTES = 32
+
+/**
+ * Ends the connections of those who know only a secret that has ended: a connection outlives the secret that it was made with, and
+ * whoever had found that out would stay for as long as it liked.
+ *
+ * Members of before a change are taken at their word: they may compute for minutes and answer nobody. All others are asked.
+ */
+export class FormerConnections {
+  readonly #node: Libp2p
+  readonly #secrets: MeshSecrets
+  readonly #unlisten: () => void
+  readonly #closing = new AbortController()
+  #isMember: (peer: string) => boolean = () => false
+  /** Peers that were members, by what they had shown, when the secret was changed. */
+  #before: ReadonlySet<string> = new Set()
+  #timer: NodeJS.Timeout | undefined
+  #showing = 0
+  #answers = false
+  #renew: () => Promise<void> = async () => {}
+
+  constructor(node: Libp2p, secrets: MeshSecrets) {
+    this.#node = node
+    this.#secrets = secrets
+    this.#unlisten = secrets.beforeChange(() => {
+      const isOfBefore = (peer: string): boolean => secrets.hasNewest(peer) || this.#before.has(peer)
+      this.#before = new Set([...this.#connected().keys()].filter((peer) => isOfBefore(peer) && this.#isMember(peer)))
+      setImmediate(() => this.#plan())
+    })
+    this.#plan()
+  }
+
+  /** Takes from there who is a member, so far as is known here. */
+  follow(isMember: (peer: string) => boolean): void {
+    this.#isMember = isMember
+  }
+
+  /** Looks for a newer secret before each answer, where nobody tells of one. */
+  async renewBy(renew: () => Promise<void>): Promise<void> {
+    this.#renew = renew
+    await this.#answer()
+  }
+
+  close(): void {
+    this.#closing.abort(new Error('the actor ends'))
+    this.#unlisten()
+    clearTimeout(this.#timer)
+  }
+
+  get #self(): string {
+    return this.#node.peerId.toString()
+  }
+
+  async #answer(): Promise<void> {
+    if (this.#answers) return
+    this.#answers = true
+    await outsideScopes(async () =>
+      this.#node.handle(KNOWS_PROTOCOL, (stream, connection) => {
+        if (this.#showing >= MAX_SHOWING) stream.abort(new Error(`${MAX_SHOWING} others ask already`))
+        else void this.#show(stream, connection.remotePeer.toString())
+      }),
+    )
+  }
+
+  async #show(stream: Stream, asker: string): Promise<void> {
+    this.#showing++
+    const signal = this.#signal()
+    try {
+      const frames = lpStream(stream, { maxDataLength: BYTES })
+      const question = (await frames.read({ signal })).subarray()
+      await this.#renew()
+      const shown = this.#secrets.valid().map(({ secret }) => proof(secret, question, asker, this.#self))
+      await frames.write(Buffer.concat(shown), { signal })
+      await stream.close({ signal })
+    } catch (error) {
+      stream.abort(error as Error)
+    } finally {
+      this.#showing--
+    }
+  }
+
+  /** Looks again when the next secret ends. */
+  #plan(): void {
+    clearTimeout(this.#timer)
+    if (this.#closing.signal.aborted) return
+    const ends = this.#secrets.valid().flatMap(({ until }) => until ?? [])
+    if (ends.length === 0) return
+    void this.#answer()
+    this.#timer = setTimeout(() => this.#look(), Math.max(0, Math.min(...ends) - Date.now()) + 1)
+    this.#timer.unref()
+  }
+
+  #look(): void {
+    for (const [peer, connections] of this.#connected())
+      if (!this.#before.has(peer) && !this.#secrets.hasValid(peer)) void this.#ask(peer, connections)
+    this.#plan()
+  }
+
+  async #ask(peer: string, connections: readonly Connection[]): Promise<void> {
+    try {
+      // one of two may be about to be closed
+      const hear = async (connection: Connection): Promise<void> =>
+        await withLoopTimeout(SHOW_WITHIN_MS, async (signal) => await this.#hear(peer, connection, signal), {
+          signal: this.#closing.signal,
+        })
+      await outsideScopes(async () => await Promise.any(connections.map(hear)))
+    } catch (error) {
+      if (this.#closing.signal.aborted || this.#secrets.hasValid(peer)) return
+      // each connection has one of its own
+      const why = (error as AggregateError).errors.map(describeError).join('; ')
+      areaLog('node').info(`${peer.slice(-8)} shows no secret that is valid, and is cut off: ${why}`)
+      for (const one of this.#connected().get(peer) ?? [])
+        one.abort(new Error('the secret that it was made with has ended'))
+    }
+  }
+
+  /** @throws Error when the peer does not know a secret that is valid here */
+  async #hear(peer: string, connection: Connection, signal: AbortSignal): Promise<void> {
+    const stream = await connection.newStream(KNOWS_PROTOCOL, { signal })
+    try {
+      const frames = lpStream(stream, { maxDataLength: MAX_SECRETS * BYTES })
+      const question = randomBytes(BYTES)
+      await frames.write(question, { signal })
+      const shown = (await frames.read({ signal })).subarray()
+      const known = this.#secrets.valid().find(({ secret }) => {
+        const expected = proof(secret, question, this.#self, peer)
+        for (let at = 0; at + BYTES <= shown.length; at += BYTES)
+          if (timingSafeEqual(expected, shown.subarray(at, at + BYTES))) return true
+        return false
+      })
+      if (known === undefined) throw new Error('it knows former ones at most')
+      this.#secrets.prove(peer, known.secret)
+      await stream.close({ signal })
+    } catch (error) {
+      stream.abort(error as Error)
+      throw error
+    }
+  }
+
+  #connected(): Map<string, Connection[]> {
+    return Map.groupBy(this.#node.getConnections(), ({ remotePeer }) => remotePeer.toString())
+  }
+
+  #signal(): AbortSignal {
+    return AbortSignal.any([loopTimeout(SHOW_WITHIN_MS), this.#closing.signal])
+  }
+}
+
+/** Good for one question, of one peer to one other: nobody can pass on what somebody else has shown. */
+function proof(secret: Uint8Array, question: Uint8Array, asker: string, shower: string): Buffer {
+  const key = deriveFrom(secret, 'greenroom/knows/1')
+  return createHmac('sha256', key).update(question).update(`${asker} ${shower}`).digest()
+}

@@ -1,0 +1,208 @@
+import type { AccessMessage, BootMessage, PrepareMessage } from '../process/boot-message.ts'
+import { type EarlyStream, openEarly } from '../../discovery/shell/neighbours.ts'
+import { isEcho, isStrayEcho } from '../../node/scopes/cancellation-errors.ts'
+import { Cancelled, describeError } from '../../node/errors/errors.ts'
+import { type Host, startHost } from '../../node/network/host.ts'
+import { type Identity, openIdentity } from '../../node/network/security/identity.ts'
+import { areaLog, setLogLevel } from '../../node/actor/log.ts'
+import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
+import { ownProcess } from '../../node/system/process-tuning.ts'
+import { emptyYoung } from '../../node/system/early-gc.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import { encodeFailure } from '../../rpc/codec/error-codec.ts'
+import { LANE_PROTOCOL } from '../../rpc/wire/protocol.ts'
+import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import { startRuntime } from '../runtime/start-runtime.ts'
+import { Answering } from './parent-requests.ts'
+import { useChildEntry } from '../process/child-entry.ts'
+import { importModule } from './import-module.ts'
+import { holdLifelines } from '../process/orphan-guard.ts'
+import type { ActorLimits } from '../process/limits.ts'
+import { useLimits } from '../process/node-options.ts'
+import { openParentChannel } from './parent-channel.ts'
+import { outliveTerminal } from '../root/process-signals.ts'
+import { rehearse } from './warm-up.ts'
+import { measureActor } from '../observe/measure-actor.ts'
+import { noteStopSignal } from '../process/stop-signal.ts'
+import { takeOver } from '../process/environment.ts'
+import { resolveTypeScriptImports } from './typescript-imports.ts'
+
+/**
+ * The entry file of a child, process or thread. It imports nothing of the user's until its parent has sent, over the private
+ * channel, which modules it was given.
+ */
+
+let runtime: ActorRuntime | undefined
+let self = { name: `process ${process.pid}`, id: '' }
+/** Whether the parent, which is of this actor's tree, is told stacks. */
+let stacks = true
+let prepared: { identity: Identity; host: Host; early: EarlyStream; warm: { relay: string | undefined } } | undefined
+let answering: Answering | undefined
+let secrets: MeshSecrets | undefined
+/** What was heard of who may connect while this was not an actor yet. */
+let access: AccessMessage | undefined
+let ending = false
+/** Why an actor ends whose parent, or an actor further up, has died. */
+const ORPHANED = 'it is gone'
+let crashed = false
+
+useChildEntry(process.argv[1]!)
+
+const parent = openParentChannel({
+  onMessage: (message) => {
+    if (message.type === 'boot') void boot(message)
+    else if (message.type === 'prepare') void prepare(message)
+    else if (message.type === 'surroundings') takeOver(message)
+    else if (message.type === 'access') admit(message)
+    else if (message.type === 'cancel') void end(new Cancelled(message.by, message.why))
+    else if (message.type === 'obeySignal') void obeySigterm()
+    else if (message.type === 'graceOver') stopDeferringSigterm()
+    else void answering?.ask(message)
+  },
+  onGone: () => void end(new Cancelled('the parent', ORPHANED)),
+})
+if (!parent.isThread) ownProcess()
+// A terminal sends SIGINT, and SIGHUP when it goes away, to the whole process group, and some tools send SIGUSR2 to all
+// of a tree: the root decides, and cancels its tree in order.
+process.on('SIGINT', () => {})
+process.on('SIGHUP', outliveTerminal)
+process.on('SIGUSR2', () => {})
+process.on('uncaughtException', (error) => void crash(error))
+process.on('unhandledRejection', (error) => void crash(error))
+
+/** What is the same whatever the actor will be called, done while nobody waits for it. */
+async function prepare({ secrets: known, relay, parent: { id, addresses }, depth }: PrepareMessage): Promise<void> {
+  hold(depth, {})
+  const identity = await openIdentity()
+  secrets = new MeshSecrets(known)
+  const host = await startHost({ identity, secret: secrets, relay, listen: 'near', gossips: false })
+  await host.expect(LANE_PROTOCOL)
+  host.liveness.assumeAlive(id)
+  await host.reach(id, addresses)
+  await rehearse()
+  const early = openEarly(host, id, addresses)
+  prepared = { identity, host, early, warm: { relay } }
+  await early.stream
+  // it would take a fifth of the time until this actor answers
+  emptyYoung()
+  await parent.tell({ type: 'prepared' })
+}
+
+async function boot(message: BootMessage): Promise<void> {
+  self = { name: message.name, id: '' }
+  stacks = message.stacks !== 'none'
+  setLogLevel(message.logLevel)
+  if (!parent.isThread) process.title = `greenroom: ${message.name}`
+  if (prepared === undefined) hold(message.depth, message.limits)
+  let module: string | undefined
+  access = undefined
+  secrets ??= new MeshSecrets(message.secrets)
+  secrets.set(message.secrets)
+  try {
+    const { identity } = prepared ?? { identity: await openIdentity() }
+    void parent.tell({ type: 'identified', id: identity.peerId })
+    resolveTypeScriptImports([...message.preload, ...message.modules.map(({ url }) => url)])
+    for (const url of message.preload) {
+      module = url
+      await import(url)
+    }
+    module = undefined
+    runtime = await startRuntime({
+      ...message,
+      statespace: decode(message.statespace) as Record<string, unknown>,
+      secrets,
+      listen: 'near',
+      identity,
+      ...prepared,
+      // what a process hears that boots first is out of date when it is up
+      answer: prepared && message.answer,
+      ...(parent.isThread ? { isThread: true, startMethod: 'thread' } : {}),
+      load: async (target) => {
+        self = target
+        const namespaces: string[] = []
+        for (const one of message.modules) {
+          module = one.url
+          namespaces.push(...(await importModule(one)))
+        }
+        module = undefined
+        return namespaces
+      },
+    })
+    answering = new Answering(runtime, (told) => void parent.tell(told))
+    await measureActor(runtime)
+    runtime.scope.onCancel((reason) => void end(reason))
+    if (access !== undefined) admit(access)
+    if (!parent.isThread) process.on('SIGTERM', deferSigterm)
+    await parent.tell({ type: 'ready', target: runtime.self })
+  } catch (error) {
+    await parent.tell({ type: 'bootFailed', failure: encodeFailure(error, self, stacks), module })
+    await parent.exit(1)
+  }
+}
+
+function hold(depth: number, limits: ActorLimits): void {
+  if (parent.isThread) return
+  useLimits(limits)
+  holdLifelines(depth, limits, () => void end(new Cancelled('an ancestor', ORPHANED)))
+}
+
+/** The secret of the mesh has changed, or somebody is banned or no longer so. */
+function admit(message: AccessMessage): void {
+  access = message
+  secrets?.set(message.secrets)
+  runtime?.admit(message)
+}
+
+/** Ends the actor because somebody asked it to: its tasks are cancelled, clean up and reply, then the process exits. */
+async function end(reason: Cancelled): Promise<void> {
+  if (ending) return
+  ending = true
+  answering?.flush()
+  // nobody has cancelled it: to its callers it dies, as its parent did, which may have told it that first
+  if (reason.why === ORPHANED) runtime?.rpc.silence(reason)
+  await parent.tell({ type: 'cancelled', by: reason.by, why: reason.why })
+  await runtime?.stop(reason)
+  if (!crashed) await parent.exit(0)
+}
+
+/** A service manager signals every process at once. Only the parent can tell whether the whole tree is stopping. */
+function deferSigterm(): void {
+  noteStopSignal()
+  void parent.tell({ type: 'signalled' })
+}
+
+/** Dies of SIGTERM now, unless the actor's own code handles that signal. */
+function stopDeferringSigterm(): void {
+  process.off('SIGTERM', deferSigterm)
+  if (process.listenerCount('SIGTERM') === 0) process.kill(process.pid, 'SIGTERM')
+}
+
+/** Cleans up and then dies of the signal. Nobody in the mesh asked for this, so callers and supervisors see a death. */
+async function obeySigterm(): Promise<void> {
+  if (ending) return
+  ending = true
+  const reason = new Cancelled('the operating system', 'SIGTERM was received')
+  answering?.flush()
+  runtime?.rpc.silence(reason)
+  await runtime?.stop(reason)
+  process.once('exit', stopDeferringSigterm)
+  if (!crashed) await parent.exit(143)
+}
+
+/**
+ * The echo of a cancel, of the actor or of one call, in a promise that nobody awaits is no failure; anything else
+ * ends the actor. Its tasks are cancelled first, so that their `finally` blocks run: the parent, which has begun its
+ * ladder by then, sees to the end of that.
+ */
+async function crash(error: unknown): Promise<void> {
+  if (isStrayEcho(error) || isEcho(error, runtime?.scope.reason)) return
+  if (crashed) return areaLog('nursery').error('nobody caught this either, while the actor ended', error)
+  crashed = true
+  const reason = new Cancelled(self.name, `nobody caught an error there (${describeError(error)})`)
+  const wasEnding = ending
+  ending = true
+  await parent.tell({ type: 'crashed', failure: encodeFailure(error, self, stacks) })
+  if (!wasEnding) runtime?.rpc.silence(reason)
+  await runtime?.stop(reason)
+  await parent.exit(1)
+}

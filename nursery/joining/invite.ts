@@ -1,0 +1,102 @@
+import type { PeerHint } from '../../discovery/core/state/input.ts'
+import {
+  type Invitation,
+  doorKeyOf,
+  encodeInvitation,
+  MAX_INVITATION_ADDRESSES,
+} from '../../discovery/admission/invitation-format.ts'
+import { INVITATION_LIMITS, type InvitationLimits } from '../../discovery/admission/invitation-issuer.ts'
+import { readJoinPlaces } from '../../discovery/seeds/join-addresses.ts'
+import { openMesh } from '../../discovery/admission/mesh-files.ts'
+import { secretHere } from '../../discovery/admission/stored-mesh.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { readAddresses } from '../../node/input/address.ts'
+import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { leadsOutside, relayIn } from '../../node/network/nat/relay.ts'
+
+export interface InviteOptions extends InvitationLimits {
+  /**
+   * Where a running program of the mesh on this machine can be reached, `host:port` or multiaddrs, at most 16; default
+   * the addresses of all that listen beyond this machine.
+   */
+  readonly addresses?: readonly string[]
+}
+
+const INVITE_OPTIONS: OptionTypes<InviteOptions> = {
+  ...INVITATION_LIMITS,
+  addresses: (value, path) => readAddresses(value, path, 'announce'),
+}
+
+/**
+ * Makes an invitation to a named mesh that a program of this user on this machine is running: one line for `join`.
+ *
+ * It is as secret as the mesh until it expires or is used up: who has it can join. The line itself does not hold the mesh
+ * secret, which is told over an encrypted connection once the invitation was found good.
+ *
+ * @throws InvalidArgument when a limit or an address cannot be used
+ * @throws GreenroomError `NO_OPEN_ROOT` when no program of the mesh can be reached from other machines
+ * @example
+ * ```ts
+ * console.log(await invite('studio', { expiresInMs: 3_600_000, uses: 5 }))
+ * ```
+ */
+export async function invite(mesh: string, options: InviteOptions = {}): Promise<string> {
+  options = readOptions('invite', options, INVITE_OPTIONS)
+  // to open a mesh that is not there would begin it
+  if ((await secretHere(mesh)) === undefined) throw noOpenRoot(mesh)
+  const { rendezvous, ledger, invitations } = await openMesh(mesh)
+  try {
+    const roots = await rendezvous.entries()
+    const given = options.addresses
+      ?.slice(0, MAX_INVITATION_ADDRESSES)
+      .map((address) => withPeerId(address, roots, mesh))
+    const addresses = given ?? outward(roots, options.uses !== undefined)
+    if (addresses.length === 0) throw noOpenRoot(mesh)
+    const grant = await invitations.issue(options)
+    const invitation: Invitation = { ...grant, doorKey: doorKeyOf(ledger.newest), addresses }
+    return encodeInvitation(invitation)
+  } finally {
+    await rendezvous.close()
+  }
+}
+
+/** Adds the peer id of the root that an address leads to: the one on its port, or the only one that a router could forward to. */
+function withPeerId(address: string, roots: readonly PeerHint[], mesh: string): string {
+  if (readJoinPlaces([address], 'addresses').places.length === 0) return address
+  if (roots.length === 0) throw noOpenRoot(mesh)
+  const portOf = (multiaddr: string): string | undefined => /\/tcp\/(\d+)/.exec(multiaddr)?.[1]
+  const listening = (test: (addr: string) => boolean): readonly PeerHint[] =>
+    roots.filter(({ addrs }) => addrs.some((addr) => relayIn(addr) === undefined && test(addr)))
+  const candidates = [listening((addr) => portOf(addr) === portOf(address)), listening(leadsOutside), roots]
+  const [root] = candidates.find(({ length }) => length === 1) ?? []
+  if (root !== undefined) return `${address}/p2p/${root.peerId}`
+  throw new InvalidArgument(
+    `${address} could lead to several programs of mesh '${mesh}' on this machine: append /p2p/<peer id>, as 'greenroom members --json' shows it`,
+  )
+}
+
+function noOpenRoot(mesh: string): GreenroomError {
+  return new GreenroomError(
+    'NO_OPEN_ROOT',
+    `no program of mesh '${mesh}' on this machine listens where others can reach it: start one with 'greenroom up --mesh ${mesh}', ` +
+      "or give run() or joinMesh() a 'listen' address beyond the loopback interface",
+  )
+}
+
+/**
+ * The addresses that mean something on another machine, of several roots in turn. Strangers pass no relay: the door of the relay
+ * itself lets them in, unless uses are counted, which is done here alone.
+ */
+function outward(
+  entries: readonly { readonly peerId: string; readonly addrs: readonly string[] }[],
+  isCounted: boolean,
+): string[] {
+  const all = entries.flatMap(({ peerId, addrs }) =>
+    addrs.filter(leadsOutside).flatMap((addr) => {
+      const relay = relayIn(addr)
+      if (relay !== undefined) return isCounted ? [] : [relay]
+      return [addr.includes('/p2p/') ? addr : `${addr}/p2p/${peerId}`]
+    }),
+  )
+  return [...new Set(all)].slice(0, MAX_INVITATION_ADDRESSES)
+}

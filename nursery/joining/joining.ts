@@ -1,0 +1,106 @@
+import type { PeerHint } from '../../discovery/core/state/input.ts'
+import { redeem } from '../../discovery/admission/join-requests.ts'
+import { doorKeyOf, readInvitation } from '../../discovery/admission/invitation-format.ts'
+import { readJoinAddresses, readJoinPlaces } from '../../discovery/seeds/join-addresses.ts'
+import { keepLedger } from '../../discovery/admission/ledger-file.ts'
+import { Ledger } from '../../discovery/admission/ledger.ts'
+import { isFounder, keepMembership, type Membership, readMembership } from '../../discovery/rendezvous/membership.ts'
+import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
+import { nameInUse, secretHere } from '../../discovery/admission/stored-mesh.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { openIdentity } from '../../node/network/security/identity.ts'
+import { readAddresses } from '../../node/input/address.ts'
+import { readEnv } from '../../node/input/environment.ts'
+import { isInvitation } from '../../node/input/find-invitation.ts'
+import * as option from '../../node/input/option-types.ts'
+import type { OptionTypes } from '../../node/input/read-options.ts'
+import { splitList } from '../../node/input/unquote.ts'
+
+/** Which mesh a root belongs to, and whom it asks first. */
+export interface Joining {
+  /** Undefined for a private mesh. */
+  readonly mesh: string | undefined
+  readonly hints: readonly PeerHint[]
+  /** Where roots are looked for, whoever they are. */
+  readonly places: readonly string[]
+}
+
+/** The options that choose a mesh. */
+export const JOIN_OPTIONS: OptionTypes<{ readonly mesh?: string; readonly join?: string | readonly string[] }> = {
+  mesh: option.string(),
+  join: readJoin,
+}
+
+/**
+ * Reads how a root is to join: an invitation, addresses, both from the environment as well, or what an earlier invitation to
+ * that mesh has left on this machine.
+ *
+ * @throws InvalidArgument, GreenroomError `BAD_INVITATION`, `INVITATION_REFUSED`, `MESH_UNREACHABLE`
+ */
+export async function resolveJoining(
+  named: string | undefined,
+  join: string | readonly string[] | undefined,
+): Promise<Joining> {
+  const mesh = named ?? readEnv('GREENROOM_MESH')
+  const wanted = join ?? readJoin(readEnv('GREENROOM_JOIN') ?? [], 'GREENROOM_JOIN')
+  if (typeof wanted === 'string') {
+    const { mesh: invitedTo, membership } = await redeemOnce(wanted, mesh)
+    return { mesh: invitedTo, hints: readJoinAddresses(membership.addresses), places: [] }
+  }
+  const { hints, places } = readJoinPlaces(wanted)
+  if (mesh === undefined) {
+    if (hints.length + places.length === 0) return { mesh, hints, places }
+    throw new InvalidArgument(
+      "addresses of roots are joined in a named mesh: give run() or joinMesh() a 'mesh' as well as 'join', or join by an invitation",
+    )
+  }
+  const membership = await readMembership(mesh)
+  if (membership === undefined || hints.length + places.length > 0) return { mesh, hints, places }
+  return { mesh, hints: readJoinAddresses(membership.addresses), places: [] }
+}
+
+/**
+ * Joins this user's programs on this machine to the mesh of an invitation; one that was used here before is not used again.
+ *
+ * @param expected the mesh that it has to be an invitation to, if any
+ */
+export async function redeemOnce(
+  text: string,
+  expected?: string,
+): Promise<{ readonly mesh: string; readonly membership: Membership }> {
+  const invitation = readInvitation(text)
+  const { mesh, id, addresses, doorKey } = invitation
+  if (expected !== undefined && expected !== mesh)
+    throw new InvalidArgument(`the invitation is to mesh '${mesh}', and mesh '${expected}' was asked for`)
+  const known = await readMembership(mesh)
+  if (known?.invitation === id) return { mesh, membership: known }
+  // before a use of it is lost
+  const here = known === undefined || isFounder(known) ? await secretHere(mesh) : undefined
+  if (here !== undefined && !Buffer.from(doorKeyOf(here)).equals(doorKey)) throw nameInUse(mesh)
+  const { secret, rotation, bans } = await redeem(invitation, await openIdentity(), currentScope().signal)
+  const membership = { secret, invitation: id, addresses }
+  await keepMembership(mesh, membership)
+  // the secret of an earlier membership may be too old for the mesh to name it among the former ones
+  const now = Date.now()
+  const hasChanged = known !== undefined && !Buffer.from(known.secret).equals(secret)
+  const former = hasChanged ? [{ secret: known.secret, replacedAt: now, until: now }] : []
+  const ledger = new Ledger(mesh, { secret, former, rotation, bans, known: new Map() })
+  await keepLedger(meshPaths(mesh).ledger, ledger)
+  return { mesh, membership }
+}
+
+/** Gives an invitation as a string, and addresses as a list of multiaddrs. */
+function readJoin(value: unknown, path: string): string | readonly string[] {
+  const entries: readonly unknown[] = Array.isArray(value) ? value : [value]
+  const invitation = entries.find((entry) => typeof entry === 'string' && isInvitation(entry))
+  if (typeof invitation === 'string' && entries.length === 1) return invitation
+  // The text is not shown: it may be part of an invitation, which is secret.
+  if (invitation !== undefined || (typeof value === 'string' && !/\/|:\d+\b|^,+$/.test(value)))
+    throw new InvalidArgument(
+      `${path} takes an invitation, which begins with 'greenroom:', or an array of addresses such as 'host:4001'`,
+    )
+  const addresses = readAddresses(typeof value === 'string' ? splitList(value) : value, path, 'dial')
+  readJoinPlaces(addresses, path)
+  return addresses
+}

@@ -1,0 +1,222 @@
+import type { BannedMember } from '../../discovery/admission/banned-member.ts'
+import { selectMembers } from '../../discovery/lookup/members.ts'
+import { FIND_OPTIONS, type FindOptions } from '../../discovery/lookup/selection.ts'
+import {
+  type DiscoverySnapshot,
+  type MemberSnapshot,
+  SNAPSHOT_OPTIONS,
+  type SnapshotOptions,
+} from '../../discovery/lookup/snapshot.ts'
+import { type ActorRef, describeError, GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { checkLogLevel, LOG_LEVELS, type LogLevel } from '../../node/actor/log.ts'
+import type { LogLine } from '../../node/actor/log-buffer.ts'
+import { failAfter } from '../../node/scopes/timeouts.ts'
+import { builtinId } from '../../rpc/functions/builtins.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
+import { MAX_REASON } from '../runtime/requester.ts'
+import { type ActorTree, TREE_TIMEOUT_MS } from '../events/actor-tree.ts'
+import { TREE_OPTIONS, type TreeOptions } from './describe-tree.ts'
+import { followMesh, type FollowRequest, RECALLED_MS } from './follow-mesh.ts'
+import type { ActOutcome, EventOptions, Gap, LogOptions, MeshEvent, MeshObserver, MeshTrees } from './mesh-observer.ts'
+import { MAX_NAMED_ACTORS, MAX_RECALLED_ITEMS } from '../events/observed.ts'
+import { LOG_LEVEL_OPTIONS } from './set-log-level.ts'
+import { sideBySide } from '../runtime/map-concurrently.ts'
+import { isSilence, type Vantage } from './observer-connection.ts'
+
+/** Actors that one observer asks at a time. */
+export const MAX_ASKED_AT_ONCE = 64
+/** Milliseconds that who acts on an actor is waited for. */
+export const ACT_TIMEOUT_MS = 5_000
+/** Lines of before that are told unless it is said how many. */
+const RECENT_LINES = 100
+
+const FOLLOW_OPTIONS = {
+  recent: option.integer(0, MAX_RECALLED_ITEMS),
+  follow: option.flag,
+  actors: option.list(option.string(), MAX_NAMED_ACTORS),
+}
+const EVENT_OPTIONS: OptionTypes<EventOptions> = { ...FOLLOW_OPTIONS, ...TREE_OPTIONS }
+const LOG_OPTIONS: OptionTypes<LogOptions> = { ...FOLLOW_OPTIONS, level: option.oneOf(LOG_LEVELS) }
+const END_OPTIONS = { reason: option.string(MAX_REASON) }
+
+/** Looks at a mesh from a place in it. */
+export class VantageObserver implements MeshObserver {
+  readonly #vantage: Vantage
+
+  constructor(vantage: Vantage) {
+    this.#vantage = vantage
+  }
+
+  get mesh(): string {
+    return this.#vantage.mesh
+  }
+
+  get self(): ActorRef {
+    const { name, id } = this.#vantage.self
+    return { name, id }
+  }
+
+  get gate(): ActorRef {
+    const { name, id } = this.#vantage.gate
+    return { name, id }
+  }
+
+  async snapshot(options: SnapshotOptions = {}): Promise<DiscoverySnapshot> {
+    return await this.#vantage.look(readOptions('snapshot', options, SNAPSHOT_OPTIONS))
+  }
+
+  async members(options: FindOptions = {}): Promise<MemberSnapshot[]> {
+    return selectMembers(await this.#vantage.members(), options)
+  }
+
+  async bans(): Promise<BannedMember[]> {
+    const roots = (await this.#vantage.members()).filter(({ parent }) => parent === null)
+    const { gate } = this.#vantage
+    // an actor below a root keeps no bans
+    const root = roots.find(({ id }) => id === gate.id) ?? roots[0] ?? gate
+    return (await failAfter(ACT_TIMEOUT_MS, async () => await this.#ask(root, 'bans'))) as BannedMember[]
+  }
+
+  portal(member: Target): Portal {
+    return this.#vantage.portal(member)
+  }
+
+  async trees(options: TreeOptions = {}): Promise<MeshTrees> {
+    const { timeoutMs = TREE_TIMEOUT_MS } = readOptions('trees', options, TREE_OPTIONS)
+    const roots = (await this.#vantage.members()).filter(({ parent }) => parent === null)
+    const trees: ActorTree[] = []
+    const silent: { actor: ActorRef; why: string }[] = []
+    const ask = async (root: MemberSnapshot): Promise<ActorTree> =>
+      // those below have to be late before their root is
+      (await failAfter(timeoutMs, async () => await this.#ask(root, 'tree', timeoutMs * 0.9))) as ActorTree
+    const outcomes = await sideBySide(roots, MAX_ASKED_AT_ONCE, async (root) => {
+      try {
+        return await ask(root)
+      } catch (error) {
+        return { actor: refOf(root), why: describeError(error) }
+      }
+    })
+    for (const outcome of outcomes)
+      if ('why' in outcome) silent.push(outcome)
+      else trees.push(outcome)
+    return { trees, silent }
+  }
+
+  events(options: EventOptions = {}): AsyncGenerator<MeshEvent, void> {
+    const { recent = 0, follow = true, actors, timeoutMs = RECALLED_MS } = readOptions('events', options, EVENT_OPTIONS)
+    const request: FollowRequest = {
+      events: true,
+      level: 'silent',
+      discovery: true,
+      recent,
+      timeoutMs,
+      follow,
+      ...(actors === undefined ? {} : { actors }),
+    }
+    return followMesh(this.#vantage, request, (followed): MeshEvent | undefined => {
+      if ('gap' in followed) return followed.gap
+      const { item, from } = followed
+      if ('event' in item) return item.event
+      return 'discovery' in item ? { ...item.discovery, seenBy: refOf(from) } : undefined
+    })
+  }
+
+  logs(options: LogOptions = {}): AsyncGenerator<LogLine | Gap, void> {
+    const { recent = RECENT_LINES, level = 'trace', follow = false, actors } = readOptions('logs', options, LOG_OPTIONS)
+    const request: FollowRequest = {
+      events: false,
+      level,
+      discovery: false,
+      recent,
+      timeoutMs: RECALLED_MS,
+      follow,
+      ...(actors === undefined ? {} : { actors }),
+    }
+    return followMesh(this.#vantage, request, (followed): LogLine | Gap | undefined => {
+      if ('gap' in followed) return followed.gap
+      return 'line' in followed.item ? followed.item.line : undefined
+    })
+  }
+
+  async setLogLevel(level: LogLevel, options: FindOptions & { readonly forMs?: number } = {}): Promise<ActOutcome[]> {
+    const { forMs, where } = readOptions('setLogLevel', options, { ...FIND_OPTIONS, ...LOG_LEVEL_OPTIONS })
+    checkLogLevel(level)
+    const members = await this.#vantage.members()
+    const chosen =
+      where === undefined ? members.filter(({ parent }) => parent === null) : selectMembers(members, { where })
+    return await sideBySide(chosen, MAX_ASKED_AT_ONCE, async (member): Promise<ActOutcome> => {
+      try {
+        await failAfter(ACT_TIMEOUT_MS, async () => await this.#act(member, 'setLogLevel', level, forMs))
+        return { actor: refOf(member) }
+      } catch (error) {
+        return { actor: refOf(member), why: describeError(error) }
+      }
+    })
+  }
+
+  async cancel(member: MemberSnapshot, options: { readonly reason?: string } = {}): Promise<void> {
+    const { reason } = readOptions('cancel', options, END_OPTIONS)
+    try {
+      await this.#vantage.portal(member).cancelActor(reason === undefined ? {} : { reason })
+    } catch (error) {
+      if (!isSilence(error) || member.parent === null) throw error
+      await this.#endByParent(member, false, reason)
+    }
+  }
+
+  async kill(member: MemberSnapshot, options: { readonly reason?: string } = {}): Promise<void> {
+    const { reason } = readOptions('kill', options, END_OPTIONS)
+    if (member.parent !== null) return await this.#endByParent(member, true, reason)
+    try {
+      await failAfter(ACT_TIMEOUT_MS, async () => await this.#act(member, 'kill', reason))
+    } catch (error) {
+      if (!isSilence(error)) throw refusalIn(error)
+      throw new GreenroomError(
+        'NOT_ENDED',
+        `${member.name} does not answer, and no other actor sees its process: end that process on its machine`,
+        { cause: error },
+      )
+    }
+  }
+
+  async leave(): Promise<void> {
+    await this.#vantage.close()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.leave()
+  }
+
+  async #endByParent(member: MemberSnapshot, force: boolean, reason: string | undefined): Promise<void> {
+    const parent = (await this.#vantage.members()).find(({ id }) => id === member.parent)
+    if (parent === undefined) throw new GreenroomError('NOT_ENDED', `who started ${member.name} is no member any more`)
+    try {
+      await this.#act(parent, 'endChild', member.id, force, reason)
+    } catch (error) {
+      if (!isSilence(error)) throw refusalIn(error)
+      const message = `${member.name} is not ended: ${parent.name}, which started it, does not answer`
+      throw new GreenroomError('NOT_ENDED', message, { cause: error })
+    }
+  }
+
+  async #act(target: Target, what: 'setLogLevel' | 'endChild' | 'kill', ...args: unknown[]): Promise<unknown> {
+    return await this.#ask(target, what, ...args, this.#vantage.self.name)
+  }
+
+  async #ask(target: Target, what: Parameters<typeof builtinId>[0], ...args: unknown[]): Promise<unknown> {
+    return await this.#vantage.portal(target).call(builtinId(what), ...args)
+  }
+}
+
+/** Who was asked to end somebody and says no has not failed: its reason is the answer. */
+function refusalIn(error: unknown): unknown {
+  const cause = error instanceof RemoteActorError ? error.cause : undefined
+  return cause instanceof GreenroomError ? new GreenroomError(cause.code, cause.message, { cause }) : error
+}
+
+function refOf({ name, id }: ActorRef): ActorRef {
+  return { name, id }
+}

@@ -1,0 +1,298 @@
+import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { ActorDied, type ActorRef, describeError } from '../../node/errors/errors.ts'
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { sleep } from '../../node/scopes/timeouts.ts'
+import { MAX_KEPT_NEWS } from '../../discovery/lookup/recent-events.ts'
+import { builtinId } from '../../rpc/functions/builtins.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import { LossyQueue } from '../events/lossy-queue.ts'
+import type { Gap } from './mesh-observer.ts'
+import { type News, storyOf } from './merge-events.ts'
+import {
+  isWanted,
+  keyOf,
+  latestOf,
+  type Observed,
+  type ObserveRequest,
+  readObserved,
+  sizeOf,
+} from '../events/observed.ts'
+import { OBSERVED_AT_ONCE } from '../events/observed-queue.ts'
+import type { Vantage } from './observer-connection.ts'
+
+/** Milliseconds until a root that was lost, and is still a member, is observed again. */
+export const OBSERVE_AGAIN_MS = 1_000
+/** Milliseconds that what is remembered is waited for before what happens now is told, unless told otherwise. */
+export const RECALLED_MS = 1_500
+/** Roots that one observer follows at a time. */
+export const MAX_FOLLOWED_ROOTS = 1_024
+/** The oldest roots, which are asked what they remember of the mesh. */
+export const MAX_TELLERS = 3
+
+/** Stand among the roots whose past is waited for: for who they are, and for what the gate and the oldest ones remember of the mesh. */
+const MEMBERS = 'members'
+const NEWS = 'news'
+const OLDEST_NEWS = 'oldest news'
+/** What a root learns of the mesh, and nothing of itself. */
+const OF_MESH = { events: false, level: 'silent', below: false, discovery: true } as const
+
+/** What was observed, and by whom; a gap where something is missing. */
+export type Followed = { readonly from: ActorRef; readonly item: Observed } | { readonly gap: Gap }
+
+/** What is followed in all trees of a mesh. */
+export interface FollowRequest extends Omit<ObserveRequest, 'below'> {
+  /** Milliseconds that what was before is waited for. */
+  readonly timeoutMs: number
+  /** Whether to go on after what was before. */
+  readonly follow: boolean
+}
+
+/**
+ * Follows all trees of a mesh, each root by a stream of its own, roots that join later included. Leaving the loop ends it.
+ *
+ * @param read what is given of an item; nothing for one that is passed over
+ */
+export function followMesh<T>(
+  vantage: Vantage,
+  request: FollowRequest,
+  read: (followed: Followed) => T | undefined,
+): AsyncGenerator<T, void> {
+  const following = new Following(vantage, request)
+  const items = following.items(read)
+  const leave = items.return.bind(items)
+  // A generator hears of `return()` when it yields next: one that waits has to be woken.
+  items.return = async (value) => {
+    following.leave()
+    return await leave(value)
+  }
+  return items
+}
+
+class Following {
+  readonly #vantage: Vantage
+  readonly #request: FollowRequest
+  readonly #scope: CancelScope
+  readonly #queue = new LossyQueue<Followed>((followed) => ('item' in followed ? sizeOf(followed.item) : 0))
+  /** Roots that are members, as far as the gate knows. */
+  readonly #live = new Map<string, Target>()
+  /** Those that are followed. */
+  readonly #pumps = new Map<string, Promise<void>>()
+  #gatePump: Promise<void> = Promise.resolve()
+  readonly #recalled: Observed[] = []
+  /** What the gate remembers of the mesh. */
+  #news: News | undefined
+  /** What the oldest roots do, the oldest first; nothing of one that has not answered. */
+  #told: (News | undefined)[] = []
+  /** Roots whose past is waited for. */
+  #recalling: Set<string> | undefined
+  #allRecalled = Promise.withResolvers<void>()
+  #failure: { readonly error: unknown } | undefined
+  #left = false
+
+  constructor(vantage: Vantage, request: FollowRequest) {
+    this.#vantage = vantage
+    this.#request = request
+    this.#scope = new CancelScope(vantage.scope)
+  }
+
+  leave(): void {
+    this.#left = true
+    this.#queue.wake()
+  }
+
+  async *items<T>(read: (followed: Followed) => T | undefined): AsyncGenerator<T, void> {
+    const give = (followed: readonly Followed[]): T[] => followed.flatMap((one) => read(one) ?? [])
+    try {
+      currentScope().throwIfCancelled()
+      this.#scope.throwIfCancelled()
+      await this.#begin()
+      yield* give(await this.#past())
+      while (this.#request.follow && !this.#left) {
+        await untilCancelled(this.#scope, this.#queue.untilSomething())
+        if (this.#failure !== undefined) throw this.#failure.error
+        const { missed, items } = this.#queue.take(OBSERVED_AT_ONCE)
+        if (missed > 0) yield* give([{ gap: { at: Date.now(), type: 'lagged', missed, actor: undefined } }])
+        yield* give(items)
+      }
+    } finally {
+      this.#scope.cancel('what was followed is left')
+      await Promise.allSettled([...this.#pumps.values(), this.#gatePump])
+      this.#scope.close()
+    }
+  }
+
+  async #begin(): Promise<void> {
+    const { recent, discovery, follow } = this.#request
+    if (recent > 0) this.#recalling = new Set(discovery ? [MEMBERS, NEWS] : [MEMBERS])
+    const heard = Promise.withResolvers<void>()
+    // its news first, and its members then: nobody who joins in between is missed
+    if (follow || (recent > 0 && discovery))
+      this.#gatePump = this.#scope.run(async () => await this.#hearGate(heard.resolve))
+    // of what was before nothing is missed meanwhile
+    if (!follow) heard.resolve()
+    await untilCancelled(currentScope(), Promise.race([heard.promise, this.#gatePump]))
+    if (this.#failure !== undefined) throw this.#failure.error
+    const roots = await this.#meetMembers()
+    if (recent > 0 && discovery) {
+      this.#recalling?.add(OLDEST_NEWS)
+      this.#pumps.set(
+        OLDEST_NEWS,
+        this.#scope.run(async () => await this.#hearOldest(roots.slice(0, MAX_TELLERS))),
+      )
+    }
+    this.#recall(MEMBERS, [])
+  }
+
+  /** Gives the roots, the oldest first. */
+  async #meetMembers(): Promise<Target[]> {
+    const roots = (await this.#vantage.members()).filter(({ parent }) => parent === null)
+    for (const { name, id, addresses } of roots) this.#meet({ name, id, addresses })
+    return roots
+  }
+
+  async #past(): Promise<Followed[]> {
+    if (this.#recalling === undefined) return []
+    const late = Promise.withResolvers<void>()
+    const timer = new LoopTimer(this.#request.timeoutMs, late.resolve)
+    try {
+      await untilCancelled(currentScope(), Promise.race([this.#allRecalled.promise, late.promise]))
+    } finally {
+      timer.stop()
+    }
+    this.#recalling = undefined
+    // where none of the oldest answers, the gate's news will do
+    const told = this.#told.some((news) => news !== undefined) ? this.#told : [this.#news]
+    const story = storyOf(told.flatMap((news) => news ?? []))
+    const ofMesh = [...story.keys()].filter((item) => isWanted(item, this.#request))
+    const past = withoutCopies([...this.#recalled.splice(0), ...ofMesh])
+    return latestOf(past, this.#request.recent).map((item) => ({ from: story.get(item) ?? this.#vantage.gate, item }))
+  }
+
+  #meet(root: Target): void {
+    this.#live.set(root.id, root)
+    if (this.#pumps.has(root.id) || this.#pumps.size >= MAX_FOLLOWED_ROOTS) return
+    this.#recalling?.add(root.id)
+    const pump = this.#scope.run(async () => await this.#hearRoot(root))
+    this.#pumps.set(
+      root.id,
+      pump.finally(() => this.#pumps.delete(root.id)),
+    )
+  }
+
+  /** What the gate learns of the mesh; another root is the gate when it does not answer any more. */
+  async #hearGate(onHeard: () => void): Promise<void> {
+    const { follow, actors } = this.#request
+    while (!this.#scope.cancelled) {
+      const { gate } = this.#vantage
+      const recent = this.#recalling?.has(NEWS) === true ? this.#request.recent : 0
+      try {
+        for await (const batch of this.#observe(gate, { ...OF_MESH, recent, ...(actors && { actors }) })) {
+          onHeard()
+          if (this.#recalling?.has(NEWS) === true) {
+            this.#news ??= { from: gate, items: batch }
+            this.#recall(NEWS, [])
+          } else for (const item of batch) this.#onNews(gate, item)
+          if (!follow) return
+        }
+        throw new ActorDied(gate, 'it tells nothing any more')
+      } catch (error) {
+        if (this.#scope.cancelled) return
+        try {
+          this.#vantage.leaveGate(gate, error)
+          await this.#meetMembers()
+        } catch (cause) {
+          this.#fail(cause)
+          return
+        }
+      }
+    }
+  }
+
+  /** The oldest roots have seen more of the mesh than a gate that may be young. */
+  async #hearOldest(roots: readonly Target[]): Promise<void> {
+    const hear = async (from: Target, rank: number): Promise<void> => {
+      try {
+        // all of it, whoever is asked about: it shows whether that root was well
+        for await (const items of this.#observe(from, { ...OF_MESH, recent: MAX_KEPT_NEWS })) {
+          this.#told[rank] = { from, items }
+          return
+        }
+      } catch {
+        // who follows its tree tells that it is silent
+      }
+    }
+    this.#told = roots.map(() => undefined)
+    await Promise.all(roots.map(hear))
+    this.#recall(OLDEST_NEWS, [])
+  }
+
+  #onNews(gate: Target, item: Observed): void {
+    if (!('discovery' in item)) return
+    const { discovery: event } = item
+    if (event.type === 'up' && event.actor.parent === undefined) this.#meet(event.actor)
+    if (event.type === 'down') this.#live.delete(event.actor.id)
+    if (this.#request.discovery && isWanted(item, this.#request)) this.#queue.push({ from: gate, item })
+  }
+
+  /** What happens in the tree of a root, for as long as it is a member. */
+  async #hearRoot(root: Target): Promise<void> {
+    const { events, level, recent, actors } = this.#request
+    const request = { events, level, below: true, discovery: false, ...(actors === undefined ? {} : { actors }) }
+    let said = ''
+    for (let past = recent; this.#live.has(root.id); past = 0) {
+      try {
+        let first = true
+        for await (const batch of this.#observe(root, { ...request, recent: past })) {
+          if (first && this.#recalling !== undefined) this.#recall(root.id, batch)
+          else for (const item of batch) this.#take(root, item)
+          first = false
+          said = ''
+        }
+        throw new ActorDied(root, 'it tells nothing any more')
+      } catch (error) {
+        this.#recall(root.id, [])
+        if (this.#scope.cancelled || !this.#live.has(root.id)) return
+        const why = describeError(error)
+        if (why !== said) this.#queue.push({ gap: { at: Date.now(), type: 'silent', actor: refOf(root), why } })
+        said = why
+        try {
+          await sleep(OBSERVE_AGAIN_MS)
+        } catch {
+          return
+        }
+      }
+    }
+  }
+
+  async *#observe(target: Target, request: ObserveRequest): AsyncGenerator<readonly Observed[]> {
+    for await (const batch of this.#vantage.portal(target).stream(builtinId('observe'), request))
+      yield Array.isArray(batch) ? batch.flatMap((item) => readObserved(item) ?? []) : []
+  }
+
+  #take(root: Target, item: Observed): void {
+    if (!('missed' in item)) this.#queue.push({ from: refOf(root), item })
+    else this.#queue.push({ gap: { at: Date.now(), type: 'lagged', missed: item.missed, actor: refOf(root) } })
+  }
+
+  /** What a root remembers is there, or will not come. */
+  #recall(from: string, items: readonly Observed[]): void {
+    if (this.#recalling === undefined) return
+    this.#recalled.push(...items)
+    this.#recalling.delete(from)
+    if (this.#recalling.size === 0) this.#allRecalled.resolve()
+  }
+
+  #fail(error: unknown): void {
+    this.#failure = { error }
+    this.#queue.wake()
+  }
+}
+
+/** Who has ended a root is remembered by others too, and by itself until it is gone. */
+function withoutCopies(items: readonly Observed[]): Observed[] {
+  return [...new Map(items.map((item) => [keyOf(item) ?? item, item])).values()]
+}
+
+function refOf({ name, id }: ActorRef): ActorRef {
+  return { name, id }
+}

@@ -1,0 +1,194 @@
+import { randomBytes } from 'node:crypto'
+import { setTimeout as delay } from 'node:timers/promises'
+import { isSecretRefused } from '../../discovery/shell/dial-outcome.ts'
+import { newInvitationAdvice } from '../../discovery/admission/join-requests.ts'
+import { identifyRoots } from '../../discovery/seeds/identify-roots.ts'
+import { type MeshFiles, openMesh } from '../../discovery/admission/mesh-files.ts'
+import { secretHere } from '../../discovery/admission/stored-mesh.ts'
+import { checkActorName } from '../../node/input/actor-name.ts'
+import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { type CallingHost, startCallingHost } from '../../node/network/host.ts'
+import { openIdentity } from '../../node/network/security/identity.ts'
+import * as option from '../../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
+import { ownName } from '../../node/actor/operator-name.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
+import { type Rpc, startRpc } from '../../rpc/rpc.ts'
+import { type ActorRuntime, currentRuntime } from '../runtime/actor-runtime.ts'
+import { JOIN_OPTIONS, resolveJoining } from '../joining/joining.ts'
+import type { MeshObserver } from './mesh-observer.ts'
+import { Vantage } from './observer-connection.ts'
+import { VantageObserver } from './connected-observer.ts'
+
+/** Roots of this machine that an observer tries to reach at a time; the first that answers is its gate. */
+export const MAX_GATES_TRIED = 3
+/** Milliseconds that each of them has for its answer before the next one is tried beside it. */
+const HEAD_START_MS = 250
+
+/** Which mesh is observed, and as whom. */
+export interface ObserveOptions {
+  /** Name of the mesh; default `GREENROOM_MESH`. In an actor, and without one, it is the mesh of that actor. */
+  readonly mesh?: string
+  /** How acts name the observer, 1 to 256 bytes; default the user and the machine. */
+  readonly name?: string
+  /** As for `run`: an invitation, or addresses of roots; default what this machine knows of the mesh. */
+  readonly join?: string | readonly string[]
+}
+
+const OBSERVE_OPTIONS: OptionTypes<ObserveOptions> = { name: option.checkedBy(checkActorName), ...JOIN_OPTIONS }
+
+/**
+ * Looks at a whole mesh. An actor looks from where it is; a process that is none connects to one root as an observer: it has no
+ * record, so nobody finds or counts it, it listens nowhere, and whenever it ends nothing of it is left with others.
+ *
+ * @throws GreenroomError `MESH_UNREACHABLE` when no root of the mesh answers, `SECRET_CHANGED` when this machine was away while
+ * the secret was changed
+ * @throws InvalidArgument when no mesh is named and this process is no actor
+ * @example
+ * ```ts
+ * await using mesh = await observeMesh({ mesh: 'demo' })
+ * for (const tree of (await mesh.trees()).trees) console.log(showTree(tree))
+ * for await (const event of mesh.events()) console.log(event.type)
+ * ```
+ */
+export async function observeMesh(options: ObserveOptions = {}): Promise<MeshObserver> {
+  options = readOptions('observeMesh', options, OBSERVE_OPTIONS)
+  const { name = ownName() } = options
+  const runtime = options.mesh === undefined && options.join === undefined ? runtimeHere() : undefined
+  if (runtime !== undefined) return new VantageObserver(new Vantage(placeOf(runtime)))
+  return await outsideScopes(async () => await observeFromOutside(options, name))
+}
+
+function runtimeHere(): ActorRuntime | undefined {
+  try {
+    return currentRuntime()
+  } catch {
+    return undefined
+  }
+}
+
+function placeOf({ options, self, rpc }: ActorRuntime): ConstructorParameters<typeof Vantage>[0] {
+  return {
+    mesh: options.mesh,
+    self,
+    gate: self,
+    portal: (target) => rpc.portal(target),
+    close: async () => {},
+  }
+}
+
+async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: string): Promise<MeshObserver> {
+  const { mesh, hints, places } = await resolveJoining(named, join)
+  if (mesh === undefined)
+    throw new InvalidArgument("which mesh is to be observed? give observeMesh() a 'mesh', or set GREENROOM_MESH")
+  // Opening an unknown mesh would found it, and this machine could then not join the real one.
+  if (hints.length === 0 && (await secretHere(mesh)) === undefined) throw unreachable(mesh, 0)
+  const files = await openMesh(mesh)
+  const { rendezvous, ledger } = files
+  let entries: Target[]
+  try {
+    entries = (await rendezvous.entries())
+      // who has been there the longest remembers the most
+      .toSorted((a, b) => Number(a.startedAt) - Number(b.startedAt))
+      .map(({ peerId, addrs, name: of }) => ({ name: of, id: peerId, addresses: addrs }))
+  } finally {
+    await rendezvous.close()
+  }
+  const secrets = new MeshSecrets(ledger.secrets)
+  // Addresses without peer ids cost a handshake each, so they are the last resort.
+  const remote = entries.length + hints.length > 0 ? hints : await identifyRoots(places, secrets)
+  if (entries.length + remote.length === 0) throw unreachable(mesh, places.length)
+  const elsewhere = remote
+    .filter(({ peerId }) => ledger.banOf(peerId) === undefined)
+    .map(({ peerId, addrs }) => ({ name: 'a root', id: peerId, addresses: addrs }))
+  const identity = await openIdentity()
+  const host = keepsUp(await startCallingHost({ identity, secret: secrets }), secrets, files)
+  const scope = new CancelScope()
+  const self: Target = { name, id: identity.peerId, addresses: [] }
+  const rpc = await startRpc({
+    host,
+    self,
+    scope,
+    serves: false,
+    namespaces: [],
+    onCancelActor: () => {},
+    // of a tree that nobody else is in
+    treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
+    stacks: 'none',
+  })
+  const close = async (): Promise<void> => {
+    scope.cancel('the observer has left')
+    await rpc.close(0)
+    await host.stop()
+  }
+  try {
+    const others = [...entries, ...elsewhere]
+    const gate = await firstToAnswer(rpc, others, mesh)
+    const vantage = new Vantage({ mesh, self, gate, others, portal: (target) => rpc.portal(target), close })
+    host.liveness.follow(vantage)
+    return new VantageObserver(vantage)
+  } catch (error) {
+    await close()
+    throw error
+  }
+}
+
+/** Nobody tells an observer that the secret has changed: it looks for what is kept here when it cannot reach, or is asked by, a member. */
+function keepsUp(host: CallingHost, secrets: MeshSecrets, files: MeshFiles): CallingHost {
+  // what cannot be read is as if nothing had changed
+  const renew = async (): Promise<void> => secrets.set(await files.readSecrets().catch(() => secrets.valid()))
+  void host.former.renewBy(renew)
+  const withNewest =
+    <A extends unknown[], T>(dial: (...to: A) => Promise<T>) =>
+    async (...to: A): Promise<T> => {
+      const tried = secrets.newest
+      try {
+        return await dial(...to)
+      } catch (error) {
+        await renew()
+        if (Buffer.from(tried).equals(secrets.newest)) throw error
+        return await dial(...to)
+      }
+    }
+  return {
+    ...host,
+    connect: withNewest(async (...to: Parameters<CallingHost['connect']>) => await host.connect(...to)),
+    reach: withNewest(async (...to: Parameters<CallingHost['reach']>) => await host.reach(...to)),
+  }
+}
+
+/** Those that come first are preferred. @throws GreenroomError `MESH_UNREACHABLE`, `SECRET_CHANGED` */
+async function firstToAnswer(rpc: Rpc, roots: readonly Target[], mesh: string): Promise<Target> {
+  const failures: unknown[] = []
+  const found = new AbortController()
+  for (let at = 0; at < roots.length; at += MAX_GATES_TRIED) {
+    const tried = roots.slice(at, at + MAX_GATES_TRIED)
+    try {
+      return await Promise.any(
+        tried.map(async (root, place) => {
+          await delay(place * HEAD_START_MS, undefined, { signal: found.signal })
+          await rpc.reach(root)
+          found.abort()
+          return root
+        }),
+      )
+    } catch (error) {
+      failures.push(...(error as AggregateError).errors)
+    }
+  }
+  if (failures.some(isSecretRefused))
+    throw new GreenroomError(
+      'SECRET_CHANGED',
+      `mesh '${mesh}' cannot be reached from here: who answers has another secret than this machine, it has changed since: ${newInvitationAdvice(mesh)}`,
+      { cause: failures.find(isSecretRefused) },
+    )
+  throw unreachable(mesh, roots.length, failures[0])
+}
+
+function unreachable(mesh: string, roots: number, cause?: unknown): GreenroomError {
+  const what = roots === 0 ? 'no program of it is known on this machine' : `none of ${roots} roots answers`
+  return new GreenroomError('MESH_UNREACHABLE', `mesh '${mesh}' cannot be reached from here: ${what}`, { cause })
+}

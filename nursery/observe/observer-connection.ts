@@ -1,0 +1,134 @@
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { ActorDied, type ActorRef, Cancelled, GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
+import type { DiscoverySnapshot, MemberSnapshot, SnapshotOptions } from '../../discovery/lookup/snapshot.ts'
+import { builtinId } from '../../rpc/functions/builtins.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
+import { failAfter } from '../../node/scopes/timeouts.ts'
+
+/** Milliseconds that a root is waited for before another one is asked what the mesh is. */
+export const GATE_TIMEOUT_MS = 5_000
+/** Roots that are remembered, to be asked when the one that is asked now answers no more. */
+export const MAX_OTHER_GATES = 16
+
+/** Where a mesh is looked at from. */
+export interface Place {
+  readonly mesh: string
+  readonly self: ActorRef
+  /** Whose view it is. */
+  readonly gate: Target
+  /** Roots that may be there as well. */
+  readonly others?: readonly Target[]
+  portal(target: Target): Portal
+  /** Lets go of what the place holds. */
+  close(): Promise<void>
+}
+
+/** One way into a mesh: the actor of this process, or a root that answers, in whose place another one comes when it ends. */
+export class Vantage {
+  readonly mesh: string
+  readonly self: ActorRef
+  /** What is under way; ends with it. */
+  readonly scope = new CancelScope()
+  readonly #place: Place
+  #gate: Target
+  readonly #others = new Map<string, Target>()
+  /** The actors below roots, as last listed. */
+  #children = new Set<string>()
+  #refreshing = false
+
+  constructor(place: Place) {
+    this.mesh = place.mesh
+    this.self = place.self
+    this.#place = place
+    this.#gate = place.gate
+    this.#remember(place.others ?? [])
+  }
+
+  get gate(): Target {
+    return this.#gate
+  }
+
+  portal(target: Target): Portal {
+    const { name, id, addresses } = target
+    return this.#place.portal({ name, id, addresses })
+  }
+
+  /** @throws GreenroomError `MESH_UNREACHABLE` when no root answers that is known of */
+  async look(options: SnapshotOptions): Promise<DiscoverySnapshot> {
+    for (;;) {
+      const gate = this.#gate
+      try {
+        const answer = failAfter(GATE_TIMEOUT_MS, async () => await this.portal(gate).call(builtinId('look'), options))
+        return (await answer) as DiscoverySnapshot
+      } catch (error) {
+        if (!(isSilence(error) || isEnding(error)) || gate.id === this.self.id) throw error
+        if (this.#gate === gate) this.#useAnother(error)
+      }
+    }
+  }
+
+  /** All live actors, the oldest first. */
+  async members(): Promise<MemberSnapshot[]> {
+    const members: MemberSnapshot[] = []
+    for (let after: string | undefined; ;) {
+      const page = await this.look(after === undefined ? {} : { after })
+      members.push(...page.members)
+      if (page.next === null) break
+      after = page.next
+    }
+    this.#remember(members.filter(({ parent }) => parent === null))
+    this.#children = new Set(members.filter(({ parent }) => parent !== null).map(({ id }) => id))
+    return members
+  }
+
+  /** Whether a silent child was alive when the members were last listed. Lists them again for the next question. */
+  isAlive(id: string): boolean {
+    if (!this.#children.has(id)) return false
+    if (this.#refreshing) return true
+    this.#refreshing = true
+    void this.scope
+      .run(async () => await this.members())
+      .catch(() => this.#children.clear())
+      .finally(() => (this.#refreshing = false))
+    return true
+  }
+
+  /** Who was asked does not answer: another root is asked from now on. @throws GreenroomError `MESH_UNREACHABLE` */
+  leaveGate(gate: Target, cause: unknown): void {
+    if (this.#gate === gate) this.#useAnother(cause)
+  }
+
+  async close(): Promise<void> {
+    this.scope.cancel('the observer has left')
+    await this.#place.close()
+    this.scope.close()
+  }
+
+  #useAnother(cause: unknown): void {
+    const [next] = this.#others.values()
+    if (next === undefined)
+      throw new GreenroomError('MESH_UNREACHABLE', `no root of mesh '${this.mesh}' answers any more`, { cause })
+    this.#others.delete(next.id)
+    this.#gate = next
+  }
+
+  #remember(roots: readonly Target[]): void {
+    this.#others.clear()
+    for (const { name, id, addresses } of roots) {
+      if (this.#others.size >= MAX_OTHER_GATES) return
+      if (id !== this.#gate.id) this.#others.set(id, { name, id, addresses })
+    }
+  }
+}
+
+/** Whether nobody has answered, as opposed to answering with an error. */
+export function isSilence(error: unknown): boolean {
+  if (error instanceof ActorDied) return true
+  return error instanceof GreenroomError && (error.code === 'DEADLINE_EXCEEDED' || error.code === 'ACTOR_TOO_SLOW')
+}
+
+/** Whether who was asked was cancelled, and cleans up: it answers nothing else any more. */
+function isEnding(error: unknown): boolean {
+  return error instanceof RemoteActorError && error.cause instanceof Cancelled
+}

@@ -1,0 +1,120 @@
+import { type ChildProcess, spawn } from 'node:child_process'
+import type { Socket } from 'node:net'
+import { setPriority } from 'node:os'
+import type { Readable } from 'node:stream'
+import { type ActorStdio, OUTPUT_REST_MS, passOutput } from './actor-output.ts'
+import type { ChildMessage, ParentMessage } from './boot-message.ts'
+import type { Carrier, CarrierEvents } from './carrier.ts'
+import { childEntry } from './child-entry.ts'
+import { lifelinesForChild } from './orphan-guard.ts'
+import { type ActorLimits, overLimit } from './limits.ts'
+import { nodeOptions, relativeStartupFiles, startupAdvice } from './node-options.ts'
+import { environment } from './environment.ts'
+import { spawnDirectory, workingDirectory } from './working-directory.ts'
+
+export interface CarrierOptions {
+  readonly name: string
+  /** Or who reads it. */
+  readonly stdio: ActorStdio | OutputReader
+  readonly limits: ActorLimits
+}
+
+type OutputReader = (stdout: Readable, stderr: Readable) => void
+
+/** Starts the process of an actor; it waits for its first message. */
+export function startProcess(options: CarrierOptions, events: CarrierEvents): Carrier {
+  const { name, stdio, limits } = options
+  const out = stdio === 'inherit' ? 'inherit' : 'pipe'
+  let child: ChildProcess
+  let cwd: string | undefined
+  try {
+    cwd = spawnDirectory(relativeStartupFiles())
+    child = spawn(process.execPath, [...nodeOptions(name, limits), childEntry()], {
+      stdio: ['ignore', out, out, 'ipc', ...lifelinesForChild()],
+      serialization: 'advanced',
+      env: environment(),
+      cwd,
+    })
+  } catch (error) {
+    return refused(error as Error, events)
+  }
+  let passed: Promise<void> | undefined
+  if (typeof stdio === 'function') stdio(child.stdout!, child.stderr!)
+  else if (stdio !== 'inherit') passed = passOutput(name, stdio, child.stdout!, child.stderr!)
+  const carrier = carry(child, limits, events, passed)
+  const directory = workingDirectory()
+  if (cwd !== undefined && cwd !== directory) carrier.send({ type: 'surroundings', directory, variables: {} })
+  // Before it has threads of its own, which inherit it.
+  if (limits.nice !== undefined && child.pid !== undefined) {
+    try {
+      setPriority(child.pid, limits.nice)
+    } catch (error) {
+      queueMicrotask(() => events.onError(error as Error))
+      child.kill('SIGKILL')
+    }
+  }
+  return carrier
+}
+
+/** @param passed when its output has been passed on, which comes before its end */
+function carry(
+  child: ChildProcess,
+  limits: ActorLimits,
+  first: CarrierEvents,
+  passed: Promise<void> | undefined,
+): Carrier {
+  let events = first
+  let hasStarted = false
+  child.once('message', () => (hasStarted = true))
+  child.on('message', (message) => events.onMessage(message as ChildMessage))
+  child.once('error', (error) => {
+    events.onError(error)
+    // There is no process whose exit could be awaited.
+    if (child.pid === undefined) events.onExit('it was not started', null)
+  })
+  child.once('exit', (code, signal) => {
+    for (const stream of child.stdio) if (stream !== child.stdout && stream !== child.stderr) stream?.destroy()
+    const how =
+      signal === null ? `exited with code ${code}${hasStarted ? '' : startupAdvice()}` : `was killed by ${signal}`
+    const tell = (): void => events.onExit(overLimit(limits, signal, code) ?? `its process ${how}`, code)
+    if (passed === undefined) return tell()
+    for (const stream of [child.stdout, child.stderr]) leaveWhenSilent(stream as Socket)
+    void passed.then(tell)
+  })
+  return {
+    pid: child.pid,
+    noun: 'process',
+    get gone() {
+      return child.exitCode !== null || child.signalCode !== null
+    },
+    send: (message) => {
+      if (child.connected) child.send(message, () => {})
+    },
+    kill: (signal) => {
+      // A child cannot tell our SIGTERM from that of a service manager, which it defers.
+      if (signal === 'SIGTERM' && child.connected) child.send({ type: 'graceOver' } satisfies ParentMessage, () => {})
+      return child.kill(signal)
+    },
+    listen: (next) => {
+      events = next
+    },
+  }
+}
+
+/** Another process may hold the pipe of one that has ended: it keeps nobody here waiting. */
+function leaveWhenSilent(pipe: Socket): void {
+  pipe.setTimeout(OUTPUT_REST_MS, () => {
+    if (pipe.readableLength === 0) pipe.destroy()
+    // it waits for whoever reads what this process writes
+    else leaveWhenSilent(pipe)
+  })
+}
+
+/** The process that some refusals of the system leave: those that are no event, as of an environment that is too large. */
+function refused(error: Error, events: CarrierEvents): Carrier {
+  queueMicrotask(() => {
+    events.onError(error)
+    events.onExit('it was not started', null)
+  })
+  return { pid: undefined, noun: 'process', gone: true, send: () => {}, kill: () => false, listen: () => {} }
+}

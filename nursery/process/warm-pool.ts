@@ -1,0 +1,123 @@
+import * as option from '../../node/input/option-types.ts'
+import type { OptionType } from '../../node/input/read-options.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import type { ParentMessage, PrepareMessage } from './boot-message.ts'
+import type { Carrier, CarrierEvents } from './carrier.ts'
+import { startProcess } from './process-carrier.ts'
+import { changesSince, type Surroundings, surroundings } from './environment.ts'
+
+/** Processes that wait for their name, unless told otherwise. */
+export const WARM_ACTORS = 2
+/** The most of them. */
+export const MAX_WARM_ACTORS = 64
+
+/**
+ * Milliseconds from when a warm process is an actor to the boot of the next ones: what the new actor is asked first, and
+ * others that are taken at the same time, would share their processors with that.
+ */
+export const REFILL_MS = 100
+/** Milliseconds for which that is put off at most, when one after the other is taken. */
+export const MAX_REFILL_MS = 1_000
+
+export const warmActorsType: OptionType<number> = option.integer(1, MAX_WARM_ACTORS)
+
+const log = areaLog('nursery')
+
+/**
+ * Processes that were booted beforehand, are connected to this actor, and wait for their name.
+ *
+ * One actor a process, and none is used again: what an actor leaves in its memory never meets another one.
+ */
+export class WarmPool {
+  readonly #size: number
+  readonly #message: () => PrepareMessage
+  readonly #waiting: { readonly carrier: Carrier; readonly since: Surroundings }[] = []
+  readonly #all = new Map<Carrier, Promise<void>>()
+  #booting = 0
+  #refill: NodeJS.Timeout | undefined
+  #refillBy = 0
+  #closed = false
+
+  constructor(size: number, message: () => PrepareMessage) {
+    this.#size = size
+    this.#message = message
+  }
+
+  get waiting(): number {
+    return this.#waiting.length
+  }
+
+  /** A process that waits, if there is one; its events are the new owner's from now on. */
+  take(events: CarrierEvents): Carrier | undefined {
+    const next = this.#waiting.shift()
+    if (next === undefined) return undefined
+    const { carrier, since } = next
+    this.#all.delete(carrier)
+    carrier.listen(events)
+    const changes = changesSince(since)
+    if (changes !== undefined) carrier.send(changes)
+    return carrier
+  }
+
+  tell(message: ParentMessage): void {
+    for (const carrier of this.#all.keys()) carrier.send(message)
+  }
+
+  /** Starts as many processes as are missing; one that does not come up is not tried again by itself. */
+  fill(): void {
+    while (!this.#closed && this.#waiting.length + this.#booting < this.#size) this.#start()
+  }
+
+  /** Fills it {@link REFILL_MS} after the last one of those that are taken one after the other has become an actor. */
+  refill(): void {
+    if (this.#closed) return
+    const now = performance.now()
+    if (this.#refill === undefined) this.#refillBy = now + MAX_REFILL_MS
+    clearTimeout(this.#refill)
+    const fill = (): void => {
+      this.#refill = undefined
+      this.fill()
+    }
+    this.#refill = setTimeout(fill, Math.min(REFILL_MS, Math.max(0, this.#refillBy - now)))
+  }
+
+  /** Ends those that wait; resolves when they are gone. They have nothing to clean up. */
+  async close(): Promise<void> {
+    this.#closed = true
+    clearTimeout(this.#refill)
+    for (const carrier of this.#all.keys()) carrier.kill('SIGKILL')
+    await Promise.all(this.#all.values())
+  }
+
+  #start(): void {
+    const gone = Promise.withResolvers<void>()
+    let isBooting = true
+    this.#booting += 1
+    const booted = (): void => {
+      if (isBooting) this.#booting -= 1
+      isBooting = false
+    }
+    const forget = (): void => {
+      booted()
+      this.#all.delete(carrier)
+      const at = this.#waiting.findIndex((one) => one.carrier === carrier)
+      if (at >= 0) this.#waiting.splice(at, 1)
+      gone.resolve()
+    }
+    const since = surroundings()
+    const carrier: Carrier = startProcess(
+      { name: '', stdio: 'inherit', limits: {} },
+      {
+        onMessage: (message) => {
+          if (message.type !== 'prepared' || this.#closed) return
+          booted()
+          this.#waiting.push({ carrier, since })
+        },
+        onError: (error) => log.debug('a warm process could not be started', error),
+        onExit: forget,
+      },
+    )
+    this.#all.set(carrier, gone.promise)
+    carrier.send(this.#message())
+  }
+}

@@ -1,0 +1,107 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { inspect } from 'node:util'
+import { isEcho } from '../../node/scopes/cancellation-errors.ts'
+import { Cancelled, describeError } from '../../node/errors/errors.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS } from '../events/actor-tree.ts'
+import { describeActor } from '../observe/describe-tree.ts'
+import { showTree } from '../observe/show-tree.ts'
+import { startStopDeadline } from './stop-deadline.ts'
+import { noteStopSignal, SAME_SIGNAL_MS } from '../process/stop-signal.ts'
+import { listWork, MAIN_FUNCTION, unfinishedWork } from '../runtime/unfinished-work.ts'
+import { untilWritten } from '../process/written-output.ts'
+
+/** What a shell says of a process that a signal ended: 128 and the signal's number. */
+const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const
+type EndingSignal = keyof typeof EXIT_CODES
+const ENDING_SIGNALS = Object.keys(EXIT_CODES) as EndingSignal[]
+
+/**
+ * The signals of a root that owns its process: the first one that asks for the end becomes a cancel and, once
+ * everything is gone, the exit code that shells expect. SIGUSR2 shows the tree of actors.
+ */
+export class ProcessSignals {
+  #received: EndingSignal | undefined
+  #reason: Cancelled | undefined
+  #receivedAt = 0
+  #runtime: ActorRuntime | undefined
+  #showing = false
+  /** Whether the function given to `run` is still running. */
+  isMainRunning = false
+  readonly #onEnd = (signal: NodeJS.Signals): void => {
+    const known = signal as EndingSignal
+    if (known === 'SIGHUP') outliveTerminal()
+    if (this.#received === undefined) {
+      this.#received = known
+      this.#receivedAt = performance.now()
+      noteStopSignal()
+      startStopDeadline(this.#runtime, () =>
+        this.#force(known, `the grace period after ${known} is over (a nursery's graceMs extends it)`),
+      )
+      this.#cancel()
+    } else if (known !== 'SIGHUP' && performance.now() - this.#receivedAt > SAME_SIGNAL_MS) {
+      this.#force(known === 'SIGINT' ? known : this.#received, `a second signal (${known}) forces the exit`)
+    }
+  }
+  readonly #onShow = (): void => void this.#show()
+
+  constructor() {
+    for (const signal of ENDING_SIGNALS) process.on(signal, this.#onEnd)
+    process.on('SIGUSR2', this.#onShow)
+  }
+
+  /** A signal that came while the actor was booting counts too. */
+  cancelOn(runtime: ActorRuntime): void {
+    this.#runtime = runtime
+    if (this.#received !== undefined) this.#cancel()
+  }
+
+  /** @param thrown what the program ends with: after a signal its exit code says nothing of it, so it is shown */
+  async release(thrown: unknown): Promise<void> {
+    // Nobody would hear of a signal that came since the event loop looked for them last: it does so between two turns.
+    await nextTurn()
+    await nextTurn()
+    if (this.#received !== undefined) {
+      if (thrown !== undefined && !isEcho(thrown, this.#reason)) process.stderr.write(`${inspect(thrown)}\n`)
+      await Promise.all([process.stdout, process.stderr].map(untilWritten))
+      process.exit(EXIT_CODES[this.#received])
+    }
+    for (const signal of ENDING_SIGNALS) process.off(signal, this.#onEnd)
+    process.off('SIGUSR2', this.#onShow)
+  }
+
+  #force(signal: EndingSignal, why: string): never {
+    const work = this.#runtime === undefined ? ['the start of the actor'] : unfinishedWork(this.#runtime)
+    if (this.isMainRunning) work.unshift(MAIN_FUNCTION)
+    areaLog('nursery').warn(`${why}; cut off: ${listWork(work) || 'the final clean-up of the actor'}`)
+    process.exit(EXIT_CODES[signal])
+  }
+
+  #cancel(): void {
+    this.#reason = new Cancelled('the operating system', `${this.#received} was received`)
+    this.#runtime?.scope.cancel(this.#reason)
+  }
+
+  /** One at a time: whoever repeats the signal gets the answer to the first one. */
+  async #show(): Promise<void> {
+    if (this.#showing) return
+    this.#showing = true
+    try {
+      const text =
+        this.#runtime === undefined
+          ? 'the actor is being started'
+          : showTree(await describeActor(this.#runtime, { timeoutMs: TREE_TIMEOUT_MS, children: MAX_TREE_CHILDREN }))
+      process.stderr.write(`${text}\n`)
+    } catch (error) {
+      process.stderr.write(`the tree of actors cannot be shown: ${describeError(error)}\n`)
+    } finally {
+      this.#showing = false
+    }
+  }
+}
+
+/** What is written to a terminal that has gone away is lost; that is no reason to end without cleaning up. */
+export function outliveTerminal(): void {
+  for (const stream of [process.stdout, process.stderr]) if (stream.isTTY) stream.on('error', () => {})
+}

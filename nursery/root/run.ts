@@ -1,0 +1,88 @@
+import { inspect } from 'node:util'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { isEcho } from '../../node/scopes/cancellation-errors.ts'
+import { Cancelled, InvalidArgument } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { ownProcess } from '../../node/system/process-tuning.ts'
+import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import { ProcessSignals } from './process-signals.ts'
+import { MESH_OPTIONS, type MeshOptions, startRoot } from './root.ts'
+import { passOverStrayEchoes } from './unhandled-cancellations.ts'
+import { MAIN_FUNCTION, unfinishedWork, warnIfCancelIgnored } from '../runtime/unfinished-work.ts'
+
+export interface RunOptions extends MeshOptions {
+  /** Cancels the whole actor; `run` then rejects with its reason. */
+  readonly signal?: AbortSignal
+}
+
+export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: option.signal }
+
+/**
+ * Makes this process an actor, runs a function in it, and takes everything down.
+ *
+ * A scope around it cancels it. Without a mesh name the mesh is private: a fresh secret, this machine only, nothing
+ * on disk. SIGINT, SIGTERM and SIGHUP cancel the root scope; the process then exits with 130, 143 or 129 when everything
+ * is gone. It waits 1,800 ms for that, or as long as `graceMs` and `shutdownMs` allow. A second SIGINT or SIGTERM forces
+ * the exit. SIGUSR2 writes the tree of actors to stderr.
+ *
+ * @returns the function's value, after every child process has ended
+ * @throws whatever the function throws; GreenroomError `ALREADY_RUNNING` while this process is an actor
+ * @example
+ * ```ts
+ * if (import.meta.main) await run(async () => console.log(currentActor().name), { name: 'director' })
+ * ```
+ */
+export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {}): Promise<T> {
+  if (typeof main !== 'function')
+    throw new InvalidArgument(`run takes the function to run, got ${inspect(main, { depth: 0 })}`)
+  options = readOptions('run', options, RUN_OPTIONS)
+  const signals = new ProcessSignals()
+  const unlisten = passOverStrayEchoes()
+  const disown = ownProcess()
+  const outer = currentScope()
+  let runtime: ActorRuntime | undefined
+  let thrown: unknown
+  try {
+    runtime = await startRoot(options, true)
+    signals.cancelOn(runtime)
+    const root = runtime
+    const { scope } = root
+    const reason = linkSignal(runtime, options.signal)
+    const unlink = outer.onCancel((cancelled) => scope.cancel(cancelled))
+    // An open nursery warns by itself.
+    const unwatch = warnIfCancelIgnored(scope, 'run()', () =>
+      root.nurseries().length > 0 ? [] : [MAIN_FUNCTION, ...unfinishedWork(root)],
+    )
+    signals.isMainRunning = true
+    try {
+      const value = await scope.run(async () => await main())
+      if (scope.reason !== undefined && scope.reason === reason()) throw scope.reason
+      return value
+    } catch (error) {
+      thrown = reason() !== undefined && isEcho(error, reason()) ? options.signal?.reason : error
+      throw thrown
+    } finally {
+      signals.isMainRunning = false
+      unwatch()
+      unlink()
+    }
+  } finally {
+    await runtime?.stop('main() has ended')
+    unlisten()
+    disown()
+    await signals.release(thrown)
+  }
+}
+
+function linkSignal(runtime: ActorRuntime, signal: AbortSignal | undefined): () => Cancelled | undefined {
+  let reason: Cancelled | undefined
+  const onAbort = (): void => {
+    reason = new Cancelled(runtime.actor.name, 'the signal given to run() was aborted')
+    runtime.scope.cancel(reason)
+  }
+  if (signal?.aborted) onAbort()
+  else signal?.addEventListener('abort', onAbort, { once: true })
+  runtime.scope.onCancel(() => signal?.removeEventListener('abort', onAbort))
+  return () => reason
+}

@@ -1,0 +1,76 @@
+import { Worker } from 'node:worker_threads'
+import { areaLog } from '../../node/actor/log.ts'
+import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
+import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+
+/** Milliseconds that a root has to stop after a signal, unless a longer grace period is configured. */
+export const SIGNAL_GRACE_MS = 1_800
+/** Milliseconds after the deadline until a root with a blocked event loop is killed. */
+export const DEAF_ROOT_MS = 100
+/** Milliseconds that the root keeps for its own clean-up after the last grace period and its SIGKILL. */
+const ROOT_CLEANUP_MS = 550
+const CHECK_MS = 100
+
+/**
+ * Calls `onExpired` when a signalled root has used up its time. The process is expected to exit, so nothing stops this.
+ *
+ * The deadline covers the grace periods of the nurseries and children that exist now, for as long as they exist. It moves,
+ * because a supervisor stops its children one after the other.
+ *
+ * @param runtime missing while the root is starting
+ */
+export function startStopDeadline(runtime: ActorRuntime | undefined, onExpired: () => void): void {
+  const start = performance.now()
+  const graceEnd = runtime === undefined ? (): number => start : trackGracePeriods(runtime, start)
+  const watchdog = startWatchdog()
+  let earliest = start + SIGNAL_GRACE_MS
+  let deadline = 0
+  const check = (): void => {
+    const now = performance.now()
+    const end = graceEnd() + ROOT_CLEANUP_MS
+    // When the children finish early, the root still gets its usual time after them.
+    earliest = Math.max(earliest, Math.min(end, now + SIGNAL_GRACE_MS))
+    const next = Math.max(earliest, end)
+    if (now >= next) return onExpired()
+    if (next !== deadline) watchdog.postMessage(Math.min(MAX_TIMEOUT_MS, next - now + DEAF_ROOT_MS))
+    deadline = next
+    setTimeout(check, Math.min(CHECK_MS, next - now))
+  }
+  check()
+}
+
+/** Work that starts after the signal does not count: a loop that ignores its cancel could extend the deadline for ever. */
+function trackGracePeriods(runtime: ActorRuntime, start: number): () => number {
+  const atSignal = new Set([...runtime.nurseries(), ...runtime.children.list()])
+  return () => {
+    let end = start
+    for (const nursery of runtime.nurseries())
+      if (atSignal.has(nursery)) end = Math.max(end, start + (nursery.graceMs ?? 0))
+    for (const child of runtime.children.list())
+      if (atSignal.has(child)) end = Math.max(end, (child.stoppingSince ?? start) + child.stopMs)
+    return end
+  }
+}
+
+/** A thread that kills the process after the last delay that it was sent. A blocked main thread runs no timers. */
+function startWatchdog(): Worker {
+  const worker = new Worker(WATCHDOG, { eval: true, execArgv: [], env: {}, stdout: true, stderr: true })
+  // Node cannot start a thread in a removed working directory. The timer of the main thread still applies.
+  worker.on('error', (error) => areaLog('nursery').debug('the stop watchdog did not start', error))
+  worker.unref()
+  return worker
+}
+
+// The write is asynchronous, so that a full stderr pipe cannot hold up the kill.
+const WATCHDOG = `
+const kill = () => process.kill(process.pid, 'SIGKILL')
+const expire = () => {
+  require('node:fs').write(2, 'greenroom: the event loop is still blocked at the end of the grace period: SIGKILL\\n', kill)
+  setTimeout(kill, 50)
+}
+let timer
+require('node:worker_threads').parentPort.on('message', (ms) => {
+  clearTimeout(timer)
+  timer = setTimeout(expire, ms)
+})
+`

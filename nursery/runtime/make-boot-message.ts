@@ -1,0 +1,44 @@
+import { encode } from '../../rpc/codec/codec.ts'
+import { transferable } from '../../rpc/codec/transferable.ts'
+import type { ActorRuntime } from './actor-runtime.ts'
+import type { BootMessage } from '../process/boot-message.ts'
+
+/** What whoever wants an actor says of it; the rest is what everything below this process has in common. */
+export type BootRequest = Pick<BootMessage, 'name' | 'modules' | 'metadata' | 'logLevel' | 'graceMs' | 'limits'> & {
+  readonly statespace: Record<string, unknown>
+} & Partial<Pick<BootMessage, 'treeKey' | 'stacks' | 'startMethod' | 'warmActors' | 'owner' | 'trace' | 'answer'>>
+
+/** The message that makes a process below this one an actor. */
+export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): BootMessage {
+  const { self, host, root, relay, options: own, discovery } = runtime
+  const { name, modules, statespace, metadata, logLevel, graceMs, limits } = request
+  return {
+    type: 'boot',
+    name,
+    mesh: own.mesh,
+    secrets: own.secrets.valid(),
+    banned: runtime.banned,
+    treeKey: request.treeKey ?? own.treeKey,
+    parent: { ...self, addresses: host.nearby() },
+    owner: request.owner,
+    parentInc: discovery.inc,
+    root,
+    relay,
+    depth: own.depth + 1,
+    graceMs,
+    modules,
+    // Copied, because a thread would be sent all of the encoder's memory.
+    statespace: new Uint8Array(encode(transferable(statespace, 'statespace'))),
+    metadata,
+    logLevel,
+    profile: own.profile,
+    quorum: own.quorum,
+    stacks: request.stacks ?? own.stacks,
+    startMethod: request.startMethod ?? own.startMethod,
+    warmActors: request.warmActors ?? own.warmActors,
+    limits,
+    preload: own.preload ?? [],
+    trace: request.trace,
+    answer: request.answer,
+  }
+}

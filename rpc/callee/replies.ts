@@ -1,0 +1,134 @@
+import { isEcho } from '../../node/scopes/cancellation-errors.ts'
+import { describeError, InvalidArgument } from '../../node/errors/errors.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import { SourceRaised } from '../streams/argument-streams.ts'
+import { isBuiltin } from '../functions/builtins.ts'
+import { encodeFailure, type Fidelity } from '../codec/error-codec.ts'
+import type { FrameStream } from '../wire/frame-stream.ts'
+import type { Acquaintance } from '../wire/tree-auth.ts'
+import { sendFrame, sendResult } from '../wire/lane-frames.ts'
+import { isTooLargeForLane, offerLargeOutcome } from '../streams/large-values.ts'
+import { FAILURE, LARGE_OUTCOME, MAX_PIECE_BYTES, PART_RESULT, RESULT } from '../wire/protocol.ts'
+import type { Stage } from './dispatcher.ts'
+import type { CallOutcome } from '../stats/stats.ts'
+import { isStream } from '../streams/stream-sources.ts'
+import type { Task } from './task.ts'
+import { transferable } from '../codec/transferable.ts'
+
+/** Answers the calls of one peer: each gets exactly one reply, on the lane or, when it is too large for that, beside it. */
+export class Replies {
+  readonly #frames: FrameStream
+  readonly #peer: string
+  readonly #stage: Stage
+  readonly #acquaintance: Acquaintance
+  readonly #tasks: Map<number, Task>
+  readonly #log = areaLog('rpc')
+
+  /** @param tasks those that have no reply yet: one that has to wait with its reply is entered, and each leaves with it */
+  constructor(frames: FrameStream, peer: string, stage: Stage, acquaintance: Acquaintance, tasks: Map<number, Task>) {
+    this.#frames = frames
+    this.#peer = peer
+    this.#stage = stage
+    this.#acquaintance = acquaintance
+    this.#tasks = tasks
+  }
+
+  succeed(task: Task, value: unknown): void {
+    if (this.#frames.full) return this.#whenDrained(task, () => this.succeed(task, value))
+    let ready: unknown
+    try {
+      ready = transferable(value, `the result of ${task.functionId}`)
+      sendResult(this.#frames, task.id, ready, MAX_PIECE_BYTES)
+    } catch (error) {
+      if (isTooLargeForLane(error)) {
+        void this.#succeedBesideLane(task, ready)
+        return
+      }
+      this.fail(task, isStream(value) && !isBuiltin(task.functionId) ? unannounced(task.functionId) : error)
+      return
+    }
+    this.#end(task, 'succeeded')
+  }
+
+  /** Cancelled while it is under way, it fails as cancelled: the caller gets its acknowledgement. */
+  async #succeedBesideLane(task: Task, value: unknown): Promise<void> {
+    this.#tasks.set(task.id, task)
+    try {
+      await this.#offer(task, [RESULT, task.id, value], 'the result')
+    } catch (error) {
+      this.fail(task, error)
+      return
+    }
+    this.#end(task, 'succeeded')
+  }
+
+  fail(task: Task, error: unknown): void {
+    if (this.#frames.full) return this.#whenDrained(task, () => this.fail(task, error))
+    this.#log.debug(`${task.functionId} failed: ${describeError(error)}`)
+    const cancelled = isEcho(error, task.reason)
+    const outcome = cancelled ? 'cancelled' : 'failed'
+    if (cancelled && this.#stage.isSilent(task.reason)) return this.#end(task, outcome, task.reason)
+    const raised = cancelled ? task.reason : error
+    // The caller has the error that its own source raised: it needs no more than its place.
+    const fidelity = SourceRaised.is(raised) ? 'brief' : 'full'
+    try {
+      sendFrame(this.#frames, this.#failure(task.id, raised, fidelity), MAX_PIECE_BYTES)
+    } catch (cause) {
+      void this.#failBesideLane(task, raised, outcome, cause)
+      return
+    }
+    this.#end(task, outcome, raised)
+  }
+
+  #failure(id: number, raised: unknown, fidelity: Fidelity): unknown[] {
+    const { self } = this.#stage
+    const stacks = this.#acquaintance.seesStacks
+    return SourceRaised.is(raised)
+      ? [FAILURE, id, encodeFailure(raised.cause, self, stacks, fidelity), raised.index]
+      : [FAILURE, id, encodeFailure(raised, self, stacks, fidelity)]
+  }
+
+  /** What is too large for that as well still arrives, without what made it so. */
+  async #failBesideLane(task: Task, raised: unknown, outcome: CallOutcome, cause: unknown): Promise<void> {
+    this.#tasks.set(task.id, task)
+    try {
+      if (task.cancelled || !isTooLargeForLane(cause)) throw cause
+      await this.#offer(task, this.#failure(task.id, raised, 'full'), 'the error')
+    } catch {
+      this.#frames.sendControl(this.#failure(task.id, raised, 'brief'))
+    }
+    this.#end(task, outcome, raised)
+  }
+
+  async #offer(task: Task, frame: readonly unknown[], what: string): Promise<void> {
+    await offerLargeOutcome(
+      frame,
+      `${what} of ${task.functionId}`,
+      () => this.#frames.send([LARGE_OUTCOME, task.id]),
+      async () => await this.#stage.arrivals.expect(this.#peer, task.id, PART_RESULT, task),
+      task,
+    )
+  }
+
+  /** Replies wait for a peer that reads slowly, instead of failing; each asks anew, because others wait as well. */
+  #whenDrained(task: Task, reply: () => void): void {
+    this.#tasks.set(task.id, task)
+    const room = this.#frames.drained()
+    if (room === undefined) reply()
+    else void room.then(reply)
+  }
+
+  #end(task: Task, outcome: CallOutcome, raised?: unknown): void {
+    if (task.span !== undefined) task.span.end(outcome, SourceRaised.is(raised) ? raised.cause : raised)
+    task.close()
+    this.#tasks.delete(task.id)
+    this.#stage.ended(task, outcome)
+  }
+}
+
+/** For a stream that its caller could not expect. */
+function unannounced(functionId: string): InvalidArgument {
+  return new InvalidArgument(
+    `${functionId} returns an async iterator but is no async function*: write \`async function*\` and \`yield*\` what it returns`,
+  )
+}

@@ -1,0 +1,253 @@
+import { Cancelled, describeError, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
+import { isTrace, type TraceSpan, tracing } from '../../node/scopes/tracing.ts'
+import { withArguments } from '../streams/argument-streams.ts'
+import { isBuiltin } from '../functions/builtins.ts'
+import { servedSpan } from '../stats/call-span.ts'
+import type { ExposedFunction } from '../functions/exposed.ts'
+import { FrameStream } from '../wire/frame-stream.ts'
+import type { Acquaintance } from '../wire/tree-auth.ts'
+import { LaneFrameReader } from '../wire/lane-frames.ts'
+import type { ReadyRequest } from '../streams/large-values.ts'
+import {
+  CALL,
+  type CallKind,
+  type CallRequest,
+  CANCEL,
+  CANCEL_ACTOR,
+  DESCRIBE,
+  KINSHIP,
+  MAX_WORDS,
+  KINSHIP_BACK,
+  parseRequest,
+  REFUSAL,
+  RESULT,
+  STATS,
+} from '../wire/protocol.ts'
+import { Replies } from './replies.ts'
+import type { Stage } from './dispatcher.ts'
+import { performStreaming } from './streaming-task.ts'
+import { Task, TracedTask } from './task.ts'
+import { TurnShare } from './time-slice.ts'
+import type { CallServed } from '../stats/active-calls.ts'
+import { WaitingLine } from '../queues/fifo.ts'
+import type { PeerTraffic, Wire } from '../wire/wire.ts'
+
+/** Calls of one peer that run here at a time; a peer of this version queues on its own side before that. */
+export const MAX_TASKS_PER_PEER = 8_192
+
+interface WaitingTask {
+  readonly task: Task
+  readonly args: readonly unknown[]
+}
+
+/** The serving side of one peer's lane: one task a request, each of which gets exactly one reply. */
+export class ServedLane {
+  readonly #stage: Stage
+  readonly #peer: string
+  readonly #frames: FrameStream
+  readonly #traffic: PeerTraffic | undefined
+  readonly #acquaintance: Acquaintance
+  readonly #reader = new LaneFrameReader()
+  /** Those that have not ended at once. */
+  readonly #tasks = new Map<number, Task>()
+  /** Those of them that have not begun, because the calls before them took long. */
+  readonly #waiting = new WaitingLine<WaitingTask>()
+  readonly #replies: Replies
+  readonly #share: TurnShare
+
+  /** @param onClose called once; every task that the peer asked for is being cancelled then */
+  constructor(wire: Wire, peer: string, stage: Stage, acquaintance: Acquaintance, onClose: (lane: ServedLane) => void) {
+    this.#stage = stage
+    this.#peer = peer
+    this.#traffic = wire.traffic
+    this.#acquaintance = acquaintance
+    const frames: FrameStream = new FrameStream(wire, {
+      onBytes: (bytes, start, end) => this.#onBytes(bytes, start, end),
+      onFrame: (frame) => this.#onFrame(frame),
+      onBreach: (error) => frames.sendControl([REFUSAL, 0, describeError(error).slice(0, MAX_WORDS)]),
+      onClose: () => {
+        onClose(this)
+        const gone = new Cancelled(peer.slice(-8), 'the caller is gone')
+        for (const task of this.#tasks.values()) task.cancel(gone)
+      },
+    })
+    this.#frames = frames
+    this.#replies = new Replies(frames, peer, stage, acquaintance, this.#tasks)
+    this.#share = new TurnShare(
+      () => stage.now(),
+      stage.latest,
+      () => this.#startWaiting(),
+    )
+  }
+
+  /** Resolves when the peer asks no more: after {@link close}, once it has read the replies. */
+  get ended(): Promise<void> {
+    return this.#frames.ended
+  }
+
+  /** Those of its calls that run here. */
+  *underWay(): Generator<CallServed> {
+    for (const { functionId, began } of this.#tasks.values())
+      if (began !== undefined) yield { functionId, peer: this.#peer, since: began.at }
+  }
+
+  close(): void {
+    this.#frames.close()
+  }
+
+  abort(error: Error): void {
+    this.#frames.abort(error)
+  }
+
+  #onBytes(bytes: Uint8Array, start: number, end: number): boolean {
+    const reader = this.#reader
+    if (!reader.readCall(bytes, start, end)) return false
+    const task = this.#begin(reader.id, reader.functionId, reader.timeoutMs, 'value', reader.trace)
+    this.#perform(task, reader.args)
+    return true
+  }
+
+  #onFrame(frame: unknown): void {
+    const request = parseRequest(frame)
+    switch (request.type) {
+      case CALL: {
+        // what is passed on is counted where it runs
+        const what = request.kind === 'relay' ? `a relay of ${request.functionId}` : request.functionId
+        const task = this.#begin(request.id, what, request.timeoutMs, request.kind, request.trace)
+        if (request.kind !== 'value' || request.streams.length > 0 || request.args === null)
+          void this.#performStreaming(task, request)
+        else this.#perform(task, request.args)
+        return
+      }
+      case CANCEL:
+        this.#tasks.get(request.id)?.cancel(new Cancelled(request.by, request.why))
+        return
+      case CANCEL_ACTOR:
+        this.#frames.send([RESULT, request.id, undefined])
+        this.#stage.cancelActor(new Cancelled(request.by, request.why), this.#peer)
+        return
+      case DESCRIBE:
+        this.#frames.send([RESULT, request.id, this.#stage.describe()])
+        return
+      case STATS:
+        this.#frames.send([RESULT, request.id, this.#stage.stats()])
+        return
+      case KINSHIP:
+        this.#greet(request.proof)
+    }
+  }
+
+  /** A peer that belongs to this actor's tree hears that this actor does so as well. */
+  #greet(proof: unknown): void {
+    const acquaintance = this.#acquaintance
+    if (acquaintance.kin) return
+    acquaintance.hear(proof)
+    if (acquaintance.kin) this.#frames.sendSoon([KINSHIP_BACK, 0, acquaintance.proof])
+  }
+
+  #begin(id: number, functionId: string, timeoutMs: number, kind: CallKind, trace: unknown): Task {
+    if (this.#tasks.has(id)) throw new ProtocolError(`request id ${id} is in use`)
+    if (this.#traffic !== undefined) this.#traffic.calls += 1
+    const { scope } = this.#stage
+    const span = tracing === undefined && trace === undefined ? undefined : this.#spanOf(functionId, kind, trace)
+    const task =
+      span === undefined
+        ? new Task(scope, id, functionId, this.#peer)
+        : new TracedTask(scope, id, functionId, this.#peer, span)
+    if (timeoutMs > 0) task.arm(timeoutMs, this.#stage.self)
+    this.#stage.began(task)
+    return task
+  }
+
+  #spanOf(functionId: string, kind: CallKind, trace: unknown): TraceSpan | undefined {
+    const from = isTrace(trace) ? trace : undefined
+    if (trace !== undefined && from === undefined) this.#stage.malformedTrace()
+    if (tracing === undefined || isBuiltin(functionId)) return undefined
+    return servedSpan(tracing, functionId, kind, this.#stage.self, this.#peer, from)
+  }
+
+  /** Starts a call, or lets it wait for its turn; one above the limit is refused at once. */
+  #perform(task: Task, args: readonly unknown[]): void {
+    if (!this.#share.spent || this.#tasks.size >= MAX_TASKS_PER_PEER) return this.#start(task, args)
+    this.#tasks.set(task.id, task)
+    this.#waiting.push({ task, args })
+  }
+
+  #startWaiting(): void {
+    while (!this.#share.spent) {
+      const next = this.#waiting.shift()
+      if (next === undefined) return
+      this.#tasks.delete(next.task.id)
+      this.#start(next.task, next.args)
+    }
+  }
+
+  #start(task: Task, args: readonly unknown[]): void {
+    this.#share.began(task.span === undefined ? this.#run(task, args) : task.span.run(() => this.#run(task, args)))
+  }
+
+  /**
+   * Whatever happens becomes the reply; that of a function that does not wait leaves with those of its batch. Gives
+   * whether it goes on later.
+   */
+  #run(task: Task, args: readonly unknown[]): boolean {
+    let value: unknown
+    let later: boolean
+    try {
+      this.#assertStartable(task)
+      const { call } = this.#stage.admit(task.functionId, 'value', this.#peer)
+      value = task.run(call, ...args)
+      later = isThenable(value)
+      if (later && !(value instanceof Promise)) value = task.run(async () => await value)
+    } catch (error) {
+      this.#replies.fail(task, error)
+      return false
+    }
+    if (!later) {
+      this.#replies.succeed(task, value)
+      return false
+    }
+    this.#tasks.set(task.id, task)
+    void (value as Promise<unknown>).then(
+      (result) => this.#replies.succeed(task, result),
+      (error: unknown) => this.#replies.fail(task, error),
+    )
+    return true
+  }
+
+  /** A call whose data or arguments have streams of their own. */
+  async #performStreaming(task: Task, request: CallRequest): Promise<void> {
+    try {
+      this.#assertStartable(task)
+      this.#tasks.set(task.id, task)
+      const { arrivals } = this.#stage
+      const perform = async (ready: ReadyRequest): Promise<unknown> => await this.#performReady(task, ready)
+      const run = async (): Promise<unknown> => await withArguments(request, arrivals, this.#peer, task, perform)
+      this.#replies.succeed(task, await (task.span === undefined ? run() : task.span.run(run)))
+    } catch (error) {
+      this.#replies.fail(task, error)
+    }
+  }
+
+  async #performReady(task: Task, request: ReadyRequest): Promise<unknown> {
+    const stage = this.#stage
+    if (request.kind === 'relay')
+      return await stage.relays.perform(this.#peer, request, task, this.#acquaintance.seesStacks)
+    const admit = ({ functionId, kind }: CallRequest): ExposedFunction => stage.admit(functionId, kind, this.#peer)
+    if (request.kind !== 'value') return await performStreaming(request, admit, stage.arrivals, this.#peer, task)
+    const exposed = admit(request)
+    return await task.run(async () => await exposed.call(...request.args))
+  }
+
+  #assertStartable(task: Task): void {
+    task.throwIfCancelled()
+    const load = this.#tasks.size
+    if (load < MAX_TASKS_PER_PEER) return
+    this.#stage.refused()
+    throw new LimitExceeded('MAX_TASKS_PER_PEER', `${load} calls of one caller run in ${this.#stage.self.name}`)
+  }
+}
+
+function isThenable(value: unknown): boolean {
+  return typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function'
+}

@@ -1,0 +1,360 @@
+import type { Connection } from '@libp2p/interface'
+import type { ActorStats } from '../../node/actor/actor-stats.ts'
+import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
+import { ActorDied, type ActorRef, ActorTooSlow, Cancelled, LimitExceeded } from '../../node/errors/errors.ts'
+import type { CallingHost } from '../../node/network/host.ts'
+import { MAX_STREAMS_PER_PEER } from '../../node/network/libp2p-node.ts'
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { beginWait, endWait } from '../../node/scopes/waits.ts'
+import { type PartWire, startCall } from '../streams/argument-pumps.ts'
+import { cancelActor, describeActor, readStats } from './control-requests.ts'
+import {
+  atMost,
+  MAX_CONNECTING,
+  type Outcome,
+  readOutcomes,
+  relayArguments,
+  type RelayedCall,
+} from '../streams/broadcast.ts'
+import { builtinId } from '../functions/builtins.ts'
+import { MAX_CALLS_WAITING } from './call-queue.ts'
+import type { Callee } from '../callee/callee.ts'
+import type { Kinship } from '../wire/tree-auth.ts'
+import type { Lane } from './lane.ts'
+import { ended, Lanes } from './lanes.ts'
+import { Obituaries } from './exit-reports.ts'
+import { openStream } from '../wire/open-stream.ts'
+import { awaitOutcome } from './pending-call.ts'
+import { Places } from '../queues/semaphore.ts'
+import { type FunctionDescription, LANE_PROTOCOL, STREAM_PROTOCOL } from '../wire/protocol.ts'
+import type { Stats } from '../stats/stats.ts'
+import type { Target } from './target.ts'
+import { WiresAhead } from './preopened-wires.ts'
+import type { CallMade } from '../stats/active-calls.ts'
+import type { WireOwners } from '../wire/wire-owners.ts'
+import { libp2pWire, memoryWires, type Wire } from '../wire/wire.ts'
+
+/** Connections that are tried for one new stream, when those before broke while it was being opened. */
+const MAX_OPENING_ATTEMPTS = 3
+/** Milliseconds in which an actor that is asked to end has to accept the lane for that request. */
+const CANCEL_OPENING_MS = 3_000
+/** Actors to which one look measures round trips. */
+export const MAX_PINGED = 64
+
+/** The calling side of this process: one lane to each actor that it calls, dialled at the first call. */
+export class Caller {
+  readonly #host: CallingHost
+  readonly self: ActorRef
+  readonly #callee: Callee
+  readonly #owners: WireOwners
+  readonly #stats: Stats
+  readonly #lanes: Lanes
+  readonly #cancelledHere = new Set<string>()
+  readonly #obituaries = new Obituaries()
+  readonly #ahead: WiresAhead
+  /** Hears that an actor has not acknowledged its cancel; resolves when its end is in other hands. */
+  onUnheardCancel: ((actor: ActorRef, why: string) => Promise<void>) | undefined
+  readonly #connecting = new Places(
+    MAX_CONNECTING,
+    MAX_CALLS_WAITING,
+    () => new LimitExceeded('MAX_CALLS_WAITING', `${MAX_CALLS_WAITING} calls of broadcasts wait to be connected`),
+  )
+
+  /** @param callee this process's own, for an actor that calls itself */
+  constructor(host: CallingHost, self: ActorRef, callee: Callee, kinship: Kinship, owners: WireOwners, stats: Stats) {
+    this.#host = host
+    this.#ahead = new WiresAhead(host, owners)
+    this.self = self
+    this.#callee = callee
+    this.#owners = owners
+    this.#stats = stats
+    this.#lanes = new Lanes({
+      kinship,
+      stats,
+      obituaries: this.#obituaries,
+      openWire: async (target, protocol) => await this.openWire(target, protocol),
+      openPart: async (target, scope) => await this.openPart(target, scope),
+      explainLoss: (id) => host.liveness.explainLoss(id),
+    })
+    const move = (peer: string): void =>
+      void outsideScopes(async () => await Promise.all([this.#ahead.move(peer), this.#lanes.move(peer)]))
+    host.ends.onDirect(move)
+    host.surplus.moveBy([LANE_PROTOCOL], ({ remotePeer }) => move(remotePeer.toString()))
+  }
+
+  /** Calls a function that answers with one value, in a way that takes arguments which stream. */
+  async call(target: Target, functionId: string, args: readonly unknown[], scope: CancelScope): Promise<unknown> {
+    const call = await startCall(args, {
+      self: this.self,
+      scope,
+      start: async (values, streams) => {
+        const lane = await this.laneTo(target, scope)
+        return await lane.start(functionId, values, 'value', scope, streams)
+      },
+      openPart: async () => await this.openPart(target, scope),
+    })
+    return await awaitOutcome(call, scope)
+  }
+
+  /**
+   * Calls a function in several actors below a root, with one message to it.
+   *
+   * @returns the outcomes in the order of the ids
+   */
+  async relay(root: Target, ids: readonly string[], call: RelayedCall): Promise<Outcome[]> {
+    const scope = currentScope()
+    const lane = await this.#laneInTurn(root, scope)
+    const turn = lane.relays.take(scope)
+    if (turn !== undefined) await turn
+    try {
+      // another one may have taken its place meanwhile
+      const request = await (
+        await this.laneTo(root, scope)
+      ).start(call.functionId, relayArguments(ids, call), 'relay', scope)
+      return readOutcomes(await awaitOutcome(request, scope), ids.length)
+    } finally {
+      lane.relays.give()
+    }
+  }
+
+  /** Calls a function in one of several actors, when those that are being connected to have had their turn. */
+  async callInTurn(target: Target, { functionId, args, timeoutMs }: RelayedCall): Promise<unknown> {
+    return await atMost(timeoutMs, async () => {
+      const scope = currentScope()
+      await this.#laneInTurn(target, scope)
+      return await this.call(target, functionId, args, scope)
+    })
+  }
+
+  async #laneInTurn(target: Target, scope: CancelScope): Promise<Lane> {
+    const lane = this.#lanes.get(target.id)
+    if (lane?.live === true) return lane
+    const turn = this.#connecting.take(scope)
+    if (turn !== undefined) await turn
+    try {
+      return await this.laneTo(target, scope)
+    } finally {
+      this.#connecting.give()
+    }
+  }
+
+  /** Asks an actor to end. @throws ActorTooSlow when it does not acknowledge within `ackMs` */
+  async cancelActor(target: Target, ackMs: number, reason?: string): Promise<void> {
+    if (target.comeback?.giveUp() === true) return
+    const scope = currentScope()
+    const why = reason ?? `${this.self.name} cancelled ${target.name}`
+    const late = Promise.withResolvers<never>()
+    const giveUp = async ({ name, id }: ActorRef, ms: number): Promise<void> => {
+      this.#noteCancel(id)
+      await this.onUnheardCancel?.({ name, id }, why)
+      target.comeback?.willEnd(id)
+      late.reject(new ActorTooSlow({ name, id }, ms))
+    }
+    // An actor that spins never accepts the lane, and has to end all the same.
+    const isAway = (): boolean => target.comeback?.pending() !== undefined || !this.#host.hasRoute(target.id)
+    const opening = new LoopTimer(CANCEL_OPENING_MS, () => void giveUp(target, CANCEL_OPENING_MS), isAway)
+    const lane = await Promise.race([this.#openLaneTo(target, scope), late.promise]).finally(() => opening.stop())
+    const { name, id } = target
+    this.#noteCancel(id)
+    const { outcome } = cancelActor(lane, new Cancelled(this.self.name, why))
+    // Whoever has asked may wait no more by then: the actor has to end all the same.
+    const timer = new LoopTimer(ackMs, () => void giveUp({ name, id }, ackMs))
+    const acknowledged = Promise.race([outcome, late.promise]).finally(() => timer.stop())
+    await untilCancelled(scope, acknowledged)
+    target.comeback?.willEnd(id)
+  }
+
+  /** A child is forgotten after its exit. The exit of any other actor is not seen here. */
+  #noteCancel(id: string): void {
+    this.#cancelledHere.add(id)
+    this.#obituaries.unlessExpected(id, () => this.#cancelledHere.delete(id))
+  }
+
+  /** Whether a child of this process was asked to end through a portal of this process. */
+  hasCancelled(id: string): boolean {
+    return this.#cancelledHere.has(id)
+  }
+
+  async describe(target: Target): Promise<FunctionDescription[]> {
+    const scope = currentScope()
+    try {
+      const lane = await this.#openLaneTo(target, scope)
+      return await untilCancelled(scope, describeActor(lane))
+    } catch (error) {
+      noteInterrupted(error, `asking ${target.name} what it serves`)
+      throw error
+    }
+  }
+
+  async stats(target: Target): Promise<ActorStats> {
+    const scope = currentScope()
+    const lane = await this.#openLaneTo(target, scope)
+    return await untilCancelled(scope, readStats(lane))
+  }
+
+  /** Milliseconds of a round trip to each of several actors that there are connections to, of those that answer in time. */
+  async roundTrips(peers: readonly ActorRef[], withinMs: number): Promise<Map<string, number>> {
+    const found = new Map<string, number>()
+    const late = Promise.withResolvers<void>()
+    const timer = new LoopTimer(withinMs, late.resolve)
+    const scope = currentScope()
+    const pings = peers.slice(0, MAX_PINGED).map(async ({ name, id }) => {
+      const lane = await this.laneTo({ name, id, addresses: [] }, scope)
+      const sent = performance.now()
+      const call = await lane.start(builtinId('ping'), [], 'value', scope)
+      void late.promise.then(() => call.cancel(new Cancelled(this.self.name, 'its answer is late')))
+      await call.outcome
+      found.set(id, performance.now() - sent)
+    })
+    await Promise.race([Promise.allSettled(pings), late.promise])
+    timer.stop()
+    late.resolve()
+    return new Map(found)
+  }
+
+  /** Connects if need be. @throws ActorDied when nobody answers there */
+  async reach(target: Target): Promise<void> {
+    await this.laneTo(target, currentScope())
+  }
+
+  /** Gets ready to call what will be an actor: the negotiation of its lane is over by then. */
+  expect(id: string): void {
+    outsideScopes(() => this.#ahead.open(id))
+  }
+
+  /** Lets the supervisor of an actor, who sees its exit, tell the callers here how it died. */
+  explainDeath(id: string, death: Promise<ActorDied | undefined>): void {
+    void death.then(this.#host.liveness.assumeAlive(id))
+    this.#obituaries.expect(id, death, () => this.#cancelledHere.delete(id))
+  }
+
+  /** The calls that have no outcome yet. */
+  underWay(): CallMade[] {
+    return this.#lanes.underWay()
+  }
+
+  close(): void {
+    this.#lanes.close()
+  }
+
+  /**
+   * The lane to an actor, which takes calls at once and is being opened when there was none; nothing when the actor may
+   * be one that is being restarted, so that there is something to wait for first.
+   */
+  laneNow(target: Target): Lane | undefined {
+    const { comeback } = target
+    if (comeback === undefined) return this.#lanes.to(target)
+    const lane = this.#lanes.get(target.id)
+    return lane?.live === true && comeback.pending() === undefined ? lane : undefined
+  }
+
+  /** The lane to an actor, opened if need be. @throws ActorDied when nobody answers there */
+  async laneTo(target: Target, scope: CancelScope): Promise<Lane> {
+    return await this.whenUp(target, scope, async (incarnation) => await this.#laneTo(incarnation, scope))
+  }
+
+  /** Does something with an actor, and with its next incarnation when nothing has run in one that is found to have ended. */
+  async whenUp<T>(target: Target, scope: CancelScope, work: (incarnation: Target) => Promise<T>): Promise<T> {
+    const { comeback } = target
+    if (comeback === undefined) return await work(target)
+    for (;;) {
+      const pending = comeback.pending()
+      if (pending !== undefined) await this.#untilUp(target, scope, pending)
+      const { name, id, addresses } = target
+      try {
+        return await work({ name, id, addresses })
+      } catch (error) {
+        if (!(error instanceof ActorDied) || error.mayHaveRun) throw error
+        if (!(await untilCancelled(scope, comeback.hasEnded(id)))) throw error
+      }
+    }
+  }
+
+  /** A lane for what has no place in the order of calls, and need not wait while they go over to another one. */
+  async #openLaneTo(target: Target, scope: CancelScope): Promise<Lane> {
+    const isUp = target.comeback?.pending() === undefined
+    return (isUp ? this.#lanes.leaving(target.id) : undefined) ?? (await this.laneTo(target, scope))
+  }
+
+  async #untilUp({ name }: Target, scope: CancelScope, pending: Promise<void>): Promise<void> {
+    const wait = beginWait(`waiting for ${name} to be up again`)
+    try {
+      await untilCancelled(scope, pending)
+    } finally {
+      endWait(wait)
+    }
+  }
+
+  async #laneTo(target: Target, scope: CancelScope): Promise<Lane> {
+    if (scope.cancelled) await scope.checkpoint()
+    const lane = this.#lanes.to(target)
+    await untilCancelled(scope, lane.opened)
+    return lane
+  }
+
+  /** A new stream to an actor. @throws ActorDied when nobody answers there */
+  async openWire(target: Target, protocol: string, scope?: CancelScope): Promise<Wire> {
+    if (target.id === this.self.id) return this.#loopback(protocol)
+    const ahead = protocol === LANE_PROTOCOL ? await this.#ahead.take(target.id) : undefined
+    if (ahead !== undefined) return ahead
+    for (let attempt = 1; ; attempt++) {
+      let connection: Connection | undefined
+      try {
+        connection = await this.#host.reach(target.id, target.addresses, scope?.signal)
+        const stream = await openStream(connection, protocol, () => this.#host.liveness.isAlive(target.id), scope)
+        return libp2pWire(stream, this.#owners.of(target.id))
+      } catch (cause) {
+        scope?.throwIfCancelled()
+        // The connection that was chosen was about to end: another one may live, or can be made.
+        if (attempt < MAX_OPENING_ATTEMPTS && connection !== undefined && connection.status !== 'open') continue
+        throw await this.#refusal(target, connection, cause)
+      }
+    }
+  }
+
+  async #refusal(target: Target, connection: Connection | undefined, cause: unknown): Promise<Error> {
+    if (cause instanceof Error && cause.name === 'TooManyOutboundProtocolStreamsError')
+      return new LimitExceeded(
+        'MAX_STREAMS_PER_PEER',
+        `${MAX_STREAMS_PER_PEER} streaming calls to ${target.name} are open: end or leave some of them`,
+      )
+    // An actor that ends listens no more before it is gone: who has ended it is to know that first.
+    await this.#obituaries.of(target.id)
+    const end = this.#obituaries.endOf(target.id)
+    if (end !== undefined) return ended(target, end.death, end.death ?? cause)
+    const how = connection?.status === 'open' ? 'it is connected, but refused the stream' : 'it cannot be reached'
+    const hint = this.#host.liveness.explainLoss(target.id)
+    return new ActorDied(target, `${how}; the call was not sent${hint}`, { cause, mayHaveRun: false, lost: true })
+  }
+
+  /** A new stream for a part of a call that has started. @throws ActorDied when nobody answers there: the call may have run */
+  async openPart(target: Target, scope: CancelScope): Promise<PartWire> {
+    try {
+      return await this.#openPart(target, scope)
+    } catch (error) {
+      if (!(error instanceof ActorDied) || error.mayHaveRun) throw error
+      const how = 'a stream of the call could not be opened; the call may have run'
+      throw new ActorDied(target, how, { cause: error, mayHaveRun: true, lost: error.lost })
+    }
+  }
+
+  async #openPart(target: Target, scope: CancelScope): Promise<PartWire> {
+    const lane = await this.#openLaneTo(target, scope)
+    const turn = lane.openings.take(scope)
+    if (turn !== undefined) await turn
+    try {
+      return { wire: await this.openWire(target, STREAM_PROTOCOL, scope), peer: lane }
+    } finally {
+      lane.openings.give()
+    }
+  }
+
+  /** libp2p does not dial its own node: an actor that calls itself does so through memory. */
+  #loopback(protocol: string): Wire {
+    const [near, far] = memoryWires(this.#stats)
+    if (protocol === LANE_PROTOCOL) this.#callee.acceptLane(far, this.self.id)
+    else this.#callee.acceptStream(far, this.self.id)
+    return near
+  }
+}

@@ -1,0 +1,157 @@
+import { setImmediate } from 'node:timers/promises'
+import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { ActorDied } from '../../node/errors/errors.ts'
+import { builtinId } from '../functions/builtins.ts'
+import type { PartWire } from '../streams/argument-pumps.ts'
+import type { Target } from './target.ts'
+import type { Kinship } from '../wire/tree-auth.ts'
+import { Lane } from './lane.ts'
+import type { Obituaries } from './exit-reports.ts'
+import { LANE_PROTOCOL } from '../wire/protocol.ts'
+import type { Stats } from '../stats/stats.ts'
+import type { CallMade } from '../stats/active-calls.ts'
+import type { Wire } from '../wire/wire.ts'
+
+export interface LanesOptions {
+  readonly kinship: Kinship
+  readonly stats: Stats
+  readonly obituaries: Obituaries
+  /** A new stream to an actor. @throws ActorDied when nobody answers there */
+  readonly openWire: (target: Target, protocol: string) => Promise<Wire>
+  readonly openPart: (target: Target, scope: CancelScope) => Promise<PartWire>
+  readonly explainLoss: (id: string) => string
+}
+
+/** The lanes of this process: one to each actor that it calls, opened at the first call. */
+export class Lanes {
+  readonly #options: LanesOptions
+  readonly #lanes = new Map<string, Lane>()
+  /** Those that another one has taken the place of, until their last call has ended. */
+  readonly #former = new Set<Lane>()
+  #lastId = 0
+  readonly #nextId = (): number => ++this.#lastId
+
+  constructor(options: LanesOptions) {
+    this.#options = options
+  }
+
+  get(id: string): Lane | undefined {
+    return this.#lanes.get(id)
+  }
+
+  /** The one to an actor, which takes calls at once and is being opened when there was none. */
+  to(target: Target): Lane {
+    return this.#lanes.get(target.id) ?? this.#start(target)
+  }
+
+  /** The one that is open while calls go over to another one: for whatever has no place in their order. */
+  leaving(id: string): Lane | undefined {
+    if (this.#lanes.get(id)?.live !== false) return undefined
+    return [...this.#former].findLast((lane) => lane.peer.id === id && lane.live)
+  }
+
+  /** The calls that have no outcome yet. */
+  underWay(): CallMade[] {
+    return [...this.#lanes.values(), ...this.#former].flatMap((lane) => [...lane.underWay()])
+  }
+
+  /**
+   * Lets calls go on over the connection that is now the best one to an actor. Those that were made before keep their lane, and
+   * all have arrived there before the first one that comes over the new lane, so that calls start in the order in which they
+   * were made.
+   */
+  async move(id: string): Promise<void> {
+    const before = this.#lanes.get(id)
+    if (before === undefined) return
+    await before.opened.catch(() => {})
+    if (this.#lanes.get(id) !== before || !before.live) return
+    const target = { ...before.peer, addresses: [] }
+    // without a better way it stays where it is
+    const wire = await this.#options.openWire(target, LANE_PROTOCOL).catch(() => undefined)
+    if (wire === undefined) return
+    if (this.#lanes.get(id) !== before || !before.live) return wire.close()
+    const lane = this.#add(target, before)
+    this.#former.add(before)
+    let broken = false
+    wire.onClose = () => void (broken = true)
+    await hasArrived(before)
+    before.retire()
+    if (broken) await this.#open(lane, target)
+    else lane.open(wire)
+  }
+
+  close(): void {
+    for (const lane of [...this.#lanes.values(), ...this.#former]) lane.close()
+    this.#lanes.clear()
+  }
+
+  #start({ name, id, addresses }: Target): Lane {
+    const target = { name, id, addresses }
+    const lane = this.#add(target)
+    // In no scope: that of its first caller is not the one of others who use the lane.
+    void outsideScopes(async () => await this.#open(lane, target))
+    return lane
+  }
+
+  #add(target: Target, before?: Lane): Lane {
+    const { name, id } = target
+    const { kinship, stats, obituaries, openPart, explainLoss } = this.#options
+    const lane = new Lane({
+      peer: { name, id },
+      before,
+      nextId: this.#nextId,
+      acquaintance: kinship.meet(id),
+      stats,
+      onClose: async () => {
+        this.#forget(lane)
+        return await obituaries.of(id)
+      },
+      openPart: async (scope) => await openPart(target, scope),
+      explainLoss: () => explainLoss(id),
+    })
+    this.#lanes.set(id, lane)
+    return lane
+  }
+
+  async #open(lane: Lane, target: Target): Promise<void> {
+    // The dial of a host that has fallen silent ends at its deadline, long after the actor is known to be gone.
+    this.#options.obituaries.onDeath(target.id, (death) => {
+      if (lane.live) return
+      this.#forget(lane)
+      lane.fail(ended(target, death, death))
+    })
+    try {
+      lane.open(await this.#options.openWire(target, LANE_PROTOCOL))
+    } catch (error) {
+      this.#forget(lane)
+      lane.fail(error as Error)
+    }
+  }
+
+  #forget(lane: Lane): void {
+    this.#former.delete(lane)
+    if (this.#lanes.get(lane.peer.id) === lane) this.#lanes.delete(lane.peer.id)
+  }
+}
+
+/** Resolves when an actor has begun all calls that a lane was given, or never will. */
+async function hasArrived(lane: Lane): Promise<void> {
+  // whoever has just been given it uses it in this turn
+  await setImmediate()
+  // not that of the actor, which may be cancelled: clean-up calls keep their place as well
+  const scope = new CancelScope()
+  try {
+    const last = await lane.start(builtinId('ping'), [], 'value', scope)
+    await last.outcome
+  } catch {
+    // its connection is gone
+  } finally {
+    scope.close()
+  }
+}
+
+/** Why a call to an actor whose end was seen here was not sent. */
+export function ended(target: Target, death: ActorDied | undefined, cause: unknown): ActorDied {
+  const how = death === undefined ? 'it has ended' : `it has ended (${death.message})`
+  return new ActorDied(target, `${how}; the call was not sent`, { cause, mayHaveRun: false })
+}

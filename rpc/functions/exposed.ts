@@ -1,0 +1,191 @@
+import { inspect, types } from 'node:util'
+import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
+import { packagePath } from './package-path.ts'
+import { correctMainFlag } from '../../node/system/node-compat.ts'
+
+// Parameters of a function type are contravariant: only `never[]` or `any[]` accept every function.
+// oxlint-disable-next-line typescript/no-explicit-any
+export type AnyFunction = (...args: any[]) => unknown
+
+/** How a function answers: one value, or a stream of values (`async function*`). */
+export type FunctionKind = 'value' | 'stream'
+
+export interface ExposedFunction {
+  /** `namespace#name`, what travels on the wire. */
+  readonly id: string
+  readonly kind: FunctionKind
+  readonly namespace: string
+  readonly module: ExposedModule
+  readonly call: AnyFunction
+}
+
+/** The same where it was exposed, which is where it is called from by itself. */
+export interface KnownFunction extends ExposedFunction {
+  /** False while it may still turn out to return a stream, which only an `async function*` can give. */
+  givesValues: boolean
+  /** The `import.meta` that it was exposed with: each copy of a module has its own. */
+  readonly meta: ModuleMeta
+}
+
+interface ModuleMeta {
+  readonly url: string
+}
+
+/** What {@link expose} gives: names a module for `startActor({ modules })`. */
+export interface ExposedModule {
+  readonly namespace: string
+  /** URL of the module; an actor on this host imports it from here. */
+  readonly url: string
+}
+
+/** Namespace of what every actor answers to members beside its allow-list. */
+export const BUILTIN_NAMESPACE = 'greenroom'
+/** Characters of `namespace#name`. */
+export const MAX_FUNCTION_ID = 512
+
+const AsyncGeneratorFunction = async function* () {}.constructor
+const byFunction = new WeakMap<AnyFunction, KnownFunction>()
+const byId = new Map<string, ExposedFunction>()
+const byNamespace = new Map<string, { module: ExposedModule; functions: Map<string, KnownFunction> }>()
+
+/**
+ * Makes functions of this module callable by other actors, as `namespace#name`.
+ *
+ * They are callable in the actors that were given the module, and in no others. Callers import the same function and
+ * pass it to `portal.run`: there are no proxies, and its type is the call's type. An `async function*` is a stream; a
+ * function that only returns one is refused when it is called, because its callers cannot tell it from others.
+ *
+ * @param meta the module's own `import.meta`
+ * @param functions the functions by name
+ * @param namespace default: the package's name and the module's path in it, without extension
+ * @throws InvalidArgument when something is no function, another module has the namespace or another function the name
+ * @example
+ * ```ts
+ * export async function hi(): Promise<string> {
+ *   return `Hi my name is ${currentActor().name}`
+ * }
+ * expose(import.meta, { hi }, 'film')
+ * ```
+ */
+export function expose(
+  meta: ModuleMeta,
+  functions: Readonly<Record<string, AnyFunction>>,
+  namespace: string = defaultNamespace(urlOf(meta)),
+): ExposedModule {
+  const url = urlOf(meta)
+  correctMainFlag(meta)
+  if (typeof functions !== 'object' || functions === null)
+    throw new InvalidArgument(`expose takes functions by name, as in { hi }, got ${inspect(functions, { depth: 0 })}`)
+  if (namespace === '' || namespace.includes('#'))
+    throw new InvalidArgument(`namespace '${namespace}' is empty or has a '#' in it`)
+  if (namespace === BUILTIN_NAMESPACE)
+    throw new InvalidArgument(`namespace '${namespace}' is that of what every actor answers: choose another one`)
+  const known = byNamespace.get(namespace)
+  if (known !== undefined && withoutQuery(known.module.url) !== withoutQuery(url))
+    throw new InvalidArgument(
+      `${url} and ${known.module.url} both expose '${namespace}': give one of them a namespace of its own`,
+    )
+  const module = known?.module ?? { namespace, url }
+  const exposed = known?.functions ?? new Map<string, KnownFunction>()
+  for (const [name, call] of Object.entries(functions)) {
+    if (typeof call !== 'function') throw new InvalidArgument(`'${name}' exposed by ${url} is not a function`)
+    if (name === '' || name.includes('#'))
+      throw new InvalidArgument(`'${name}' exposed by ${url} is empty or has a '#' in it`)
+    const id = `${namespace}#${name}`
+    if (id.length > MAX_FUNCTION_ID)
+      throw new InvalidArgument(`'${id.slice(0, 64)}…' has more than ${MAX_FUNCTION_ID} characters`)
+    const former = exposed.get(name)
+    // Another copy of the module, as a test or a reload makes, takes over.
+    if (former !== undefined && former.meta === meta && former.call !== call)
+      throw new InvalidArgument(
+        `${id} is ${nameOf(former.call)} already and cannot be ${nameOf(call)} as well: give one of them another name`,
+      )
+    const kind = isStreamFunction(call) ? 'stream' : 'value'
+    const givesValues = kind === 'value' && types.isAsyncFunction(call)
+    const entry: KnownFunction = { id, kind, namespace, module, call, givesValues, meta }
+    exposed.set(name, entry)
+    byFunction.set(call, entry)
+    byId.set(id, entry)
+  }
+  byNamespace.set(namespace, { module, functions: exposed })
+  return module
+}
+
+/**
+ * @throws NotExposed when nobody exposed the function in this process
+ * @throws InvalidArgument when it is no function
+ */
+export function exposedFunction(call: AnyFunction): KnownFunction {
+  if (typeof call !== 'function')
+    throw new InvalidArgument(`a call takes the function itself, got ${inspect(call, { depth: 0 })}`)
+  const entry = byFunction.get(call)
+  if (entry !== undefined) return entry
+  const { name } = call
+  if (name === '') throw new NotExposed('', 'an anonymous function is not exposed: give it a name and expose it')
+  throw new NotExposed(name, `${name} is not exposed: call expose(import.meta, { ${name} }) in its module`)
+}
+
+/** @throws InvalidArgument when something is not what {@link expose} gives */
+export function checkModules(modules: unknown): void {
+  const isModule = (module: unknown): boolean =>
+    typeof module === 'object' && module !== null && 'namespace' in module && 'url' in module
+  if (!Array.isArray(modules) || !modules.every(isModule))
+    throw new InvalidArgument(
+      `modules is a list of what expose(import.meta, …) gives, got ${inspect(modules, { depth: 1, breakLength: Infinity })}`,
+    )
+}
+
+/** The function that is exposed as `namespace#name`, if a module of this process does so. */
+export function exposedAs(id: string): ExposedFunction | undefined {
+  return byId.get(id)
+}
+
+/** The functions of a namespace by name, if a module of this process exposes it. */
+export function exposedNamespace(namespace: string): ReadonlyMap<string, ExposedFunction> | undefined {
+  return byNamespace.get(namespace)?.functions
+}
+
+/** The namespaces that the module at a URL exposes in this process. */
+export function namespacesAt(url: string): string[] {
+  const wanted = withoutQuery(url)
+  return [...byNamespace]
+    .filter(([, { module }]) => withoutQuery(module.url) === wanted)
+    .map(([namespace]) => namespace)
+}
+
+function nameOf(call: AnyFunction): string {
+  return call.name === '' ? 'an anonymous function' : `the function ${call.name}`
+}
+
+/** A bound function has the prototype of the one that it calls, and no syntax of its own. */
+function isStreamFunction(call: AnyFunction): boolean {
+  return (types.isGeneratorFunction(call) && types.isAsyncFunction(call)) || call instanceof AsyncGeneratorFunction
+}
+
+function withoutQuery(url: string): string {
+  return url.replace(/[?#].*$/, '')
+}
+
+function urlOf(meta: ModuleMeta): string {
+  if (typeof meta?.url === 'string') return meta.url
+  const given = inspect(meta, { depth: 0 })
+  const advice = given === '{}' ? '. A CommonJS build has none: build ES modules (esbuild: --format=esm)' : ''
+  throw new InvalidArgument(`expose takes import.meta first, got ${given}${advice}`)
+}
+
+function defaultNamespace(url: string): string {
+  if (!url.startsWith('file:'))
+    throw new InvalidArgument(`${url} is no file: give expose() a namespace as its third argument`)
+  try {
+    const { name, path } = packagePath(url)
+    if (path.includes('#')) throw new InvalidArgument(`the path ${path} has a '#' in it, which no namespace can have`)
+    return `${name ?? 'main'}/${path.replace(/\.[cm]?[jt]sx?$/, '')}`
+  } catch (cause) {
+    throw new InvalidArgument(`${(cause as Error).message}: give expose() a namespace as its third argument`, { cause })
+  }
+}
+
+/** @throws InvalidArgument when a name for tools is not `namespace#name` */
+export function checkFunctionId(id: string): void {
+  if (!/^[^#]+#[^#]+$/.test(id)) throw new InvalidArgument(`'${id}' names no function: write 'namespace#name'`)
+}

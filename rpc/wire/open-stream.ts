@@ -1,0 +1,60 @@
+import type { Connection, Stream } from '@libp2p/interface'
+import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { LimitExceeded } from '../../node/errors/errors.ts'
+import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
+import { MAX_CALLS_WAITING } from '../caller/call-queue.ts'
+import { MAX_STREAMS_OPENING } from '../caller/lane.ts'
+import { Places } from '../queues/semaphore.ts'
+
+/** Milliseconds in which a peer that is not known to be alive has to accept a stream. libp2p gives the opener as long. */
+export const NEGOTIATION_TIMEOUT_MS = 10_000
+
+const negotiations = new WeakMap<Connection, Places>()
+
+/**
+ * Opens a stream, and waits for a busy peer as long as it is alive.
+ *
+ * A cancelled opening keeps its slot until the peer answers. Otherwise calls that time out would pile up streams at a
+ * busy peer, which would take them for a flood when it reads again.
+ */
+export async function openStream(
+  connection: Connection,
+  protocol: string,
+  isAlive: () => boolean,
+  scope: CancelScope | undefined,
+): Promise<Stream> {
+  if (scope === undefined) return await negotiate(connection, protocol, isAlive)
+  scope.throwIfCancelled()
+  const slots = negotiations.get(connection) ?? new Places(MAX_STREAMS_OPENING, MAX_CALLS_WAITING, tooMany)
+  negotiations.set(connection, slots)
+  const turn = slots.take(scope)
+  if (turn !== undefined) await turn
+  const opening = negotiate(connection, protocol, isAlive)
+  const release = (): void => slots.give()
+  opening.then(release, release)
+  try {
+    return await untilCancelled(scope, opening)
+  } catch (error) {
+    opening.then(async (unused) => await unused.close()).catch(() => {})
+    throw error
+  }
+}
+
+/** Like {@link openStream}, for a long-lived stream that no call can cancel. */
+export async function negotiate(connection: Connection, protocol: string, isAlive: () => boolean): Promise<Stream> {
+  const open = async (signal: AbortSignal): Promise<Stream> => await connection.newStream(protocol, { signal })
+  for (;;) {
+    const start = performance.now()
+    try {
+      return await withLoopTimeout(NEGOTIATION_TIMEOUT_MS, open, { keepWaiting: isAlive })
+    } catch (error) {
+      // The peer's libp2p resets the stream when either side was blocked in the middle of the negotiation.
+      const mayHaveTimedOut = performance.now() - start > NEGOTIATION_TIMEOUT_MS / 2
+      if (!mayHaveTimedOut || connection.status !== 'open' || !isAlive()) throw error
+    }
+  }
+}
+
+function tooMany(): LimitExceeded {
+  return new LimitExceeded('MAX_CALLS_WAITING', `${MAX_CALLS_WAITING} streams to one actor wait to be opened`)
+}

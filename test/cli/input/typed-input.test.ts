@@ -1,0 +1,162 @@
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { PassThrough } from 'node:stream'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest'
+import { chooseMesh } from '../../../cli/mesh/choose-mesh.ts'
+import { contextsFile } from '../../../cli/mesh/contexts.ts'
+import { withoutInvitations } from '../../../cli/input/given-invitation.ts'
+import { readInputLine } from '../../../cli/input/read-input.ts'
+import { readValue } from '../../../cli/output/value.ts'
+import { readWhere } from '../../../cli/input/where.ts'
+import { expose, type JoinedMesh, joinMesh, sleep } from '../../../index.ts'
+import { invitationLine } from '../../../node/input/find-invitation.ts'
+import { makeRuntimeDir } from '../../support/runtime-dir.ts'
+
+const command = fileURLToPath(new URL('../../../cli/index.ts', import.meta.url))
+const utf16 = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le')
+
+afterEach(() => void vi.restoreAllMocks())
+
+describe('JSON arguments', () => {
+  test.each<[string, unknown]>([
+    ['9007199254740991', 9007199254740991],
+    ['10000000000000000', 1e16],
+    ['1152921504606846976', 2n ** 60n],
+    ['{"ids": [-18014398509481985, 18014398509481985.0]}', { ids: [-18014398509481985n, 18014398509481985n] }],
+    ['["18014398509481985", 0.5000000000000000, 1e30]', ['18014398509481985', 0.5, 1e30]],
+    ['\uFEFF7\r', 7],
+  ])('%j keeps its value', (text, value) => {
+    expect(readValue(text, 'it')).toEqual(value)
+  })
+
+  test.each([
+    ['[1, 2,]', /unexpected \] at line 1, column 7.*remove the comma/s],
+    ['{\r\n  "a": True\r\n}', /unexpected T at line 2, column 8/],
+    ['{“a”: 1}', /column 2.*straight double quotes/s],
+    ['{a: 1}', /column 2.*the shell/s],
+    ['"C:\\Users"', /column 5.*backslash/s],
+    ['[1,\u00A02]', /unexpected U\+00A0/],
+    ['{"a": [null, -1.5e3, "\\u00e9"\n', /unexpected end at line 1, column 30/],
+    ['// note\n{}', /no comments/],
+    ['[NaN]', /true, false and null/],
+    ['{} {}', /column 4/],
+    ['nobody', /as in '"nobody"'/],
+    [' ', /it is empty/],
+  ])('the mistake in %j is located', (text, message) => {
+    expect(() => readValue(text, 'it')).toThrow(message)
+  })
+})
+
+test('--where tolerates spaces and quotes, and refuses an unknown status', () => {
+  for (const text of [' tag = a b , status = up\r', 'tag="a b" status==up', "'tag=a b,status=up'"])
+    expect(readWhere(text).flat()).toEqual(['tag', 'a b', 'status', 'up'])
+  expect(readWhere('tag="a,b",tag= name=x').flat()).toEqual(['tag', 'a,b', 'tag', 'name=x'])
+  expect(() => readWhere('status=running')).toThrow("status 'running' is unknown: use one of up, leaving, suspect")
+  expect(() => readWhere('tag != a')).toThrow('is no condition')
+})
+
+describe('an invitation', () => {
+  const line = invitationLine(Buffer.alloc(200, 'bytes'))
+  const wrapped = line.match(/.{1,60}/g)!
+
+  test.each([
+    ['in UTF-16', utf16(`${line}\r\n`)],
+    ['in a JSON document', Buffer.from(JSON.stringify({ mesh: 'a', invitation: line }, null, 2))],
+    ['in a quoted Latin-1 mail', Buffer.from(`Grüße,\r\n> ${wrapped.join('\r\n> ')}\r\n-- \r\nops\r\n`, 'latin1')],
+    ['in quoted-printable', Buffer.from(`${wrapped.join('=\n')}\n`)],
+  ])('is read %s from an input that stays open', async (_, bytes) => {
+    const stdin = new PassThrough()
+    vi.spyOn(process, 'stdin', 'get').mockReturnValue(stdin as never)
+    const read = readInputLine()
+    for (let at = 0; at < bytes.length && !stdin.destroyed; at += 7) {
+      stdin.write(bytes.subarray(at, at + 7))
+      await nextTurn()
+    }
+    expect(await read).toBe(line)
+  })
+
+  test('is hidden from the command line, unlike a host named greenroom', () => {
+    expect(withoutInvitations([`"${line}"`, `--join='${line}'`, 'greenroom:4001'])).toEqual([
+      '-',
+      '--join=-',
+      'greenroom:4001',
+    ])
+  })
+})
+
+test('the contexts file and variables are read as Windows writes them', ({ onTestFinished }) => {
+  using folder = makeRuntimeDir()
+  onTestFinished(() => void vi.unstubAllEnvs())
+  vi.stubEnv('XDG_CONFIG_HOME', `"${folder.path}"\r`)
+  vi.stubEnv('GREENROOM_CONTEXT', 'work ')
+  mkdirSync(dirname(contextsFile()), { recursive: true })
+  writeFileSync(contextsFile(), utf16('{"contexts": {"work": {"mesh": "studio"}}}\r\n'), { mode: 0o600 })
+  expect(chooseMesh({})).toBe('studio')
+  writeFileSync(contextsFile(), '{"contexts": {},\n}')
+  expect(() => chooseMesh({})).toThrow(/contexts\.json.*line 2, column 1/)
+  vi.stubEnv('GREENROOM_MESH', "'stage'\r")
+  expect(chooseMesh({})).toBe('stage')
+})
+
+describe('the command in a mesh', () => {
+  const mirror = expose(
+    import.meta,
+    {
+      écho: (value: unknown) => value,
+      async *once(value: unknown) {
+        yield value
+        await sleep(600_000)
+      },
+    },
+    'mirror',
+  )
+  let runtime: Disposable
+  let mesh: JoinedMesh
+  beforeAll(async () => {
+    runtime = makeRuntimeDir()
+    mesh = await joinMesh({ mesh: 'default', name: 'señal', tags: ['größe'], modules: [mirror] })
+  })
+  afterAll(async () => {
+    await mesh.leave()
+    runtime[Symbol.dispose]()
+  })
+
+  /** Everything that a shell line prints; `args` follows the name of the command. */
+  const printed = async (args: string, input: Buffer | string = ''): Promise<string> =>
+    await new Promise((resolve, reject) => {
+      const words = ['-c', `"$0" "$1" ${args}`, process.execPath, command]
+      const child = execFile('sh', words, { timeout: 20_000 }, (error, stdout, stderr) =>
+        error?.killed === true ? reject(error) : resolve(stdout + stderr),
+      )
+      child.stdin!.end(input)
+    })
+
+  test('call reads UTF-16, refuses Latin-1, and writes text to a pipe unchanged', async () => {
+    const text = 'größe\t\u001B[1m4\r\n'
+    expect(await printed('call señal mirror#écho -', utf16(JSON.stringify(text)).swap16())).toBe(text)
+    expect(await printed('call señal mirror#écho -', Buffer.from('"größe"', 'latin1'))).toContain('not valid UTF-8')
+  })
+
+  test('a 128-bit integer arrives whole, and names match in either normalisation', async () => {
+    const id = 2n ** 127n + 1n
+    expect(await printed(`call señal mirror#écho ${id} --json`.normalize('NFD'))).toBe(`"${id}"\n`)
+    expect(await printed("actors --where 'tag=größe, name=señ*'".normalize('NFD'))).toContain('señal (')
+  })
+
+  test('a quiet command ends when its pipe is closed', async () => {
+    expect(await printed('events -f -n 1 | head -1')).toMatch(/^.+\n$/)
+    expect(await printed('stream señal mirror#once - | head -1', '"a\\tb"')).toBe('a\tb\n')
+  })
+
+  test('a quiet command ends when its socket is closed', async ({ onTestFinished }) => {
+    const child = spawn(process.execPath, [command, 'stream', 'señal', 'mirror#once', '1'])
+    onTestFinished(() => void child.kill())
+    await once(child.stdout, 'data')
+    child.stdout.destroy()
+    expect(await once(child, 'exit')).toEqual([0, null])
+  })
+})

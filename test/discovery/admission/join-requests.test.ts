@@ -1,0 +1,34 @@
+import { randomBytes } from 'node:crypto'
+import { expect, test } from 'vitest'
+import { doorKeyOf } from '../../../discovery/admission/invitation-format.ts'
+import { renew } from '../../../discovery/admission/join-requests.ts'
+import { type Ledger, newLedger } from '../../../discovery/admission/ledger.ts'
+import { encode } from '../../../rpc/codec/codec.ts'
+import { startHost } from '../../../node/network/host.ts'
+import { openIdentity } from '../../../node/network/security/identity.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+
+expectNothingLeft()
+
+const newSecret = (): Uint8Array => new Uint8Array(randomBytes(32))
+
+test('who asks for the newest secret hears whether it was refused, nobody has a later one, the door is shut, or nobody is there', async () => {
+  const [former, newest] = [newSecret(), newSecret()]
+  const refused = async (): Promise<Uint8Array> => encode(['refused', 'it was not known here']).slice()
+  const door = { keys: () => [doorKeyOf(former)], answer: refused }
+  const listen = ['/ip4/127.0.0.1/tcp/0']
+  const root = await startHost({ identity: await openIdentity(), secret: former, listen, door })
+  const identity = await openIdentity()
+  const addrs = root.addresses()
+  const ask = async (ledger: Ledger): Promise<unknown> =>
+    await renew({ peer: root.peerId, addrs, identity, ledger, signal: AbortSignal.timeout(20_000) })
+  const ahead = newLedger('studio', former)
+  const by = { id: identity.peerId, name: 'one' }
+  ahead.rotate(1_000, [], by, identity, Date.now())
+
+  await expect(ask(newLedger('studio', former))).rejects.toMatchObject({ code: 'RENEWAL_REFUSED' })
+  await expect(ask(ahead)).rejects.toMatchObject({ code: 'NO_LATER_SECRET' })
+  await expect(ask(newLedger('studio', newest))).rejects.toMatchObject({ code: 'DOORS_SHUT' })
+  await root.stop()
+  await expect(ask(ahead)).rejects.toMatchObject({ code: 'NOBODY_THERE' })
+})

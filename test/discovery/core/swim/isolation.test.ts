@@ -1,0 +1,181 @@
+import { describe, expect, test } from 'vitest'
+import type { Effect } from '../../../../discovery/core/state/effect.ts'
+import type { DialOutcome } from '../../../../discovery/core/state/input.ts'
+import { coreLimits } from '../../../../discovery/core/registry/limits.ts'
+import { profiles } from '../../../../discovery/records/profile.ts'
+import { CoreHarness, dialled, endFact, known, page, record, recordFact, sent } from '../../support/core-harness.ts'
+
+/** Shows more than is left of the mesh here. */
+const more = { count: 30, sums: [1, 2] } as const
+const all = Array.from({ length: 20 }, (_, index) => `z${index}`)
+
+/** A root that has lost most of its mesh, and what it does when somebody connects who shows more. */
+function meets(peerId: string, lost = all): { core: CoreHarness; effects: Effect[] } {
+  const core = new CoreHarness(record('me'))
+  core.start()
+  core.learn(all.map((root) => recordFact(root)))
+  core.learn(lost.map((root) => endFact(root)))
+  core.give({ type: 'connected', peerId })
+  return { core, effects: core.hear(peerId, { type: 'sync', digest: more, claim: null }) }
+}
+
+function answer(core: CoreHarness, dials: readonly Effect[], outcome: DialOutcome): Effect[] {
+  return dialled(dials).flatMap((peerId) => core.give({ type: 'dialled', peerId, outcome }))
+}
+
+describe('a root that has lost most of its mesh and meets somebody who shows more', () => {
+  test('dials some of the lost before it asks or tells anything', () => {
+    const { core, effects } = meets('z0')
+    expect(dialled(effects)).toHaveLength(2 * coreLimits.lostDials)
+    expect(sent(effects, 'buckets')).toEqual([])
+    const sums = new Uint8Array(128).fill(7)
+    const asked = core.hear('z0', { type: 'buckets', level: 4, position: 0, sums, digest: more, claim: null })
+    expect(sent(asked, 'state').map(({ message }) => message)).toMatchObject([{ facts: [], until: 0 }])
+  })
+
+  test('takes back that they are dead when most of those are there: it was cut off itself', () => {
+    const { core, effects } = meets('z0')
+    const after = answer(core, effects, 'reached')
+    expect(sent(after, 'buckets').map(({ to }) => to)).toEqual(['z0'])
+    core.hear(
+      'z0',
+      page(
+        all.map((root) => recordFact(root)),
+        more,
+      ),
+    )
+    expect(core.state.registry.rootCount).toBe(1 + all.length)
+  })
+
+  test('stands by it when they do not answer, and tells it: the other one has not noticed yet', () => {
+    const { core, effects } = meets('z0')
+    const after = answer(core, effects, 'failed')
+    expect(sent(after, 'buckets').map(({ to }) => to)).toEqual(['z0'])
+    const told = core.hear(
+      'z0',
+      page(
+        all.map((root) => recordFact(root)),
+        more,
+      ),
+    )
+    expect(core.state.registry.rootCount).toBe(1)
+    expect(
+      sent(told, 'state')
+        .flatMap(({ message }) => message.facts)
+        .filter(({ kind }) => kind === 'end'),
+    ).toHaveLength(all.length)
+  })
+
+  test.each([
+    ['alone', []],
+    ['beside another one', ['a']],
+  ])('elects nobody until it knows: %s', (_, left) => {
+    const core = new CoreHarness(record('me'))
+    // bound for a lease by what an earlier process may have promised
+    core.start(false, undefined, true)
+    core.learn([...all, ...left].map((root) => recordFact(root)))
+    core.learn(all.map((root) => endFact(root)))
+    core.pass(profiles.loopback.lease - 100)
+    core.give({ type: 'connected', peerId: 'z0' })
+    const dials = core.hear('z0', { type: 'sync', digest: more, claim: null })
+    core.pass(profiles.loopback.dialTimeout / 2)
+    core.give({ type: 'connected', peerId: 'z1' })
+    expect(core.state.election).toMatchObject({ reign: undefined, candidacy: undefined })
+    answer(core, dials, 'refused')
+    const { election } = core.state
+    const stands = (): boolean => election.reign !== undefined || election.candidacy !== undefined
+    for (let waited = 0; waited < profiles.loopback.lease && !stands(); waited += 10) core.pass(10)
+    expect(stands()).toBe(true)
+  })
+
+  test('takes no stream for a sign of life that there was before they were lost', () => {
+    const core = new CoreHarness(record('me'))
+    core.start()
+    const dead = all.slice(0, 6)
+    for (const root of dead) core.silent.add(root)
+    for (const root of ['b', ...dead]) core.meet(root)
+    core.learn(dead.map((root) => endFact(root)))
+    expect(dialled(core.hear('b', { type: 'sync', digest: more, claim: null }))).toEqual([])
+    const again = core.hear('b', { type: 'sync', digest: more, claim: null })
+    expect(sent(again, 'buckets').map(({ to }) => to)).toEqual(['b'])
+    expect(core.state.counters.returns).toBe(0)
+    for (const peerId of dead) core.give({ type: 'disconnected', peerId })
+    expect(dead.some((root) => dialled(core.pass(3 * profiles.loopback.lostRetry)).includes(root))).toBe(true)
+  })
+
+  test('does not wait for those that it must not dial', () => {
+    const core = new CoreHarness(record('me'))
+    core.start()
+    core.learn(all.map((root) => recordFact(root)))
+    core.give({ type: 'banned', peerIds: all })
+    core.give({ type: 'connected', peerId: 'a' })
+    core.hear('a', { type: 'sync', digest: more, claim: null })
+    const again = core.hear('a', { type: 'sync', digest: more, claim: null })
+    expect(sent(again, 'buckets').map(({ to }) => to)).toEqual(['a'])
+  })
+})
+
+test('a root that has lost less than that asks at once', () => {
+  const { effects } = meets('z0', all.slice(0, 10))
+  expect(sent(effects, 'buckets').map(({ to }) => to)).toEqual(['z0'])
+})
+
+describe('the end of somebody who was never here', () => {
+  test('is not taken from a registry, so that who joins a part that is cut off has nothing to take back', () => {
+    const core = new CoreHarness(record('me'))
+    core.start()
+    core.meet('a')
+    core.hear('a', page([endFact('x')], more))
+    core.hear('a', page([recordFact('x')], more))
+    expect(core.state.registry.get('x')).toBeDefined()
+  })
+
+  test('is not told to whom it never showed: it would not be remembered there, and told again and again', () => {
+    const core = new CoreHarness(record('me'))
+    core.start()
+    core.meet('a')
+    const gone = all.map((child) => recordFact(child, { parent: 'me', root: 'me' }))
+    core.learn(gone)
+    core.learn(all.map((child) => endFact(child)))
+    core.learn([recordFact('here')])
+    core.hear('a', { type: 'sync', digest: more, claim: null })
+    const told = sent(core.hear('a', page([], more)), 'state').flatMap(({ message }) => message.facts)
+    expect(told.filter(({ kind }) => kind === 'end')).toEqual([])
+    expect(told).toContainEqual(recordFact('here'))
+  })
+})
+
+describe('a child', () => {
+  test('whose parent comes late is there all the same, and refutes that it is dead', () => {
+    const core = new CoreHarness(record('me', { parent: 'p', root: 'p' }))
+    core.start()
+    core.pass(profiles.loopback.hiddenTtl + 4 * profiles.loopback.sync)
+    core.meet('p')
+    expect(core.state.registry.get('me')).toBeDefined()
+    core.learn([endFact('me')], 'p', 'stream')
+    expect(core.state.own?.record.rev).toBe(1)
+  })
+
+  test('shows a root again that its parent shows again', () => {
+    const core = new CoreHarness(record('me', { parent: 'p' }))
+    core.start()
+    core.meet('p')
+    core.learn([recordFact('x')], 'p', 'stream')
+    core.learn([endFact('x')], 'p', 'stream')
+    expect(core.state.registry.get('x')).toBeUndefined()
+    core.hear('p', page([recordFact('x')], more))
+    expect(core.state.registry.get('x')).toBeDefined()
+  })
+
+  test('cannot tell its parent that a root is dead', () => {
+    const core = new CoreHarness(record('me'))
+    core.start()
+    core.meet('child', { parent: 'me' })
+    core.learn([recordFact('x')])
+    core.learn([endFact('x')], 'child', 'stream')
+    expect(core.state.registry.kept('x')).toEqual(known('x'))
+    core.learn([recordFact('grandchild', { parent: 'child', root: 'me' })], 'child', 'stream')
+    core.learn([endFact('grandchild')], 'child', 'stream')
+    expect(core.state.registry.get('grandchild')).toBeUndefined()
+  })
+})

@@ -1,0 +1,63 @@
+import { expect, test, vi } from 'vitest'
+import type { Discovery } from '../../../discovery/shell/discovery.ts'
+import { followRootRelay } from '../../../discovery/seeds/root-relay.ts'
+import type { Host } from '../../../node/network/host.ts'
+import { eventually } from '../../support/eventually.ts'
+
+const ROOT = '/ip4/192.168.1.2/tcp/4001/p2p/root'
+const relayed = (relay: string): string => `/ip4/198.51.100.1/tcp/4001/p2p/${relay}/p2p-circuit/p2p/root`
+
+test('an actor whose process waited for its name moves to its root when the relay of before is gone', async () => {
+  const places: string[] = []
+  const host = {
+    peerId: 'actor',
+    addresses: () => places.map((place) => `${place}/p2p-circuit/p2p/actor`),
+    reach: async (peer: string) =>
+      await (peer === 'root' ? Promise.resolve({}) : Promise.reject(new Error('it is gone'))),
+    listenAt: async (address: string) => void places.push(address),
+    ends: { onListening: () => () => {} },
+  } as unknown as Host
+  const registry = new Map([['root', { peerId: 'root', addrs: [ROOT] }]])
+  const discovery = { state: { registry }, onEvent: () => () => {} } as unknown as Discovery
+  const stop = followRootRelay(host, discovery, 'root', '/ip4/198.51.100.1/tcp/4001/p2p/r0')
+  await eventually('it is at the root', () => places.length > 0)
+  expect(places).toEqual([ROOT])
+  stop()
+})
+
+test('an actor has its place where its root is reached: at the relay that the root has now, and at the root when it has none', async () => {
+  const places: string[] = []
+  const host = {
+    peerId: 'actor',
+    addresses: () => places.map((place) => `${place}/p2p-circuit/p2p/actor`),
+    reach: async () => await Promise.resolve({}),
+    listenAt: async (address: string) => void places.push(address),
+    ends: { onListening: () => () => {} },
+  } as unknown as Host
+  const registry = new Map([['root', { peerId: 'root', addrs: [ROOT] }]])
+  const listeners: ((event: object) => void)[] = []
+  const onEvent = vi.fn((listener: (event: object) => void) => {
+    listeners.push(listener)
+    return () => listeners.splice(0)
+  })
+  const discovery = { state: { registry }, onEvent } as unknown as Discovery
+  const tell = (peerId: string, ...addrs: string[]): void =>
+    listeners.forEach((listener) => listener({ type: 'updated', record: { peerId, addrs } }))
+
+  const stop = followRootRelay(host, discovery, 'root', ROOT)
+  expect(places).toEqual([])
+  tell('other', relayed('r0'))
+  tell('root', ROOT, relayed('r1'), relayed('r2'))
+  await eventually('it is at the first relay', () => places.length === 1)
+  tell('root', ROOT, relayed('r2'))
+  await eventually('it is at the other one', () => places.length === 2)
+  tell('root', '/ip4/203.0.113.7/tcp/4001/p2p/root')
+  await eventually('it is at the root', () => places.length === 3)
+  expect(places).toEqual([
+    '/ip4/198.51.100.1/tcp/4001/p2p/r1',
+    '/ip4/198.51.100.1/tcp/4001/p2p/r2',
+    '/ip4/203.0.113.7/tcp/4001/p2p/root',
+  ])
+  stop()
+  expect(listeners).toEqual([])
+})

@@ -1,0 +1,52 @@
+import { randomBytes } from 'node:crypto'
+import { expect, test } from 'vitest'
+import { type Host, startHost } from '../../../../node/network/host.ts'
+import { openIdentity } from '../../../../node/network/security/identity.ts'
+import { MEET_AGAIN_MS } from '../../../../node/network/connections/gossip-peers.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
+
+expectNothingLeft()
+
+const TOPIC = 'news'
+const PORT = '/ip4/127.0.0.1/tcp/0'
+
+/** Hears what others publish. */
+async function listener(secret: Uint8Array): Promise<{ host: Host; heard: Set<string> } & AsyncDisposable> {
+  const host = await startHost({ identity: await openIdentity(), secret, listen: [PORT, PORT] })
+  const heard = new Set<string>()
+  host.gossip!.addEventListener('message', ({ detail }) => void heard.add(Buffer.from(detail.data).toString()))
+  host.gossip!.subscribe(TOPIC)
+  return { host, heard, [Symbol.asyncDispose]: async () => await host.stop() }
+}
+
+test(`gossip goes on over the connection that is left when another one breaks, MEET_AGAIN_MS (${MEET_AGAIN_MS} ms) later`, async () => {
+  const secret = new Uint8Array(randomBytes(32))
+  await using a = await listener(secret)
+  await using b = await listener(secret)
+  const [one = '', other = ''] = b.host.addresses()
+  const first = await a.host.connect(b.host.peerId, [one])
+  const introduce = (): void => {
+    a.host.introduce(b.host.peerId)
+    b.host.introduce(a.host.peerId)
+  }
+  introduce()
+  let said = 0
+  const reaches = async (from: typeof a, to: typeof a): Promise<void> => {
+    await eventually('it is heard', async () => {
+      await from.host.gossip!.publish(TOPIC, Buffer.from(`${from.host.peerId} ${++said}`))
+      return [...to.heard].some((text) => text.startsWith(from.host.peerId))
+    })
+  }
+  await reaches(a, b)
+  await reaches(b, a)
+  // to libp2p an address without a peer id is that of somebody else
+  await a.host.meet(other.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))
+  await eventually('both have two connections', () => [a, b].every(({ host }) => host.connections().length === 2))
+  first.abort(new Error('the cable was cut'))
+  await eventually('both have noticed', () => [a, b].every(({ host }) => host.connections().length === 1))
+  for (const { heard } of [a, b]) heard.clear()
+  await reaches(a, b)
+  await reaches(b, a)
+  expect(a.host.connections()).toHaveLength(1)
+})

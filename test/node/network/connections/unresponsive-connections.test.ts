@@ -1,0 +1,30 @@
+import { randomBytes } from 'node:crypto'
+import { expect, test } from 'vitest'
+import { type Host, startHost } from '../../../../node/network/host.ts'
+import { openIdentity } from '../../../../node/network/security/identity.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
+import { startLossyPath } from '../../fixtures/lossy-path.ts'
+
+expectNothingLeft()
+
+const secret = new Uint8Array(randomBytes(32))
+
+async function startOne(): Promise<Host & AsyncDisposable> {
+  const host = await startHost({ identity: await openIdentity(), secret, listen: ['/ip4/127.0.0.1/tcp/0'] })
+  return Object.assign(host, { [Symbol.asyncDispose]: async () => await host.stop() })
+}
+
+test('a connection over which nothing comes back is aborted, one that answers is kept', async () => {
+  await using a = await startOne()
+  await using b = await startOne()
+  const [, port = ''] = /\/tcp\/(\d+)/.exec(a.addresses()[0] ?? '') ?? []
+  await using path = await startLossyPath(Number(port))
+  const connection = await b.connect(a.peerId, [`/ip4/127.0.0.1/tcp/${path.port}`])
+  await b.abortDeaf(a.peerId, 2_000)
+  expect([connection.status, b.isConnected(a.peerId)]).toEqual(['open', true])
+  path.lose()
+  await b.abortDeaf(a.peerId, 200)
+  await eventually('it is gone', () => !b.isConnected(a.peerId))
+  expect(await b.connect(a.peerId, a.addresses())).not.toBe(connection)
+})

@@ -1,0 +1,70 @@
+import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { multiaddr } from '@multiformats/multiaddr'
+import { beforeEach, expect, test } from 'vitest'
+import { startHost } from '../../../../node/network/host.ts'
+import { openIdentity } from '../../../../node/network/security/identity.ts'
+import { muxerOf, ownIpOf } from '../../../../node/network/libp2p-internals/connection-fields.ts'
+import { outboundStreamsOf } from '../../../../node/network/libp2p-internals/gossip-streams.ts'
+import { clearLeftoverTimers } from '../../../../node/network/libp2p-internals/leftover-timers.ts'
+import { guardOpens } from '../../../../node/network/libp2p-internals/open-guard.ts'
+import { reservationStoreOf } from '../../../../node/network/libp2p-internals/reservation-store.ts'
+import { redirectLogs } from '../../../../node/actor/log.ts'
+import { relayAddress, relayedBy } from '../../../../node/network/nat/relay.ts'
+import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
+
+expectNothingLeft()
+
+let warnings: string[] = []
+beforeEach(() => {
+  warnings = []
+  return redirectLogs((line) => warnings.push(line))
+})
+
+// This comes first, because each field warns only once in a process.
+test('the installed libp2p has every private field that we use', async () => {
+  const secret = randomBytes(32)
+  const root = await startHost({ identity: await openIdentity(), secret, relays: true })
+  const relay = relayAddress(root.addresses())!
+  const child = await startHost({ identity: await openIdentity(), secret, relay })
+  const caller = await startHost({ identity: await openIdentity(), secret })
+  try {
+    expect(ownIpOf(await caller.connect(child.peerId, [relayedBy(relay)]))).toBeUndefined()
+    const direct = await caller.connect(root.peerId, [])
+    expect(ownIpOf(direct)).toBe('127.0.0.1')
+    expect(Object.keys(muxerOf(direct) ?? {})).toContain('incomingStream')
+  } finally {
+    for (const host of [caller, child, root]) await host.stop()
+  }
+  expect(warnings).toEqual([])
+})
+
+const bare = { remoteAddr: multiaddr('/ip4/127.0.0.1/tcp/1') } as never
+const unguardable = guardOpens(
+  () => ({ protocol: 'test', createStreamMuxer: () => bare }),
+  () => {},
+)
+
+test.each<[string, () => unknown]>([
+  ['muxer.incomingStream', () => unguardable().createStreamMuxer(bare)],
+  ['connection.muxer', () => muxerOf(bare)],
+  ['connection.maConn.socket', () => ownIpOf(bare)],
+  ['gossip.streamsOutbound', () => outboundStreamsOf(bare)],
+  ['addressManager._updatePeerStoreAddresses', () => clearLeftoverTimers(bare)],
+  ['transport.reservationStore', () => reservationStoreOf(bare)],
+])('a missing %s warns once', (field, use) => {
+  use()
+  use()
+  expect(warnings).toEqual([expect.stringContaining(`'${field}' is missing`)])
+})
+
+test('exactly the libp2p packages whose internals we use are pinned, and installed once', () => {
+  const read = (file: string): unknown =>
+    JSON.parse(readFileSync(new URL(`../../../../${file}`, import.meta.url), 'utf8'))
+  const { dependencies } = read('package.json') as { dependencies: Record<string, string> }
+  const { packages } = read('package-lock.json') as { packages: object }
+  const pinned = Object.keys(dependencies).filter((name) => name.includes('libp2p') && /^\d/.test(dependencies[name]!))
+  const scoped = ['circuit-relay-v2', 'gossipsub', 'noise', 'tcp', 'utils', 'yamux'].map((name) => `@libp2p/${name}`)
+  expect(pinned).toEqual([...scoped, 'libp2p'])
+  expect(Object.keys(packages).filter((path) => /\/node_modules\/@?libp2p/.test(path))).toEqual([])
+})

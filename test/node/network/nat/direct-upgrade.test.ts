@@ -1,0 +1,38 @@
+import type { Connection, Libp2p } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { multiaddr } from '@multiformats/multiaddr'
+import { expect, test, vi } from 'vitest'
+import type { InnerParts } from '../../../../node/network/connections/dialling.ts'
+import { DirectWays } from '../../../../node/network/nat/direct-upgrade.ts'
+import { openIdentity } from '../../../../node/network/security/identity.ts'
+import { eventually } from '../../../support/eventually.ts'
+
+const [relay, peer] = (await Promise.all([openIdentity(), openIdentity()])).map(({ peerId }) => peerId) as [
+  string,
+  string,
+]
+
+test('whoever came by a relay is dialled at its own addresses first: it may be open to others, though this actor is not', async () => {
+  const open: Connection[] = []
+  const node = Object.assign(new EventTarget(), { getConnections: () => open, handle: async () => {} })
+  const dialled: string[] = []
+  const punched = vi.fn()
+  const connectDirectly = async (to: string): Promise<void> => {
+    expect(punched).not.toHaveBeenCalled()
+    dialled.push(to)
+    open.push({ remoteAddr: multiaddr('/ip4/198.51.100.7/tcp/4001') } as Connection)
+  }
+  const ways = new DirectWays(node as unknown as Libp2p, {} as InnerParts, { connectDirectly })
+  const relayed = {
+    remotePeer: peerIdFromString(peer),
+    remoteAddr: multiaddr(`/ip4/198.51.100.1/tcp/4001/p2p/${relay}/p2p-circuit/p2p/${peer}`),
+    direction: 'inbound',
+    status: 'open',
+    newStream: punched,
+  } as unknown as Connection
+  open.push(relayed)
+  node.dispatchEvent(new CustomEvent('connection:open', { detail: relayed }))
+  await eventually('it is dialled', () => dialled.length > 0)
+  expect(dialled).toEqual([peer])
+  ways.close()
+})

@@ -1,0 +1,78 @@
+import { randomBytes } from 'node:crypto'
+import { EventEmitter } from 'node:events'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Libp2p } from '@libp2p/interface'
+import { afterEach, expect, test, vi } from 'vitest'
+import { BarredPeers } from '../../../../node/network/connections/blocked-peers.ts'
+import { Dialling } from '../../../../node/network/connections/dialling.ts'
+import { type Identity, openIdentity } from '../../../../node/network/security/identity.ts'
+import { startNode } from '../../../../node/network/libp2p-node.ts'
+import { MeshSecrets } from '../../../../node/network/security/mesh-secrets.ts'
+import type { Services } from '../../../../node/network/node-services.ts'
+import { SEEN_MS, SeenPorts, tellSeen } from '../../../../node/network/nat/observed-ports.ts'
+import { SETTLE_MS, SurplusConnections } from '../../../../node/network/connections/duplicate-connections.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
+
+expectNothingLeft()
+afterEach(() => void vi.restoreAllMocks())
+
+const secret = new Uint8Array(randomBytes(32))
+
+interface Node extends AsyncDisposable {
+  readonly node: Libp2p
+  readonly dialling: Dialling
+  readonly ports: SeenPorts
+  readonly address: string
+}
+
+async function start(identity: Identity): Promise<Node> {
+  const barred = new BarredPeers()
+  const listen = ['/ip4/127.0.0.1/tcp/0']
+  const node = await startNode({ identity, secret: new MeshSecrets(secret) }, listen, barred, new EventEmitter(), {})
+  const { parts } = node.services as unknown as Pick<Services, 'parts'>
+  const surplus = new SurplusConnections(node)
+  await tellSeen(node)
+  return {
+    node,
+    dialling: new Dialling(node, barred, parts),
+    ports: new SeenPorts(parts, new AbortController().signal),
+    address: node.getMultiaddrs().join(),
+    [Symbol.asyncDispose]: async () => {
+      surplus.close()
+      await node.stop()
+    },
+  }
+}
+
+test.each(['lower', 'higher'])(
+  'the connection by which a relay sees a port of the %s peer id is there for that alone, and as long as it is used',
+  async (which) => {
+    const [lower, higher] = [await openIdentity(), await openIdentity()].toSorted((a, b) =>
+      a.peerId < b.peerId ? -1 : 1,
+    )
+    await using member = await start(which === 'lower' ? lower! : higher!)
+    await using relay = await start(which === 'lower' ? higher! : lower!)
+    const ends = [
+      { from: member, to: relay },
+      { from: relay, to: member },
+    ]
+    const used = async (): Promise<string[]> =>
+      await Promise.all(
+        ends.map(async ({ from, to }) => (await from.dialling.connect(to.node.peerId.toString(), [])).id),
+      )
+    await relay.dialling.connect(member.node.peerId.toString(), [member.address])
+    await eventually('both are connected', () => member.node.getConnections().length === 1)
+    const before = await used()
+    const timeout = AbortSignal.timeout.bind(AbortSignal)
+    // it is over while the port is still used
+    vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => timeout(ms === SEEN_MS ? SETTLE_MS : ms))
+    await member.ports.use(relay.address, AbortSignal.timeout(10_000), async () => {
+      expect(await used()).toEqual(before)
+      await delay(2 * SETTLE_MS)
+      expect(await used()).toEqual(before)
+      for (const { from } of ends) expect(from.node.getConnections()).toHaveLength(2)
+    })
+    expect(member.node.getConnections().map(({ id }) => id)).toEqual([before[0]])
+  },
+)

@@ -1,0 +1,108 @@
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { afterEach, expect, test, vi } from 'vitest'
+import type { HostOptions } from '../../../../node/network/host-options.ts'
+import { type Host, startHost } from '../../../../node/network/host.ts'
+import { openIdentity } from '../../../../node/network/security/identity.ts'
+import { relayAddress, relayedBy } from '../../../../node/network/nat/relay.ts'
+import { libp2pMetrics } from '../../../../telemetry/libp2p-metrics.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
+import { releasedBuild } from '../../../support/released.ts'
+
+expectNothingLeft()
+afterEach(() => {
+  vi.restoreAllMocks()
+  vi.useRealTimers()
+})
+
+const HOUR_MS = 3_600_000
+const secret = randomBytes(32)
+
+async function host(options: Partial<HostOptions> = {}, start = startHost): Promise<Host & AsyncDisposable> {
+  const started = await start({ identity: await openIdentity(), secret, gossips: false, ...options })
+  return Object.assign(started, { [Symbol.asyncDispose]: async () => await started.stop() })
+}
+
+async function expectRelayed({ peerId }: Host, relay: string): Promise<void> {
+  await using caller = await host()
+  expect((await caller.connect(peerId, [relayedBy(relay)])).status).toBe('open')
+}
+
+test('a reservation ends with its holder', async () => {
+  const metrics = libp2pMetrics()
+  const held = async (): Promise<number> =>
+    Number(/^\w+_server_reservations_total (\d+)/m.exec(await metrics.read())?.[1])
+  await using root = await host({ relays: true, metrics: metrics.component })
+  const relay = relayAddress(root.addresses())!
+  await using staying = await host({ relay })
+  await using ending = await host({ relay })
+  expect(await held()).toBe(2)
+  await ending.stop()
+  await eventually('one is left', async () => (await held()) === 1)
+  await expectRelayed(staying, relay)
+})
+
+test.each([0, 2])("a reservation that was renewed %i times outlasts libp2p's two hours", async (renewals) => {
+  const timeout = AbortSignal.timeout.bind(AbortSignal)
+  const expiries: AbortController[] = []
+  vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => {
+    if (ms !== 2 * HOUR_MS) return timeout(ms)
+    expiries.push(new AbortController())
+    return expiries.at(-1)!.signal
+  })
+  await using root = await host({ relays: true })
+  const relay = relayAddress(root.addresses())!
+  await using child = await host({ relay })
+  for (let n = 0; n < renewals; n++) await child.listenAt(relay)
+  expect(expiries).not.toEqual([])
+  for (const expiry of expiries) expiry.abort()
+  await expectRelayed(child, relay)
+})
+
+test.each([-3, 3])('a relay whose clock is off by %i hours is asked to renew after an hour', async (hours) => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+  // The relay reads Date.now() and its client new Date().
+  vi.spyOn(Date, 'now').mockImplementation(() => new Date().getTime() + hours * HOUR_MS)
+  await using root = await host({ relays: true })
+  const relay = relayAddress(root.addresses())!
+  await using child = await host()
+  await child.listenAt(relay)
+  const newStream = vi.spyOn(await child.connect(root.peerId, []), 'newStream')
+  vi.advanceTimersByTime(1.1 * HOUR_MS)
+  await eventually('it renews', () => newStream.mock.calls.some(([protocol]) => String(protocol).endsWith('/hop')))
+  await expectRelayed(child, relay)
+})
+
+test('a relay that has failed once is used when it works', async () => {
+  const identity = await openIdentity()
+  await using child = await host()
+  await using before = await host({ identity })
+  await expect(child.listenAt(relayAddress(before.addresses())!)).rejects.toThrow('could not negotiate')
+  await Promise.all([once(await child.connect(before.peerId, []), 'close'), before.stop()])
+  await using after = await host({ identity, relays: true })
+  const relay = relayAddress(after.addresses())!
+  await child.listenAt(relay)
+  await expectRelayed(child, relay)
+})
+
+test('a reservation can be taken over the unix socket that a child has to its root', async () => {
+  await using root = await host({ relays: true })
+  await using child = await host()
+  await child.connect(root.peerId, root.addresses())
+  const relay = relayAddress(root.addresses())!
+  await child.listenAt(relay)
+  await expectRelayed(child, relay)
+})
+
+test.each(['relay', 'holder'])(
+  'a reservation works when its %s is the first release',
+  async (old) => {
+    const released = (await import(`${await releasedBuild()}/node/host.ts`)) as { startHost: typeof startHost }
+    await using root = await host({ relays: true }, old === 'relay' ? released.startHost : startHost)
+    const relay = relayAddress(root.addresses())!
+    await using child = await host({ relay }, old === 'holder' ? released.startHost : startHost)
+    await expectRelayed(child, relay)
+  },
+  300_000,
+)

@@ -1,0 +1,119 @@
+import { randomBytes } from 'node:crypto'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { describe, expect, test } from 'vitest'
+import { type Host, startHost } from '../../../../node/network/host.ts'
+import { openIdentity } from '../../../../node/network/security/identity.ts'
+import { isRelayed, leadsOutside, relayAddress, relayedBy } from '../../../../node/network/nat/relay.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
+import { within } from '../../../support/within.ts'
+
+expectNothingLeft()
+
+const PROTOCOL = '/greenroom-test/relay'
+const secret = new Uint8Array(randomBytes(32))
+
+async function host(
+  options: { relays?: boolean; relay?: string; listen?: string[]; gossips?: boolean } = {},
+): Promise<Host & AsyncDisposable> {
+  const started = await startHost({ identity: await openIdentity(), secret, ...options })
+  return Object.assign(started, { [Symbol.asyncDispose]: async () => await started.stop() })
+}
+
+describe('a root that relays', () => {
+  test('passes on whole connections, without the limits for strangers, and both ends know each other', async () => {
+    await using root = await host({ relays: true })
+    const relay = relayAddress(root.addresses())!
+    // only there, as if its own port were closed; actors below a root do not gossip
+    await using child = await host({ relay, listen: [], gossips: false })
+    await using caller = await host()
+    const received = Promise.withResolvers<{ bytes: number; peer: string }>()
+    await child.handle(PROTOCOL, (stream, peer) => {
+      let bytes = 0
+      stream.addEventListener('message', ({ data }) => void (bytes += data.byteLength))
+      stream.addEventListener('remoteCloseWrite', () => received.resolve({ bytes, peer }))
+    })
+    const connection = await caller.connect(child.peerId, [relayedBy(relay)])
+    expect(connection.remotePeer.toString()).toBe(child.peerId)
+    expect(isRelayed(connection.remoteAddr.toString())).toBe(true)
+    const stream = await connection.newStream(PROTOCOL)
+    // a stranger's connection would end after 128 KiB
+    const pieces = 64
+    for (let i = 0; i < pieces; i++) if (!stream.send(new Uint8Array(64 * 1024))) await within('room', stream.onDrain())
+    await stream.close()
+    expect(await within('all of it', received.promise)).toEqual({ bytes: pieces * 64 * 1024, peer: caller.peerId })
+  })
+
+  test('does not keep the bytes that it has passed on', async () => {
+    setFlagsFromString('--expose-gc')
+    const collect = runInNewContext('gc') as () => void
+    const held = (): number => {
+      collect()
+      collect()
+      return process.memoryUsage().arrayBuffers
+    }
+    await using root = await host({ relays: true })
+    const relay = relayAddress(root.addresses())!
+    await using child = await host({ relay, listen: [], gossips: false })
+    await using caller = await host()
+    let received = 0
+    await child.handle(PROTOCOL, (inbound) =>
+      inbound.addEventListener('message', ({ data }) => void (received += data.byteLength)),
+    )
+    const stream = await (await caller.connect(child.peerId, [relayedBy(relay)])).newStream(PROTOCOL)
+    const before = held()
+    for (let sent = 1; sent <= 20; sent++) {
+      stream.send(new Uint8Array(1e6))
+      await eventually('it has arrived', () => received === sent * 1e6)
+    }
+    expect(held() - before).toBeLessThan(received / 4)
+  })
+
+  test('is no way to whoever does not listen there', async () => {
+    await using root = await host({ relays: true })
+    await using child = await host()
+    await using caller = await host()
+    await expect(caller.connect(child.peerId, [relayedBy(relayAddress(root.addresses())!)])).rejects.toThrow(/./)
+    expect(caller.isConnected(child.peerId)).toBe(false)
+  })
+
+  test('is a way for those as well whom it is connected to by another relay alone', async () => {
+    await using root = await host({ relays: true })
+    await using other = await host({ relays: true })
+    await using child = await host({ relay: relayAddress(root.addresses())!, listen: [], gossips: false })
+    await using caller = await host({ relay: relayAddress(other.addresses())!, listen: [] })
+    await root.connect(caller.peerId, [relayedBy(relayAddress(other.addresses())!)])
+    await eventually('both know', () => caller.isConnected(root.peerId))
+    const connection = await caller.connect(child.peerId, [relayedBy(relayAddress(root.addresses())!)])
+    expect(connection.remotePeer.toString()).toBe(child.peerId)
+  })
+
+  test('a host that does not relay is no way either, and says so at once', async () => {
+    await using root = await host()
+    const relay = relayAddress(root.addresses())!
+    await using child = await host({ relay })
+    await expect(child.listenAt(relay)).rejects.toThrow(/no reservation at relay .*could not negotiate/)
+  })
+})
+
+test.each([
+  ['/ip4/192.0.2.7/tcp/1', true],
+  ['/dns4/example.org/tcp/1', true],
+  ['/ip6/2001:db8::1/tcp/1', true],
+  ['/ip4/127.0.0.1/tcp/1', false],
+  ['/ip6/::1/tcp/1', false],
+  ['/ip6/fe80::1/tcp/1', false],
+  ['/ip4/169.254.1.1/tcp/1', false],
+  ['/unix/x', false],
+  ['/ip4/127.0.0.1/tcp/1/p2p/12D3/p2p-circuit', false],
+])('whether %s leads outside of this host: %s', (address, outside) => {
+  expect(leadsOutside(address)).toBe(outside)
+})
+
+test('an actor reaches its relay on the shortest way: the loopback interface if it listens there', () => {
+  const [unix, lan, loopback] = ['/unix/x/p2p/a', '/ip4/192.0.2.7/tcp/1/p2p/a', '/ip4/127.0.0.1/tcp/1/p2p/a']
+  expect(relayAddress([unix, lan, loopback])).toBe(loopback)
+  expect(relayAddress([unix, lan])).toBe(lan)
+  expect(relayAddress([unix])).toBeUndefined()
+})

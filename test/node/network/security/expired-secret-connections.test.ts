@@ -1,0 +1,115 @@
+import { randomBytes } from 'node:crypto'
+import { expect, onTestFinished, test } from 'vitest'
+import type { Host } from '../../../../node/network/host.ts'
+import { redirectLogs, setLogLevel } from '../../../../node/actor/log.ts'
+import { MeshSecrets, type TimedSecret } from '../../../../node/network/security/mesh-secrets.ts'
+import { KNOWS_PROTOCOL } from '../../../../node/network/security/expired-secret-connections.ts'
+import { startMemoryHost } from '../../../../testing/memory-host.ts'
+import { deadline } from '../../../support/headroom.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
+
+expectNothingLeft()
+
+const former = new Uint8Array(randomBytes(32))
+const newest = new Uint8Array(randomBytes(32))
+
+class Peer implements AsyncDisposable {
+  readonly secrets: MeshSecrets
+  readonly id: string
+  readonly host: Host
+
+  private constructor(secrets: MeshSecrets, id: string, host: Host) {
+    this.secrets = secrets
+    this.id = id
+    this.host = host
+  }
+
+  static async start(secrets: Uint8Array | readonly TimedSecret[] = former): Promise<Peer> {
+    const known = new MeshSecrets(secrets)
+    const { identity, host } = await startMemoryHost(known)
+    return new Peer(known, identity.peerId, host)
+  }
+
+  async meet(other: Peer): Promise<void> {
+    await this.host.connect(other.id, other.host.addresses(), AbortSignal.timeout(deadline(5_000)))
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.host.stop()
+  }
+}
+
+const changed = (until: number): TimedSecret[] => [
+  { secret: newest, until: undefined },
+  { secret: former, until },
+]
+
+test('a connection ends with the secret that it was made with, unless its peer was a member before or shows a valid one', async () => {
+  await using ada = await Peer.start()
+  await using member = await Peer.start()
+  await using unseen = await Peer.start()
+  await using stranger = await Peer.start()
+  await using late = await Peer.start()
+  ada.host.former.follow((peer) => peer === member.id || peer === late.id)
+  for (const peer of [member, unseen, stranger]) await peer.meet(ada)
+  const until = Date.now() + deadline(1_000)
+  ada.secrets.set(changed(until))
+  unseen.secrets.set(changed(until))
+  // as a member that came since, as far as its record goes
+  await late.meet(ada)
+  expect(ada.secrets.hasNewest(unseen.id)).toBe(false)
+
+  await eventually('the others are cut off', () => !ada.host.isConnected(stranger.id) && !ada.host.isConnected(late.id))
+  expect(Date.now()).toBeGreaterThanOrEqual(until)
+  await eventually('it has shown it', () => ada.secrets.hasNewest(unseen.id))
+  // it has answered nothing: it may be busy
+  expect([member, unseen].map(({ id }) => ada.host.isConnected(id))).toEqual([true, true])
+  await expect(stranger.meet(ada)).rejects.toThrow(/./)
+})
+
+test('a host that starts while a former secret is valid cuts off who has come by that one alone, and says why', async () => {
+  const lines: string[] = []
+  const restore = redirectLogs((line) => void lines.push(line))
+  setLogLevel('info')
+  onTestFinished(() => {
+    setLogLevel('warn')
+    restore()
+  })
+  const until = Date.now() + deadline(1_500)
+  await using young = await Peer.start(changed(until))
+  await using stranger = await Peer.start()
+  await stranger.meet(young)
+  await eventually('it is cut off', () => !young.host.isConnected(stranger.id))
+  expect(Date.now()).toBeGreaterThanOrEqual(until)
+  expect(lines.join()).toMatch(/is cut off: UnsupportedProtocolError/)
+})
+
+test('what a member shows is of no use to whoever passes it on', async () => {
+  await using ada = await Peer.start()
+  await using honest = await Peer.start()
+  await using stranger = await Peer.start()
+  // who has known it for long, and does not cut it off meanwhile
+  honest.host.former.follow((peer) => peer === stranger.id)
+  await stranger.meet(ada)
+  await stranger.meet(honest)
+  const until = Date.now() + deadline(1_000)
+  for (const { secrets } of [ada, honest]) secrets.set(changed(until))
+  let passedOn = 0
+  // the stranger asks the honest one whatever it is asked, and gives that answer
+  await stranger.host.handle(KNOWS_PROTOCOL, (stream) => {
+    stream.addEventListener('message', ({ data }) => {
+      void (async () => {
+        const connection = await stranger.host.connect(honest.id, [])
+        const other = await connection.newStream(KNOWS_PROTOCOL)
+        other.addEventListener('message', (answer) => {
+          passedOn++
+          stream.send(answer.data)
+        })
+        other.send(data)
+      })()
+    })
+  })
+  await eventually('it is cut off', () => !ada.host.isConnected(stranger.id))
+  expect(passedOn).toBeGreaterThan(0)
+})

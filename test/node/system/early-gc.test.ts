@@ -1,0 +1,68 @@
+import { constants, PerformanceObserver } from 'node:perf_hooks'
+import { getHeapSpaceStatistics } from 'node:v8'
+import { beforeEach, expect, test } from 'vitest'
+import { ownProcess } from '../../../node/system/process-tuning.ts'
+import {
+  BYTES_PER_COLLECTION,
+  BYTES_PER_PAUSE,
+  emptyYoung,
+  noteBuffer,
+  notePause,
+} from '../../../node/system/early-gc.ts'
+import { eventually } from '../../support/eventually.ts'
+
+beforeEach(ownProcess)
+
+/** Collections by kind, from now on. */
+function watchCollections(): { readonly minor: number; readonly major: number; stop(): void } {
+  const counts = { minor: 0, major: 0 }
+  const observer = new PerformanceObserver((list) => {
+    for (const entry of list.getEntries()) {
+      const { kind } = (entry as unknown as { detail: { kind: number } }).detail
+      if (kind === constants.NODE_PERFORMANCE_GC_MINOR) counts.minor += 1
+      if (kind === constants.NODE_PERFORMANCE_GC_MAJOR) counts.major += 1
+    }
+  })
+  observer.observe({ entryTypes: ['gc'] })
+  return Object.assign(counts, { stop: () => observer.disconnect() })
+}
+
+test.each([
+  ['for every BYTES_PER_COLLECTION of them', BYTES_PER_COLLECTION, () => {}],
+  ['for every BYTES_PER_PAUSE of them where there are pauses', BYTES_PER_PAUSE, notePause],
+])('buffers that are done with are collected %s, without a collection of the whole heap', async (_, every, pause) => {
+  const piece = 64 * 1024
+  const rounds = 200
+  const watch = watchCollections()
+  const before = process.memoryUsage().arrayBuffers
+  let most = 0
+  for (let bytes = 0; bytes < rounds * every; bytes += piece) {
+    noteBuffer(piece)
+    pause()
+    new Uint8Array(piece).fill(1)
+    if (bytes % every === 0) most = Math.max(most, process.memoryUsage().arrayBuffers - before)
+  }
+  await eventually('the collections are counted', () => watch.minor >= rounds - 1)
+  watch.stop()
+  expect(watch.minor).toBeLessThan(1.5 * rounds)
+  // One may have been due before.
+  expect(watch.major).toBeLessThanOrEqual(1)
+  expect(most).toBeLessThan(4 * every)
+})
+
+test('an emptied young generation holds nothing, not even what is still in use', () => {
+  const young = (): number =>
+    getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space')!.space_used_size
+  emptyYoung()
+  const before = young()
+  const inUse = Array.from({ length: 2_000 }, (_, index) => ({ index, text: [index] }))
+  expect(young()).toBeGreaterThan(before + 100_000)
+  emptyYoung()
+  expect(young()).toBeLessThan(before + 50_000)
+  expect(inUse).toHaveLength(2_000)
+})
+
+test('a program sees no collector that it did not ask for', () => {
+  noteBuffer(BYTES_PER_COLLECTION)
+  expect(globalThis).not.toHaveProperty('gc')
+})

@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest'
+import { eventually } from '../../support/eventually.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { startProgram } from '../../support/program.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+
+useRuntimeDir()
+expectNothingLeft()
+
+const program = new URL('../fixtures/crossing-program.ts', import.meta.url)
+const ROOTS = 6
+
+test('of roots that start at the same moment, and dial each other, each pair ends with one connection and never parts', async () => {
+  const names = Array.from({ length: ROOTS }, (_, index) => `root ${index}`)
+  const roots = await Promise.all(
+    names.map((name) => startProgram(program, { args: ['crossing', name, String(ROOTS - 1)] })),
+  )
+  const crossed = await Promise.all(roots.map((root) => root.waitForLine('crossed', 20_000)))
+  const dials = crossed.map((line) => Number(line.replace('crossed ', '')))
+  expect(dials.reduce((sum, count) => sum + count)).toBeGreaterThanOrEqual((ROOTS * (ROOTS - 1)) / 2)
+  const one = `${ROOTS - 1} peers, ${ROOTS - 1} connections`
+  await eventually('each pair has one connection', () => roots.every(({ stdout }) => stdout.at(-1) === one), 20_000)
+  expect(roots.flatMap(({ stdout }) => stdout.filter((line) => line.startsWith('lost')))).toEqual([])
+  for (const root of roots) root.kill('SIGTERM')
+  for (const root of roots) expect(await root.waitForExit()).toEqual({ code: 143, signal: null })
+})

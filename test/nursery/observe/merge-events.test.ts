@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest'
+import { type News, storyOf } from '../../../nursery/observe/merge-events.ts'
+
+/** What a root remembers, as words and when it learnt of them. */
+function newsOf(name: string, told: Readonly<Record<string, number>>): News {
+  const items = Object.entries(told).map(([type, at]) => ({ discovery: { type, at } }) as unknown as News['items'][0])
+  return { from: { name, id: name, addresses: [] }, items }
+}
+
+function told(...news: News[]): string[] {
+  return [...storyOf(news)].map(([item, { name }]) =>
+    'discovery' in item ? `${name}: ${item.discovery.type} ${item.discovery.at}` : '',
+  )
+}
+
+test('what was in a mesh is told by its oldest root, and by the next one since that came when the oldest was called dead', () => {
+  const late = newsOf('late', { up: 10, joined: 20, arbiter: 90, accused: 91 })
+  const well = newsOf('well', { joined: 30, down: 50, arbiter: 51 })
+  const young = newsOf('young', { joined: 60 })
+  expect(told(well, young)).toEqual(['well: joined 30', 'well: down 50', 'well: arbiter 51'])
+  expect(told(late, well, young)).toEqual([
+    'late: up 10',
+    'late: joined 20',
+    'well: joined 30',
+    'well: down 50',
+    'well: arbiter 51',
+  ])
+  expect(told(late)).toEqual(['late: up 10', 'late: joined 20', 'late: arbiter 90', 'late: accused 91'])
+  expect(told()).toEqual([])
+})

@@ -1,0 +1,30 @@
+import { fileURLToPath } from 'node:url'
+import { expect, test } from 'vitest'
+import { hostPeerOf } from '../../../index.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { startProgram } from '../../support/program.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+
+useRuntimeDir()
+expectNothingLeft()
+
+const command = fileURLToPath(new URL('../../../cli/index.ts', import.meta.url))
+
+test('of several that start at the same moment one is the peer of this host, and the others say so', async () => {
+  const programs = await Promise.all(
+    ['one', 'two', 'three'].map(
+      async (name) => await startProgram(command, { args: ['up', '--mesh', 'studio', '--port', '0', '--name', name] }),
+    ),
+  )
+  const said = await Promise.all(programs.map(async (one) => await one.waitForLine(/is up in|is the peer of/, 20_000)))
+  const up = programs.filter((_, i) => said[i]!.includes('is up in'))
+  expect(up).toHaveLength(1)
+  const [peer] = up
+  expect((await hostPeerOf('studio')).pid).toBe(peer!.pid)
+  for (const other of programs.filter((one) => one !== peer)) expect((await other.waitForExit()).code).toBe(1)
+  // those that were refused have not taken its mark away
+  expect((await hostPeerOf('studio')).pid).toBe(peer!.pid)
+  peer!.kill('SIGTERM')
+  expect((await peer!.waitForExit()).code).toBe(143)
+  expect((await hostPeerOf('studio')).pid).toBeUndefined()
+})

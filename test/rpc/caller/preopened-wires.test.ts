@@ -1,0 +1,43 @@
+import { expect, test } from 'vitest'
+import { eventually } from '../../support/eventually.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { type InProcessActor, meshInProcess } from '../../support/mesh-in-process.ts'
+import { ledger, note } from '../fixtures/ledger.ts'
+
+expectNothingLeft()
+
+/** Streams between two actors, as the first one sees them. */
+function streamsBetween(a: InProcessActor, b: InProcessActor): number {
+  return a.host.connections().reduce((sum, { peer, streams }) => sum + (peer === b.id ? streams : 0), 0)
+}
+
+test('a lane that was opened ahead, or is being opened, is that of the first call: there is no second one', async () => {
+  await using mesh = await meshInProcess([ledger], 3)
+  const [a, b, c] = mesh.actors as [InProcessActor, InProcessActor, InProcessActor]
+  for (const other of [b, c]) await a.host.connect(other.id, other.target.addresses)
+  a.rpc.expect(b.id)
+  a.rpc.expect(b.id)
+  expect(await a.portalTo(b).run(note, 1)).toBe(1)
+  a.rpc.expect(c.id)
+  await eventually('it is open', () => streamsBetween(a, c) > 0)
+  expect(await a.portalTo(c).run(note, 2)).toBe(2)
+  await eventually('one is left', () => streamsBetween(a, b) === 1 && streamsBetween(a, c) === 1)
+})
+
+test('who cannot be reached ahead is called as any other', async () => {
+  await using mesh = await meshInProcess([ledger])
+  const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
+  a.rpc.expect(b.id)
+  expect(await a.portalTo(b).run(note, 1)).toBe(1)
+})
+
+test('a lane that was opened ahead and ended by its peer is opened anew', async () => {
+  await using mesh = await meshInProcess([ledger])
+  const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
+  const connection = await a.host.connect(b.id, b.target.addresses)
+  a.rpc.expect(b.id)
+  await eventually('it is open', () => streamsBetween(a, b) > 0)
+  connection.abort(new Error('the cable was cut'))
+  await eventually('it is gone', () => streamsBetween(a, b) === 0)
+  expect(await a.portalTo(b).run(note, 1)).toBe(1)
+})
