@@ -22,7 +22,7 @@ const OF_TELEMETRY = [/^@opentelemetry\//, '@libp2p/prometheus-metrics', 'prom-c
 /** What reaches, or finds, other hosts in networks that let nobody in. */
 const OF_NETWORKS = ['@libp2p/circuit-relay-v2', '@achingbrain/nat-port-mapper', 'multicast-dns']
 /** Modules that import those packages. In the library's chunk they would make every actor load them. */
-const USES_NETWORKS = /[\\/]node[\\/](port-mapper|libp2p-internals[\\/]circuit-relay)\.[jt]s$/
+const USES_NETWORKS = /[\\/](port-mapper|libp2p-internals[\\/]circuit-relay)\.[jt]s$/
 
 /** What `greenroom watch` draws with: many files, which nobody else loads. */
 const OF_WATCH = [/^react(\/|$)/, 'ink']

@@ -76,7 +76,7 @@ test('any value comes back from a call as it was sent', async () => {
 test('any values come back from a stream as they were sent', async () => {
   await withChild(async (portal) => {
     const property = fc.asyncProperty(fc.array(value), async (sent) => {
-      deepStrictEqual(await Array.fromAsync(await portal.run(echoEach, echoEach(ReadableStream.from(sent)))), sent)
+      deepStrictEqual(await Array.fromAsync(portal.run(echoEach, echoEach(ReadableStream.from(sent)))), sent)
     })
     await fc.assert(property, { seed: SEED, numRuns: 150 })
   })

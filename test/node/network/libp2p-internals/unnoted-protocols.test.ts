@@ -3,8 +3,8 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import { expect, test } from 'vitest'
-import { leaveUnnoted } from '../../node/network/libp2p-internals/unnoted-protocols.ts'
-import { eventually } from '../support/eventually.ts'
+import { leaveUnnoted } from '../../../../node/network/libp2p-internals/unnoted-protocols.ts'
+import { eventually } from '../../../support/eventually.ts'
 
 const start = async (): Promise<Libp2p> =>
   await createLibp2p({

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import * as greenroom from '../../index.ts'
-import { openTestMesh } from '../../testing/index.ts'
-import { expectNothingLeft } from '../support/expect-nothing-left.ts'
-import { failureOf } from '../support/failure-of.ts'
-import { film, hi } from '../testing/fixtures/film.ts'
+import * as greenroom from '../../../index.ts'
+import { openTestMesh } from '../../../testing/index.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { failureOf } from '../../support/failure-of.ts'
+import { film, hi } from '../../testing/fixtures/film.ts'
 
 expectNothingLeft()
 
