@@ -1,5 +1,5 @@
 // Four processes: an aggregator starts two streamers and passes each value on once, as it arrives.
-// What a portal streams is a plain async iterable, so `pipe` composes it with ordinary generators.
+// A remote stream is a plain async iterable, so `pipe` composes it with ordinary generators.
 import assert from 'node:assert/strict'
 import { pipe } from 'it-pipe'
 import { type Context, expose, openNursery, run } from '../index.ts'
@@ -9,7 +9,7 @@ export async function* streamData(count: number): AsyncGenerator<number> {
   for (let value = 0; value < count; value++) yield value
 }
 
-/** Runs in the aggregator; its streamers are its own children and end with its nursery. */
+/** Runs in the aggregator. The streamers are its children and end with its nursery. */
 export async function aggregate(ctx: Context<number>, count: number): Promise<void> {
   const seen = new Set<number>()
   const up = ctx.stream()

@@ -1,5 +1,5 @@
-// An endless stream from another process, cut after one second (or as many milliseconds as given):
-// the cancel reaches the generator over there, and its actor ends.
+// Reads an endless stream from another process and cancels it after one second (or the given milliseconds).
+// The cancellation stops the remote generator and ends its actor.
 import assert from 'node:assert/strict'
 import { expose, moveOnAfter, openNursery, run, sleep } from '../index.ts'
 

@@ -1,4 +1,4 @@
-// Whom a call is for: caches that are selected by what they say of themselves, and a word to all of them at once.
+// Selects cache actors by tag and group, and broadcasts one call to all of them.
 import { broadcast, currentActor, expose, findActors, members, openNursery, run, waitForActor } from '../index.ts'
 
 const pages = new Map([
@@ -27,7 +27,7 @@ if (import.meta.main) {
       await first?.run(forget, '/home')
       await first?.run(drain)
 
-      // one message to each host, however many of them it has
+      // A broadcast sends one message to each root, however many caches run below it.
       for (const { actor, ...outcome } of await broadcast({ group: 'caches', timeout: 5_000 }, forget, '/home'))
         console.log(
           `${actor.name}: ${outcome.status === 'fulfilled' ? `keeps ${outcome.value} page` : 'had forgotten it'}`,

@@ -1,6 +1,6 @@
-// A chat: everybody who runs this is in one group, on one machine or on many, and hears what the others type.
-//   node examples/chat.ts donny                                      and, in another terminal, with another name
-//   node examples/chat.ts donny --listen /ip4/0.0.0.0/tcp/4001      on several machines
+// A chat: each instance joins one group and broadcasts the lines that you type.
+//   node examples/chat.ts donny                                    run again with another name
+//   node examples/chat.ts donny --listen /ip4/0.0.0.0/tcp/4001     on several machines
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
 import { broadcast, currentActor, currentSignal, expose, openNursery, run, watchMembers } from '../index.ts'

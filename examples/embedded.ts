@@ -1,4 +1,4 @@
-// A plain script that is an actor for a while: its signals, its exit and whatever else it does stay its own.
+// Embeds an actor in a plain script. The script keeps control of its signals and its exit.
 //   node examples/embedded.ts
 import { expose, joinMesh, openNursery } from '../index.ts'
 

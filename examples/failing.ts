@@ -1,4 +1,4 @@
-// One cancels all: an actor fails, its three siblings are cancelled, and the error arrives where it can be dealt with.
+// One actor fails: the nursery cancels its three siblings and throws the error to the caller.
 import assert, { AssertionError } from 'node:assert/strict'
 import { expose, openNursery, RemoteActorError, run } from '../index.ts'
 

@@ -1,4 +1,4 @@
-// One remote stream, several local consumers: each gets every item, and who is too slow is told what it has lost.
+// Shares one remote stream among local consumers. A slow consumer gets a Lagged error that counts its missed items.
 import { expose, fanOut, Lagged, openNursery, run, sleep, type Subscription } from '../index.ts'
 
 export async function* frames(count: number): AsyncGenerator<number> {

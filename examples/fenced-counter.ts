@@ -1,5 +1,5 @@
-// Three writers want one counter. The arbiter grants it to one at a time, and the counter refuses whoever is out of date:
-// also a writer that was stopped for so long that it does not know yet.
+// Three writers compete for one counter. The arbiter grants the claim to one at a time. The counter rejects stale
+// fencing tokens, so a writer that lost its claim while paused cannot write.
 import {
   claim,
   type Claim,
@@ -17,7 +17,7 @@ import {
 let value = 0
 let highest: FencingToken | undefined
 
-/** The counter keeps the highest token that it has seen: this much any store has to do. */
+/** Remembers the highest token seen and rejects lower ones. Any fenced store must do this. */
 export function add(token: FencingToken): number {
   if (highest !== undefined && compareFencingTokens(token, highest) < 0)
     throw new Error('refused, a later writer was here')

@@ -1,4 +1,4 @@
-// Who is there: the arbiter that the mesh elected, and an actor looked up by its name.
+// Looks up the mesh's elected arbiter, and an actor by name.
 import { currentActor, expose, findActor, getArbiter, openNursery, run } from '../index.ts'
 
 export function whereAreYou(): string {

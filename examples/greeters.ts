@@ -1,4 +1,4 @@
-// A service behind one name on two hosts: one of them is lost, and its clients go on with the other.
+// A service with one name on two hosts. When one host is lost, clients fail over to the other.
 //   node examples/greeters.ts rex --listen /ip4/0.0.0.0/tcp/4001     on one host, and as odeon on another
 //   node examples/greeters.ts client                                 anywhere in the mesh
 import { parseArgs } from 'node:util'
@@ -9,7 +9,7 @@ export function greet(guest: string): string {
 }
 const greeting = expose(import.meta, { greet })
 
-/** Asks one after the other in turn; who does not answer is passed over, also before the mesh knows of its end. */
+/** Calls the greeters round-robin. Skips one that does not answer, even before the mesh declares it dead. */
 async function ask(turn: number): Promise<string> {
   for (let attempt = turn; ; attempt++) {
     const greeters = findActors('greeter')

@@ -1,8 +1,8 @@
-// A job queue without a leader of its own: the mesh's arbiter hands out the work, and the next one goes on when it is lost.
-//   node examples/job-queue.ts worker --listen /ip4/0.0.0.0/tcp/4001     on each host; without --listen, on one machine
+// A job queue whose dispatcher (the desk) runs on the mesh's arbiter and moves when a new arbiter is elected.
+//   node examples/job-queue.ts worker --listen /ip4/0.0.0.0/tcp/4001     on each host; omit --listen on one machine
 //   node examples/job-queue.ts customer --jobs 40                        anywhere in the mesh
-// The desk keeps nothing that could be lost: a customer asks again until its ledger has the job. So every job is done at least
-// once, and counts once: the ledger takes the first result of each, and none that a desk of the past has ordered.
+// The customer resubmits each job until it has a result, so every job runs at least once. It counts only once: the
+// customer's ledger keeps the first result, and rejects results ordered by a replaced desk.
 import { parseArgs } from 'node:util'
 import {
   ActorDied,
@@ -27,7 +27,7 @@ interface Job {
   readonly customer: string
 }
 
-/** The desk, wherever the arbiter is: gives each job to a worker that is free, and to another one when that dies. */
+/** The desk assigns each job to a free worker, and to another if that worker dies. */
 const busy = new Set<string>()
 let line: Promise<unknown> = Promise.resolve()
 
@@ -59,7 +59,7 @@ async function freeWorker(): Promise<Portal> {
 }
 const desk = expose(import.meta, { perform }, 'desk')
 
-/** Every program is ready to have the desk: whichever is the arbiter has it. */
+/** Every program calls this, but only the current arbiter runs the desk. */
 async function keepDesk(): Promise<void> {
   await runOnArbiter(async ({ term, token }) => {
     await openNursery(async (nursery) => {
@@ -69,14 +69,14 @@ async function keepDesk(): Promise<void> {
   })
 }
 
-/** A worker: what it does takes a while, and its effect is an entry in the customer's ledger. */
+/** Runs in a worker: does the job and writes the result to the customer's ledger. */
 export async function work({ id, customer }: Job, token: FencingToken): Promise<void> {
   await sleep(100)
   await (await waitForActor(customer)).run(enter, token, id, id ** 2)
 }
 const worker = expose(import.meta, { work }, 'worker')
 
-/** The customer's ledger: like any resource, it refuses who has been replaced. */
+/** The customer's results, by job. `enter` rejects duplicates and stale fencing tokens. */
 const ledger = new Map<number, number>()
 const desks: FencingToken[] = []
 let refused = 0
@@ -99,12 +99,12 @@ async function order(job: Job): Promise<void> {
     try {
       await (await waitForActor('desk')).run(perform, job)
     } catch (error) {
-      // it may have been done, or not: the next desk is asked as well
+      // The job may or may not have run, so submit it to the next desk too.
       if (!isLost(error)) throw error
     }
 }
 
-/** It died, or was told to end with whoever started it. */
+/** Whether the callee died, or was cancelled with its parent. */
 function isLost(error: unknown): boolean {
   return error instanceof ActorDied || (error instanceof RemoteActorError && error.cause instanceof Cancelled)
 }

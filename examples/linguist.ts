@@ -1,4 +1,4 @@
-// One function in one other process: the block ends when the actor's main task has.
+// Runs one function in another process. The nursery ends when the function has returned.
 import { expose, openNursery, run } from '../index.ts'
 
 export function cellarDoor(): string {

@@ -1,4 +1,4 @@
-// See what the heck is going on: log lines from here and from the child, down to the trace of the library itself.
+// Prints log lines from a parent and its child at the 'trace' level, which includes greenroom's own lines.
 import { currentActor, expose, getConsoleLog, openNursery, run } from '../index.ts'
 
 export function whisper(): void {

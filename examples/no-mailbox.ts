@@ -1,9 +1,9 @@
-// An actor has no mailbox: its calls run interleaved, one after another only where it says so. Who shares work out counts calls.
+// An actor has no mailbox: its calls interleave unless it queues them. To balance load, limit the calls in flight.
 import { expose, openNursery, type Portal, run, sleep } from '../index.ts'
 
 let visits = 0
 
-/** Others run while this one waits. */
+/** Has a race: other calls run during the sleep. */
 export async function visit(): Promise<number> {
   const before = visits
   await sleep(50)
@@ -12,7 +12,7 @@ export async function visit(): Promise<number> {
 
 let last: Promise<unknown> = Promise.resolve()
 
-/** The same in turn: each call waits for the one before it. */
+/** Avoids the race: each call waits for the previous one. */
 export function visitInTurn(): Promise<number> {
   const mine = last.then(visit)
   last = mine.catch(() => {})
@@ -24,7 +24,7 @@ export async function work(ms: number): Promise<void> {
 }
 const museum = expose(import.meta, { visit, visitInTurn, work })
 
-/** Has two jobs under way in a worker until none is left: who is slow gets fewer. */
+/** Keeps two jobs in flight on a worker until none is left, so a slow worker gets fewer. */
 async function share(worker: Portal, jobs: Iterable<number>): Promise<void> {
   const keepBusy = async (): Promise<void> => {
     for (const ms of jobs) await worker.run(work, ms)
@@ -40,7 +40,7 @@ if (import.meta.main) {
       console.log('interleaved:', ...(await Promise.all([1, 2, 3].map(() => donny.run(visit)))))
       console.log('in turn:', ...(await Promise.all([1, 2, 3].map(() => donny.run(visitInTurn)))))
 
-      // nobody waits for this call but the nursery, which hears of its error
+      // A background call: the nursery waits for it and receives any error.
       nursery.start(() => gretchen.run(visit))
 
       const jobs = Array.from({ length: 20 }, () => 20).values()

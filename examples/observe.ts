@@ -1,4 +1,4 @@
-// A mesh from above: who is there, what happens with its causes, what is logged, and an end by hand.
+// Observes a mesh: lists its members, reads logs, kills an actor and follows the resulting events.
 import { currentActor, expose, observeMesh, openNursery, run } from '../index.ts'
 
 export function warn(text: string): void {
@@ -14,7 +14,7 @@ if (import.meta.main) {
           const first = await nursery.startActor('worker', { modules: [worker], logLevel: 'warn' })
           await first.run(warn, 'the paint is wet')
 
-          // from an actor; a program that is none says which mesh, as in observeMesh({ mesh: 'demo' })
+          // Outside an actor, name the mesh: observeMesh({ mesh: 'demo' }).
           await using mesh = await observeMesh()
           for (const { name, status } of await mesh.members()) console.log(`${name} is ${status}`)
           for await (const line of mesh.logs({ actors: ['worker'] }))

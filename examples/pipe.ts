@@ -1,9 +1,9 @@
-// Streams in both directions: what goes in is a plain async iterable, and so is what comes out.
-// `pipe` puts a remote step between two local ones, and backpressure reaches through all three.
+// Streams in both directions: the argument and the result are both plain async iterables.
+// `pipe` puts a remote step between two local ones, with backpressure through all three.
 import { pipe } from 'it-pipe'
 import { expose, openNursery, run } from '../index.ts'
 
-/** Runs in the actor; `lines` are those of the caller, one at a time. */
+/** Runs in the actor. `lines` streams from the caller. */
 export async function* upper(lines: AsyncIterable<string>): AsyncGenerator<string> {
   for await (const line of lines) yield line.toUpperCase()
 }

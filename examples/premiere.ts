@@ -1,5 +1,5 @@
-// The whole house in one evening: programs find each other by a name, actors meet and talk, values stream, the arbiter
-// is killed and replaced, an actor fails, and nothing is left behind.
+// A guided demo: programs join a mesh by name, actors call each other, values stream, the arbiter is killed and
+// replaced, an actor fails, and no process is left behind.
 //   npm start
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -23,18 +23,18 @@ import { arbiterAfter, hire } from './premiere/house.ts'
 import { Program } from './premiere/program.ts'
 import { Screen, seconds } from './premiere/screen.ts'
 
-/** Milliseconds that one scene may take before the show is off. */
+/** Timeout for one scene. */
 const SCENE_MS = 12_000
 const HOUSES = ['rex', 'odeon', 'lyric']
 
 const screen = new Screen()
 const programs: Program[] = []
-/** Processes that were started on the way; none of them may be there at the end. */
+/** Started processes. All must have exited by the end. */
 const pids: number[] = []
 const company = new Company([...HOUSES, 'narrator'])
 const summary: Act[] = []
 
-/** What a scene has shown, and how long the point of it took. */
+/** A scene's summary, and the duration of its main step. */
 interface Act {
   readonly ms: number
   readonly what: string
@@ -176,7 +176,7 @@ async function failTogether(): Promise<Act> {
   throw new Error('frank did not fail')
 }
 
-/** Every scene has an end, and a line in the summary. */
+/** Plays a scene with a timeout and adds it to the summary. */
 async function scene(number: number, title: string, play: () => Promise<Act>): Promise<void> {
   company.forgetGone()
   screen.show(company.members())
@@ -222,7 +222,7 @@ function isRunning(pid: number): boolean {
 }
 
 if (import.meta.main) {
-  // What programs of one name leave for each other is of no use after this evening.
+  // The mesh is used only once, so keep its files in a temporary directory.
   const directory = mkdtempSync(join(tmpdir(), 'premiere-'))
   process.env['XDG_RUNTIME_DIR'] = directory
   process.env['XDG_STATE_HOME'] = directory
@@ -234,7 +234,7 @@ if (import.meta.main) {
     await cancelScope(async (scope) => {
       for (const [signal, code] of Object.entries(exitCodes))
         process.on(signal, () => {
-          // Under npm one Ctrl-C arrives twice: from the terminal, and passed on.
+          // Under npm one Ctrl-C arrives twice: from the terminal, and forwarded by npm.
           if (scope.cancelled && performance.now() - cutAt > 300) process.exit(code)
           if (scope.cancelled) return
           cutAt = performance.now()
@@ -244,7 +244,7 @@ if (import.meta.main) {
       await premiere()
     })
   } catch (error) {
-    // A terminal sends Ctrl-C to every program in it: what ends because of that is no failure.
+    // A terminal sends Ctrl-C to the child programs too. Ignore the errors that this causes.
     if (process.exitCode === undefined) throw error
   }
   if (process.exitCode !== undefined) screen.title('\nCut!')

@@ -1,4 +1,4 @@
-// A first scene: the actors donny and gretchen, each a process, find each other by name and say hello.
+// Two actors, each in its own process, find each other by name and say hello.
 import { currentActor, expose, openNursery, run, waitForActor } from '../index.ts'
 
 export async function hi(): Promise<string> {

@@ -1,7 +1,7 @@
-// A web service that embeds an actor: any number of instances stand behind one name, on one machine or on many.
-//   node examples/service.ts my-mesh 8080     and, in another terminal, with another port
+// A web service that embeds an actor. Any number of instances share one name, on one machine or many.
+//   node examples/service.ts my-mesh 8080                                    run again with another port
 //   node examples/service.ts my-mesh 8080 --listen /ip4/0.0.0.0/tcp/4001     on several machines
-// Fastify owns the process: greenroom handles no signal here, and leaves when the service closes.
+// The service owns the process: greenroom handles no signals, and leaves the mesh when Fastify closes.
 import { parseArgs } from 'node:util'
 import fastify from 'fastify'
 import { currentActor, expose, failAfter, findActors, getArbiter, joinMesh } from '../index.ts'
@@ -13,7 +13,7 @@ export function countVisits(): number {
 }
 const counter = expose(import.meta, { countVisits })
 
-/** What every instance has counted; one that dies meanwhile counts no more. */
+/** Returns each instance's count, skipping instances that die during the call. */
 async function allVisits(): Promise<number[]> {
   const counts = await failAfter(1_000, async () =>
     Promise.allSettled(findActors('web').map(async (instance) => await instance.run(countVisits))),
@@ -32,7 +32,7 @@ if (import.meta.main) {
   const service = fastify()
   const joined = await joinMesh({ mesh, name: 'web', modules: [counter], ...lan })
   service.addHook('onClose', async () => await joined.leave())
-  // 'greenroom cancel web' ends the actor alone, and the service goes with it
+  // 'greenroom cancel web' ends only the actor, so close the service too.
   void joined.left.then(async () => await service.close())
 
   service.get('/', () => ({ visits: ++visits, at: currentActor().id }))

@@ -1,6 +1,6 @@
-// Programs that share nothing but the name of a mesh find each other, whoever started them:
+// Separately started programs find each other by the name of their mesh:
 //   node examples/standalone.ts my-mesh host     in one terminal
-//   node examples/standalone.ts my-mesh          in another; without a host it starts one itself
+//   node examples/standalone.ts my-mesh          in another; starts a host if none is running
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { currentActor, expose, failAfter, findActor, run, sleep, waitForActor } from '../index.ts'

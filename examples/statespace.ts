@@ -1,4 +1,4 @@
-// What an actor starts with: the statespace is copied into it once, changes stay there.
+// The statespace is an actor's initial state. The actor gets a copy, so its parent does not see changes.
 import assert from 'node:assert/strict'
 import { currentActor, expose, openNursery, run } from '../index.ts'
 

@@ -1,4 +1,4 @@
-// A supervisor: the worker dies of every third job and is started again; its portal leads to whoever works now.
+// A supervisor restarts a worker that dies on every third job. The same portal reaches the restarted worker.
 import { ActorDied, expose, openNursery, run } from '../index.ts'
 
 let done = 0

@@ -1,7 +1,7 @@
-// A daemon: frank serves calls until somebody cancels him; the block would wait for him for ever.
+// A daemon actor serves calls until it is cancelled. Without the cancel, the nursery would wait for ever.
 import { expose, openNursery, run } from '../index.ts'
 
-/** A question asked in a dark theatre, in a tangent (errr, I mean different) process. */
+/** Runs in frank's process. */
 export function movieTheatreQuestion(): string {
   return 'have you ever seen a portal?'
 }

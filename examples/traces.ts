@@ -1,10 +1,10 @@
-// One call through three actors as one trace: each actor records its own spans, and the program puts them together.
+// Traces one call through three actors. Each actor records its own spans, and the root collects them.
 import { context, trace } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { InMemorySpanExporter, type ReadableSpan, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import { expose, type Nursery, openNursery, type Portal, run, waitForActor } from '../index.ts'
 
-// At the top of a module that every actor is given, so each one has an SDK. A service exports its spans instead.
+// Every actor imports this module, so each gets an SDK. A real service would export its spans to a collector.
 const exporter = new InMemorySpanExporter()
 context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
 trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }))
@@ -60,7 +60,7 @@ function print(spans: readonly Recorded[], parent?: string, indent = ''): void {
   }
 }
 
-/** One turn: the actors are started and called within one span, so all of it is one trace. */
+/** Starts and calls the actors. It runs inside one span, so everything belongs to one trace. */
 async function evening(nursery: Nursery): Promise<Portal<never>[]> {
   const actors: Portal<never>[] = []
   for (const name of ['box office', 'bank', 'vault'])

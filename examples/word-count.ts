@@ -1,7 +1,7 @@
-// A word count over actors on many hosts: whoever is free takes the next lines, and what all have counted is added up.
-//   node examples/word-count.ts host --listen /ip4/0.0.0.0/tcp/4001     on each host; without --listen, on one machine
+// Counts words with actors on several hosts. Each free actor takes the next lines, and the root adds up the counts.
+//   node examples/word-count.ts host --listen /ip4/0.0.0.0/tcp/4001     on each host; omit --listen on one machine
 //   node examples/word-count.ts LICENSE --hosts 3                       anywhere in the mesh
-// A host is a program that starts actors for others: `greenroom up --allow-spawn` is one as well.
+// A host is a program that starts actors for other members, as `greenroom up --allow-spawn` does.
 import { readFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
 import { expose, failAfter, members, openNursery, type Portal, run, sleep } from '../index.ts'
@@ -22,12 +22,12 @@ async function count(file: string, hosts: readonly Portal[]): Promise<void> {
   const parts = inParts((await readFile(file, 'utf8')).split('\n'), 4)
   const shares = hosts.map(() => 0)
   const total = new Map<string, number>()
-  // the counters belong to this block, wherever they run
+  // The counters belong to this nursery, whichever host they run on.
   await openNursery(async (nursery) => {
     const start = async ({ id }: Portal) => nursery.startActor('counter', { modules: [counting], on: { id } })
     const counters = await Promise.all(hosts.map(start))
     const work = counters.map(async (counter, i) => {
-      // all of them take from the same parts
+      // All counters share one iterator, so each part is counted once.
       for (const part of parts) {
         for (const [word, times] of await counter.run(countWords, part)) total.set(word, (total.get(word) ?? 0) + times)
         shares[i]! += 1
@@ -49,7 +49,7 @@ function sum(numbers: readonly number[]): number {
   return numbers.reduce((a, b) => a + b, 0)
 }
 
-/** All who start actors for others are in this group. */
+/** Waits for enough hosts. Every root with `allowSpawn` is in the group 'greenroom:hosts'. */
 async function enough(hosts: number): Promise<Portal[]> {
   while (members('greenroom:hosts').length < hosts) await sleep(50)
   return members('greenroom:hosts')

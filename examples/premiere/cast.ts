@@ -1,11 +1,11 @@
-// What the actors of the premiere can be asked to do.
+// The functions that the demo's actors expose.
 import { currentActor, expose, failAfter, sleep, waitForActor } from '../../index.ts'
 
 function hi(): string {
   return `Hi my name is ${currentActor().name}`
 }
 
-/** Finds another actor by its name, wherever it is, and gives what it says. */
+/** Finds another actor by name and returns its greeting. */
 export async function sayHello(other: string): Promise<string> {
   const portal = await failAfter(5_000, () => waitForActor(other))
   return await portal.run(hi)

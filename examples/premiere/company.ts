@@ -1,6 +1,6 @@
 import type { ActorChange, ActorInfo, ArbiterChange } from '../../index.ts'
 
-/** A member of the mesh as the audience sees it. */
+/** A mesh member as shown in the live view. */
 export interface Member {
   readonly name: string
   readonly up: boolean
@@ -9,7 +9,7 @@ export interface Member {
   readonly actors: readonly Member[]
 }
 
-/** Who is up, as `watchActors` and `watchArbiter` tell it; those who have left stay until they are forgotten. */
+/** Tracks members from `watchActors` and `watchArbiter`. Departed members stay until `forgetGone`. */
 export class Company {
   readonly #order: readonly string[]
   readonly #actors = new Map<string, ActorInfo>()

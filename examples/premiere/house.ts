@@ -1,4 +1,4 @@
-// A program of its own, one of three: joins the mesh of the given name and starts actors when it is asked to.
+// One of the demo's three programs. It joins the named mesh and starts actors on request.
 //   node examples/premiere/house.ts NAME MESH NEIGHBOUR...
 import { once } from 'node:events'
 import {
@@ -14,7 +14,7 @@ import {
 } from '../../index.ts'
 import { cast } from './cast.ts'
 
-/** What a house tells the program that started it, when it is up. */
+/** Sent to the parent process once this program has joined. */
 export interface HouseReport {
   readonly found: readonly string[]
   readonly arbiter: string
@@ -33,7 +33,7 @@ export async function hire(name: string): Promise<void> {
   await stage?.startActor(name, { modules: [cast] })
 }
 
-/** Waits until an arbiter rules in a later term than the given one. */
+/** Waits until an arbiter is elected in a term after `term`. */
 export async function arbiterAfter(term: number): Promise<Reign> {
   for await (const { actor, term: now } of watchArbiter())
     if (actor !== undefined && now > term) return { name: actor.name, term: now }
@@ -42,7 +42,7 @@ export async function arbiterAfter(term: number): Promise<Reign> {
 
 export const house = expose(import.meta, { hire, arbiterAfter })
 
-/** Says who is here and stays until the program that started this one hangs up, or is gone. */
+/** Reports the programs found, then runs until the parent process disconnects or dies. */
 async function open(neighbours: readonly string[]): Promise<void> {
   const { portal, term } = await failAfter(5_000, getArbiter)
   const found = neighbours.filter((name) => findActors(name).length > 0)

@@ -4,11 +4,11 @@ import { fileURLToPath } from 'node:url'
 import { currentSignal, failAfter } from '../../index.ts'
 import type { HouseReport } from './house.ts'
 
-/** Milliseconds that a program has to come up, and to end after it was asked to. */
+/** Timeouts for a program to start and to stop. */
 const START_MS = 10_000
 const END_MS = 3_000
 
-/** Another program of this machine: a plain child process, which no nursery looks after. */
+/** A separate program on this machine: a plain child process, outside any nursery. */
 export class Program {
   readonly name: string
   /** Settles when the process is gone. */
@@ -38,7 +38,7 @@ export class Program {
     })
   }
 
-  /** Waits for the end of the program. @throws Error when nobody wanted it to end */
+  /** Waits for the program to exit. @throws Error if the exit was unexpected */
   async watch(signal: AbortSignal): Promise<unknown> {
     const alive = this.#process.exitCode === null && this.#process.signalCode === null
     if (alive) await once(this.#process, 'exit', { signal })
@@ -48,13 +48,13 @@ export class Program {
     )
   }
 
-  /** The one that nobody can prepare for. */
+  /** Kills the program without letting it clean up. */
   kill(): void {
     this.#expected = true
     this.#process.kill('SIGKILL')
   }
 
-  /** Hangs up and waits until the program is gone. */
+  /** Closes the IPC channel and waits for the program to exit. */
   async leave(): Promise<void> {
     this.#expected = true
     if (this.#process.connected) this.#process.disconnect()

@@ -6,11 +6,11 @@ import type { Member } from './company.ts'
 type Style = Parameters<typeof styleText>[0]
 
 const NAME_WIDTH = 11
-/** Milliseconds that a person has to read on, before the next thing happens. */
+/** Pause between steps, for reading. */
 const BEAT_MS = 500
 const VOICES: readonly Style[] = ['cyan', 'magenta', 'yellow', 'green', 'blue', 'cyanBright', 'magentaBright']
 
-/** Where the premiere is seen: a terminal with colour and a live view of who is up, or a pipe with plain lines. */
+/** The demo's output: colour and a live member list on a terminal, plain lines on a pipe. */
 export class Screen {
   readonly #terminal = process.stdout.isTTY
   readonly #log = createLogUpdate(process.stdout)
@@ -25,23 +25,23 @@ export class Screen {
     this.#print('', this.#style('bold', `${number}. ${title}`))
   }
 
-  /** What happens, in the narrator's words. */
+  /** Prints a line of narration. */
   tell(text: string): void {
     this.#print(`   ${text}`)
   }
 
-  /** What an actor says. */
+  /** Prints a line under an actor's name. */
   speak(who: string, line: string): void {
     this.#print(`   ${this.#name(who, who.padEnd(NAME_WIDTH))} ${line}`)
   }
 
-  /** One line of the summary. */
+  /** Prints a line of the summary. */
   sum({ ms, what }: { readonly ms: number; readonly what: string }): void {
     const time = `${Math.round(ms).toLocaleString('en')} ms`
     this.#print(`   ${this.#style('green', time.padStart(8))}  ${what}`)
   }
 
-  /** Shows who is up, below everything that was said; a pipe is told, it does not watch. */
+  /** Updates the live member list below the output. Does nothing on a pipe. */
   show(members: readonly Member[]): void {
     if (!this.#terminal) return
     this.#view = members.map(({ actors, ...program }) => {
@@ -51,12 +51,12 @@ export class Screen {
     this.#draw()
   }
 
-  /** Time to read. */
+  /** Pauses so that the viewer can read. */
   async beat(): Promise<void> {
     if (this.#terminal) await sleep(BEAT_MS)
   }
 
-  /** Takes the live view away and gives the terminal back. */
+  /** Removes the live view and restores the terminal. */
   close(): void {
     this.#view = []
     if (!this.#terminal) return
@@ -98,7 +98,7 @@ export class Screen {
   }
 }
 
-/** A time as people say it. */
+/** Formats milliseconds as seconds, such as `1.5 s`. */
 export function seconds(ms: number): string {
   return `${(ms / 1_000).toFixed(1)} s`
 }

@@ -1,4 +1,4 @@
-// Tests of your own actors, in vitest: a mesh in this process, time that passes when the test says so, and nothing left behind.
+// Tests actors with vitest, using an in-process mesh, a fake clock and a leak check.
 import { beforeEach, expect, test } from 'vitest'
 import { failAfter, findActor, openNursery, RemoteActorError, sleep } from '../../index.ts'
 import { fakeClock, openTestMesh, watchLeftovers } from '../../testing/index.ts'
@@ -6,7 +6,7 @@ import { assertErr } from '../failing.ts'
 import { film, hi, sayHello } from '../scene.ts'
 import { movieTheatreQuestion, theatre } from '../theatre.ts'
 
-// what a hook of vitest returns is called when the test is over
+// vitest calls the returned function after each test.
 beforeEach(() => watchLeftovers())
 
 test('frank answers', async () => {
