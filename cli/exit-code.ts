@@ -19,5 +19,5 @@ export type ExitCode = (typeof EXIT)[keyof typeof EXIT]
 
 /** The lines that the help shows. */
 export const EXIT_CODES_HELP = `
-Exit codes: 0 done, 1 the mesh or this machine says no, 2 wrong usage, 3 no program of the mesh can be reached,
-4 no such actor or function, or several, 5 the called function failed, 6 the time is over, 130 interrupted.`
+Exit codes: 0 success, 1 failed or refused, 2 wrong usage, 3 mesh unreachable,
+4 unknown or ambiguous actor or function, 5 the called function failed, 6 timed out, 130 interrupted.`

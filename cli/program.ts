@@ -18,16 +18,16 @@ export function greenroomCommand(
   complain = (text: string): void => void process.stderr.write(text),
 ): Command {
   const program = new Command('greenroom')
-    .description('joins this machine to meshes of actors, looks into them, and acts in them')
+    .description('joins, inspects and controls meshes of actors')
     .version(GREENROOM_VERSION, '-V, --version', 'prints the version of greenroom')
     .exitOverride()
     .configureOutput({ writeErr: complain })
     .enablePositionalOptions()
     .showHelpAfterError("('greenroom help <command>' shows its arguments and examples)")
     .addHelpText('after', EXIT_CODES_HELP)
-  declareLooking(new Declaration(program, 'Looking into a mesh:', act))
-  declareActing(new Declaration(program, 'Acting in it:', act))
-  declareJoining(new Declaration(program, 'This machine in a mesh:', act))
-  declarePreparing(new Declaration(program, 'Your shell:', act))
+  declareLooking(new Declaration(program, 'Inspect a mesh:', act))
+  declareActing(new Declaration(program, 'Call and control actors:', act))
+  declareJoining(new Declaration(program, 'Manage membership:', act))
+  declarePreparing(new Declaration(program, 'Set up your shell:', act))
   return program
 }

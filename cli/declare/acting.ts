@@ -10,12 +10,12 @@ export function declareActing(declaration: Declaration): void {
   const calling = (name: string, description: string, examples: readonly string[]) =>
     declaration
       .ofMesh(name, description, examples)
-      .argument('<actor>', 'its name, its id, or the end of its id')
-      .argument('<function>', "as in stage#sing: 'greenroom describe' lists them")
-      .argument('[json...]', 'its arguments, each as JSON; - reads one from the standard input')
-      .option('--timeout <time>', 'how long it may take, such as 500ms or 5s; default no limit', readTimeout)
-      .option('--stack', "shows the other actor's stack of an error, if it tells it")
-  calling('call', 'calls a function of an actor and prints what it gives', [
+      .argument('<actor>', 'actor name, id or id suffix')
+      .argument('<function>', "namespace#name, as listed by 'greenroom describe'")
+      .argument('[json...]', 'arguments, each as JSON; - reads one from standard input')
+      .option('--timeout <time>', 'time limit, such as 500ms or 5s; default none', readTimeout)
+      .option('--stack', 'prints the remote stack trace of an error, if the actor sends it')
+  calling('call', "calls an actor's function and prints the result", [
     'greenroom call gretchen film#hi',
     `greenroom call adder sums#add 1 2 --json`,
     `greenroom call printer paper#print '"hello"' '{"copies": 2}'`,
@@ -25,11 +25,11 @@ export function declareActing(declaration: Declaration): void {
         await (await import('../commands/call.ts')).call(actor, fn, args, options),
     ),
   )
-  calling('stream', 'prints each item of a stream on a line; Ctrl-C cancels it in the actor', [
+  calling('stream', 'calls a streaming function and prints one item per line; Ctrl-C cancels it', [
     'greenroom stream ticker market#prices',
     'greenroom stream counter numbers#count 100 --json --first 10',
   ])
-    .option('-n, --first <number>', 'leaves after so many items', readCount)
+    .option('-n, --first <number>', 'stops after this many items', readCount)
     .action(
       act(
         async (actor: string, fn: string, args: string[], options) =>
@@ -37,12 +37,12 @@ export function declareActing(declaration: Declaration): void {
       ),
     )
   declaration
-    .ofMesh('run', 'runs a program in the mesh, and ends with its exit code', [
+    .ofMesh('run', 'runs a program in the mesh and exits with its exit code', [
       'greenroom run worker.ts',
       'greenroom run --mesh studio worker.ts --verbose',
     ])
-    .argument('<file>', 'one that calls run() or joinMesh(); these need to name no mesh then')
-    .argument('[args...]', 'of the program, as they are: options of greenroom stand before the file')
+    .argument('<file>', 'a program that calls run() or joinMesh(); it need not name the mesh')
+    .argument('[args...]', "passed to the program unchanged; put greenroom's options before the file")
     .passThroughOptions()
     .action(
       act(
@@ -53,28 +53,28 @@ export function declareActing(declaration: Declaration): void {
   const ending = (name: 'cancel' | 'kill', description: string, examples: readonly string[]): void => {
     declaration
       .ofMesh(name, description, examples)
-      .argument('<actor>', 'its name, its id, or the end of its id')
-      .option('-r, --reason <words>', 'why: it is told to the actor and to the mesh')
-      .option('--timeout <time>', 'how long its end is waited for; default 15s', readTimeout)
+      .argument('<actor>', 'actor name, id or id suffix')
+      .option('-r, --reason <words>', 'reason, sent to the actor and recorded in the mesh events')
+      .option('--timeout <time>', 'how long to wait for the actor to exit; default 15s', readTimeout)
       .action(
         act(async (actor: string, options) => await (await import('../commands/end.ts')).end(name, actor, options)),
       )
   }
-  ending('cancel', 'asks an actor to end: what runs in it and below it is cancelled and cleans up', [
+  ending('cancel', 'stops an actor gracefully: cancels its tasks and descendants, and lets them clean up', [
     'greenroom cancel worker-3',
     "greenroom cancel GBRWcoNn --reason 'a new version is out'",
   ])
-  ending('kill', 'ends an actor by SIGKILL: its parent restarts it, or fails, as it would for any death', [
+  ending('kill', 'kills an actor with SIGKILL; its parent restarts it or fails, as after a crash', [
     'greenroom kill worker-3',
   ])
   declaration
-    .ofMesh('level', 'changes from which level on actors write log lines, all or some with what is below them', [
+    .ofMesh('level', 'sets the log level of all actors, or of the given actors and their descendants', [
       'greenroom level debug gretchen --for 5m',
       'greenroom level warn',
     ])
-    .addArgument(new Argument('<level>', 'from the most to the least talkative').choices(LEVELS))
-    .argument('[actor...]', 'names, ids, or ends of ids; default all')
-    .option('--for <time>', 'the level of before is in force again then, at most 1d', readTimeout)
+    .addArgument(new Argument('<level>', 'lowest level to log').choices(LEVELS))
+    .argument('[actor...]', 'actor names, ids or id suffixes; default all')
+    .option('--for <time>', 'restores the previous level after this time, at most 1d', readTimeout)
     .action(
       act(
         async (level: LogLevel, actors: string[], options) =>
@@ -82,11 +82,11 @@ export function declareActing(declaration: Declaration): void {
       ),
     )
   declaration
-    .ofMesh('bench', "measures calls and streams between two hosts' peers, or from here to one", [
+    .ofMesh('bench', 'benchmarks calls and streams between two host peers, or from here to one', [
       'greenroom bench',
       'greenroom bench berlin paris --for 5s --json',
     ])
-    .argument('[peer...]', "from one to another, both run by 'greenroom up'; one alone is measured from here")
-    .option('--for <time>', 'how long each of the four measures lasts, at most 30s; default 1s', readTimeout)
+    .argument('[peer...]', "source and target, both started by 'greenroom up'; a single peer is measured from here")
+    .option('--for <time>', 'duration of each of the four measurements, at most 30s; default 1s', readTimeout)
     .action(act(async (peers: string[], options) => await (await import('../commands/bench.ts')).bench(peers, options)))
 }

@@ -20,7 +20,7 @@ export class Declaration {
 
   /** Another one, which can answer in JSON, and whose help ends with examples. */
   sub(usage: string, description: string, examples: readonly string[]): Command {
-    return this.plain(usage, description, examples).option('--json', 'as JSON, also of an error')
+    return this.plain(usage, description, examples).option('--json', 'prints results and errors as JSON')
   }
 
   /** One that has nothing to say in JSON. */
@@ -41,8 +41,8 @@ export class Declaration {
 
 function withMesh(command: Command): Command {
   return command
-    .option('-m, --mesh <name>', 'which mesh; default GREENROOM_MESH, else that of the context in use')
-    .option('-c, --context <name>', "the mesh of a context: see 'greenroom context'")
+    .option('-m, --mesh <name>', "mesh name; default GREENROOM_MESH, else the current context's mesh")
+    .option('-c, --context <name>', "uses this context's mesh; see 'greenroom context'")
 }
 
 export function withExamples(command: Command, examples: readonly string[]): Command {

@@ -9,52 +9,55 @@ import type { Declaration } from './declaration.ts'
 export function declareJoining(declaration: Declaration): void {
   const { act } = declaration
   declaration
-    .ofMesh('up', 'runs a peer of this host until it is told to end', [
+    .ofMesh('up', 'runs a host peer, which keeps this machine in the mesh until it is stopped', [
       'greenroom up',
       'greenroom up --port 4001 --detach',
       'greenroom up --metrics :9464',
       'greenroom up --allow-spawn --max-actors 8 --tag gpu',
     ])
-    .option('--port <number>', 'TCP port of all interfaces', readPort, 4001)
-    .option('--listen <address...>', 'host:port, :port or multiaddrs to listen on, in place of --port')
-    .option('--announce <address...>', 'host:port or multiaddrs that others are told, for a host behind a router')
-    .option('--join <invitation>', 'joins the mesh of an invitation first; - reads it from the standard input')
+    .option('--port <number>', 'TCP port to listen on, on all interfaces', readPort, 4001)
+    .option('--listen <address...>', 'host:port, :port or multiaddrs to listen on, instead of --port')
+    .option('--announce <address...>', 'host:port or multiaddrs to advertise, for a host behind NAT')
+    .option('--join <invitation>', 'accepts an invitation first; - reads it from standard input')
     .addOption(
       new Option(
         '--relay <how>',
-        'offer: passes on connections to members that nobody can connect to; use: is one of them, and reached by those it joins by; auto: finds out whether it is',
+        'offer: relays for members that cannot be dialled; use: is reached through the members it joins by; auto: uses a relay only if it cannot be dialled',
       ).choices(['offer', 'use', 'auto']),
     )
-    .option('--port-mapping', 'asks the router of this network to pass on connections to this peer (UPnP)')
-    .option('--mdns', 'finds peers that have the secret of the mesh on the local network, and is found by them')
-    .option('--name <name>', "this peer's name, by default that of the host")
+    .option('--port-mapping', 'asks the router to forward a port to this peer (UPnP)')
+    .option('--mdns', 'discovers peers with the same mesh secret on the local network (mDNS)')
+    .option('--name <name>', "this peer's name; default the hostname")
     .addOption(
-      new Option('--profile <profile>', 'what lies between the hosts: loopback, lan or wan')
+      new Option('--profile <profile>', 'network type, which sets the failure detection timeouts: loopback, lan or wan')
         .choices(Object.keys(profiles))
         .default('lan'),
     )
-    .option('--metrics <address>', 'serves metrics for Prometheus: :9464 for this machine alone, 0.0.0.0:9464 for all')
-    .option('--tag <word...>', 'words that programs select this peer by')
+    .option('--metrics <address>', 'serves Prometheus metrics: :9464 on loopback, 0.0.0.0:9464 on all interfaces')
+    .option('--tag <word...>', 'tags that programs can select this peer by')
     .option(
       '--allow-spawn [directory]',
-      'starts actors for others of the mesh: modules below the directory, by default this one, or installed for it',
+      'lets mesh members start actors here, from modules in the directory (default the current one) or packages installed for it',
     )
-    .option('--max-actors <number>', 'how many of them at a time, 1 to 4096; default 64', readCount)
+    .option('--max-actors <number>', 'maximum number of hosted actors, 1 to 4096; default 64', readCount)
     .option(
       '--max-actors-per-peer <number>',
-      'how many of them for each actor that asks; default 32, or --max-actors when that is less',
+      'maximum number of hosted actors per requesting actor; default 32, or --max-actors if lower',
       readCount,
     )
-    .option('--detach', 'goes on in the background once it is up')
+    .option('--detach', 'runs in the background once started')
     .action(act(async (options) => await (await import('../commands/up.ts')).up(options)))
   declaration
-    .ofMesh('invite', 'prints a line by which other machines join', [
+    .ofMesh('invite', 'prints an invitation that lets other machines join the mesh', [
       'greenroom invite',
       'greenroom invite --expires 1h --uses 5',
     ])
-    .option('--expires <time>', 'how long it is good, such as 90s, 30m, 12h or 7d', readDuration)
-    .option('--uses <number>', 'how many machines it lets in', readCount)
-    .option('--address <address...>', 'host:port or multiaddrs, in place of those that programs here listen on')
+    .option('--expires <time>', 'how long the invitation is valid, such as 90s, 30m, 12h or 7d', readDuration)
+    .option('--uses <number>', 'how many machines may use the invitation', readCount)
+    .option(
+      '--address <address...>',
+      'host:port or multiaddrs to put in the invitation; default the addresses that local programs listen on',
+    )
     .action(
       act(
         async (options) =>
@@ -62,13 +65,13 @@ export function declareJoining(declaration: Declaration): void {
       ),
     )
   declaration
-    .sub('join', 'joins this machine to the mesh of an invitation: programs that name the mesh find it from then on', [
+    .sub('join', 'accepts an invitation, so that programs on this machine can join its mesh by name', [
       'greenroom join greenroom:AbCd…',
       'ssh studio greenroom invite --uses 1 | greenroom join -',
     ])
     .argument(
       '<invitation>',
-      "what 'greenroom invite' printed; - reads it from the standard input, so that no process list shows it",
+      "output of 'greenroom invite'; - reads it from standard input, which keeps it out of process lists",
     )
     .action(
       act(
@@ -77,15 +80,11 @@ export function declareJoining(declaration: Declaration): void {
       ),
     )
   declaration
-    .ofMesh('rotate', 'changes the secret of a mesh while it runs; nobody who is banned gets the new one', [
+    .ofMesh('rotate', 'replaces the secret of a running mesh; banned members do not receive the new one', [
       'greenroom rotate',
       'greenroom rotate --mesh studio --overlap 10m',
     ])
-    .option(
-      '--overlap <time>',
-      'how long the former secret goes on to open connections, 1s to 1h; default 1m',
-      readDuration,
-    )
+    .option('--overlap <time>', 'how long the old secret stays valid, 1s to 1h; default 1m', readDuration)
     .action(
       act(
         async (options) =>
@@ -93,13 +92,13 @@ export function declareJoining(declaration: Declaration): void {
       ),
     )
   declaration
-    .ofMesh('ban', 'keeps a member, and the actors below it, out of a mesh; without one, lists who is banned', [
+    .ofMesh('ban', 'bans a member and its descendants from the mesh; without an argument, lists the bans', [
       'greenroom ban stolen-laptop --why "stolen on Monday" --rotate',
       'greenroom ban',
     ])
-    .argument('[member]', 'its name, its peer id, or the end of that; also of one that is not there now')
-    .option('--why <text>', 'for whoever reads the list')
-    .option('--rotate', 'changes the secret as well: without that it could come back under another identity')
+    .argument('[member]', 'member name, peer id or id suffix; the member may be offline')
+    .option('--why <text>', 'reason, shown in the list of bans')
+    .option('--rotate', 'also replaces the secret; otherwise the member could rejoin under a new identity')
     .action(
       act(
         async (member: string | undefined, options) =>
@@ -107,12 +106,10 @@ export function declareJoining(declaration: Declaration): void {
       ),
     )
   declaration
-    .ofMesh(
-      'unban',
-      'lets a banned member back into a mesh; after a change of the secret it needs a new invitation as well',
-      ['greenroom unban stolen-laptop'],
-    )
-    .argument('<member>', 'its name, its peer id, or the end of that')
+    .ofMesh('unban', 'lifts a ban; if the secret has changed since, the member also needs a new invitation', [
+      'greenroom unban stolen-laptop',
+    ])
+    .argument('<member>', 'member name, peer id or id suffix')
     .action(
       act(
         async (member: string, options) =>
@@ -120,7 +117,9 @@ export function declareJoining(declaration: Declaration): void {
       ),
     )
   declaration
-    .ofMesh('leave', 'ends the peer of this host and forgets the mesh', ['greenroom leave --mesh studio'])
+    .ofMesh('leave', "stops this machine's host peer and deletes its stored membership of the mesh", [
+      'greenroom leave --mesh studio',
+    ])
     .action(
       act(async (options) => await (await import('../commands/membership.ts')).leaveMesh(chooseMesh(options), options)),
     )
