@@ -20,9 +20,9 @@ const COMMAND_PACKAGES = /[\\/]node_modules[\\/]commander[\\/]/
 const OF_TELEMETRY = [/^@opentelemetry\//, '@libp2p/prometheus-metrics', 'prom-client']
 
 /** What reaches, or finds, other hosts in networks that let nobody in. */
-const OF_NETWORKS = ['@libp2p/circuit-relay-v2', '@achingbrain/nat-port-mapper', 'multicast-dns']
-/** Modules that import those packages. In the library's chunk they would make every actor load them. */
-const USES_NETWORKS = /[\\/](port-mapper|libp2p-internals[\\/]circuit-relay)\.[jt]s$/
+const OF_NETWORKS = ['@achingbrain/nat-port-mapper', 'multicast-dns']
+/** The port mapper and the relay get chunks of their own, so that only actors which use them load them. */
+const USES_NETWORKS = /[\\/]((port-mapper|circuit-relay)\.[jt]s$|(circuit-relay-v2|nanoid|retimeable-signal)[\\/])/
 
 /** What `greenroom watch` draws with: many files, which nobody else loads. */
 const OF_WATCH = [/^react(\/|$)/, 'ink']

@@ -128,6 +128,15 @@ describe('the bundle of a copy of the sources', () => {
     expect(stdout.trim()).toBe('')
   })
 
+  test('keeps the relay out of the chunk that every actor loads', async () => {
+    const folder = dirname(await entry())
+    const chunks = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((file) => /\.m?js$/.test(file))
+    const withRelay = chunks.filter((file) =>
+      readFileSync(join(folder, file), 'utf8').includes('libp2p:circuit-relay:server'),
+    )
+    expect(withRelay.map((file) => basename(file))).toEqual(['circuit-relay.mjs'])
+  })
+
   test('is plain ASCII, and says the same as the sources', async () => {
     const folder = dirname(await entry())
     const code = readFileSync(join(folder, 'library.js'), 'latin1')
