@@ -1,4 +1,4 @@
-// The same in CommonJS, which has no import.meta: a module says its URL by itself.
+// Embeds an actor in a CommonJS script. CommonJS has no import.meta, so the module passes its own URL to expose().
 //   node examples/embedded.cjs
 const { pathToFileURL } = require('node:url')
 const { expose, joinMesh, openNursery } = require('../index.ts')

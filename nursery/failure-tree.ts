@@ -2,19 +2,18 @@ import { isSuppressed } from '../node/scopes/cancellation-errors.ts'
 import { describeError, RemoteActorError, showActor } from '../node/errors/errors.ts'
 import { isError } from '../node/errors/is-error.ts'
 
-/** Lines of the text of one failed nursery; what is left out is counted in the last one. */
+/** Maximum lines in a failed nursery's message. The last line counts the omitted failures. */
 export const MAX_TREE_LINES = 200
-/** Links of a chain of causes that the text of a failure shows. */
+/** Maximum depth of the `cause` chain shown for one failure. */
 export const MAX_TREE_CAUSES = 8
 
-/** A failure and, when it is not an actor's, what it was raised by. */
 export interface Failure {
   readonly error: unknown
-  /** As in `the block` or `task 'watch'`. */
+  /** The local code that threw, such as `the block` or `task watch`. Missing for an actor's failure. */
   readonly by?: string | undefined
 }
 
-/** Failures of a nursery as a tree of text: the nurseries of the actors below are branches of it. */
+/** Formats a nursery's failures as a text tree, with nested nurseries as branches. */
 export function failureTree(actor: string, failures: readonly Failure[]): string {
   const lines = [`${failures.length} failures in a nursery of ${actor}:`]
   for (const [i, failure] of failures.entries()) {
@@ -44,7 +43,7 @@ function describe(error: unknown, depth: number): string {
     if (!isError(error) || depth >= MAX_TREE_CAUSES) return text
     if (isSuppressed(error))
       return `${text}\nraised ${describe(error.error, depth + 1)}\nwhile ending after ${describe(error.suppressed, depth + 1)}`
-    // What the words say already is not said again.
+    // Skip a cause that the message already quotes.
     const said = error.cause === undefined || text.includes(describeError(error.cause))
     return said ? text : `${text}\ncaused by ${describe(error.cause, depth + 1)}`
   } catch {

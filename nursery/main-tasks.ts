@@ -7,26 +7,26 @@ import type { Family } from './task-group.ts'
 import type { ChildPage } from './events/report.ts'
 
 /**
- * Milliseconds that a one-shot whose main task is done stays for the one-shots that were running beside it: they may be
- * about to call it, as two actors that greet each other do.
+ * The longest that a finished one-shot waits for the one-shots that ran alongside it. They may be about to call it, as
+ * when two actors greet each other.
  */
 export const LINGER_MS = 5_000
 
-/** The main tasks of the one-shots of one nursery, which end with them. */
+/** Tracks the main tasks of one nursery's one-shots, and stops each actor after its task. */
 export class MainTasks {
   readonly #runtime: ActorRuntime
   readonly #family: Family
   readonly #scope: CancelScope
   readonly #running = new Set<Promise<unknown>>()
 
-  /** @param scope the nursery's */
+  /** @param scope the nursery's scope */
   constructor(runtime: ActorRuntime, family: Family, scope: CancelScope) {
     this.#runtime = runtime
     this.#family = family
     this.#scope = scope
   }
 
-  /** Resolves when the one-shot has ended. @throws its death, unless that has failed its main task already */
+  /** Resolves when the one-shot has exited. @throws ActorDied unless the death already failed its main task */
   async supervise(process: ActorProcess, id: string, main: Promise<unknown>, page: ChildPage): Promise<void> {
     this.#running.add(main)
     let outcome: { error: unknown; counts: boolean } | undefined
@@ -43,11 +43,11 @@ export class MainTasks {
     if (outcome?.counts) page.end('failed', describeError(outcome.error))
     else if (death !== undefined) page.end('failed', describeDeath(death, page.name))
     else page.end(outcome === undefined ? 'done' : 'cancelled')
-    // The death of a process fails its main task as well, and is counted once.
+    // A death also fails the main task. Report it only once.
     if (death !== undefined && !outcome?.counts) throw death
   }
 
-  /** Whoever here cancelled the actor through a portal is not told so as a failure; `result()` says it. */
+  /** Cancelling the actor through a portal of this process does not fail the nursery. Only `result()` rejects. */
   #isOwnRequest(id: string, error: unknown): boolean {
     const cut = error instanceof ActorDied || (error instanceof RemoteActorError && error.cause instanceof Cancelled)
     return cut && this.#runtime.rpc.hasCancelled(id)

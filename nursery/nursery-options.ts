@@ -25,102 +25,111 @@ import {
 } from './supervision/restart-policy.ts'
 import { type StartMethod, startMethodType } from './events/start-method.ts'
 
-/** Milliseconds that a child of a root has to end after it was asked to, before force is used. */
+/** Default grace period of a root's child: the time from cancel to SIGTERM. */
 export const CANCEL_GRACE_MS = 1_000
-/** What is left of the grace on each level below: a parent outlasts the ladder of its children. */
+/** The grace period shrinks by this factor per tree level, so a parent has time to kill its own children. */
 export const GRACE_PER_LEVEL = 0.75
 const MIN_GRACE_MS = 60
 
-/** How a nursery treats its children. */
+/** Options for `openNursery`. */
 export interface NurseryOptions {
   /**
-   * What happens when a child ends; default `one-cancels-all`.
+   * What happens when a child ends. Default `one-cancels-all`.
    *
-   * - `one-cancels-all`: the first failure cancels all the others and is thrown; nobody is restarted.
-   * - `one-for-one`: the child alone is restarted.
-   * - `one-for-all`: the other supervised children are ended, the one that was started last first, and all start again.
-   * - `rest-for-one`: as `one-for-all`, for those that were started after it.
+   * - `one-cancels-all`: the first failure cancels the other children and is thrown. Nothing is restarted.
+   * - `one-for-one`: only that child is restarted.
+   * - `one-for-all`: the other supervised children are stopped in reverse start order, then all are restarted.
+   * - `rest-for-one`: like `one-for-all`, but only for that child and the children started after it.
    *
-   * The last three are Erlang's. They supervise what `startActor` starts, and local tasks that were given `restart`; a
-   * failure of the body, of another task or of a one-shot cancels all in any case.
+   * The last three follow Erlang/OTP. They supervise actors from `startActor` and local tasks with a `restart` option.
+   * A failure of the body, another task or a one-shot always cancels the whole nursery.
    */
   readonly strategy?: Strategy
-  /** Restarts within `withinMs`, 0 to 10,000; one more fails the nursery with `TooManyRestarts`; default 3. */
+  /** Restarts allowed within `withinMs`, 0 to 10,000. One more fails the nursery with `TooManyRestarts`. Default 3. */
   readonly maxRestarts?: number
-  /** Milliseconds, 1 to 2^31-1; default 5,000. */
+  /** The window for `maxRestarts` in milliseconds, 1 to 2^31-1. Default 5,000. */
   readonly withinMs?: number
-  /** The wait before a restart; default 50 ms, doubled for each restart in a row up to 5,000 ms, with jitter. */
+  /** The delay before a restart. Default 50 ms, doubled for each consecutive restart up to 5,000 ms, with jitter. */
   readonly backoff?: Backoff
   /**
-   * Milliseconds from the cancel of a child to SIGTERM, 0 to 2^31-1, SIGKILL after another quarter; 0 kills at once.
-   * Default 1,000 for children of a root and 0.75 times the parent's own on each level below.
+   * Milliseconds from cancelling a child to SIGTERM, 0 to 2^31-1. SIGKILL follows after another quarter of that time; 0
+   * kills at once. Default 1,000 for a root's children, multiplied by 0.75 for each level below.
    */
   readonly graceMs?: number
   /**
-   * Milliseconds that a child has until it is an actor, 1 to 2^31-1; default 60,000: many may boot at once on few
-   * cores.
+   * Milliseconds that a child may take to start, 1 to 2^31-1. Default 60,000, because many children may boot at once on
+   * few cores.
    */
   readonly bootTimeoutMs?: number
 }
 
-/** How `startActor` starts and restarts an actor. */
+/** Options for `nursery.startActor`. */
 export interface ActorOptions extends MetadataOptions {
   /**
-   * What the actor serves, as `expose` gave it; nothing else can be called in it. With `on` also modules that only the host
-   * has, by package and path (`some-package/worker.js`) or by a path below the host's directory (`./worker.js`): all that
-   * they expose is served.
+   * The modules that the actor serves, as returned by `expose`. No other function can be called. With `on`, a string
+   * names a module on the host, by package (`some-package/worker.js`) or relative to the host's directory
+   * (`./worker.js`). Everything that such a module exposes is served.
    */
   readonly modules?: readonly (ExposedModule | string)[]
-  /** Copied into the child once, at each start as it was at the first. */
+  /** Initial state, copied into the actor. Each restart gets the same copy as the first start. */
   readonly statespace?: Record<string, unknown>
   /** Default: the parent's level. */
   readonly logLevel?: LogLevel
   /**
-   * When the actor is restarted, in a nursery whose strategy restarts: `permanent`, always; `transient`, unless it
-   * ended normally or somebody asked it to end; `temporary`, never, and its end is no failure of the nursery. Default
-   * `permanent`.
+   * When to restart the actor. Needs a nursery with a restart strategy. Default `permanent`.
+   *
+   * - `permanent`: always.
+   * - `transient`: unless it exited normally or was cancelled.
+   * - `temporary`: never, and its failure does not fail the nursery.
    */
   readonly restart?: Restart
   /**
-   * Milliseconds that this actor has to end after it was asked to, 0 to 2^31-1; 0 kills it at once (Erlang's
-   * `brutal_kill`), `Infinity` stands for the most (for an actor that supervises others). Default: the nursery's
-   * `graceMs`.
+   * This actor's grace period in milliseconds, 0 to 2^31-1. 0 kills it at once, like Erlang's `brutal_kill`. `Infinity`
+   * means the maximum, which suits an actor that supervises others. Default: the nursery's `graceMs`.
    */
   readonly shutdownMs?: number
   /**
-   * `process`: one of its own. `warm`: one that was booted beforehand and waits for its name, when there is one, at a
-   * tenth of the time. `thread`: a thread of this process, with a libp2p node of its own; what it starts are
-   * threads as well. Default: that of `run` or `joinMesh`.
+   * How to start the actor. Default: the `startMethod` of `run` or `joinMesh`.
+   *
+   * - `process`: in a new process.
+   * - `warm`: in a pre-booted process if one is idle, which takes a tenth of the time.
+   * - `thread`: in a worker thread with its own libp2p node. Its children must be threads too.
    */
   readonly startMethod?: StartMethod
   /**
-   * Where what it writes goes: to this process's own streams as it is (`inherit`), with its name before each line
-   * (`prefix`), or to the log, at `info` and `warn` (`log`). Default `inherit`.
+   * Where the actor's stdout and stderr go. Default `inherit`.
+   *
+   * - `inherit`: to this process's streams.
+   * - `prefix`: to this process's streams, with the actor's name before each line.
+   * - `log`: to the log, stdout at `info` and stderr at `warn`.
    */
   readonly stdio?: ActorStdio
   /**
-   * Where it runs: on a host peer that starts actors for others (`allowSpawn`, `greenroom up --allow-spawn`), given by name,
-   * by `{ id }`, by what has to hold for it (`{ where: { tags: ['gpu'] } }`), or as a list of those. Of several, the one with
-   * the fewest actors; the next one when that refuses, or is lost before the actor is up. Its lifetime is still this nursery's.
-   * Default: below this process.
+   * Runs the actor on a host that accepts actors (`allowSpawn`, or `greenroom up --allow-spawn`). Give a name, `{ id
+   * }`, a filter such as `{ where: { tags: ['gpu'] } }`, or a list of these. The matching host with the fewest actors
+   * is tried first, and the next if it refuses or is lost during the start. The actor still ends with this nursery.
+   * Default: a child of this process.
    */
   readonly on?: HostChoice | readonly HostChoice[]
-  /** What it may use; default no limit. */
+  /** Memory, CPU and priority limits. Default: none. */
   readonly limits?: ActorLimits
 }
 
-/** An actor that `runInActor` starts: its name, and what else is said of it, as for `startActor`. */
+/** Options for `nursery.runInActor`: the actor's name, plus options as for `startActor`. */
 export interface OneShotOptions extends Omit<ActorOptions, 'modules' | 'restart'> {
-  /** 1 to 256 bytes. */
+  /** The actor's name, 1 to 256 bytes. */
   readonly name: string
 }
 
-/** How `nursery.start` treats a local task. */
+/** Options for `nursery.start`. */
 export interface TaskOptions {
   /**
-   * Makes the task a supervised child of a nursery whose strategy restarts: `permanent` starts it again whenever it has
-   * ended, `transient` when it has failed, `temporary` never, and its failure is not the nursery's. Default: none, the
-   * task is the nursery's own work and its failure cancels all.
+   * Supervises the task. Needs a nursery with a restart strategy. By default a task is not supervised, and its failure
+   * cancels the nursery.
+   *
+   * - `permanent`: restart it whenever it ends.
+   * - `transient`: restart it when it fails.
+   * - `temporary`: never restart it, and its failure does not fail the nursery.
    */
   readonly restart?: Restart
 }
@@ -154,7 +163,7 @@ export const ACTOR_OPTIONS: OptionTypes<ActorOptions> = {
 /** A one-shot serves the module of its main task, and is never restarted. */
 const ONE_SHOT_OPTIONS: OptionTypes<OneShotOptions> = { name: option.checkedBy(checkActorName), ...CHILD_OPTIONS }
 
-/** Options of a nursery with their defaults, checked. */
+/** Validated nursery options, with defaults filled in. */
 export interface NurserySettings {
   readonly strategy: Strategy
   readonly maxRestarts: number
@@ -164,7 +173,7 @@ export interface NurserySettings {
   readonly bootTimeoutMs: number
 }
 
-/** What a child is started with, checked and with its defaults: the same at each restart. */
+/** A child's validated options, with defaults filled in. Every restart uses the same spec. */
 export interface ActorSpec {
   readonly name: string
   readonly modules: readonly (ExposedModule | string)[]
@@ -172,19 +181,19 @@ export interface ActorSpec {
   readonly metadata: Metadata
   readonly logLevel: LogLevel
   readonly graceMs: number
-  /** The grace period after a cancel, if that is shorter than the one at its normal end. */
+  /** The grace period after a cancel, if shorter than the one after a normal end. */
   readonly cancelGraceMs?: number
   readonly bootTimeoutMs: number
   readonly startMethod: StartMethod
   readonly stdio: ActorStdio
   readonly limits: ActorLimits
-  /** Which host peers it may run on; default below this process. */
+  /** The hosts that it may run on, or `undefined` for a child of this process. */
   readonly on: HostSelection | undefined
 }
 
 /**
- * @param own milliseconds of grace that this actor itself has, `undefined` in a root
- * @throws InvalidArgument naming the option that cannot be used
+ * @param own this actor's own grace period in milliseconds; `undefined` in a root
+ * @throws InvalidArgument naming the invalid option
  */
 export function nurserySettings(given: NurseryOptions, depth: number, own: number | undefined): NurserySettings {
   const options = readOptions('openNursery', given, NURSERY_OPTIONS)
@@ -234,13 +243,13 @@ export function actorSpec(
   }
 }
 
-/** @throws InvalidArgument when it is neither a name nor an object with one, or has an option that there is not */
+/** Accepts a name or an options object. @throws InvalidArgument for an invalid or unknown option */
 export function oneShotOptions(nameOrOptions: string | OneShotOptions): OneShotOptions {
   if (typeof nameOrOptions !== 'object' || nameOrOptions === null) return { name: nameOrOptions }
   return readOptions('runInActor', nameOrOptions, ONE_SHOT_OPTIONS)
 }
 
-/** @throws InvalidArgument when the strategy restarts nobody */
+/** @throws InvalidArgument if `restart` is set but the strategy never restarts */
 export function checkRestart(restart: Restart | undefined, strategy: Strategy): void {
   if (restart === undefined) return
   if (strategy === 'one-cancels-all')
@@ -249,7 +258,7 @@ export function checkRestart(restart: Restart | undefined, strategy: Strategy): 
     )
 }
 
-/** Milliseconds of grace for the children of an actor at that depth, which has `own` itself. */
+/** The default grace period for the children of an actor at `depth` whose own grace period is `own`. */
 export function defaultGrace(depth: number, own: number | undefined): number {
   const shrunk = CANCEL_GRACE_MS * GRACE_PER_LEVEL ** depth
   return Math.max(MIN_GRACE_MS, Math.min(shrunk, (own ?? Number.POSITIVE_INFINITY) * GRACE_PER_LEVEL))

@@ -38,33 +38,36 @@ import { Supervisor } from './supervision/supervisor.ts'
 import { unfinishedIn, warnIfCancelIgnored } from './runtime/unfinished-work.ts'
 import { untilEnded } from './until-ended.ts'
 
-/** Milliseconds by which the outcome of a cancelled call may come after its actor was ended by force. */
+/** Extra time for a cancelled call's outcome to arrive after its actor was killed. */
 const LATE_OUTCOME_MS = 1_000
 
 /** A local task of a nursery. */
 export interface LocalTask<T> {
   /**
-   * The task's value or error, the same each time; of a restarted task, that of its last run.
+   * Returns the task's value or throws its error, the same on every call. For a restarted task this is the outcome of
+   * the last run.
    *
-   * A cancel point: giving it up does not end the task. What is there already is given in a cancelled scope as well.
+   * A cancel point. Cancelling the wait does not cancel the task.
    *
-   * @throws Cancelled as soon as the current scope is cancelled, unless the task has ended
+   * @throws Cancelled if the current scope is cancelled and the task has not ended
    */
   result(): Promise<T>
 }
 
-/** The children of one block: local tasks and actors, which end together. */
+/** Starts actors and local tasks that cannot outlive the `openNursery` call. */
 export interface Nursery {
   /**
-   * Starts a process that runs one exposed function as its main task and ends with it, or up to 5,000 ms later while
-   * other one-shots that ran beside it are not done.
+   * Starts a one-shot: an actor that runs one exposed function and then exits. It stays for up to 5,000 ms longer while
+   * one-shots that ran alongside it are unfinished, because they may still call it.
    *
-   * @param name 1 to 256 bytes; several actors may share one; or the name with what else is said of the actor
-   * @returns once the actor is up; `portal.result()` gives what the function gives, and is a cancel point that does not
-   * end the actor; a stream has to be read to its end or left, since its producer waits for its reader
-   * @throws BootFailed when the process does not become an actor
-   * @throws NotExposed when the function was not exposed
-   * @throws Cancelled when the nursery is cancelled meanwhile; the process is gone then
+   * `portal.result()` returns the function's result. It is a cancel point, and cancelling the wait does not stop the
+   * actor. If the result is a stream, read it to the end or close it, because the producer waits for its reader.
+   *
+   * @param name the actor's name (1 to 256 bytes, need not be unique), or options that include it
+   * @returns a portal, once the actor is running
+   * @throws BootFailed if the actor fails to start
+   * @throws NotExposed if the function was not exposed
+   * @throws Cancelled if the nursery is cancelled during the start, after the process has exited
    */
   runInActor<F extends AnyFunction>(
     name: string | OneShotOptions,
@@ -72,43 +75,43 @@ export interface Nursery {
     ...args: Parameters<F>
   ): Promise<Portal<RunResult<F>>>
   /**
-   * Starts a process that serves calls until it is cancelled: the block waits for it.
+   * Starts an actor that serves calls until it is cancelled. The nursery waits for it.
    *
-   * In a nursery whose strategy restarts, the portal goes on working over restarts: calls in flight when the process
-   * dies reject with `ActorDied`, later ones wait for the next process, bounded by their scope.
+   * With a restart strategy, the portal keeps working across restarts. Calls in flight when the process dies reject
+   * with `ActorDied`. Later calls wait for the new process, or until their scope is cancelled.
    *
-   * A cancel point: whoever gives a start up, by `failAfter` say, has its process ended.
+   * A cancel point. Cancelling the start, for example with `failAfter`, stops the new process.
    *
-   * @param name 1 to 256 bytes; several actors may share one
-   * @throws BootFailed when the process does not become an actor; a first start is not tried again
+   * @param name 1 to 256 bytes; need not be unique
+   * @throws BootFailed if the actor fails to start; the first start is never retried
    */
   startActor(name: string, options?: ActorOptions): Promise<Portal<never>>
   /**
-   * Starts a local task under the same rules as an actor.
+   * Starts a task in this process. As with an actor, the nursery waits for it and fails if it fails.
    *
-   * @throws InvalidArgument when `restart` is given and the nursery's strategy restarts nobody
+   * @throws InvalidArgument if `restart` is set but the nursery has no restart strategy
    */
   start<T>(task: () => T | Promise<T>, options?: TaskOptions): LocalTask<T>
-  /** Ends the block normally: every child is cancelled, its process gone before `openNursery` returns. */
+  /** Cancels the body and every child. `openNursery` returns normally once they have all ended. */
   cancel(): void
   readonly cancelled: boolean
-  /** Aborts with the nursery. */
+  /** Aborts when the nursery is cancelled. */
   readonly signal: AbortSignal
-  /** What became of each child up to now, and what was done to end it; also after the block has ended. */
+  /** Each child's outcome so far, with its restarts and shutdown steps. Still readable after the nursery ends. */
   readonly report: NurseryReport
 }
 
 /**
- * Runs a block whose children end with it, as Trio's nurseries do, across processes.
+ * Runs `body` with a nursery, waits for every actor and task started in it, and returns the body's value. This is
+ * Trio's nursery, extended across processes.
  *
- * The first failure, of the body or of a child, cancels all the others at once; the block waits until their processes
- * are gone and throws. Without a failure it waits for all children and returns the body's value. With a `strategy` that
- * restarts, actors are supervised as by Erlang's supervisors.
+ * The first failure of the body or a child cancels the rest at once. The error is thrown after all processes have
+ * exited. With a restart `strategy`, the nursery instead supervises its actors as an Erlang supervisor does.
  *
- * @throws the failure when there is one; an `AggregateError` of all of them, the first one first, when there are more,
- * those raised in answer to the cancel (in `finally`, say) included: its message shows them as a tree
- * @throws InvalidArgument when the body is no function: it comes first, the options second
- * @throws TooManyRestarts when children would be restarted more often than `maxRestarts` within `withinMs`
+ * @throws the error itself after one failure, or an `AggregateError` after several, in order of occurrence. Errors
+ *   thrown during cancellation, such as in `finally`, are included, and the message shows them as a tree.
+ * @throws InvalidArgument if `body` is not a function or an option is invalid
+ * @throws TooManyRestarts if more than `maxRestarts` restarts are needed within `withinMs`
  * @example
  * ```ts
  * await run(() => openNursery(async (nursery) => {
@@ -148,7 +151,7 @@ class Block implements Nursery, LiveNursery {
     this.books = new Books(runtime.actor.name, (fact) => runtime.events.emit(fact))
     this.#family = new Family(runtime.actor.name, scope, (id) => runtime.children.find(id)?.endedFor)
     this.#mainTasks = new MainTasks(runtime, this.#family, scope)
-    // The nursery waits for the ladder of its actors, so its calls wait as long for what the actors raise in answer.
+    // The nursery waits for its actors to shut down anyway, so let its calls wait as long for clean-up errors.
     scope.onCancel(() => {
       scope.ackMs = Math.min(MAX_TIMEOUT_MS, settings.graceMs * 1.25 + LATE_OUTCOME_MS)
     })
@@ -191,8 +194,8 @@ class Block implements Nursery, LiveNursery {
 
   async #run<T>(body: (nursery: Nursery) => T | Promise<T>): Promise<T> {
     let value: T | undefined
-    // The scope around it may be older than the actor, which its children must not outlive. Of the others each hears of that
-    // end in its time: a shield's is not over yet.
+    // The enclosing scope may predate the actor, but children must not outlive the actor, so link them. Scopes inside
+    // the actor need no link, and a link would bypass their shields.
     const actor = this.#runtime.scope
     const unlink = this.scope.belongsTo(actor) ? undefined : actor.onCancel((reason) => this.scope.cancel(reason))
     const unwatch = warnIfCancelIgnored(this.scope, 'a nursery', () => this.#unboundedWork(), this.graceMs)
@@ -203,7 +206,7 @@ class Block implements Nursery, LiveNursery {
       this.#family.fail(error, 'the block')
     }
     this.runningBody = undefined
-    // A stream that nobody asked for must not keep its producer waiting for ever.
+    // Drain unread streams, or their producers would wait for ever.
     for (const stream of this.#unread) this.#family.adopt(drain(stream))
     await this.#family.gone()
     unwatch()
@@ -256,9 +259,9 @@ class Block implements Nursery, LiveNursery {
         this.#gone(id, exit),
       )
       const adding = this.#supervisor.add(actor)
-      // Its process is there by now: a scope that was cancelled before ends it as well.
+      // The process exists by now, so a scope that was already cancelled stops it too.
       const unlink = currentScope().onCancel((reason) => void actor.stop(reason).catch(() => {}))
-      // In the books from the very start; that it did not start is told to the caller alone.
+      // Track the child from the start. A failed start is thrown only to the caller.
       this.#family.adopt(
         adding.then(
           async ({ done }) => await done,
@@ -287,7 +290,7 @@ class Block implements Nursery, LiveNursery {
     const spec = actorSpec(name, { ...options, modules: [module] }, this.#settings, this.#runtime.options.startMethod)
     const page = this.books.open('one-shot', name)
     const { depth, graceMs } = this.#runtime.options
-    // Who has no grace is killed when it is cancelled, and still releases what it holds when it ends by itself.
+    // With a grace period of 0 a cancel kills the actor, but a normal end still needs time to clean up.
     const ownEndMs = spec.graceMs === 0 ? defaultGrace(depth, graceMs) : spec.graceMs
     const { process, target } = await this.#boot(spec, page, ownEndMs).catch(async (error: unknown) => {
       await leaveArguments(args)
@@ -304,7 +307,7 @@ class Block implements Nursery, LiveNursery {
     })
   }
 
-  /** A child is in the nursery's books before its process exists, so a cancel at any moment reaches it. */
+  /** Registers the child before the first await, so that a cancel at any moment reaches it. */
   async #boot(
     spec: ActorSpec,
     page: ChildPage,
@@ -318,7 +321,7 @@ class Block implements Nursery, LiveNursery {
     try {
       const target = await untilReady(this.#runtime, process, page)
       this.#family.adopt(process.exited.then((exit) => this.#gone(target.id, exit)))
-      // Its own clean-up keeps nobody waiting.
+      // Fail at once, without waiting for the crashed actor's clean-up.
       void process.crashed.then((death) => this.#family.fail(death))
       await assertKept(process)
       return { process, target }

@@ -10,30 +10,33 @@ import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
 import { openNursery } from './nursery.ts'
 
 export interface RunOnArbiterOptions {
-  /** Name of the actor that serves a module, 1 to 256 bytes; default the module's namespace. */
+  /** Name of the actor that serves the module, 1 to 256 bytes. Default: the module's namespace. */
   readonly name?: string
 }
 
 const RUN_ON_ARBITER_OPTIONS: OptionTypes<RunOnArbiterOptions> = { name: option.checkedBy(checkActorName) }
 
 /**
- * Runs something exactly where the arbiter is, in one root of the mesh at a time: every root that may run it calls this.
- * A cancel point.
+ * Runs a function or serves a module on one root at a time: the current arbiter. Call it in every root that may take
+ * over the work. A cancel point.
  *
- * A function runs in this process whenever this root is arbiter, in a scope that is cancelled before the lease of the
- * office ends; the next arbiter begins a lease later (1.5 s in profile `loopback`, 3 s in `lan`, 10 s in `wan`), when it
- * has stopped. A module is served by an actor that is started and ended with the office, whose `statespace.office` is
- * `{ term, token }`; it is restarted as in a nursery with the strategy `one-for-one`. It all lives in the block that called: its errors are thrown here, its cancel ends it.
+ * A function runs in this process whenever this root is the arbiter, and is cancelled before the arbiter's lease
+ * expires. The next arbiter waits one lease before it starts: 1.5 s in profile `loopback`, 3 s in `lan` and 10 s in
+ * `wan`.
  *
- * With declared electors no two roots run it while both hold a valid lease. Work that does not heed its cancel, or an
- * actor whose root is frozen, may go on for longer: every effect on the outside carries `office.token`, and the resource
- * refuses lower ones. In an elastic mesh two parts that do not hear each other each run it.
+ * A module is served by an actor that runs while this root is the arbiter, supervised with `one-for-one`. Its
+ * `statespace.office` is `{ term, token }`. Either way, errors are thrown here and cancelling the caller stops the
+ * work.
  *
- * @returns what the function returns while this root is still arbiter; a module runs until the scope is cancelled
- * @throws whatever the function throws, or the actor fails with
- * @throws InvalidArgument in an actor that has a parent
- * @throws Cancelled when the scope is cancelled
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * With declared electors, two roots never run the work under valid leases at once. Work can still overrun its lease if
+ * it ignores cancellation or its root is frozen. Send `office.token` with every external write, and have the resource
+ * reject lower tokens. In an elastic mesh, each side of a partition runs the work.
+ *
+ * @returns the function's result, if this root is still the arbiter then; a module runs until cancelled
+ * @throws the error of the function or actor
+ * @throws InvalidArgument if called in an actor that is not a root
+ * @throws Cancelled if the current scope is cancelled
+ * @throws GreenroomError `NO_ACTOR` if this process is not an actor
  * @example
  * ```ts
  * await runOnArbiter(async ({ token, signal }) => {
@@ -60,7 +63,7 @@ export async function runOnArbiter<T>(
       })
       if (!cancelled && !office.signal.aborted) return value
     } catch (error) {
-      // whoever checked the office before the cancel came says the same
+      // The work may notice the lost lease before the cancel arrives. Treat that like the cancel.
       if (!office.signal.aborted || error !== office.signal.reason) throw error
     } finally {
       office.leave()

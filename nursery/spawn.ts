@@ -17,16 +17,16 @@ import { endWithBoot, spawnSpan } from './runtime/telemetry.ts'
 
 let placing: { readonly PlacedCarrier: typeof PlacedCarrier } | undefined
 
-/** Loads what places actors on other hosts: few programs use it. */
+/** Loads remote placement on first use, because few programs need it. */
 export async function preparePlacing(): Promise<void> {
   placing ??= await import('./placement/placed-carrier.ts')
 }
 
 /**
- * Starts the process of an actor: below this one, or on another host, for which {@link preparePlacing} comes first.
+ * Starts an actor locally or on another host. For another host, await {@link preparePlacing} first.
  *
- * @param avoid peer id of a host that was lost a moment ago
- * @throws InvalidArgument when the tree would grow too deep
+ * @param avoid peer id of a host that was just lost
+ * @throws InvalidArgument if the tree would be too deep
  */
 export function spawnActor(runtime: ActorRuntime, spec: ActorSpec, page: ChildPage, avoid?: string): ActorProcess {
   const span = spawnSpan(spec, runtime.self, page.restartCount)
@@ -48,7 +48,7 @@ function spawnHere(runtime: ActorRuntime, spec: ActorSpec, page: ChildPage, trac
   const { name, startMethod, stdio, limits } = spec
   if (own.depth + 1 > MAX_DEPTH)
     throw new InvalidArgument(`'${name}' would be ${own.depth + 1} levels below its root, the most is ${MAX_DEPTH}`)
-  // Nobody could reap the processes of a thread that was ended by force.
+  // The child processes of a terminated thread could not be reaped.
   if (own.isThread && startMethod !== 'thread')
     throw new InvalidArgument(
       `'${name}' would be a process below a thread: use startMethod 'thread', or start ${self.name} as a process`,
@@ -67,13 +67,13 @@ function spawnHere(runtime: ActorRuntime, spec: ActorSpec, page: ChildPage, trac
   )
   if (startMethod === 'warm') {
     const refill = (): void => carriers.refill()
-    // Not before this one is an actor, or was given up: the boot of the next ones would slow it.
+    // Refill only after this start, because booting replacements would slow it.
     process.ready.then(refill, refill)
   }
   return process
 }
 
-/** A tree of its own as far as stacks are concerned: the key of this one stays here. */
+/** The remote actor gets a new tree key, so that its host cannot read this tree's error stacks. */
 function spawnElsewhere(
   runtime: ActorRuntime,
   spec: ActorSpec,
@@ -94,7 +94,7 @@ function spawnElsewhere(
 
 function eventsOf(runtime: ActorRuntime, page: ChildPage): ProcessEvents {
   return {
-    // its host tells the mesh
+    // A remote actor's host announces its exit to the mesh.
     onGone: () => {},
     isOwnerStopping: () => runtime.scope.cancelled,
     onStep: (step, why) => page.step(step, why),
@@ -123,15 +123,15 @@ function known(module: ExposedModule | string): ExposedModule {
   )
 }
 
-/** The same program runs there, unless it is said otherwise. */
+/** A child inherits only its parent's program version. */
 function inherited({ version }: Metadata): Metadata {
   return version === undefined ? {} : { version }
 }
 
 /**
- * Resolves when a process has become an actor.
+ * Waits until the actor is ready for calls.
  *
- * @throws BootFailed, or the reason of a cancel, once the process is gone: whoever hears of it may rely on that
+ * @throws BootFailed or Cancelled, only after the process has exited
  */
 export async function untilReady(runtime: ActorRuntime, process: ActorProcess, page: ChildPage): Promise<Target> {
   const wait = beginWait(`starting ${process.name}`)
@@ -142,7 +142,7 @@ export async function untilReady(runtime: ActorRuntime, process: ActorProcess, p
       throw error
     })
     .finally(() => endWait(wait))
-  // it has not waited for its parent to know it
+  // A warm actor reports ready before its parent has its record.
   if (process.startMethod === 'warm') await Promise.race([runtime.discovery.met(target.id), process.exited])
   page.up(target.id)
   runtime.rpc.explainDeath(
@@ -153,9 +153,9 @@ export async function untilReady(runtime: ActorRuntime, process: ActorProcess, p
 }
 
 /**
- * Comes last in a start: an actor may be ended when it is up and its parent has not heard of it yet.
+ * The last step of a start. The actor may have been cancelled after it was ready but before the start returned.
  *
- * @throws Cancelled the reason of that, once the process is gone
+ * @throws Cancelled after the process has exited
  */
 export async function assertKept({ name, endedFor, exited }: ActorProcess): Promise<void> {
   if (endedFor === undefined) return

@@ -11,27 +11,25 @@ import {
 } from '../node/errors/errors.ts'
 import { type Failure, failureTree } from './failure-tree.ts'
 
-/**
- * Ends that one nursery waits for at a time: a task has one, an actor three (its process, its record, its main task).
- */
+/** Maximum promises that one nursery waits for. A task uses one, an actor three (process, record and main task). */
 export const MAX_CHILDREN = 30_000
 
-/** Whom one nursery waits for, and what went wrong: the first failure cancels everything else. */
+/** Waits for a nursery's children and collects their failures. The first failure cancels the nursery. */
 export class Family {
   readonly #actor: string
   readonly #scope: CancelScope
   readonly #children = new Set<Promise<unknown>>()
   readonly #failures: Failure[] = []
-  /** Those of them that are no objects and that somebody has waited for, whose failure they may become. */
+  /** Thrown primitives that were passed to a waiter, which may rethrow them. */
   readonly #told = new Set<unknown>()
-  /** Ids of actors that have ended since, and because of, the nursery's cancel. */
+  /** Ids of actors that exited because the nursery was cancelled. */
   readonly #endedHere = new Set<string>()
   readonly #endedFor: (id: string) => Cancelled | undefined
   #open = true
 
   /**
-   * @param scope the nursery's
-   * @param endedFor why a child of this actor that may still be there was asked to end, if it was
+   * @param scope the nursery's scope
+   * @param endedFor returns the reason why a child actor was cancelled, if it was
    */
   constructor(actor: string, scope: CancelScope, endedFor = (_id: string): Cancelled | undefined => undefined) {
     this.#actor = actor
@@ -47,13 +45,13 @@ export class Family {
       throw new LimitExceeded('MAX_CHILDREN', `a nursery waits for ${MAX_CHILDREN} ends of its children already`)
   }
 
-  /** Puts a child in the books until it has ended; its failure is the nursery's. */
+  /** Waits for `child`. If it rejects, the nursery fails. */
   adopt(child: Promise<unknown>, by?: string): void {
     this.#children.add(child)
     child.catch((error: unknown) => this.fail(error, by)).finally(() => this.#children.delete(child))
   }
 
-  /** Gives a child's outcome to who waits for it: should that fail with the same, it is one failure. */
+  /** Passes a child's outcome to a waiter. If the waiter rethrows the error, it counts only once. */
   share<T>(outcome: Promise<T>): Promise<T> {
     outcome.catch((error: unknown) => {
       if (!isObject(error) && this.#failures.some((failure) => failure.error === error)) this.#told.add(error)
@@ -61,29 +59,29 @@ export class Family {
     return outcome
   }
 
-  /** The first failure cancels everything else; the echoes of a cancel are no failures. */
+  /** Records a failure and cancels the nursery. Ignores duplicates and the nursery's own cancellation errors. */
   fail(error: unknown, by?: string): void {
     if (this.isEcho(error) || this.#failures.some((failure) => this.#isPartOf(error, failure.error))) return
-    // whoever awaited the child may hear of its death before its supervisor gives up
+    // A caller may report a child's death before the supervisor wraps it in TooManyRestarts.
     const part = this.#failures.findIndex((failure) => this.#isPartOf(failure.error, error))
     if (part >= 0) this.#failures[part] = { error, by }
     else this.#failures.push({ error, by })
     this.#scope.cancel(new Cancelled(this.#actor, `its nursery failed (${describeError(error)})`))
   }
 
-  /** Whether a failure is the other one, or what a supervisor has given up for. */
+  /** Whether `error` is `other`, or the cause of `other` if that is a TooManyRestarts. */
   #isPartOf(error: unknown, other: unknown): boolean {
     if (other instanceof TooManyRestarts && other.cause === error) return true
-    // two tasks may throw equal words or numbers, each its own
+    // Two tasks may independently throw equal strings or numbers.
     return error === other && (isObject(error) || this.#told.has(error))
   }
 
-  /** An actor has ended because it was asked to. */
+  /** Records that an actor exited on request. */
   ended(id: string): void {
     if (this.#scope.cancelled) this.#endedHere.add(id)
   }
 
-  /** Whether an error says nothing but that the nursery was cancelled, here or by way of actors that it has ended. */
+  /** Whether an error only reflects this nursery's cancellation, directly or through the actors that it stopped. */
   isEcho(error: unknown): boolean {
     const { reason } = this.#scope
     return reason !== undefined && consistsOf(error, (one) => this.#isOwnCancel(one, reason))
@@ -98,18 +96,18 @@ export class Family {
     return consistsOf(cause, (one) => one instanceof ActorDied && this.#endsWithIt(one.actor.id, reason))
   }
 
-  /** Whoever has called an actor that the cancel ends hears of its end before its process is gone. */
+  /** A call to a cancelled actor can fail before that actor's process has exited. */
   #endsWithIt(id: string, reason: Cancelled): boolean {
     return this.#endedHere.has(id) || this.#endedFor(id) === reason
   }
 
-  /** Resolves when every child has ended, those that were started meanwhile included; no others can be started then. */
+  /** Waits for all children, including any started meanwhile, then closes the group. */
   async gone(): Promise<void> {
     while (this.#children.size > 0) await Promise.allSettled(this.#children)
     this.#open = false
   }
 
-  /** @throws the failure when there is one, an AggregateError when there are more, the first one first */
+  /** @throws the only failure, or an AggregateError of several in order of occurrence */
   throwFailures(): void {
     const [first, ...others] = this.#failures
     if (first === undefined) return

@@ -1,7 +1,7 @@
 import { currentScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../node/scopes/cancellation-errors.ts'
 
-/** What a child ends with, for whoever waits for it; when nobody does, its failure is still the nursery's. */
+/** Waits for a child's result as a cancel point. The promise may be ignored: the nursery reports any failure. */
 export function untilEnded<T>(result: Promise<T>, name: string): Promise<T> {
   const waiting = resultOrCancel(result)
   waiting.catch((error: unknown) => noteInterrupted(error, `waiting for the result of ${name}`))
@@ -14,7 +14,8 @@ async function resultOrCancel<T>(result: Promise<T>): Promise<T> {
     return await untilCancelled(scope, result)
   } catch (error) {
     if (!scope.cancelled) throw error
-    // What is there wins: clean-up reads it, and the failure that has cancelled the nursery is heard before its cancel.
+    // A settled result wins over the cancel. Clean-up code can then read it, and a waiter sees the failure that
+    // cancelled the nursery.
     await Promise.race([result, scope.checkpoint()])
     return await result
   }

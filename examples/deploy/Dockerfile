@@ -1,4 +1,4 @@
-# A program of yours with greenroom in it; the command comes with the package.
+# An image for your program. The greenroom package includes the command.
 FROM node:26-slim
 WORKDIR /app
 COPY package.json package-lock.json greenroom-*.tgz ./

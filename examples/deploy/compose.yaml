@@ -1,4 +1,4 @@
-# rex opens the mesh and keeps it in a volume. The others join by an invitation to it:
+# rex creates the mesh and stores it in a volume. The workers join with an invitation:
 #   docker compose up --detach rex
 #   export GREENROOM_JOIN=$(docker compose exec rex greenroom invite --mesh studio --expires 24h)
 #   docker compose up --detach --scale worker=3
@@ -12,7 +12,7 @@ services:
 
   worker:
     build: .
-    # by the standard input, so that no process list shows it; a container has one address, which the others dial
+    # The invitation goes through stdin to keep it out of process lists. Peers dial the container's only address.
     command: sh -c 'echo "$$GREENROOM_JOIN" | greenroom join - && exec greenroom up --mesh studio'
     environment:
       - GREENROOM_JOIN

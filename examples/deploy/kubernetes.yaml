@@ -1,4 +1,4 @@
-# rex, a set of one pod with a volume, opens the mesh; a headless service gives it a name that stays when its address changes.
+# rex, a StatefulSet with one pod and a volume, creates the mesh. A headless service gives it a stable DNS name.
 #   kubectl apply -f kubernetes.yaml
 #   kubectl exec rex-0 -- greenroom invite --mesh studio --expires 24h |
 #     kubectl create secret generic greenroom-invitation --from-file=line=/dev/stdin
@@ -8,7 +8,7 @@ metadata:
   name: rex
 spec:
   clusterIP: None
-  # found before it is ready: peers join while it starts
+  # lets peers join while rex is still starting
   publishNotReadyAddresses: true
   selector:
     app: rex
@@ -81,12 +81,12 @@ spec:
       labels:
         app: workers
     spec:
-      # longer than an actor has to end
+      # must be longer than the actors' grace period
       terminationGracePeriodSeconds: 10
       containers:
         - name: worker
           image: greenroom-app
-          # a program of yours: run(main, { mesh: 'studio', listen: ['/ip4/0.0.0.0/tcp/4001'], profile: 'lan' })
+          # your program: run(main, { mesh: 'studio', listen: ['/ip4/0.0.0.0/tcp/4001'], profile: 'lan' })
           command: [node, worker.js]
           env:
             - name: GREENROOM_JOIN

@@ -3,78 +3,77 @@ import * as option from '../../node/input/option-types.ts'
 import type { OptionType } from '../../node/input/read-options.ts'
 import type { StartMethod } from './start-method.ts'
 
-/** Children, actors and tasks alike, that one description of a tree tells of; the others are counted. */
+/** Maximum children (actors and tasks) in one tree description. The rest are only counted. */
 export const MAX_TREE_CHILDREN = 2_000
-/** Waits, calls served and nurseries, of each kind, that are told of one actor: those that began first. */
+/** Maximum waits, served calls and nurseries listed per actor, each. The oldest are kept. */
 export const MAX_TREE_ENTRIES = 50
-/** Children of a nursery that have ended which are told of: those that ended last. */
+/** Maximum ended children listed per nursery. The latest are kept. */
 export const MAX_TREE_ENDED = 10
-/** Waits, calls served and ended children of all actors of one description together. */
+/** Maximum waits, served calls and ended children in a whole description. */
 export const MAX_TREE_ALL_ENTRIES = 20_000
-/** Characters of one of its texts. */
+/** Maximum characters of each text in a description. */
 export const MAX_TREE_TEXT = 200
-/** The most of them. */
 export const MAX_TREE_TIMEOUT_MS = 60_000
-/** Default milliseconds in which the actors of a tree have to answer; those below another one get 0.75 times its time. */
+/** Default timeout for a tree's actors to answer. Each level gets 0.75 times its parent's timeout. */
 export const TREE_TIMEOUT_MS = 1_000
 
-/** An actor, what it waits for, and what runs below it, at one moment; plain data. Times are milliseconds since 1970. */
+/** A plain-data snapshot of an actor, its waits and its descendants. Times are milliseconds since 1970. */
 export interface ActorTree extends ActorRef {
   readonly pid: number
-  /** When this was read. */
+  /** When the snapshot was taken. */
   readonly at: number
-  /** Since when it is an actor. */
+  /** When the actor started. */
   readonly since: number
-  /** By whom and why, once it was cancelled. */
+  /** Who cancelled the actor and why, if it was cancelled. */
   readonly cancelled: string | undefined
-  /** Its calls in flight, sleeps and waits for actors, at most 50, the longest first. */
+  /** Outgoing calls, sleeps and waits for actors: at most 50, oldest first. */
   readonly waits: readonly Wait[]
-  /** The calls of others that run in it, at most 50, the longest first. */
+  /** Incoming calls in progress: at most 50, oldest first. */
   readonly serves: readonly ServedCall[]
-  /** Those that are open, at most 50, the outer ones first. */
+  /** Open nurseries: at most 50, outermost first. */
   readonly nurseries: readonly NurseryTree[]
-  /** Entries of these three lists that are not shown. */
+  /** Number of entries omitted from `waits`, `serves` and `nurseries`. */
   readonly leftOut: number
 }
 
-/** Something that an actor waits for. */
+/** An operation that an actor is waiting for. */
 export interface Wait {
-  /** As in `calling hall#sing in tenor`, at most 200 characters. */
+  /** A description of at most 200 characters, such as `calling hall#sing in tenor`. */
   readonly what: string
   readonly since: number
-  /** Whom it waits for, when that is a call. */
+  /** The callee, if the operation is a call. */
   readonly actor?: ActorRef
 }
 
-/** A call that runs in an actor. */
+/** An incoming call in progress. */
 export interface ServedCall {
   readonly functionId: string
-  /** The name is empty when the caller is no known actor of the mesh. */
+  /** The name is empty if the caller is not a known member of the mesh. */
   readonly caller: ActorRef
   readonly since: number
 }
 
-/** A nursery that is open. */
+/** An open nursery. */
 export interface NurseryTree {
   readonly since: number
-  /** By whom and why, once it was cancelled. */
+  /** Who cancelled the nursery and why, if it was cancelled. */
   readonly cancelled: string | undefined
-  /** Those that have not ended, in the order of their starts. */
+  /** Live children, in start order. */
   readonly children: readonly ChildTree[]
-  /** Those that have ended, at most 10, the one that ended last first. */
+  /** Ended children: at most 10, latest first. */
   readonly ended: readonly EndedChild[]
-  /** Children that have not ended and are not shown. */
+  /** Number of live children omitted. */
   readonly leftOut: number
 }
 
-/** A child of a nursery that has ended for good. */
+/** A child that has ended and will not be restarted. */
 export interface EndedChild extends ActorRef {
   readonly kind: 'actor' | 'one-shot' | 'task'
   readonly since: number
   readonly endedAt: number
-  /** `done`: by itself, without an error; `cancelled`: somebody asked it to end; `failed`: it raised or died. */
+  /** `done`: ended by itself without an error. `cancelled`: ended on request. `failed`: threw or died. */
   readonly outcome: 'done' | 'cancelled' | 'failed'
-  /** The error, or by whom and why it was asked to end; at most 200 characters. */
+  /** The error, or who cancelled the child and why. At most 200 characters. */
   readonly why: string | undefined
   readonly restarts: number
 }
@@ -82,16 +81,16 @@ export interface EndedChild extends ActorRef {
 /** The last restart of a child. */
 export interface LastRestart {
   readonly at: number
-  /** At most 200 characters. */
+  /** The reason, at most 200 characters. */
   readonly why: string
-  /** Milliseconds of backoff before its start. */
+  /** The backoff before the restart, in milliseconds. */
   readonly delayMs: number
 }
 
-/** A child of a nursery that has not ended. */
+/** A live child of a nursery. */
 export interface ChildTree extends ActorRef {
   readonly kind: 'actor' | 'one-shot' | 'task'
-  /** The host peer that it runs below; missing for what runs below its nursery's own process. */
+  /** The host peer of an actor started with `on`. */
   readonly host?: ActorRef | undefined
   readonly outcome: 'starting' | 'running' | 'restarting'
   readonly pid: number | undefined
@@ -99,34 +98,34 @@ export interface ChildTree extends ActorRef {
   readonly startMethod: StartMethod | undefined
   readonly since: number
   readonly restarts: number
-  /** When it was restarted last, and why; missing when it never was. */
+  /** Missing if the child was never restarted. */
   readonly lastRestart?: LastRestart
-  /** What it told of itself; missing for a task and for an actor that did not answer. */
+  /** The child's own snapshot. Missing for a task, or if the actor did not answer. */
   readonly actor?: ActorTree
-  /** Why an actor that is up told nothing. */
+  /** Why a running actor has no snapshot. */
   readonly silent?: string
 }
 
-/** How much is asked for, and how long it may take. */
+/** Size and time limits of a tree request. */
 export interface TreeBounds {
   readonly timeoutMs: number
-  /** Children that may be told of. */
+  /** Maximum children to list. */
   readonly children: number
-  /** Waits, calls served and ended children that may be told of; default {@link MAX_TREE_ALL_ENTRIES}. */
+  /** Maximum waits, served calls and ended children to list. Default {@link MAX_TREE_ALL_ENTRIES}. */
   readonly entries?: number
 }
 
-/** What can be asked for its tree. */
+/** A child actor that can be asked for its tree. */
 export interface Describable {
   readonly pid: number | undefined
-  /** The host peer that it runs below, when that is not its owner. */
+  /** The host peer of an actor started with `on`. */
   readonly host: ActorRef | undefined
   readonly startMethod: StartMethod
   /** @throws Error when it does not answer in time */
   describe(bounds: TreeBounds): Promise<ActorTree>
 }
 
-/** Milliseconds that the actors of a tree have to answer. */
+/** Validates the timeout of a tree request, in milliseconds. */
 export const treeTimeoutType: OptionType<number> = option.number(
   `above 0 and at most ${MAX_TREE_TIMEOUT_MS}`,
   (ms) => ms > 0 && ms <= MAX_TREE_TIMEOUT_MS,

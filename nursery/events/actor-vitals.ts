@@ -3,27 +3,27 @@ import type { LogLevel } from '../../node/actor/log.ts'
 import type { ActorReading } from '../../telemetry/reading.ts'
 import type { StartMethod } from './start-method.ts'
 
-/** Connections, and streams, that the vitals of an actor tell of; the others are counted. */
+/** Maximum connections and streams listed in vitals, each. The rest are only counted. */
 export const MAX_VITAL_ENTRIES = 256
-/** Streams that brief vitals tell of; the others are counted. */
+/** Maximum streams listed in brief vitals. */
 export const MAX_BRIEF_STREAMS = 16
 
-/** How an actor is at one moment; plain data. Times are milliseconds since 1970. */
+/** A plain-data snapshot of an actor's health and resource use. Times are milliseconds since 1970. */
 export interface ActorVitals extends ActorReading {
-  /** Peer id of the top actor of its tree, and of the actor that started it; null for a root. */
+  /** Peer ids of the actor's root and parent. `parent` is null for a root. */
   readonly root: string
   readonly parent: string | null
   readonly pid: number
-  /** Name of its machine. */
+  /** The machine's hostname. */
   readonly host: string
   readonly platform: string
   readonly arch: string
-  /** When its process was up. */
+  /** When the process started. */
   readonly processStartedAt: number
   readonly versions: {
     readonly greenroom: string
     readonly node: string
-    /** Of the program that it runs, when that was said. */
+    /** The program's `version` option, if set. */
     readonly program: string | null
   }
   /** How it was started; null for a root. */
@@ -33,29 +33,29 @@ export interface ActorVitals extends ActorReading {
   readonly connections: readonly ConnectionVitals[]
   /** Streams of calls that are open, at most 256, or 16 in brief vitals, the oldest first. */
   readonly streams: readonly StreamVitals[]
-  /** Connections and streams that are not told of. */
+  /** Number of connections and streams omitted. */
   readonly leftOut: number
   readonly discovery: ActorReading['discovery'] & {
     readonly joined: boolean
     readonly leaving: boolean
-    /** How much longer than usual it waits for others because it does not trust itself: 1 when it is well, at most 8. */
+    /** Multiplier of its failure-detection timeouts: 1 when healthy, up to 8 when the actor itself seems slow. */
     readonly stretch: number
-    /** The share of its last probes that was answered, 0 to 1. */
+    /** Fraction of recent probes that were answered, 0 to 1. */
     readonly heard: number
   }
 }
 
 /** A connection of an actor. */
 export interface ConnectionVitals {
-  /** The name is empty when the peer is no known actor of the mesh. */
+  /** The name is empty if the peer is not a known member of the mesh. */
   readonly peer: ActorRef
   readonly address: string
   readonly direction: 'inbound' | 'outbound'
   readonly since: number
-  /** Whether it leads through another actor. */
+  /** Whether the connection goes through a relay. */
   readonly relayed: boolean
   readonly streams: number
-  /** Of a round trip, when that was asked for and the peer has answered in time; else null. */
+  /** Round-trip time. Null if it was not requested or the peer did not answer in time. */
   readonly roundTripMs: number | null
 }
 
@@ -63,13 +63,13 @@ export interface ConnectionVitals {
 export interface StreamVitals {
   readonly functionId: string
   readonly peer: ActorRef
-  /** Whether the actor calls or is called. */
+  /** This actor's side of the call. */
   readonly role: 'caller' | 'callee'
   readonly since: number
   readonly itemsSent: number
   readonly itemsReceived: number
-  /** What the other side lets it send before it has taken more. */
+  /** How much more this actor may send before the receiver grants new credit. */
   readonly credit: { readonly items: number; readonly bytes: number }
-  /** Items that wait here for their consumer. */
+  /** Items received but not yet consumed. */
   readonly queued: number
 }

@@ -2,21 +2,21 @@ import type { Observed, Wish } from './observed.ts'
 import { ObservedQueue } from './observed-queue.ts'
 import type { Observation } from './observation.ts'
 
-/** Milliseconds for which lines that an actor passes up are collected; events leave at once. */
+/** How long log lines are batched before they are forwarded. Events are sent at once. */
 export const PASS_UP_MS = 50
 
-/** Milliseconds after which a batch that was not taken is held for lost: the next one follows then. */
+/** After this time an unacknowledged batch counts as lost, and the next one is sent. */
 export const UNTAKEN_MS = 5_000
 
 /**
- * What an actor passes up to its parent, as far as somebody above wants to hear: one batch at a time, the next one when the
- * parent has taken it, so that a parent that is stopped has one batch to read, and the rest is bounded here.
+ * Forwards the events and log lines that an ancestor asked for to the parent. Only one batch is in flight at a time, so
+ * the backlog of a paused parent stays in this bounded queue.
  */
 export class PassingUp {
   readonly #observation: Observation
   readonly #send: (items: Observed[]) => void
   readonly #queue = new ObservedQueue()
-  /** Until the last batch is taken. */
+  /** Set while a batch is unacknowledged. */
   #untaken: NodeJS.Timeout | undefined
   #timer: NodeJS.Timeout | undefined
 
@@ -25,24 +25,24 @@ export class PassingUp {
     this.#send = send
   }
 
-  /** The parent says what it wants from now on. */
+  /** Applies the parent's new filter. */
   wish(wish: Wish): void {
     this.#observation.passUp(wish, (item) => {
       this.#queue.push(item)
-      // an actor may be killed before a batch is full, and its last events are the ones that matter
+      // Do not delay events: the actor may be killed, and its last events matter most.
       if ('event' in item) this.#flush()
       else this.#timer ??= setTimeout(() => this.#flush(), PASS_UP_MS).unref()
     })
   }
 
-  /** The parent has taken the last batch. */
+  /** Called when the parent acknowledges the last batch. */
   taken(): void {
     clearTimeout(this.#untaken)
     this.#untaken = undefined
     if (!this.#queue.isEmpty) this.#timer ??= setTimeout(() => this.#flush(), PASS_UP_MS).unref()
   }
 
-  /** Sends what there is at once: the actor is about to end, or is asked what was before. */
+  /** Sends the whole queue now. Used before the actor exits or answers a history request. */
   flush(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined

@@ -1,10 +1,10 @@
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 
-/** What waits for one observer, or for a parent: items, and characters of their texts; the oldest are lost then. */
+/** Queue limits per observer or parent, in items and in characters. Beyond them the oldest items are dropped. */
 export const MAX_OBSERVED_ITEMS = 2_000
 export const MAX_OBSERVED_CHARACTERS = 512 * 1024
 
-/** What waits to be read by one observer. Nobody waits for that: what is too much is lost, and counted. */
+/** A bounded queue that never blocks its producer. It drops the oldest items and counts them. */
 export class LossyQueue<T> {
   readonly #sizeOf: (item: T) => number
   #items: T[] = []
@@ -31,16 +31,16 @@ export class LossyQueue<T> {
     this.wake()
   }
 
-  /** So many were lost before they came here. */
+  /** Counts items that were dropped upstream. */
   lose(count: number): void {
     this.#missed += count
     this.wake()
   }
 
   /**
-   * What waits, the oldest first, and how much before it was lost.
+   * Removes and returns the oldest items, with the number dropped before them.
    *
-   * @param mostCharacters of all of them together; one alone may have more
+   * @param mostCharacters limit on the total size; a single item may exceed it
    */
   take(most: number, mostCharacters = Infinity): { readonly missed: number; readonly items: T[] } {
     const missed = this.#missed
@@ -55,7 +55,7 @@ export class LossyQueue<T> {
     return { missed, items }
   }
 
-  /** Resolves when there is something, or {@link wake} was called. A cancel point. */
+  /** Resolves when the queue is not empty or {@link wake} is called. A cancel point. */
   async untilSomething(): Promise<void> {
     if (!this.isEmpty) return
     const there = Promise.withResolvers<void>()

@@ -14,20 +14,20 @@ import {
 } from './observed.ts'
 import { ObservedQueue } from './observed-queue.ts'
 
-/** Observers of one actor at a time. */
+/** Maximum concurrent observers of one actor. */
 export const MAX_OBSERVERS = 64
-/** A child that is up, to observe. */
+/** A running child actor that can be observed. */
 export interface Observable {
-  /** Changes what is passed up from now on. */
+  /** Sets which items the child forwards. */
   observe(wish: Wish): void
-  /** What it, and those below it, remember. @throws Error when it does not answer in time */
+  /** Returns the recent history of the child and its descendants. @throws Error on timeout */
   recall(bounds: RecallBounds): Promise<readonly Observed[]>
 }
 
-/** One who observes. */
+/** An observer, or the parent. */
 interface Sink {
   readonly wish: Wish
-  /** Whether what happens in the actors below is wanted as well. */
+  /** Whether to include descendants. */
   readonly below: boolean
   push(item: Observed): void
 }
@@ -35,8 +35,8 @@ interface Sink {
 const NOTHING = unionOf([])
 
 /**
- * What happens in an actor and below it, for those who want to hear: each actor passes up over the private channel what
- * somebody above has asked for. While nobody observes, nothing is sent, and events cost being kept.
+ * Distributes the events and log lines of an actor and its descendants to observers. Children forward only the
+ * requested items over the IPC channel, so nothing is sent while there is no observer.
  */
 export class Observation {
   readonly #events: ActorEvents
@@ -46,7 +46,7 @@ export class Observation {
   #parent: Sink | undefined
   #unlisten: (() => void) | undefined
   #unread: (() => void) | undefined
-  /** What was asked of the children. */
+  /** The filter last sent to the children. */
   #asked: Wish = NOTHING
 
   constructor(events: ActorEvents, book: LogBook) {
@@ -54,26 +54,26 @@ export class Observation {
     this.#book = book
   }
 
-  /** Observers that there are, the parent not among them. */
+  /** Number of observers, not counting the parent. */
   get observers(): number {
     return this.#sinks.size - (this.#parent === undefined ? 0 : 1)
   }
 
-  /** A child is up. Gives the function that says that it has ended. */
+  /** Adds a running child. Returns a function that removes it. */
   add(child: Observable): () => void {
     this.#children.add(child)
     if (isSomething(this.#asked)) child.observe(this.#asked)
     return () => this.#children.delete(child)
   }
 
-  /** What a child has passed up. */
+  /** Distributes items that a child forwarded. */
   fromBelow(told: readonly unknown[]): void {
     const items = readBelow(told)
     for (const sink of this.#sinks)
       if (sink.below) for (const item of items) if (isWanted(item, sink.wish)) sink.push(item)
   }
 
-  /** The parent wants to hear, or no longer. */
+  /** Sets the parent's filter. An empty filter unsubscribes the parent. */
   passUp(wish: Wish, push: (item: Observed) => void): void {
     if (this.#parent !== undefined) this.#sinks.delete(this.#parent)
     this.#parent = isSomething(wish) ? { wish, below: true, push } : undefined
@@ -82,7 +82,7 @@ export class Observation {
   }
 
   /**
-   * What happens from now on, until its consumer leaves; one that lags behind is told how much it has missed.
+   * Subscribes to future items until the returned queue is closed. A slow reader receives a count of missed items.
    *
    * @throws LimitExceeded above {@link MAX_OBSERVERS}
    */
@@ -99,7 +99,7 @@ export class Observation {
     return queue
   }
 
-  /** What this actor and those below remember, the oldest first; who does not answer in time is passed over. */
+  /** Returns the recent history of this actor and its descendants, oldest first. Skips children that time out. */
   async recall(bounds: RecallBounds, alsoBelow = true): Promise<Observed[]> {
     const own: Observed[] = [
       ...(bounds.events ? this.#events.recent().map((event) => ({ event })) : []),
@@ -137,7 +137,7 @@ export class Observation {
   }
 }
 
-/** What a child tells of itself and those below; of the mesh it tells nothing that its parent does not learn. */
+/** Validates a child's items. Drops discovery events, because the parent sees those itself. */
 function readBelow(told: readonly unknown[]): Observed[] {
   return told.flatMap((item) => readObserved(item) ?? []).filter((item) => !('discovery' in item))
 }

@@ -2,18 +2,17 @@ import { sleep } from '../../node/scopes/timeouts.ts'
 import { LossyQueue } from './lossy-queue.ts'
 import { type Observed, sizeOf } from './observed.ts'
 
-/** Items that travel together, and characters of their texts. */
+/** Limits of one batch, in items and in characters. */
 export const OBSERVED_AT_ONCE = 256
 export const MAX_BATCH_CHARACTERS = 64 * 1024
-/** Milliseconds from one batch for an observer to the next, at least: what observing costs a second is bounded. */
+/** Minimum interval between an observer's batches. It bounds the cost of observing. */
 export const BATCH_PACE_MS = 25
 
-/** What waits to be passed on, to an observer or to a parent. */
+/** Items waiting to be sent to an observer or the parent. */
 export class ObservedQueue {
   readonly #queue = new LossyQueue<Observed>(sizeOf)
   readonly #onClose: () => void
 
-  /** @param onClose called when its reader has left */
   constructor(onClose: () => void = () => {}) {
     this.#onClose = onClose
   }
@@ -27,20 +26,19 @@ export class ObservedQueue {
     else this.#queue.push(item)
   }
 
-  /** What waits, the oldest first, and before it how much was lost. */
+  /** Takes one batch, oldest first. A `missed` item comes first if any were dropped. */
   take(): Observed[] {
     const { missed, items } = this.#queue.take(OBSERVED_AT_ONCE, MAX_BATCH_CHARACTERS)
     return missed > 0 ? [{ missed }, ...items] : items
   }
 
-  /** Everything that waits. */
   takeAll(): Observed[] {
     const all: Observed[] = []
     while (!this.isEmpty) all.push(...this.take())
     return all
   }
 
-  /** Everything that comes, in batches. A cancel point. */
+  /** Yields batches as items arrive. A cancel point. */
   async *batches(): AsyncGenerator<Observed[], never> {
     for (;;) {
       await this.#queue.untilSomething()
@@ -51,7 +49,6 @@ export class ObservedQueue {
     }
   }
 
-  /** Its reader has left. */
   close(): void {
     this.#onClose()
   }

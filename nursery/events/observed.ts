@@ -5,46 +5,44 @@ import { LOG_LEVELS, type LogLevel } from '../../node/actor/log.ts'
 import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { type LogLine, MAX_LINE_TEXT } from '../../node/actor/log-buffer.ts'
 
-/** What somebody wants to hear of. */
+/** Selects the events and log lines that an observer receives. */
 export interface Wish {
   readonly events: boolean
-  /** Lines from this level on; `silent` for none. */
+  /** Minimum level of log lines, or `silent` for none. */
   readonly level: LogLevel
-  /** Names or peer ids of the actors that are meant; missing for all. */
+  /** Names or peer ids of the actors to include. Default: all. */
   readonly actors?: readonly string[]
-  /** Those whose lines are meant, where events of more actors are; missing for the same. */
+  /** A narrower list of actors for log lines. Default: `actors`. */
   readonly lineActors?: readonly string[]
 }
 
-/** Actors that one observer can name. */
+/** Maximum actors that one observer can name. */
 export const MAX_NAMED_ACTORS = 64
 
-/** What an observer asks to hear. */
 export interface ObserveRequest extends Wish {
-  /** Whether from the actors below as well. */
+  /** Whether to include descendants. */
   readonly below: boolean
-  /** Items of what was before, 0 to 1,000. */
+  /** Number of past items to send first, 0 to 1,000. */
   readonly recent: number
-  /** Whether also what the actor learns of the mesh. */
+  /** Whether to include the actor's discovery events. */
   readonly discovery: boolean
 }
 
-/** Something that was observed: what happened, a line of a log, or how many of them were lost on their way. */
+/** An actor event, a log line, a discovery event, or a count of dropped items. */
 export type Observed =
   | { readonly event: ActorEvent }
   | { readonly line: LogLine }
-  /** What one actor has learnt of the mesh. */
   | { readonly discovery: DiscoveryEvent }
   | { readonly missed: number }
 
-/** How much of what was before is asked for, and how long that may take. */
+/** Filter, size and timeout of a history request. */
 export interface RecallBounds extends Wish {
-  /** Items in all, the latest ones. */
+  /** Maximum number of items. The latest are kept. */
   readonly items: number
   readonly timeoutMs: number
 }
 
-/** Items that can be asked for of what was before, and characters of their texts. */
+/** Limits of one history request, in items and in characters. */
 export const MAX_RECALLED_ITEMS = 1_000
 export const MAX_RECALLED_CHARACTERS = 1024 * 1024
 
@@ -52,12 +50,12 @@ export function isSomething({ events, level }: Wish): boolean {
   return events || level !== 'silent'
 }
 
-/** All that any of them wants. */
+/** Returns a filter that passes every item that any of the given filters passes. */
 export function unionOf(wishes: readonly Wish[]): Wish {
   const ranks = wishes.map(({ level }) => LOG_LEVELS.indexOf(level))
   const rank = Math.min(LOG_LEVELS.indexOf('silent'), ...ranks)
   const actors = namesOf(wishes.map((wish) => wish.actors))
-  // who follows the log of one actor and the events of all is not to have all of them pass up their lines
+  // Following one actor's log and all actors' events must not make every actor forward its log.
   const lineActors = namesOf(
     wishes.filter((wish) => wish.level !== 'silent').map((wish) => wish.lineActors ?? wish.actors),
   )
@@ -69,13 +67,13 @@ export function unionOf(wishes: readonly Wish[]): Wish {
   }
 }
 
-/** All that are named; nothing when all are meant, or too many. */
+/** Merges name lists. Returns `undefined` (all actors) if a list is missing or there are too many names. */
 function namesOf(lists: readonly (readonly string[] | undefined)[]): string[] | undefined {
   const named = new Set(lists.flatMap((list) => list ?? []))
   return named.size > MAX_NAMED_ACTORS || lists.includes(undefined) ? undefined : [...named].sort()
 }
 
-/** An item as another process tells it, when it is one: others may have another version, or mean ill. */
+/** Validates an item from another process, which may run another version or be malicious. */
 export function readObserved(item: unknown): Observed | undefined {
   if (typeof item !== 'object' || item === null) return undefined
   const { event, line, discovery, missed } = item as Record<string, Record<string, unknown> | undefined>
@@ -109,7 +107,7 @@ function isText(value: unknown, most: number): boolean {
   return value === undefined || (typeof value === 'string' && value.length <= most)
 }
 
-/** What was lost is told to everybody. */
+/** Whether an item passes a filter. A `missed` item always does. */
 export function isWanted(item: Observed, { events, level, actors, lineActors = actors }: Wish): boolean {
   if ('event' in item) return events && (actors === undefined || isAbout(item.event, actors))
   if ('discovery' in item) return actors === undefined || isAboutOne(item.discovery, actors)
@@ -133,7 +131,7 @@ export function isOneOf({ name, id }: ActorRef, actors: readonly string[]): bool
   return includesName(actors, name) || actors.includes(id)
 }
 
-/** The latest of them in the order of their times. */
+/** Returns the latest `count` items, oldest first. */
 export function latestOf(items: readonly Observed[], count: number): Observed[] {
   const inOrder = items.toSorted((a, b) => timeOf(a) - timeOf(b))
   let characters = 0
@@ -146,13 +144,13 @@ export function latestOf(items: readonly Observed[], count: number): Observed[] 
   return inOrder.slice(first)
 }
 
-/** What tells an item from all others; nothing for what is none. */
+/** A unique key for an event or log line; `undefined` for other items. */
 export function keyOf(item: Observed): string | undefined {
   if ('event' in item) return `e ${item.event.actor.id} ${item.event.seq}`
   return 'line' in item ? `l ${item.line.actor.id} ${item.line.seq}` : undefined
 }
 
-/** Characters that it takes, roughly: its texts are what can be large. */
+/** Estimates an item's size in characters. */
 export function sizeOf(item: Observed): number {
   if ('line' in item) return SMALL + item.line.text.length
   if (!('event' in item)) return SMALL
@@ -160,7 +158,7 @@ export function sizeOf(item: Observed): number {
   return SMALL + ('why' in event ? (event.why?.length ?? 0) : 0) + ('what' in event ? (event.what?.length ?? 0) : 0)
 }
 
-/** Characters of all that is short in an item. */
+/** Estimated size of an item without its free text. */
 const SMALL = 200
 
 export function timeOf(item: Observed): number {

@@ -3,85 +3,82 @@ import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import type { Describable } from './actor-tree.ts'
 import type { StartMethod } from './start-method.ts'
 
-/** Children that a report tells of; of more, those that ended first are forgotten. */
+/** Maximum children in a report. Beyond it the oldest ended child is dropped. */
 export const MAX_REPORTED_CHILDREN = 1_000
-/** Steps, and restarts, that a report remembers for one child: the latest ones. */
+/** Maximum shutdown steps and restarts kept per child, each. The latest are kept. */
 export const MAX_REPORTED_STEPS = 32
-/** Characters of a reason in a report. */
+/** Maximum characters of a reason in a report. */
 export const MAX_REPORTED_TEXT = 1_000
 
-/** Reports that are tied to one error on its way through nested nurseries: the latest ones. */
+/** Maximum reports attached to an error as it passes through nested nurseries. The latest are kept. */
 export const MAX_REPORTS_OF_ERROR = 64
 
-/** What was done to end a process; `cancel` asks, the signals force. */
+/** A step of the shutdown escalation. */
 export type StepName = 'cancel' | 'SIGTERM' | 'SIGKILL'
 
 export interface Step {
   readonly step: StepName
   /** Milliseconds since the epoch. */
   readonly at: number
-  /** Why a cancel was asked for, or the force that was used. */
+  /** The reason for this step. */
   readonly why: string
 }
 
 export interface Restarted {
-  /** Milliseconds since the epoch, when the child was down and its restart was decided. */
+  /** When the restart was decided, in milliseconds since the epoch. */
   readonly at: number
   readonly why: string
-  /** Milliseconds of backoff before its start. */
+  /** The backoff before the restart, in milliseconds. */
   readonly delayMs: number
 }
 
-/** What became of one child of a nursery. */
+/** The history and outcome of one child of a nursery. */
 export interface ChildReport {
   readonly name: string
   readonly kind: 'actor' | 'one-shot' | 'task'
-  /** Peer id; of a restarted actor, that of its latest incarnation; empty for tasks and before it was up. */
+  /** Peer id of the latest incarnation. Empty for a task, and before the actor is ready. */
   readonly id: string
   readonly pid: number | undefined
-  /** The host peer that it runs below; missing for what runs below its nursery's own process. */
+  /** The host peer of an actor started with `on`. */
   readonly host: ActorRef | undefined
   /** Missing for tasks. */
   readonly startMethod: StartMethod | undefined
   /** Milliseconds since the epoch. */
   readonly startedAt: number
   readonly endedAt: number | undefined
-  /**
-   * `done`: by itself, without an error; `cancelled`: somebody asked it to end; `failed`: it raised or died, `error`
-   * says how.
-   */
+  /** `done`: ended by itself without an error. `cancelled`: ended on request. `failed`: threw or died; see `error`. */
   readonly outcome: 'starting' | 'running' | 'restarting' | 'done' | 'cancelled' | 'failed'
   readonly error: string | undefined
-  /** The ladder, as far as it was needed, over all incarnations; the latest {@link MAX_REPORTED_STEPS}. */
+  /** The latest {@link MAX_REPORTED_STEPS} shutdown steps, across all incarnations. */
   readonly steps: readonly Step[]
-  /** How often it was restarted. */
+  /** Total number of restarts. */
   readonly restartCount: number
-  /** The latest {@link MAX_REPORTED_STEPS}. */
+  /** The latest {@link MAX_REPORTED_STEPS} restarts. */
   readonly restarts: readonly Restarted[]
 }
 
-/** What a nursery did to whom: readable while it runs and after it has ended. */
+/** The history of a nursery's children. Available while the nursery runs and after it has ended. */
 export interface NurseryReport {
   /** Name of the actor that the nursery ran in. */
   readonly actor: string
   readonly startedAt: number
   readonly endedAt: number | undefined
-  /** In the order of their starts. */
+  /** In start order. */
   readonly children: readonly ChildReport[]
-  /** How many children the report has forgotten, or never told of. */
+  /** Number of children omitted because the report was full. */
   readonly forgotten: number
 }
 
 type Outcome = ChildReport['outcome']
 type Tell = (fact: ActorFact) => void
 
-/** A child that has ended, and what it has ended by. */
+/** An ended child's report, with its error or cancellation reason. */
 export interface EndedPage {
   readonly report: ChildReport
   readonly why: string | undefined
 }
 
-/** The page of one child. */
+/** Records one child's history for the nursery's report, and emits its lifecycle events. */
 export class ChildPage {
   readonly #kind: ChildReport['kind']
   readonly #name: string
@@ -97,11 +94,9 @@ export class ChildPage {
   #endedAt: number | undefined
   #outcome: Outcome = 'starting'
   #error: string | undefined
-  /** By whom and why it was last asked, or forced, to end. */
   #asked: string | undefined
   readonly #tell: Tell
 
-  /** @param tell hears what happens to the child */
   constructor(kind: ChildReport['kind'], name: string, tell: Tell = () => {}) {
     this.#kind = kind
     this.#name = name
@@ -120,22 +115,21 @@ export class ChildPage {
     return this.#endedAt !== undefined
   }
 
-  /** Milliseconds since 1970; 0 before. */
+  /** Milliseconds since 1970, or 0 if the child has not ended. */
   get endedAt(): number {
     return this.#endedAt ?? 0
   }
 
-  /** What it has ended by: its error, or who wanted it to end and why. */
+  /** The child's error, or who cancelled it and why. */
   get why(): string | undefined {
     return this.#error ?? (this.#outcome === 'cancelled' ? this.#asked : undefined)
   }
 
-  /** What it is about, as long as it has not ended. */
+  /** Meaningful only before the child has ended. */
   get state(): 'starting' | 'running' | 'restarting' {
     return this.#outcome === 'starting' || this.#outcome === 'restarting' ? this.#outcome : 'running'
   }
 
-  /** How often it was restarted. */
   get restartCount(): number {
     return this.#restartCount
   }
@@ -167,12 +161,12 @@ export class ChildPage {
     })
   }
 
-  /** By whom and why it was last asked to end. */
+  /** Who last cancelled the child, and why. */
   get asked(): string | undefined {
     return this.#asked
   }
 
-  /** Somebody else than its nursery has asked it to end. */
+  /** Records a cancel that did not come from the child's nursery. */
   askedToEnd(why: string): void {
     this.#asked = brief(why)
   }
@@ -197,7 +191,7 @@ export class ChildPage {
     this.#carried = undefined
     this.#outcome = outcome
     this.#error = error === undefined ? undefined : brief(error)
-    // tasks come and go by the thousand
+    // Tasks are too numerous to emit an event for each.
     if (this.#kind === 'task' && outcome !== 'failed') return
     this.#tell({ type: 'ended', child: this.#child, kind: this.#kind, outcome, why: this.why })
   }
@@ -221,7 +215,7 @@ export class ChildPage {
   }
 }
 
-/** The books of one nursery. */
+/** Records the history of one nursery's children. */
 export class Books {
   readonly #actor: string
   readonly startedAt = Date.now()
@@ -230,7 +224,6 @@ export class Books {
   #forgotten = 0
   #endedAt: number | undefined
 
-  /** @param tell hears what happens to the children */
   constructor(actor: string, tell: Tell = () => {}) {
     this.#actor = actor
     this.#tell = tell
@@ -241,7 +234,7 @@ export class Books {
     if (this.#pages.size >= MAX_REPORTED_CHILDREN) {
       const oldest = this.#pages.values().find(({ ended }) => ended)
       this.#forgotten += 1
-      // Of a child beyond the bound nothing is told when all the others are alive.
+      // The report is full of live children, so omit the new one.
       if (oldest === undefined) return page
       this.#pages.delete(oldest)
     }
@@ -249,12 +242,12 @@ export class Books {
     return page
   }
 
-  /** Those that have not ended, in the order of their starts. */
+  /** Returns the live children, in start order. */
   alive(): ChildPage[] {
     return [...this.#pages].filter(({ ended }) => !ended)
   }
 
-  /** Those that have ended and are remembered, the one that ended last first. */
+  /** Returns the ended children still on record, latest first. */
   ended(most: number): EndedPage[] {
     const last = [...this.#pages].filter(({ ended }) => ended).sort((a, b) => b.endedAt - a.endedAt)
     return last.slice(0, most).map((page) => ({ report: page.read(), why: page.why }))
@@ -277,17 +270,17 @@ export class Books {
 
 const reports = new WeakMap<object, readonly NurseryReport[]>()
 
-/** Ties a report to the error that its nursery ends with; anything can be thrown, and only objects can be tied to. */
+/** Attaches a nursery's report to the error that it throws. Does nothing for a thrown primitive. */
 export function attachReport(error: unknown, report: NurseryReport): void {
   if ((typeof error !== 'object' || error === null) && typeof error !== 'function') return
   reports.set(error, [...(reports.get(error) ?? []), report].slice(-MAX_REPORTS_OF_ERROR))
 }
 
 /**
- * The reports of the nurseries of this process that an error ended, the innermost first: what became of each child,
- * and what was done to end it. Empty for other errors, and for a thrown value that is no object.
+ * Returns the reports of the nurseries in this process that threw `error`, innermost first. Each lists its children's
+ * outcomes and shutdown steps. The list is empty for any other error and for a thrown primitive.
  *
- * @param error what `openNursery` threw
+ * @param error the value that `openNursery` threw
  * @example
  * ```ts
  * try {
@@ -303,7 +296,7 @@ export function nurseryReports(error: unknown): readonly NurseryReport[] {
   return (typeof error === 'object' && error !== null) || typeof error === 'function' ? (reports.get(error) ?? []) : []
 }
 
-/** Why somebody was asked to end, in a line. */
+/** Formats a cancellation reason as one line. */
 export function whyCancelled({ by, why }: Cancelled): string {
   return `${by}: ${why}`
 }

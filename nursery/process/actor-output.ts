@@ -5,19 +5,19 @@ import { areaLog } from '../../node/actor/log.ts'
 import type { StartMethod } from '../events/start-method.ts'
 
 /**
- * Where what an actor writes goes: to this process's own streams as it is, there with its name before each line, or
- * to the log.
+ * Where an actor's stdout and stderr go: to this process's streams (`inherit`), there with the actor's name before each
+ * line (`prefix`), or to the log (`log`).
  */
 export type ActorStdio = (typeof STDIO)[number]
 export const STDIO = ['inherit', 'prefix', 'log'] as const
 
-/** Characters of one line; a longer one is cut into several. */
+/** Maximum characters of one line. A longer line is split. */
 export const MAX_OUTPUT_LINE = 64 * 1024
 
-/** Milliseconds without output after which that of a process that has ended is over: what it had started may hold its pipes. */
+/** An exited process's pipes are closed after this much silence, because its subprocesses may hold them open. */
 export const OUTPUT_REST_MS = 250
 
-/** @throws InvalidArgument when the process has started already */
+/** @throws InvalidArgument if output is redirected for a warm process, which is already running */
 export function checkStdio(stdio: ActorStdio, method: StartMethod): void {
   if (method === 'warm' && stdio !== 'inherit')
     throw new InvalidArgument(
@@ -25,7 +25,7 @@ export function checkStdio(stdio: ActorStdio, method: StartMethod): void {
     )
 }
 
-/** Passes on what an actor writes, line by line, as fast as that is taken; resolves when all of it has left. */
+/** Forwards an actor's output line by line, with backpressure. Resolves when all of it is written. */
 export async function passOutput(
   name: string,
   stdio: 'prefix' | 'log',
@@ -63,7 +63,7 @@ async function passLines(stream: Readable, pass: Pass): Promise<void> {
       if (lines.length > 0) await pass(lines)
     }
   } catch {
-    // it broke off: what has come is all there is
+    // Treat a broken pipe as the end of the output.
   }
   if (rest !== '') await pass([rest])
 }

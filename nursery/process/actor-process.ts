@@ -26,28 +26,27 @@ import type { ExitKind } from '../supervision/restart-policy.ts'
 import { hasStopSignal, SAME_SIGNAL_MS } from './stop-signal.ts'
 import { compilerAdvice } from '../child/typescript-imports.ts'
 
-/** Default milliseconds that a child has until it is an actor; generous, because many may boot at once on few cores. */
+/** Default boot timeout. It is generous because many children may boot at once on few cores. */
 export const BOOT_TIMEOUT_MS = 60_000
 
-/** Questions for what is there, and was, that one actor may leave unanswered; it is not asked again then. */
+/** Maximum unanswered tree and history requests per child. Further requests fail at once. */
 export const MAX_DESCRIPTIONS = 16
 
 export interface ProcessTimes {
-  /** Milliseconds until the child has to be an actor. */
   readonly bootTimeoutMs: number
-  /** Milliseconds from the begin of its end to SIGTERM; a quarter of it lies between SIGTERM and SIGKILL. */
+  /** Time from the start of shutdown to SIGTERM. SIGKILL follows after another quarter of it. */
   readonly graceMs: number
 }
 
-/** What the owner of a process hears of it. */
+/** Callbacks to the child's owner. */
 export interface ProcessEvents {
-  /** Something is done to end it. */
+  /** A shutdown step was taken. */
   onStep(step: StepName, why: string): void
-  /** Somebody else has asked it to end. */
+  /** An actor other than the owner cancelled the child. */
   onAskedToEnd(reason: Cancelled): void
-  /** It passes up what happened in it and below. */
+  /** The child forwarded events or log lines. */
   onObserved(items: readonly Observed[]): void
-  /** It is gone, and others may have heard of it, whether it was ready or not. */
+  /** The child exited. The mesh may know its id even if it never became ready. */
   onGone(id: string): void
   /** Whether the owner is stopping, and will therefore stop this child. */
   isOwnerStopping?(): boolean
@@ -55,13 +54,13 @@ export interface ProcessEvents {
 
 /** How a process ended. */
 export interface ActorExit {
-  /** `normal` is exit code 0 unasked; an error that nobody caught is `abnormal`, also after somebody asked for the end. */
+  /** `normal` is an unrequested exit with code 0. An uncaught error is `abnormal`, even after a cancel. */
   readonly kind: ExitKind
-  /** What to tell whoever relied on the process: missing when its end was asked for, here or elsewhere. */
+  /** The error for the child's callers and nursery. Missing if the child exited on request. */
   readonly death: ActorDied | undefined
 }
 
-/** Which limit of the system to raise, where one was reached. */
+/** Names the system limit to raise, if one caused the error. */
 function adviceOn(cause: unknown): string {
   const { code } = cause as NodeJS.ErrnoException
   if (code === 'EMFILE') return ': too many files are open in this process, raise that limit (ulimit -n)'
@@ -70,17 +69,17 @@ function adviceOn(cause: unknown): string {
 
 const log = areaLog('nursery')
 
-/** One child, a process or a thread: from its start to the exit that is confirmed. */
+/** The owner's handle on one child process or thread, from its start to its confirmed exit. */
 export class ActorProcess implements Describable, Observable {
   readonly name: string
   readonly startMethod: StartMethod
-  /** Resolves when the child is an actor. @throws BootFailed when it does not become one */
+  /** Resolves when the child is ready for calls. @throws BootFailed if it fails to start */
   readonly ready: Promise<Target>
-  /** Resolves when an error that nobody catches ends it: at once, before it is gone; stays pending when none does. */
+  /** Resolves as soon as the child has an uncaught error or is lost, before it exits. Otherwise stays pending. */
   readonly crashed: Promise<ActorDied>
   /** Resolves when the process is gone; never rejects. */
   readonly exited: Promise<ActorExit>
-  /** The most milliseconds from its cancel to SIGKILL. */
+  /** The longest time from cancel to SIGKILL. */
   readonly stopMs: number
   readonly #carrier: Carrier
   readonly #ready = Promise.withResolvers<Target>()
@@ -88,7 +87,7 @@ export class ActorProcess implements Describable, Observable {
   readonly #exited = Promise.withResolvers<ActorExit>()
   readonly #ladder: Ladder
   readonly #events: ProcessEvents
-  /** Of the peer that it is, or was about to be. */
+  /** Known before the child is ready. */
   #peerId: string | undefined
   #target: Target | undefined
   #asked = false
@@ -97,7 +96,7 @@ export class ActorProcess implements Describable, Observable {
   #obeysSignal = false
   #endedFor: Cancelled | undefined
   #killed: string | undefined
-  /** By an error that nobody caught there. */
+  /** Set when the child crashes, is lost or is killed on request. */
   #death: ActorDied | undefined
   readonly #bootTimer: LoopTimer
   readonly #questions = new Map<number, PromiseWithResolvers<unknown>>()
@@ -107,9 +106,7 @@ export class ActorProcess implements Describable, Observable {
     logLevel: new LatestWins((message) => this.#carrier.send(message)),
   }
 
-  /**
-   * @param start gives the process or thread that waits for the message
-   */
+  /** @param start starts the process or thread, which then waits for the boot message */
   constructor(
     start: (events: CarrierEvents) => Carrier,
     boot: BootMessage,
@@ -144,7 +141,7 @@ export class ActorProcess implements Describable, Observable {
     try {
       this.#carrier.send(boot)
     } catch (cause) {
-      // of its own values this library says what cannot be used
+      // An InvalidArgument already names the bad value.
       const what = cause instanceof InvalidArgument ? '' : 'its statespace cannot be sent: '
       this.#failBoot(`${what}${describeError(cause)}`, { cause })
       this.#carrier.kill('SIGKILL')
@@ -160,11 +157,11 @@ export class ActorProcess implements Describable, Observable {
   }
 
   /**
-   * Asks the actor to end, uses force when it does not, and resolves when the process is gone.
+   * Cancels the actor, escalates to signals if needed, and resolves when the process has exited.
    *
-   * A child that is still booting has nothing to clean up and is killed at once, as is one that has no grace.
+   * A child is killed at once if its grace period is 0, or if it is still booting and so has nothing to clean up.
    *
-   * @param atMostMs of grace, whatever was promised at the start
+   * @param atMostMs shortens the grace period to this
    */
   end(reason: Cancelled, atMostMs?: number): Promise<ActorExit> {
     this.#endedFor ??= reason
@@ -180,9 +177,9 @@ export class ActorProcess implements Describable, Observable {
   }
 
   /**
-   * Ends the process by force at once, because somebody wants that: to whoever relies on it, it has died of that.
+   * Kills the process on an operator's request. Its callers and its nursery see this as a death.
    *
-   * @param by who, in words
+   * @param by a description of the requester
    */
   destroy(by: string, why: string): Promise<ActorExit> {
     const how = `it was killed by ${by}: ${why}`
@@ -191,7 +188,7 @@ export class ActorProcess implements Describable, Observable {
     return this.exited
   }
 
-  /** What {@link end} was first called with, if it was. */
+  /** The reason given to the first {@link end} call. */
   get endedFor(): Cancelled | undefined {
     return this.#endedFor
   }
@@ -201,12 +198,12 @@ export class ActorProcess implements Describable, Observable {
     return this.#stoppingSince
   }
 
-  /** By whom and why it was killed by hand, if it was. */
+  /** Who killed the child with {@link destroy}, and why. */
   get killed(): string | undefined {
     return this.#killed
   }
 
-  /** As its child entry knows it, once it is up. */
+  /** The peer id, or an empty string before the child is ready. */
   get id(): string {
     return this.#target?.id ?? ''
   }
@@ -233,7 +230,7 @@ export class ActorProcess implements Describable, Observable {
       throw new LimitExceeded('MAX_DESCRIPTIONS', `it has not answered the last ${MAX_DESCRIPTIONS} questions`)
     const request = ++this.#lastRequest
     const answer = Promise.withResolvers<unknown>()
-    // Until it answers, however late: that is what the bound counts.
+    // Keep the entry after a timeout, so that the limit counts every unanswered request.
     this.#questions.set(request, answer)
     const late = `it has not answered within ${Math.round(timeoutMs)} ms`
     const timer = new LoopTimer(timeoutMs, () => answer.reject(new GreenroomError('ACTOR_TOO_SLOW', late)))
@@ -250,7 +247,7 @@ export class ActorProcess implements Describable, Observable {
     switch (message.type) {
       case 'identified':
         this.#peerId = message.id
-        // its last words may be read after its exit
+        // This message can be read after the exit event.
         if (this.#carrier.gone) this.#events.onGone(message.id)
         return
       case 'ready':
@@ -277,7 +274,7 @@ export class ActorProcess implements Describable, Observable {
         this.#onSignalled()
         return
       case 'writing':
-        // by force its last words would be lost, for no fault of its own
+        // The child is only waiting for its output to be read. Killing it would lose that output.
         this.#ladder.stop()
         return
       case 'prepared':
@@ -320,7 +317,7 @@ export class ActorProcess implements Describable, Observable {
     this.#questions.delete(request)
   }
 
-  /** It ends already: cleans up, and is on the ladder meanwhile. */
+  /** The child is already cleaning up. Start the grace period in case it hangs. */
   #crash(thrown: unknown): void {
     if (this.#death !== undefined) return
     this.#death = new ActorDied(this.#ref(), `${describeError(thrown)} (nobody caught it)`, { cause: thrown })
@@ -328,7 +325,7 @@ export class ActorProcess implements Describable, Observable {
     this.#ladder.descend()
   }
 
-  /** Whoever carries it has given it up, or is out of reach: it ends there, and nobody here has asked for that. */
+  /** The remote host is unreachable or has abandoned the actor, and stops it without the owner's request. */
   #lose(how: string, cause: unknown): void {
     this.#failBoot(how, { cause })
     if (this.#death !== undefined) return
@@ -364,7 +361,7 @@ export class ActorProcess implements Describable, Observable {
   }
 }
 
-/** What an actor itself raised, or what it was told that another one had raised. */
+/** Unwraps the actor's own error. An error that came from a further actor stays wrapped. */
 function asThrownThere(failure: RemoteActorError): unknown {
   return failure.path.length > 1 ? failure : failure.cause
 }

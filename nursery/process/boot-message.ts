@@ -16,36 +16,33 @@ import type { SurroundingsMessage } from './environment.ts'
 /** A module that a child imports. */
 export interface BootModule {
   readonly url: string
-  /** What it has to expose; of one that its owner named without knowing it, all that it exposes is served. */
+  /** The namespace that it must expose. Missing for a module named by path, all of whose namespaces are served. */
   readonly namespace: string | undefined
 }
 
-/**
- * Everything a child needs to become an actor; it travels over the private channel, never by arguments or
- * environment.
- */
+/** Everything a child needs to boot. It holds secrets, so it goes over IPC, never in arguments or the environment. */
 export interface BootMessage {
   readonly type: 'boot'
   readonly name: string
   readonly mesh: string
-  /** The newest first. */
+  /** Newest first. */
   readonly secrets: readonly TimedSecret[]
-  /** Peer ids that are kept out. */
+  /** Banned peer ids. */
   readonly banned: readonly string[]
-  /** What the root and its descendants, and nobody else, know. */
+  /** A key known only to the root and its descendants. */
   readonly treeKey: Uint8Array
   readonly parent: Target
-  /** The actor whose nursery it belongs to, when that is not the parent: it will call soon. */
+  /** For an actor placed on a host: the actor whose nursery owns it, and which will call it soon. */
   readonly owner: Target | undefined
   /** Incarnation of the parent. */
   readonly parentInc: number
-  /** Peer id of the tree's top actor. */
+  /** Peer id of the root. */
   readonly root: string
-  /** An address of the root, when it passes on connections to the actors of its tree. */
+  /** The root's address, if it relays connections to its descendants. */
   readonly relay: string | undefined
   /** Levels below the root, at least 1. */
   readonly depth: number
-  /** Milliseconds from the begin of its end to the parent's SIGTERM. */
+  /** Time from the start of shutdown to the parent's SIGTERM. */
   readonly graceMs: number
   readonly modules: readonly BootModule[]
   /** Encoded like the arguments of a call. Node's own serialisation would lose URLs, Buffers and the codes of errors. */
@@ -60,15 +57,15 @@ export interface BootMessage {
   readonly startMethod: StartMethod
   readonly warmActors: number
   readonly limits: ActorLimits
-  /** Modules that it imports before it becomes an actor. */
+  /** Modules to import before booting. */
   readonly preload: readonly string[]
-  /** The trace that it is started in. */
+  /** Trace context of the spawn. */
   readonly trace: string | undefined
-  /** What it will ask its parent first, answered: for a process that has waited for its name, and is an actor at once. */
+  /** The answer to a warm process's first discovery request, sent ahead to save a round trip. */
   readonly answer: AnswerAhead | undefined
 }
 
-/** What a process that waits for its name does meanwhile: listens, and connects to its parent. */
+/** Makes a warm process listen and connect to its parent before it is assigned an actor. */
 export interface PrepareMessage {
   readonly type: 'prepare'
   readonly secrets: readonly TimedSecret[]
@@ -77,7 +74,7 @@ export interface PrepareMessage {
   readonly depth: number
 }
 
-/** Who may connect from now on: the secret of the mesh has changed, or somebody is banned or no longer so. */
+/** Sent when the mesh secrets or bans change. */
 export interface AccessMessage extends Access {
   readonly type: 'access'
 }
@@ -89,19 +86,19 @@ export type ParentMessage =
   | SurroundingsMessage
   | AccessMessage
   | { readonly type: 'cancel'; readonly by: string; readonly why: string }
-  /** Answers `signalled` when the parent goes on: the child cleans up, and then dies of the signal. */
+  /** Answers `signalled` if the parent is not stopping: the child cleans up, then exits by the signal. */
   | { readonly type: 'obeySignal' }
   /** The grace period is over: the child stops deferring SIGTERM. */
   | { readonly type: 'graceOver' }
   | Question
 
-/** What an actor that is up is asked. */
+/** Requests to a running actor. */
 export type Question =
   | { readonly type: 'describe'; readonly request: number; readonly bounds: TreeBounds }
-  /** From now on it passes up what is wished for; what is remembered of before is asked for apart. */
+  /** Sets which future items the child forwards. `recall` asks for past items. */
   | { readonly type: 'observe'; readonly wish: Wish }
   | { readonly type: 'recall'; readonly request: number; readonly bounds: RecallBounds }
-  /** What it has passed up was taken: it may pass up more. */
+  /** Acknowledges an `observed` batch, so the child may send the next. */
   | { readonly type: 'taken' }
   | { readonly type: 'logLevel'; readonly level: LogLevel; readonly forMs: number | undefined }
 
@@ -119,25 +116,24 @@ export function isQuestion(message: ParentMessage): message is Question {
 
 /** From child to parent. */
 export type ChildMessage =
-  /** It waits for its name, and for calls. */
+  /** A warm process is ready for its boot message. */
   | { readonly type: 'prepared' }
-  /** Its peer id, before others hear of it: its parent tells them of its end, which may come before it is ready. */
+  /** Sent before the mesh learns the id, so that the parent can announce an exit during boot. */
   | { readonly type: 'identified'; readonly id: string }
   | { readonly type: 'ready'; readonly target: Target }
-  /** It received SIGTERM, and waits for its parent to decide. */
+  /** The child received SIGTERM and waits for the parent's decision. */
   | { readonly type: 'signalled' }
-  /** It has cleaned up, and ends when what it wrote has been read. */
+  /** The child has cleaned up, and exits once its output has been read. */
   | { readonly type: 'writing' }
-  /** What it is and what is below it. */
+  /** Answers `describe`. */
   | { readonly type: 'described'; readonly request: number; readonly tree: ActorTree }
-  /** It has heard what it is to pass up, or to log, from now on. */
+  /** Acknowledges `observe` or `logLevel`. */
   | { readonly type: 'heard'; readonly what: 'observe' | 'logLevel' }
-  /** What happened in it and below. */
+  /** Events and log lines of the child and its descendants. */
   | { readonly type: 'observed'; readonly items: readonly Observed[] }
   | { readonly type: 'recalled'; readonly request: number; readonly items: readonly Observed[] }
-  /** It did not become an actor. */
   | { readonly type: 'bootFailed'; readonly failure: EncodedFailure; readonly module?: string | undefined }
-  /** An error that no caller was there to hear ended it. */
+  /** The child is exiting because of an uncaught error. */
   | { readonly type: 'crashed'; readonly failure: EncodedFailure }
-  /** It ended because somebody asked it to. */
+  /** The child is exiting on request. */
   | { readonly type: 'cancelled'; readonly by: string; readonly why: string }

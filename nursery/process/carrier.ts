@@ -2,51 +2,51 @@ import type { ChildMessage, ParentMessage } from './boot-message.ts'
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import type { StepName } from '../events/report.ts'
 
-/** What a carrier's owner hears. */
+/** Callbacks to a carrier's owner. */
 export interface CarrierEvents {
   onMessage(message: ChildMessage): void
-  /** It could not be started, or did not get as far as its own code. */
+  /** The carrier failed before it ran any of our code. */
   onError(error: Error): void
-  /** Once; nothing of it is left, as the operating system confirms. @param how as in `its process was killed by …` */
+  /** Called once, when the exit is confirmed. @param how such as `its process was killed by SIGKILL` */
   onExit(how: string, code: number | null): void
-  /** Something was done to end it by whoever does that, when that is not its owner. */
+  /** A remote host took a shutdown step. */
   onStep?(step: StepName, why: string): void
-  /** It ends, unasked, where its owner cannot see it. @param how as in `nothing was heard of its host for …` */
+  /** The actor's remote host was lost. @param how the reason, for error messages */
   onLost?(how: string, cause?: unknown): void
 }
 
-/** What carries an actor: a process, or a thread. */
+/** The process or thread that runs an actor. */
 export interface Carrier {
-  /** Of the process; a thread has the one of this process. Missing when the process is not, or was not, started. */
+  /** For a thread, this process's pid. Missing if the process has not started. */
   readonly pid: number | undefined
   readonly gone: boolean
-  /** The host peer that it runs below, when that is not its owner. */
+  /** The host peer of an actor started with `on`. */
   readonly host?: ActorRef | undefined
-  /** As in `its process`. */
+  /** The word for this carrier in messages. */
   readonly noun: 'process' | 'thread'
-  /** Over the private channel. @throws Error when the message cannot be cloned */
+  /** Sends over the IPC channel. @throws Error if the message cannot be cloned */
   send(message: ParentMessage): void
-  /** A thread has one way to be ended by force, whichever signal is asked for. @returns whether it was still there */
+  /** Either signal terminates a thread. @returns whether the carrier was still running */
   kill(signal: 'SIGTERM' | 'SIGKILL'): boolean
   /** Hands the events over to another owner. */
   listen(events: CarrierEvents): void
-  /** Of what is ended elsewhere: missing when its owner does that. */
+  /** Set if a remote host runs the shutdown escalation instead of the owner. */
   readonly ladder?: Ladder
 }
 
-/** Ends what a carrier carries. */
+/** Stops an actor's process or thread. */
 export interface Ladder {
   /**
-   * Asks it to end, and uses force when it does not.
+   * Cancels the actor, and escalates to signals if it does not exit.
    *
-   * @param isUp whether there is something to clean up: else it is killed at once, as is what has no grace
+   * @param isUp false while the actor boots; it is then killed at once, as with a grace period of 0
    */
   end(reason: Cancelled, isUp: boolean): void
-  /** It ends already, by itself or because somebody else asked: force when it is still there after the grace. */
+  /** Starts the grace period of an actor that is already shutting down. Signals follow when it expires. */
   descend(): void
   kill(why: string): void
-  /** Shortens the grace of an end that has begun, or will. */
+  /** Shortens the grace period of a current or future shutdown. */
   hurry(graceMs: number): void
-  /** It is gone. */
+  /** Cancels any pending step. */
   stop(): void
 }

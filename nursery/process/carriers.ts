@@ -6,21 +6,21 @@ import { type CarrierOptions, startProcess } from './process-carrier.ts'
 import { startThread } from './thread-carrier.ts'
 import { WarmPool } from './warm-pool.ts'
 
-/** What starts the carriers of the actors below one. */
+/** The interface of {@link Carriers}, which the in-process test mesh replaces. */
 export type CarrierStarter = Pick<Carriers, 'start' | 'tell' | 'warmUp' | 'refill' | 'waiting' | 'close'>
 
-/** Starts what carries an actor, by each of the start methods. */
+/** Starts processes, warm processes and threads for an actor's children. */
 export class Carriers {
   readonly #pool: () => WarmPool
   #filled: WarmPool | undefined
   readonly #started = new Set<Carrier>()
 
-  /** @param prepare what a warm process is told before it has a name */
+  /** @param prepare returns the first message for a warm process */
   constructor(prepare: () => Omit<PrepareMessage, 'type'>, warmActors: number) {
     this.#pool = () => new WarmPool(warmActors, () => ({ type: 'prepare', ...prepare() }))
   }
 
-  /** A warm process when there is one that waits; else one is booted as usual. */
+  /** `warm` falls back to a new process if none is idle. */
   start(method: StartMethod, options: CarrierOptions, events: CarrierEvents): Carrier {
     const carrier = this.#begin(method, options, {
       ...events,
@@ -33,7 +33,7 @@ export class Carriers {
     return carrier
   }
 
-  /** Tells everything that carries an actor below this one, also what waits for its name. */
+  /** Sends a message to all children and warm processes. */
   tell(message: ParentMessage): void {
     for (const carrier of this.#started) carrier.send(message)
     this.#filled?.tell(message)
@@ -45,19 +45,19 @@ export class Carriers {
     return warm ?? startProcess(options, events)
   }
 
-  /** Boots what is missing of the warm processes, so that the next ones are there when they are wanted. */
+  /** Fills the warm pool now. */
   warmUp(): void {
     this.#filled ??= this.#pool()
     this.#filled.fill()
   }
 
-  /** The same in a moment, because one of them was taken. */
+  /** Fills the warm pool after a short delay. */
   refill(): void {
     this.#filled ??= this.#pool()
     this.#filled.refill()
   }
 
-  /** Processes that wait for their name. */
+  /** Number of idle warm processes. */
   get waiting(): number {
     return this.#filled?.waiting ?? 0
   }

@@ -6,10 +6,10 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { whyNotBundle } from './bundle-versions.ts'
 
-/** Bundles of earlier sources that are kept: programs that run may still start children from them. */
+/** Maximum cached bundles. Old ones are kept because running programs may still start children from them. */
 export const MAX_BUNDLES = 8
 
-/** What the project's own script gives; a package has no such script, it has the bundle. */
+/** The exports of scripts/boot-bundle.ts. The published package ships the bundle instead of the script. */
 interface Bundler {
   writeBootBundle(from: string, extension: '.ts', to: string): Promise<void>
 }
@@ -17,11 +17,10 @@ interface Bundler {
 let entry: string | undefined
 
 /**
- * The file that a child process runs, once {@link prepareChildEntry} has looked for a bundle.
+ * Returns the file that a child runs. Call {@link prepareChildEntry} first, to use the bundle: it loads about five
+ * times faster than the separate modules.
  *
- * A bundle of the library and what it stands on loads some five times faster than their modules one by one.
- *
- * @throws GreenroomError `NO_CHILD_ENTRY` when a bundler has taken the library apart
+ * @throws GreenroomError `NO_CHILD_ENTRY` if an application's bundler has inlined greenroom
  */
 export function childEntry(): string {
   if (entry !== undefined) return entry
@@ -33,14 +32,14 @@ export function childEntry(): string {
   )
 }
 
-/** Says what this very process was started with: its children are started with the same. */
+/** Records this process's entry file, so that its children use the same one. */
 export function useChildEntry(file: string): void {
   entry = file
 }
 
 /**
- * Finds the bundle that children boot from: the package has one; from sources it is made when they have changed.
- * Without one children load the modules one by one. `GREENROOM_BOOT=modules` asks for that, to debug the library.
+ * Finds the bundle that children boot from. The package ships one; a source checkout builds it when files change.
+ * Without a bundle, children load separate modules. `GREENROOM_BOOT=modules` forces that, for debugging.
  */
 export async function prepareChildEntry(): Promise<void> {
   entry ??= await findBootFile()
@@ -77,7 +76,7 @@ async function bundleOf(library: string): Promise<string | undefined> {
   }
 }
 
-/** Made aside and moved into place: several programs may do so at once, and any of them may be killed meanwhile. */
+/** Builds in a temporary folder and renames it, because programs may build concurrently or be killed midway. */
 async function makeBundle(library: string, cache: string, folder: string): Promise<void> {
   mkdirSync(cache, { recursive: true })
   const aside = mkdtempSync(join(cache, 'making-'))
@@ -102,7 +101,7 @@ function removeOldest(cache: string): void {
   for (const { path } of bundles.slice(MAX_BUNDLES)) rmSync(path, { recursive: true, force: true })
 }
 
-/** Changes with each file that goes into the bundle; sources by their time and size, dependencies by the lockfile. */
+/** A cache key for the bundle, from the modification time and size of the sources and the lockfile. */
 function fingerprint(library: string): string {
   const hash = createHash('sha256')
   hash.update(`${library}\n${process.version}\n`)

@@ -2,10 +2,10 @@ import { type LogLevel, passingLogLevel } from '../../node/actor/log.ts'
 import type { ActorProcess } from './actor-process.ts'
 import type { Observation } from '../events/observation.ts'
 
-/** The children of an actor that are up, whichever nursery started them. */
+/** An actor's running children, across all its nurseries. */
 export class Children {
   readonly #all = new Set<ActorProcess>()
-  /** Of others, on other hosts: they are ended by way of this process, and observed by their owners. */
+  /** Actors hosted for remote owners. This process can stop them, but their owners observe them. */
   readonly #guests = new Set<ActorProcess>()
   readonly #observation: Observation
 
@@ -13,7 +13,7 @@ export class Children {
     this.#observation = observation
   }
 
-  /** A child is up; it is forgotten when it has ended. */
+  /** Tracks a running child until it exits. */
   add(process: ActorProcess): void {
     this.#all.add(process)
     const forget = this.#observation.add(process)
@@ -25,7 +25,7 @@ export class Children {
     })
   }
 
-  /** One that runs below this process for an actor on another host is up. */
+  /** Tracks a hosted actor until it exits. */
   addGuest(process: ActorProcess): void {
     this.#guests.add(process)
     void process.exited.then(() => this.#guests.delete(process))
@@ -35,7 +35,7 @@ export class Children {
     return [...this.#all, ...this.#guests]
   }
 
-  /** By its peer id. */
+  /** Finds a child by peer id. */
   find(id: string): ActorProcess | undefined {
     return this.list().find((child) => child.id === id)
   }

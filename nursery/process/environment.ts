@@ -1,35 +1,34 @@
 import { workingDirectory } from './working-directory.ts'
 
-/** What a process has from the one that started it. */
+/** The working directory and environment variables that a child inherits. */
 export interface Surroundings {
-  /** Missing when it was removed. */
+  /** Missing if the directory was removed. */
   readonly directory: string | undefined
   readonly variables: NodeJS.ProcessEnv
 }
 
-/** What has changed around a process that was started before it got its name. */
+/** Updates a child's environment after its process has started. */
 export interface SurroundingsMessage {
   readonly type: 'surroundings'
   readonly directory: string | undefined
-  /** Those that are different; without a value those that are gone. */
+  /** The changed variables. `undefined` deletes one. */
   readonly variables: Readonly<Record<string, string | undefined>>
 }
 
-/** What a child that starts now has. */
 export function surroundings(): Surroundings {
   return { directory: workingDirectory(), variables: environment() }
 }
 
 /**
  * The variables that children inherit. An invitation is only for the root that reads it. The variable that `node --watch` sets
- * would make Node report every import on the child's private channel.
+ * would make Node report every import on the child's IPC channel.
  */
 export function environment(): NodeJS.ProcessEnv {
   const { GREENROOM_JOIN: _invitation, WATCH_REPORT_DEPENDENCIES: _watch, ...inherited } = process.env
   return inherited
 }
 
-/** What a child that started then does not know; `undefined` when nothing has changed. */
+/** Returns the changes since `before`, or `undefined` if there are none. */
 export function changesSince(before: Surroundings): SurroundingsMessage | undefined {
   const now = surroundings()
   const names = new Set([...Object.keys(before.variables), ...Object.keys(now.variables)])
@@ -43,7 +42,7 @@ export function changesSince(before: Surroundings): SurroundingsMessage | undefi
   }
 }
 
-/** @throws Error when the directory cannot be entered */
+/** Applies the changes to this process. @throws Error if the directory cannot be entered */
 export function takeOver({ directory, variables }: SurroundingsMessage): void {
   for (const [name, value] of Object.entries(variables)) {
     if (value === undefined) delete process.env[name]

@@ -1,11 +1,11 @@
 import type { ParentMessage } from './boot-message.ts'
 
-/** Milliseconds after which what a child has not heard is said again in its latest form: it may have been lost on its way. */
+/** How long to wait for an acknowledgement, which may have been lost, before sending the next message. */
 export const SAY_AGAIN_MS = 5_000
 
 /**
- * Says something that only counts in its latest form, to a child that says when it has heard it: until then the latest one waits
- * here, so that a child that hears nothing has little to read however often it changes.
+ * Sends a setting to a child, with one message in flight at a time. Only the latest value waits for the
+ * acknowledgement, so an unresponsive child builds up little backlog.
  */
 export class LatestWins {
   readonly #send: (message: ParentMessage) => void

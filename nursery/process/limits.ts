@@ -5,21 +5,21 @@ import type { OptionTypes } from '../../node/input/read-options.ts'
 import { hasSignals } from '../../node/system/platform.ts'
 import type { StartMethod } from '../events/start-method.ts'
 
-/** Milliseconds between two looks at what an actor with limits uses. */
+/** Interval between checks of a limited actor's memory and CPU use. */
 export const LIMIT_CHECK_MS = 50
-/** MiB below which an actor does not even boot. */
+/** An actor cannot boot with fewer MiB than this. */
 export const MIN_MEMORY_MB = 64
 
-/** What an actor may use. */
+/** Resource limits for an actor. */
 export interface ActorLimits {
   /**
-   * MiB, at least 64: of resident memory for a process, of JavaScript heap for a thread. Over it the actor dies with
-   * an error that says so; it is looked at every 50 ms.
+   * Memory limit in MiB, at least 64: resident memory for a process, checked every 50 ms, or JavaScript heap for a
+   * thread. An actor that exceeds it dies with an error that names the limit.
    */
   readonly memoryMb?: number
-  /** Seconds of processor time, above 0, over the actor's whole life; over it the actor dies. Processes only. */
+  /** Total CPU time in seconds, above 0. An actor that exceeds it dies. Processes only. */
   readonly cpuSeconds?: number
-  /** Scheduling priority, -20 (first) to 19 (last); below 0 needs rights. Processes only. */
+  /** Scheduling priority, from -20 (highest) to 19 (lowest). Negative values need privileges. Processes only. */
   readonly nice?: number
 }
 
@@ -29,7 +29,7 @@ export const LIMIT_OPTIONS: OptionTypes<ActorLimits> = {
   nice: option.integer(constants.priority.PRIORITY_HIGHEST, constants.priority.PRIORITY_LOW),
 }
 
-/** The signals by which a process that went over a limit ends: what V8 and the kernel would send for the same. */
+/** The signal that ends a process over each limit. V8 and the kernel use the same ones. */
 export const LIMIT_SIGNALS = { memoryMb: 'SIGABRT', cpuSeconds: 'SIGXCPU' } as const
 
 /** @throws InvalidArgument when the start method cannot enforce a limit */
@@ -41,7 +41,7 @@ export function checkLimits(limits: ActorLimits, method: StartMethod): void {
     throw new InvalidArgument("a thread has no cpuSeconds or nice of its own: use startMethod 'process'")
 }
 
-/** What a process with these limits died of, if the signal is that of one of them. */
+/** Describes the exceeded limit, if the exit signal or code points to one. */
 export function overLimit(
   limits: ActorLimits,
   signal: NodeJS.Signals | null,

@@ -5,21 +5,21 @@ import { sameName } from '../../node/input/names.ts'
 import { childEntry } from './child-entry.ts'
 import type { ActorLimits } from './limits.ts'
 
-/** Those that are about the entry of a process, its tests or its debugger; and env files, which are loaded already. */
+/** Options that children do not inherit: entry point, test runner, debugger, and env files (already loaded). */
 const ABOUT_ITSELF = /^(-e|-p|-pe|--(inspect|watch|test|eval|print|input-type|env-file).*)$/
 /** Options whose value Node resolves against the working directory at startup. */
 const LOADS_FILE = /^(?:-r|--(?:require|import|(?:experimental-)?loader|experimental-config-file|openssl-config))=(.+)/
 
 let ownLimits: ActorLimits = {}
 
-/** Says what this very process may use: its children have limits of their own. */
+/** Records this process's limits, so that its children do not inherit its heap option. */
 export function useLimits(limits: ActorLimits): void {
   ownLimits = limits
 }
 
 /**
- * The options of Node that this process runs with, less those that are about its own entry, its own debugger or its own
- * heap. `GREENROOM_INSPECT=<name>` makes the actor of that name wait for a debugger on a free port.
+ * Returns a child's Node options: this process's, without the entry point, debugger and heap limit.
+ * `GREENROOM_INSPECT=<name>` makes the named actor wait for a debugger on a free port.
  */
 export function nodeOptions(name: string, limits: ActorLimits): string[] {
   const options = withValues(process.execArgv)
@@ -53,18 +53,18 @@ export function startupAdvice(): string {
   return ` (if the working directory has changed, start Node with an absolute path in place of ${files.join(', ')})`
 }
 
-/** Whether somebody wants to debug the actor of that name. */
+/** Whether GREENROOM_INSPECT names this actor. */
 export function isInspected(name: string): boolean {
   const inspected = readEnv('GREENROOM_INSPECT')
   return inspected !== undefined && sameName(inspected, name)
 }
 
-/** Whether this program was given as text, with its language: Node wants the same of its threads then. */
+/** Whether Node runs with `--input-type`. Worker threads must then be given as source text too. */
 export function isText(): boolean {
   return process.execArgv.some((option) => option.startsWith('--input-type'))
 }
 
-/** Each option with the value that is a word of its own: none begins with a dash, Node refuses that. */
+/** Groups each option with its separate value. Node rejects values that begin with a dash. */
 function withValues(words: readonly string[]): string[][] {
   const options: string[][] = []
   for (const word of words) {
@@ -78,7 +78,7 @@ function heapOption({ memoryMb }: ActorLimits): string | undefined {
   return memoryMb === undefined ? undefined : `--max-old-space-size=${Math.ceil(memoryMb)}`
 }
 
-/** Whether it is what a child does by itself. */
+/** Whether an `--import` value is greenroom's bundle, which a child loads anyway. */
 function isBundle(imported: string | undefined): boolean {
   return imported === 'greenroom/bundled' || imported === new URL('./bundled.mjs', pathToFileURL(childEntry())).href
 }

@@ -2,35 +2,33 @@ import { Worker } from 'node:worker_threads'
 import { hasSignals } from '../../node/system/platform.ts'
 import { type ActorLimits, LIMIT_CHECK_MS, LIMIT_SIGNALS } from './limits.ts'
 
-/** First file descriptor of the lifelines of a child: 0–2 are its standard streams, 3 is the private channel. */
+/** File descriptor of a child's first guard socket. 0 to 2 are the standard streams, and 3 is the IPC channel. */
 export const FIRST_LIFELINE_FD = 4
-/** Milliseconds that an actor has for its clean-up after an ancestor's death, before it kills itself. */
+/** Time for clean-up after an ancestor dies, before the actor kills itself. */
 export const ORPHAN_GRACE_MS = 400
-/** Levels of a tree of actors: each level inherits one more file descriptor. */
+/** Maximum depth of an actor tree. Each level inherits one more file descriptor. */
 export const MAX_DEPTH = 64
 
-/** File descriptors of this process's lifelines: one to each ancestor process, nearest first; none in a root. */
+/** File descriptors of this process's guard sockets: one per ancestor, nearest first. */
 let inherited: number[] = []
 
 /**
- * The standard-stream entries that give a child its lifelines.
+ * Returns the `stdio` entries that give a child its guard sockets.
  *
- * A lifeline is a socket pair of which an ancestor holds one end and does nothing with it. The kernel closes that end
- * when the ancestor dies, however it dies, and every descendant holds the other end. So no process of the tree depends
- * on another one being alive, or able to run JavaScript, to learn that it is an orphan.
+ * Each ancestor holds one end of an idle socket pair, and all its descendants inherit the other end. The kernel closes
+ * the ancestor's end however it dies. A process therefore learns that it is orphaned even if the processes in between
+ * are dead or blocked.
  */
 export function lifelinesForChild(): ('pipe' | number)[] {
   return ['pipe', ...inherited]
 }
 
 /**
- * Watches this process's lifelines, and what it uses, from a thread of its own, so that a busy main thread is no
- * excuse.
+ * Watches the guard sockets and resource limits from a worker thread, which runs even if the main thread is busy.
  *
- * @param count lifelines that the process was started with
- * @param limits over which the thread ends the process
- * @param onOrphaned called on the main thread, which then has {@link ORPHAN_GRACE_MS} until the thread kills the
- * process
+ * @param count number of guard sockets that the process inherited
+ * @param limits the thread kills the process when it exceeds these
+ * @param onOrphaned called on the main thread, {@link ORPHAN_GRACE_MS} before the process is killed
  */
 export function holdLifelines(count: number, limits: ActorLimits, onOrphaned: () => void): void {
   inherited = Array.from({ length: count }, (_, i) => FIRST_LIFELINE_FD + i)
@@ -41,7 +39,7 @@ export function holdLifelines(count: number, limits: ActorLimits, onOrphaned: ()
     execArgv: [],
     // Keeps the preloads in NODE_OPTIONS out of this thread.
     env: {},
-    // it writes nothing: else the standard streams of the process would be made, to pass on what it does
+    // The thread writes nothing. This stops Node from creating process.stdout and stderr to forward its output.
     stdout: true,
     stderr: true,
     resourceLimits: { maxOldGenerationSizeMb: 16, maxYoungGenerationSizeMb: 2 },

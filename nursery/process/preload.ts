@@ -1,12 +1,12 @@
 import { inspect } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 
-/** Modules that every actor imports before it starts. */
+/** Maximum entries in the `preload` option. */
 export const MAX_PRELOADED = 16
-/** Characters of the URL of one of them. */
+/** Maximum characters of a preload URL. */
 export const MAX_PRELOAD_URL = 4_096
 
-/** @throws InvalidArgument naming the one that cannot be imported everywhere */
+/** @throws InvalidArgument unless `urls` is a short list of absolute URLs */
 export function checkPreload(urls: readonly string[]): readonly string[] {
   if (!Array.isArray(urls) || urls.length > MAX_PRELOADED)
     throw new InvalidArgument(`preload is a list of at most ${MAX_PRELOADED} URLs, got ${inspect(urls, { depth: 0 })}`)

@@ -14,7 +14,7 @@ import { spawnDirectory, workingDirectory } from './working-directory.ts'
 
 export interface CarrierOptions {
   readonly name: string
-  /** Or who reads it. */
+  /** A mode, or a function that reads the output itself. */
   readonly stdio: ActorStdio | OutputReader
   readonly limits: ActorLimits
 }
@@ -44,7 +44,7 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
   const carrier = carry(child, limits, events, passed)
   const directory = workingDirectory()
   if (cwd !== undefined && cwd !== directory) carrier.send({ type: 'surroundings', directory, variables: {} })
-  // Before it has threads of its own, which inherit it.
+  // Set the priority before the child creates threads, so that they inherit it.
   if (limits.nice !== undefined && child.pid !== undefined) {
     try {
       setPriority(child.pid, limits.nice)
@@ -56,7 +56,7 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
   return carrier
 }
 
-/** @param passed when its output has been passed on, which comes before its end */
+/** @param passed resolves when all output is forwarded; the exit is reported after that */
 function carry(
   child: ChildProcess,
   limits: ActorLimits,
@@ -101,16 +101,16 @@ function carry(
   }
 }
 
-/** Another process may hold the pipe of one that has ended: it keeps nobody here waiting. */
+/** Closes an exited child's pipe once it is idle, because a subprocess may hold it open. */
 function leaveWhenSilent(pipe: Socket): void {
   pipe.setTimeout(OUTPUT_REST_MS, () => {
     if (pipe.readableLength === 0) pipe.destroy()
-    // it waits for whoever reads what this process writes
+    // Buffered output is waiting for this process's reader.
     else leaveWhenSilent(pipe)
   })
 }
 
-/** The process that some refusals of the system leave: those that are no event, as of an environment that is too large. */
+/** A dead carrier for when `spawn` throws instead of emitting an error, as with an oversized environment. */
 function refused(error: Error, events: CarrierEvents): Carrier {
   queueMicrotask(() => {
     events.onError(error)

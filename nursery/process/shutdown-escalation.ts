@@ -6,8 +6,8 @@ import { type StepName, whyCancelled } from '../events/report.ts'
 const log = areaLog('nursery')
 
 /**
- * The ladder of a process or thread below this one: request → grace → SIGTERM → a quarter of the grace → SIGKILL. The quarter
- * counts from when SIGTERM was sent, however late that was.
+ * Stops a local child in steps: cancel, SIGTERM after the grace period, and SIGKILL after another quarter of it. The
+ * quarter counts from when SIGTERM was actually sent.
  */
 export class OwnLadder implements Ladder {
   readonly #name: string
@@ -17,7 +17,6 @@ export class OwnLadder implements Ladder {
   #timer: NodeJS.Timeout | undefined
   #descending: 'no' | 'grace' | 'force' = 'no'
 
-  /** @param onStep hears what is done to end it */
   constructor(name: string, carrier: Carrier, graceMs: number, onStep: (step: StepName, why: string) => void) {
     this.#name = name
     this.#carrier = carrier
@@ -70,7 +69,7 @@ export class OwnLadder implements Ladder {
       this.#force(signal, why)
       next?.()
     }
-    // A parent that was starved meanwhile hears of exits first, and uses no force against who is gone.
+    // setImmediate lets a parent whose event loop was blocked see pending exits before it sends a signal.
     this.#timer = setTimeout(() => setImmediate(step), ms)
   }
 

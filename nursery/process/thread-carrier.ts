@@ -9,7 +9,7 @@ import { isText, startupAdvice } from './node-options.ts'
 import type { CarrierOptions } from './process-carrier.ts'
 import { isError } from '../../node/errors/is-error.ts'
 
-/** What a thread is told before its first message. */
+/** The `workerData` that marks an actor's thread. */
 export interface ThreadData {
   readonly greenroomThread: true
 }
@@ -72,7 +72,7 @@ function explain(cause: unknown): Error {
   return isError(cause) ? cause : new Error(String(cause))
 }
 
-/** The text of a thread that is that file. */
+/** Source text for a thread that runs `file`. */
 function importing(file: string): string {
   return `process.argv[1] = ${JSON.stringify(file)}; import(${JSON.stringify(pathToFileURL(file).href)})`
 }

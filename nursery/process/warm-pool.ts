@@ -6,17 +6,16 @@ import type { Carrier, CarrierEvents } from './carrier.ts'
 import { startProcess } from './process-carrier.ts'
 import { changesSince, type Surroundings, surroundings } from './environment.ts'
 
-/** Processes that wait for their name, unless told otherwise. */
+/** Default size of the warm pool. */
 export const WARM_ACTORS = 2
-/** The most of them. */
 export const MAX_WARM_ACTORS = 64
 
 /**
- * Milliseconds from when a warm process is an actor to the boot of the next ones: what the new actor is asked first, and
- * others that are taken at the same time, would share their processors with that.
+ * Delay before the pool is refilled. Booting at once would take CPU from the new actor's first calls and from other
+ * warm starts.
  */
 export const REFILL_MS = 100
-/** Milliseconds for which that is put off at most, when one after the other is taken. */
+/** The longest that a series of warm starts can postpone the refill. */
 export const MAX_REFILL_MS = 1_000
 
 export const warmActorsType: OptionType<number> = option.integer(1, MAX_WARM_ACTORS)
@@ -24,9 +23,9 @@ export const warmActorsType: OptionType<number> = option.integer(1, MAX_WARM_ACT
 const log = areaLog('nursery')
 
 /**
- * Processes that were booted beforehand, are connected to this actor, and wait for their name.
+ * Pre-booted processes that are connected to this actor and wait for a boot message.
  *
- * One actor a process, and none is used again: what an actor leaves in its memory never meets another one.
+ * A process is never reused, so no actor can see another's memory.
  */
 export class WarmPool {
   readonly #size: number
@@ -47,7 +46,7 @@ export class WarmPool {
     return this.#waiting.length
   }
 
-  /** A process that waits, if there is one; its events are the new owner's from now on. */
+  /** Takes an idle process, if there is one, and redirects its events to `events`. */
   take(events: CarrierEvents): Carrier | undefined {
     const next = this.#waiting.shift()
     if (next === undefined) return undefined
@@ -63,12 +62,12 @@ export class WarmPool {
     for (const carrier of this.#all.keys()) carrier.send(message)
   }
 
-  /** Starts as many processes as are missing; one that does not come up is not tried again by itself. */
+  /** Starts the missing processes. A failed start is not retried until the next fill. */
   fill(): void {
     while (!this.#closed && this.#waiting.length + this.#booting < this.#size) this.#start()
   }
 
-  /** Fills it {@link REFILL_MS} after the last one of those that are taken one after the other has become an actor. */
+  /** Schedules a fill, debounced by {@link REFILL_MS}. */
   refill(): void {
     if (this.#closed) return
     const now = performance.now()
@@ -81,7 +80,7 @@ export class WarmPool {
     this.#refill = setTimeout(fill, Math.min(REFILL_MS, Math.max(0, this.#refillBy - now)))
   }
 
-  /** Ends those that wait; resolves when they are gone. They have nothing to clean up. */
+  /** Kills the unused processes, which have nothing to clean up, and waits for them to exit. */
   async close(): Promise<void> {
     this.#closed = true
     clearTimeout(this.#refill)

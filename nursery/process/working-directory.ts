@@ -32,7 +32,7 @@ export function spawnDirectory(relativeFiles: readonly string[]): string | undef
     relativeFiles.every((file) => !file.startsWith('.') || existsSync(resolve(directory, file)))
   const origin = origins.find(hasFiles) ?? origins[0]
   if (current !== undefined) return origin
-  // Node cannot start a thread in a removed directory, and every child needs one to watch its lifelines.
+  // Node cannot start a thread in a removed directory, and every child needs one for its orphan guard.
   const program = dirname(process.argv[1] ?? '')
   const fallback = origin ?? (canEnter(program) ? program : parse(process.execPath).root)
   if (!hasWarned) areaLog('nursery').warn(`the working directory was removed, so new actors run in ${fallback}`)

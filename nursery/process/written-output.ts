@@ -1,4 +1,4 @@
-/** Tells, from now on, which standard streams were asked for: to make one for nothing costs a millisecond and half a megabyte. */
+/** Tracks which standard streams are accessed from now on. Creating an unused one costs 1 ms and 0.5 MB. */
 export function usedOutput(): () => NodeJS.WriteStream[] {
   const used = new Set<NodeJS.WriteStream>()
   for (const name of ['stdout', 'stderr'] as const) {
@@ -13,7 +13,7 @@ export function usedOutput(): () => NodeJS.WriteStream[] {
   return () => [...used]
 }
 
-/** Resolves when what was written has left this process, which `process.exit()` does not wait for. */
+/** Waits until the stream is flushed, which `process.exit()` does not do. */
 export async function untilWritten(stream: NodeJS.WriteStream): Promise<void> {
   await new Promise<void>((written) => void stream.write('', () => written()))
 }

@@ -1,6 +1,6 @@
 /**
- * Which children are restarted, in which order, how often and when: decisions only, no clock and no processes. Words
- * and rules are those of Erlang/OTP's `supervisor`; the backoff is an addition.
+ * Pure restart decisions: which children restart, in what order, how often and when. Terms and rules follow
+ * Erlang/OTP's `supervisor`, with backoff added.
  */
 
 /** `one-cancels-all` never restarts; the others are Erlang's. */
@@ -12,38 +12,37 @@ export type RestartStrategy = Exclude<Strategy, 'one-cancels-all'>
 export const RESTARTS = ['permanent', 'transient', 'temporary'] as const
 export type Restart = (typeof RESTARTS)[number]
 
-/** `normal`: by itself, without an error; `shutdown`: because somebody asked it to; `abnormal`: everything else. */
+/** `normal`: ended by itself without an error. `shutdown`: ended on request. `abnormal`: anything else. */
 export type ExitKind = 'normal' | 'shutdown' | 'abnormal'
 
 /** Default number of restarts within {@link RESTART_WINDOW_MS}. */
 export const MAX_RESTARTS = 3
-/** Default milliseconds of the window in which restarts are counted. */
+/** Default window in which restarts are counted. */
 export const RESTART_WINDOW_MS = 5_000
-/** The most restarts that may be allowed within a window: each one is remembered until it leaves the window. */
+/** Upper bound of `maxRestarts`, because each restart is stored until it leaves the window. */
 export const RESTARTS_BOUND = 10_000
-/** Default milliseconds before the first restart of a child, halved at random at most. */
+/** Default delay before a child's first restart, before jitter. */
 export const BACKOFF_MS = 50
-/** Default milliseconds that the wait before a restart grows to. */
+/** Default maximum delay before a restart. */
 export const BACKOFF_MAX_MS = 5_000
 
 export function shouldRestart(restart: Restart, exit: ExitKind): boolean {
   return restart === 'permanent' || (restart === 'transient' && exit === 'abnormal')
 }
 
-/** What a policy has to know of a child. */
 export interface Child {
   readonly restart: Restart
 }
 
-/** Who ends and who starts again because one child has ended. */
+/** The children to stop and start after one child has ended. */
 export interface Affected<C> {
-  /** In the order of their ends: the one that was started last ends first. */
+  /** In reverse start order. */
   readonly stop: readonly C[]
-  /** In the order of their starts, the ended one among them; temporary children do not come back. */
+  /** In start order. Includes the ended child and excludes temporary children. */
   readonly start: readonly C[]
 }
 
-/** @param children in the order of their starts @param ended one of them, which is to be restarted */
+/** @param children in start order @param ended the child to restart */
 export function affected<C extends Child>(strategy: RestartStrategy, children: readonly C[], ended: C): Affected<C> {
   const from = { 'one-for-one': children.indexOf(ended), 'one-for-all': 0, 'rest-for-one': children.indexOf(ended) }
   const group = strategy === 'one-for-one' ? [ended] : children.slice(from[strategy])
@@ -54,10 +53,10 @@ export function affected<C extends Child>(strategy: RestartStrategy, children: r
 }
 
 /**
- * Counts one more restart, when there may be one.
+ * Counts a restart against the limit.
  *
- * @param past when the counted ones were, oldest first, in milliseconds on any clock
- * @returns those that count from now on, or `undefined` when this one would be more than `max` within `withinMs`
+ * @param past times of earlier restarts, oldest first, in milliseconds on any clock
+ * @returns the updated times, or `undefined` if this restart would exceed `max` within `withinMs`
  */
 export function countRestart(
   past: readonly number[],
@@ -69,11 +68,11 @@ export function countRestart(
   return recent.length >= max ? undefined : [...recent, now]
 }
 
-/** How the wait before a restart grows. */
+/** Exponential backoff between restarts. */
 export interface Backoff {
   /** Milliseconds before the first restart of a child, 0 to `maxMs`; default 50. */
   readonly firstMs?: number
-  /** Milliseconds that the wait grows to, 0 to 2^31-1; default 5,000, or `firstMs` when that is more. */
+  /** Maximum delay in milliseconds, 0 to 2^31-1; default 5,000, or `firstMs` if that is larger. */
   readonly maxMs?: number
 }
 
@@ -90,7 +89,7 @@ export function backoffMs(attempt: number, firstMs: number, maxMs: number, rando
   return full / 2 + (full / 2) * random
 }
 
-/** Restarts in a row, the coming one included: a child that lived as long as the window begins anew. */
+/** Counts consecutive restarts, including the next one. The count resets when a child outlives the window. */
 export function nextAttempt(before: number, livedMs: number, withinMs: number): number {
   return livedMs > withinMs ? 1 : before + 1
 }

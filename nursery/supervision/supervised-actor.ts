@@ -13,13 +13,10 @@ import type { Restart } from './restart-policy.ts'
 import { assertKept, spawnActor, untilReady } from '../spawn.ts'
 import type { ChildExit, Supervised } from './supervisor.ts'
 
-/**
- * Milliseconds within which the exit of a process of this machine is known that cannot be reached any more: the connection
- * breaks a moment before.
- */
+/** How long to wait for an unreachable local process to exit. Its connection breaks just before the exit is seen. */
 export const EXIT_NOTICE_MS = 500
 
-/** An actor over all its incarnations, and the target of the portals to it. */
+/** A supervised actor across all its restarts. Portals target this object, so they follow each new incarnation. */
 export class SupervisedActor implements Supervised, Target, Comeback {
   readonly restart: Restart
   readonly page: ChildPage
@@ -31,14 +28,14 @@ export class SupervisedActor implements Supervised, Target, Comeback {
   /** Settles when the next incarnation is up, or will never be. */
   #next: PromiseWithResolvers<void> | undefined
   #stopping = false
-  /** Whether its last incarnation is gone and the next one not begun. */
+  /** True between one incarnation's exit and the start of the next. */
   #isDown = false
   readonly #givenUp = Promise.withResolvers<void>()
   isGivenUp = false
-  /** Peer id of the host that the last incarnation was lost with. */
+  /** Peer id of the host whose loss ended the last incarnation. */
   #lostHost: string | undefined
 
-  /** @param onGone hears of each incarnation's end */
+  /** @param onGone called when each incarnation exits */
   constructor(
     runtime: ActorRuntime,
     spec: ActorSpec,
@@ -89,7 +86,7 @@ export class SupervisedActor implements Supervised, Target, Comeback {
     return this.#givenUp.promise
   }
 
-  /** A permanent one comes back in any case. */
+  /** Cancels a pending restart, unless the actor is permanent. Returns whether the actor was down. */
   giveUp(): boolean {
     if (!this.#isDown) return false
     if (this.restart === 'permanent') return true
@@ -102,7 +99,7 @@ export class SupervisedActor implements Supervised, Target, Comeback {
     if (this.id === id) this.#next ??= settlement()
   }
 
-  /** On another host it is gone for certain when that host says so, or has been given up. */
+  /** A remote actor's exit is certain only when its host reports it or has timed out. */
   #noticeMs({ host }: ActorProcess): number {
     if (host === undefined) return EXIT_NOTICE_MS
     const { lostAfterMs } = placementTimes(profiles[this.#runtime.options.profile])
@@ -147,14 +144,14 @@ function toExit({ kind, death }: ActorExit): ChildExit {
   return kind === 'abnormal' && death !== undefined ? { kind, error: death } : { kind }
 }
 
-/** Nobody may be waiting for it. */
+/** A deferred promise that may reject without a handler. */
 function settlement(): PromiseWithResolvers<void> {
   const settled = Promise.withResolvers<void>()
   settled.promise.catch(() => {})
   return settled
 }
 
-/** What a restart passes is what the first start did. What cannot be copied is told by the start itself. */
+/** Copies the statespace, so that restarts get the original values. The start itself reports a copy error. */
 function snapshot(statespace: Record<string, unknown>): Record<string, unknown> {
   try {
     return copyValue(statespace, 'statespace')

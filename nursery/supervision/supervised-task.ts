@@ -5,7 +5,7 @@ import type { ChildPage } from '../events/report.ts'
 import type { Restart } from './restart-policy.ts'
 import type { ChildExit, Supervised } from './supervisor.ts'
 
-/** A local task over all its runs. It is asked to end, and waited for: code of one's own process cannot be killed. */
+/** A supervised local task across all its runs. Local code cannot be killed, so `stop` cancels it and waits. */
 export class SupervisedTask<T> implements Supervised {
   readonly name: string
   readonly restart: Restart
@@ -13,12 +13,12 @@ export class SupervisedTask<T> implements Supervised {
   readonly #task: () => T | Promise<T>
   readonly #outer: CancelScope
   readonly #result = Promise.withResolvers<T>()
-  /** How the latest run has ended. */
+  /** Outcome of the latest run. */
   #last: { readonly value: T } | { readonly error: unknown } | undefined
   #scope = new CancelScope()
   #run: Promise<ChildExit> | undefined
 
-  /** @param outer the nursery's scope: its deadline holds for the task, its cancel comes by the supervisor in turn */
+  /** @param outer the nursery's scope. The task inherits its deadline, but only the supervisor cancels the task. */
   constructor(name: string, task: () => T | Promise<T>, restart: Restart, page: ChildPage, outer: CancelScope) {
     this.name = name
     this.#outer = outer
@@ -28,7 +28,7 @@ export class SupervisedTask<T> implements Supervised {
     this.#result.promise.catch(() => {})
   }
 
-  /** What the last run gives, once there will be no other one. */
+  /** Settles with the outcome of the final run. */
   get result(): Promise<T> {
     return this.#result.promise
   }
@@ -38,7 +38,7 @@ export class SupervisedTask<T> implements Supervised {
     scope.deadline = this.#outer.deadline
     this.#scope = scope
     const run = Promise.withResolvers<ChildExit>()
-    // Before it begins: it may end its own nursery at once, which waits for it then.
+    // Set this first: the task may cancel its nursery synchronously, which then waits for this run.
     this.#run = run.promise
     this.page.up()
     run.resolve(this.#perform(scope))

@@ -17,24 +17,24 @@ import {
 /** How a child ended. */
 export interface ChildExit {
   readonly kind: ExitKind
-  /** What ended it, when that was abnormal: anything can be thrown. */
+  /** The thrown value, for an abnormal exit. */
   readonly error?: unknown
 }
 
-/** What a supervisor restarts. */
+/** An actor or task that a supervisor can restart. */
 export interface Supervised {
   readonly name: string
   readonly restart: Restart
   readonly page: ChildPage
-  /** Resolves when it was asked to end while it waited for its restart. */
+  /** Resolves if the child is cancelled while it waits for a restart. */
   readonly givenUp?: Promise<void>
-  /** Whether it was. */
+  /** Whether `givenUp` has resolved. */
   readonly isGivenUp?: boolean
-  /** Starts it and resolves when it is up. `onExit` is called once after that, unless `stop` was called before. */
+  /** Resolves when the child is running. `onExit` is called once later, unless `stop` is called first. */
   start(onExit: (exit: ChildExit) => void): Promise<void>
-  /** Ends it, whether it is up or still starting; resolves when it is gone. @throws what it raised in answer */
+  /** Stops a running or starting child and waits for it. @throws any error from its shutdown */
   stop(reason: Cancelled): Promise<void>
-  /** It has ended for good. */
+  /** Called when the child has ended and will not be restarted. */
   finished(exit: ChildExit): void
 }
 
@@ -42,23 +42,23 @@ interface Slot {
   readonly child: Supervised
   readonly restart: Restart
   readonly done: PromiseWithResolvers<void>
-  /** `new` until it is up for the first time: no restart of others takes it along. */
+  /** `new` lasts until the first start completes. Group restarts skip a `new` child. */
   state: 'new' | 'starting' | 'up' | 'down' | 'finished'
-  /** Counts starts: what is heard of an earlier incarnation is old. */
+  /** Counts starts, so that exits of earlier incarnations can be ignored. */
   incarnation: number
   startedAt: number
   attempt: number
-  /** Of the failures of this child alone, one after another; only for strategies that treat children one by one. */
+  /** Serialises this child's restarts under `one-for-one`. */
   line: Promise<void>
 }
 
 export interface SupervisorOptions {
-  /** Name of the actor that supervises, for reasons. */
+  /** Name of the supervising actor, for cancellation reasons. */
   readonly actor: string
   readonly settings: NurserySettings & { readonly strategy: RestartStrategy }
   /** Called once when no more restarts are allowed. */
   readonly onGiveUp: (error: TooManyRestarts) => void
-  /** Hears what a child raised while it was ended for the end of the nursery. */
+  /** Called with each error that a child throws while the nursery shuts down. */
   readonly onFailure: (error: unknown) => void
 }
 
@@ -68,7 +68,7 @@ const isStarting = ({ state }: Slot): boolean => state === 'starting' || state =
 /** Keeps children running, as Erlang/OTP's `supervisor` does: carries out what `restart-policy.ts` decides. */
 export class Supervisor {
   readonly #options: SupervisorOptions
-  /** In the order of their starts. */
+  /** In start order. */
   readonly #slots: Slot[] = []
   readonly #closing = Promise.withResolvers<void>()
   #restarts: readonly number[] = []
@@ -81,9 +81,9 @@ export class Supervisor {
   }
 
   /**
-   * Starts a child that is restarted from then on; gives the promise of its end for good.
+   * Starts and supervises a child. `done` resolves when the child has ended and will not be restarted.
    *
-   * @throws what its first start failed with: that one is not retried
+   * @throws the error of the first start, which is not retried
    */
   async add(child: Supervised): Promise<{ readonly done: Promise<void> }> {
     const slot: Slot = {
@@ -106,13 +106,13 @@ export class Supervisor {
     return { done: slot.done.promise }
   }
 
-  /** Ends all children, the one that was started last first, each before the next one; resolves when all are gone. */
+  /** Stops all children one at a time, in reverse start order. */
   async close(reason: Cancelled): Promise<void> {
     if (this.#reason !== undefined) return
     this.#reason = reason
     this.#closing.resolve()
     const all = this.#slots.toReversed()
-    // Who is not up yet has nothing to clean up, and nobody to wait for.
+    // Children that are still starting have nothing to clean up, so stop them at once.
     const starting = new Map(all.filter(isStarting).map((slot) => [slot, this.#stopForGood(slot, reason)]))
     for (const slot of all) await (starting.get(slot) ?? this.#stopForGood(slot, reason))
   }
@@ -128,7 +128,7 @@ export class Supervisor {
     }
   }
 
-  /** While the nursery ends: of a temporary child that is no more the nursery's failure than at any other time. */
+  /** Handles a failure during shutdown. As at any other time, a temporary child does not fail the nursery. */
   #failed({ restart, child }: Slot, error: unknown): void {
     if (restart === 'temporary') log.warn(`${child.name} failed while its nursery ended: ${describeError(error)}`)
     else this.#options.onFailure(error)
@@ -154,13 +154,13 @@ export class Supervisor {
     slot.state = 'down'
     const { incarnation } = slot
     if (this.#reason !== undefined) {
-      // It ended by itself before its turn had come.
+      // The child exited during shutdown, before its turn.
       if (exit.kind === 'abnormal') this.#failed(slot, exit.error)
       this.#finish(slot, exit)
       return
     }
     const handle = async (): Promise<void> => {
-      // A restart of others may have taken it along meanwhile.
+      // A group restart may already have restarted this child.
       if (slot.incarnation === incarnation && slot.state === 'down') await this.#restart(slot, exit)
     }
     // Children that are independent of each other do not wait for each other's backoff.
@@ -168,7 +168,7 @@ export class Supervisor {
     else this.#line = this.#line.then(handle)
   }
 
-  /** Restarts a child, and those that its strategy says, until all of them are up, nobody may be, or the end has come. */
+  /** Restarts a child and its group. Retries until all are running, the limit is reached or the nursery closes. */
   async #restart(ended: Slot, exit: ChildExit): Promise<void> {
     const { settings, actor } = this.#options
     for (let failed: { slot: Slot; exit: ChildExit } | undefined = { slot: ended, exit }; failed !== undefined;) {
@@ -210,7 +210,7 @@ export class Supervisor {
     }
   }
 
-  /** @returns the first that did not start, with why */
+  /** @returns the first child that failed to start, with its error */
   async #startInOrder(slots: readonly Slot[]): Promise<{ slot: Slot; exit: ChildExit } | undefined> {
     for (const slot of slots) {
       if (this.#reason !== undefined) return undefined
@@ -228,7 +228,7 @@ export class Supervisor {
     return undefined
   }
 
-  /** Without a backoff as well, others get their turn between two restarts. */
+  /** Yields to the event loop even when `ms` is 0. */
   async #pause(ms: number, givenUp?: Promise<void>): Promise<void> {
     const over = Promise.withResolvers<void>()
     const timer = startTimer(ms, over.resolve)
