@@ -27,69 +27,67 @@ export interface RpcOptions {
   readonly namespaces: readonly string[]
   /** A peer asked the whole actor to end. */
   readonly onCancelActor: (reason: Cancelled, peer: string) => void
-  /** What this actor's whole tree, and nobody else, knows: 32 bytes. */
+  /** The 32-byte secret shared by this actor's tree. */
   readonly treeKey: Uint8Array
-  /** Who is sent the stacks of errors. */
   readonly stacks: StackPolicy
-  /** Whether it takes calls; default it does. */
+  /** Whether the actor accepts calls. Default: true. */
   readonly serves?: boolean
-  /** Counts what happens here; default new ones. */
+  /** Default: new counters. */
   readonly stats?: Stats
 }
 
-/** A stream of a call that is open. */
 type OpenStream = StreamOf & Omit<CountedStream, 'of'>
 
-/** Both sides of calling for one actor. */
+/** The calling and serving sides of one actor. */
 export interface Rpc {
-  /** A portal to an actor; `result` is what its main task gives, if it has one here. */
+  /** Creates a portal. `result` returns the outcome of a one-shot's main task. */
   portal<Result = unknown>(target: Target, result?: () => Result): Portal<Result>
-  /** Connects to an actor. @throws ActorDied when nobody answers there */
+  /** Connects to an actor. @throws ActorDied if it is unreachable */
   reach(target: Target): Promise<void>
-  /** Gets ready to call a peer that is connected and will be an actor. */
+  /** Pre-opens a lane to a connected peer that is about to become an actor. */
   expect(id: string): void
-  /** Calls a function in several actors below a root with one message to it; the outcomes in the order of the ids. */
+  /** Calls several descendants of a root with one message. Returns the outcomes in the order of `ids`. */
   relay(root: Target, ids: readonly string[], call: RelayedCall): Promise<Outcome[]>
-  /** Calls a function in one of several actors: few are being connected to at a time. */
+  /** Calls one target of a broadcast, with a limit on concurrent dials. */
   callInTurn(target: Target, call: RelayedCall): Promise<unknown>
-  /** Lets others call actors below this one with one message for several of them. */
+  /** Enables forwarding of broadcasts to this actor's descendants. */
   serveRelays(find: (peerId: string) => Target | undefined): void
-  /** Says what the built-in functions do that every actor answers for members. */
+  /** Installs the implementations of the built-in functions. */
   serveBuiltins(table: BuiltinTable): void
-  /** Runs an exposed function that a peer names in a question. @throws NotExposed, InvalidArgument */
+  /** Runs an exposed function for the `call` or `stream` built-in. @throws NotExposed, InvalidArgument */
   perform(peer: string, functionId: string, kind: FunctionKind, args: readonly unknown[]): unknown
-  /** Who sees to the end of an actor that has not acknowledged its cancel; one at most, which never rejects. */
+  /** Sets the handler that stops an actor which did not acknowledge its cancel. The handler must not reject. */
   onUnheardCancel(listener: (actor: ActorRef, why: string) => Promise<void>): void
   /** Whether a child of this process was asked to end through a portal of this process. */
   hasCancelled(id: string): boolean
-  /** Lets a namespace be called here that was not known at the start. */
+  /** Adds a namespace to the allow-list. */
   allow(namespace: string): void
-  /** Makes a peer kin that is of another tree, by a key that this actor and that tree alone know. */
+  /** Treats a peer of another tree as part of this one, using a key that only this actor and that tree know. */
   relate(peer: string, key: Uint8Array): void
   unrelate(peer: string): void
-  /** Lets the supervisor of an actor, who sees its exit, tell callers here how it died. */
+  /** Registers a child's exit report, so that failed calls can say how the child died. */
   explainDeath(id: string, death: Promise<ActorDied | undefined>): void
-  /** Says that a peer broke a protocol that runs beside calls. */
+  /** Reports a violation of another protocol, such as discovery. */
   breach(peer: string, error: ProtocolError): void
-  /** Who hears of every breach, of the calls' protocols too; one at most. */
+  /** Sets the listener for all protocol violations. */
   onBreach(listener: (peer: string, error: ProtocolError) => void): void
   /** The calls that have not ended, on both sides. */
   underWay(): UnderWay
-  /** What was counted here; a brief one leaves out each function's own counts. */
+  /** Reads the counters. `brief` omits the per-function counts. */
   stats(brief: boolean): ActorStats
   /** Streams of calls that are open, the oldest first. */
   openStreams(): OpenStream[]
-  /** Milliseconds of a round trip to each of several actors that are connected, of those that answer in time. */
+  /** Pings connected actors. Returns the round-trip milliseconds of each one that replies in time. */
   roundTrips(peers: readonly ActorRef[], withinMs: number): Promise<Map<string, number>>
-  /** Leaves calls without a reply that end by this cancel of the actor: it dies, and that is their outcome. */
+  /** Suppresses replies to calls that this cancel ends, so that their callers see the actor's death instead. */
   silence(reason: Cancelled): void
   /** Waits for the tasks that run here. */
   idle(): Promise<void>
-  /** Waits for the tasks that run here and, for `readMs` at most, until their replies were read; closes every lane. */
+  /** Waits for running tasks, then up to `readMs` for peers to read the replies. Closes every lane. */
   close(readMs?: number): Promise<void>
 }
 
-/** Puts the calling and the serving side on a host. */
+/** Starts the calling and serving sides on a libp2p host. */
 export async function startRpc(options: RpcOptions): Promise<Rpc> {
   const kinship = new Kinship(options.self.id, options.treeKey, options.stacks)
   const stats = options.stats ?? new Stats()
@@ -111,7 +109,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   for (const namespace of options.namespaces) callee.allow(namespace)
   const caller: Caller = new Caller(options.host, options.self, callee, kinship, owners, stats)
   const wire = (stream: Stream, peer: string): Wire => libp2pWire(stream, owners.of(peer))
-  // Also who takes no calls handles the protocols: how many streams it may open is said there.
+  // Register the protocols even when not serving, because registration also sets the outbound stream limit.
   const serves = options.serves !== false
   const refuse = (stream: Stream): void => stream.abort(new Error('it takes no calls'))
   await options.host.handle(LANE_PROTOCOL, (stream, peer) =>

@@ -25,7 +25,7 @@ import { LatestCalls } from './time-slice.ts'
 import type { CallServed } from '../stats/active-calls.ts'
 import type { Wire } from '../wire/wire.ts'
 
-/** Lanes that one peer has open here at most, the oldest gives way: it needs one, and more when it reconnects. */
+/** Open lanes per peer; the oldest is closed first. A peer needs more than one only while it reconnects. */
 export const MAX_LANES_PER_PEER = 8
 
 /** Milliseconds that an ending actor waits for its peers to read the last replies, at most. */
@@ -39,24 +39,23 @@ export interface CalleeOptions {
   readonly kinship: Kinship
   readonly stats: Stats
   readonly relays: RelayDesk
-  /** What members may ask of every actor. */
   readonly builtins: Builtins
   readonly isAlive?: (peer: string) => boolean
   /** A peer asked the whole actor to end. */
   readonly onCancelActor: (reason: Cancelled, peer: string) => void
 }
 
-/** Serves calls: one task a request, each in a cancel scope of its own that ends with the caller's wish or its life. */
+/** Serves calls. Each runs as a task in its own scope, which is cancelled if the caller cancels or disconnects. */
 export class Callee {
   readonly #options: CalleeOptions
   readonly #allowed = new Set<string>()
   readonly #arrivals: StreamArrivals
   readonly #lanes = new Map<string, Set<ServedLane>>()
   readonly #stage: Stage
-  /** Calls that were asked for by name, with who asked. */
+  /** Tasks started by `perform`, with their caller's peer id. */
   readonly #asked = new Map<Task, string>()
   #running = 0
-  /** Calls of one function often come one after another. */
+  /** Caches the last counter, because consecutive calls often name the same function. */
   #lastCalled = ''
   #lastCounter: CallCounter
   #lastStats: { readonly at: Moment; readonly stats: ActorStats } | undefined
@@ -91,7 +90,7 @@ export class Callee {
     this.#allowed.add(namespace)
   }
 
-  /** What may be called here. */
+  /** Lists the functions on the allow-list. */
   describe(): FunctionDescription[] {
     return [...this.#allowed].flatMap((namespace) =>
       [...(exposedNamespace(namespace)?.values() ?? [])].map(({ id, kind }) => ({ id, kind })),
@@ -116,10 +115,10 @@ export class Callee {
   }
 
   /**
-   * Runs an exposed function that a peer has named in a question of its own, below the task of that question: admitted,
-   * counted and shown as a call of that function.
+   * Runs an exposed function inside the task of a `call` or `stream` built-in. It is checked, counted and listed like a
+   * direct call.
    *
-   * @throws NotExposed, InvalidArgument when it cannot be called so
+   * @throws NotExposed, InvalidArgument if the function is not served or has another kind
    */
   perform(peer: string, functionId: string, kind: FunctionKind, args: readonly unknown[]): unknown {
     const { call } = this.#admit(functionId, kind, peer)
@@ -136,8 +135,8 @@ export class Callee {
   }
 
   /**
-   * Leaves calls that a cancel of the actor cuts short without a reply: their callers hear by the end of the connection
-   * that the actor has died, and how. What its tasks raise in answer is still told.
+   * Suppresses replies to calls that this cancel ends. Their callers see the connection close and report the actor's
+   * death. Other errors that tasks throw during the cancel are still sent.
    */
   silence(reason: Cancelled): void {
     this.#silent = reason
@@ -161,10 +160,10 @@ export class Callee {
   }
 
   /**
-   * Ends every lane after the tasks, which the actor's scope has cancelled by then, have replied, and the peers have
-   * read that: libp2p drops what was received but not handed up yet when the connection closes.
+   * Waits for the already cancelled tasks to reply, closes the lanes, and waits for peers to read the replies. The last
+   * wait is needed because libp2p drops undelivered data when a connection closes.
    *
-   * @param readMs milliseconds that a peer has for it
+   * @param readMs milliseconds to wait for the peers
    */
   async close(readMs: number = REPLIES_READ_MS): Promise<void> {
     await this.idle()
@@ -178,7 +177,7 @@ export class Callee {
     timer.stop()
   }
 
-  /** Connections that died unnoticed leave lanes behind, so it is the oldest that gives way. */
+  /** Evicts the oldest lane, which most likely belongs to a connection that died unnoticed. */
   #makeRoom(peer: string): void {
     const [oldest, ...others] = this.#lanes.get(peer) ?? []
     if (oldest === undefined || others.length < MAX_LANES_PER_PEER - 1) return
@@ -186,7 +185,7 @@ export class Callee {
     oldest.abort(new LimitExceeded('MAX_LANES_PER_PEER', `${MAX_LANES_PER_PEER} lanes of one peer are open`))
   }
 
-  /** Those that arrive in one go get the same numbers: reading all of them takes a while. */
+  /** Reading the counters is slow, so requests in one batch share a snapshot. */
   #readStats(): ActorStats {
     const now = this.#options.stats.now()
     if (this.#lastStats?.at !== now) this.#lastStats = { at: now, stats: this.#options.stats.read() }
@@ -203,7 +202,7 @@ export class Callee {
     counter.begin()
   }
 
-  /** None for what is built in: to be asked is not to be called. */
+  /** Returns `undefined` for built-ins, which are not counted. */
   #counterOf(functionId: string): CallCounter | undefined {
     if (functionId === this.#lastCalled) return this.#lastCounter
     const { stats } = this.#options
@@ -225,7 +224,7 @@ export class Callee {
     this.#idle = undefined
   }
 
-  /** What may be called here by that name. */
+  /** Looks up a function on the allow-list. */
   #exposed(functionId: string): ExposedFunction | undefined {
     const exposed = exposedAs(functionId)
     return exposed !== undefined && this.#allowed.has(exposed.namespace) ? exposed : undefined
@@ -284,7 +283,7 @@ async function* runStream(
   const items = task.run(() => (call(...args) as AsyncIterable<unknown>)[Symbol.asyncIterator]())
   try {
     for (;;) {
-      // a generator runs in the scope of whoever calls next()
+      // A generator runs in the scope of the code that calls next().
       const { done, value } = await task.run(async () => await items.next())
       if (done) {
         outcome = 'succeeded'

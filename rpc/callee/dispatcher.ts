@@ -9,27 +9,27 @@ import type { StreamArrivals } from '../streams/stream-arrivals.ts'
 import type { Task } from './task.ts'
 import type { LatestCalls } from './time-slice.ts'
 
-/** What a lane needs of the actor that it serves. */
+/** The part of the callee that a served lane uses. */
 export interface Stage {
   readonly self: ActorRef
   /** The scope that tasks run in: the actor's. */
   readonly scope: CancelScope
   readonly arrivals: StreamArrivals
-  /** Passes on what is for actors below this one. */
+  /** Forwards broadcasts to this actor's descendants. */
   readonly relays: RelayDesk
-  /** @throws NotExposed, InvalidArgument when it cannot be called so */
+  /** Looks up a function. @throws NotExposed, InvalidArgument if it is not served or has another kind */
   admit(functionId: string, kind: CallKind, peer: string): ExposedFunction
-  /** A call is answered without being run. */
+  /** Counts a call that was rejected without running. */
   refused(): void
-  /** What a call says of its trace is nothing that could be. */
+  /** Counts an invalid trace context. */
   malformedTrace(): void
   describe(): FunctionDescription[]
   stats(): ActorStats
   readonly latest: LatestCalls
-  /** The time of everything that arrives in one go. */
+  /** The timestamp of the current batch. */
   now(): Moment
   cancelActor(reason: Cancelled, peer: string): void
-  /** Whether calls that end by this cancel get no reply: the end of the actor is one. */
+  /** Whether calls that this cancel ends get no reply, because the actor is dying. */
   isSilent(reason: Cancelled | undefined): boolean
   began(task: Task): void
   ended(task: Task, outcome: CallOutcome): void

@@ -15,7 +15,7 @@ import { isStream } from '../streams/stream-sources.ts'
 import type { Task } from './task.ts'
 import { transferable } from '../codec/transferable.ts'
 
-/** Answers the calls of one peer: each gets exactly one reply, on the lane or, when it is too large for that, beside it. */
+/** Sends exactly one reply to each of a peer's calls: on the lane, or on a separate stream if it is too large. */
 export class Replies {
   readonly #frames: FrameStream
   readonly #peer: string
@@ -24,7 +24,7 @@ export class Replies {
   readonly #tasks: Map<number, Task>
   readonly #log = areaLog('rpc')
 
-  /** @param tasks those that have no reply yet: one that has to wait with its reply is entered, and each leaves with it */
+  /** @param tasks the unanswered tasks; a task is added if its reply must wait, and removed once that is sent */
   constructor(frames: FrameStream, peer: string, stage: Stage, acquaintance: Acquaintance, tasks: Map<number, Task>) {
     this.#frames = frames
     this.#peer = peer
@@ -50,7 +50,7 @@ export class Replies {
     this.#end(task, 'succeeded')
   }
 
-  /** Cancelled while it is under way, it fails as cancelled: the caller gets its acknowledgement. */
+  /** A cancel during the transfer fails the call, which acknowledges the cancel. */
   async #succeedBesideLane(task: Task, value: unknown): Promise<void> {
     this.#tasks.set(task.id, task)
     try {
@@ -69,7 +69,7 @@ export class Replies {
     const outcome = cancelled ? 'cancelled' : 'failed'
     if (cancelled && this.#stage.isSilent(task.reason)) return this.#end(task, outcome, task.reason)
     const raised = cancelled ? task.reason : error
-    // The caller has the error that its own source raised: it needs no more than its place.
+    // The caller already has its own argument's error and needs only the index.
     const fidelity = SourceRaised.is(raised) ? 'brief' : 'full'
     try {
       sendFrame(this.#frames, this.#failure(task.id, raised, fidelity), MAX_PIECE_BYTES)
@@ -88,7 +88,7 @@ export class Replies {
       : [FAILURE, id, encodeFailure(raised, self, stacks, fidelity)]
   }
 
-  /** What is too large for that as well still arrives, without what made it so. */
+  /** Falls back to a shortened error if the full one cannot be sent. */
   async #failBesideLane(task: Task, raised: unknown, outcome: CallOutcome, cause: unknown): Promise<void> {
     this.#tasks.set(task.id, task)
     try {
@@ -110,7 +110,7 @@ export class Replies {
     )
   }
 
-  /** Replies wait for a peer that reads slowly, instead of failing; each asks anew, because others wait as well. */
+  /** Delays a reply for a slow reader. `reply` checks again, because other replies may refill the queue. */
   #whenDrained(task: Task, reply: () => void): void {
     this.#tasks.set(task.id, task)
     const room = this.#frames.drained()
@@ -126,7 +126,7 @@ export class Replies {
   }
 }
 
-/** For a stream that its caller could not expect. */
+/** Creates the error for a plain function that returned an async iterator. */
 function unannounced(functionId: string): InvalidArgument {
   return new InvalidArgument(
     `${functionId} returns an async iterator but is no async function*: write \`async function*\` and \`yield*\` what it returns`,

@@ -32,7 +32,7 @@ import type { CallServed } from '../stats/active-calls.ts'
 import { WaitingLine } from '../queues/fifo.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
 
-/** Calls of one peer that run here at a time; a peer of this version queues on its own side before that. */
+/** Concurrent calls per peer. A peer of this version queues calls itself before it reaches this. */
 export const MAX_TASKS_PER_PEER = 8_192
 
 interface WaitingTask {
@@ -40,7 +40,7 @@ interface WaitingTask {
   readonly args: readonly unknown[]
 }
 
-/** The serving side of one peer's lane: one task a request, each of which gets exactly one reply. */
+/** The serving side of one peer's lane. Each call becomes a task and gets exactly one reply. */
 export class ServedLane {
   readonly #stage: Stage
   readonly #peer: string
@@ -48,14 +48,14 @@ export class ServedLane {
   readonly #traffic: PeerTraffic | undefined
   readonly #acquaintance: Acquaintance
   readonly #reader = new LaneFrameReader()
-  /** Those that have not ended at once. */
+  /** Tasks that did not finish synchronously. */
   readonly #tasks = new Map<number, Task>()
-  /** Those of them that have not begun, because the calls before them took long. */
+  /** Tasks that wait for the lane's next time slice. */
   readonly #waiting = new WaitingLine<WaitingTask>()
   readonly #replies: Replies
   readonly #share: TurnShare
 
-  /** @param onClose called once; every task that the peer asked for is being cancelled then */
+  /** @param onClose called once, just before the peer's tasks are cancelled */
   constructor(wire: Wire, peer: string, stage: Stage, acquaintance: Acquaintance, onClose: (lane: ServedLane) => void) {
     this.#stage = stage
     this.#peer = peer
@@ -80,12 +80,11 @@ export class ServedLane {
     )
   }
 
-  /** Resolves when the peer asks no more: after {@link close}, once it has read the replies. */
+  /** Resolves when the peer stops sending. After {@link close}, this means that it has read the replies. */
   get ended(): Promise<void> {
     return this.#frames.ended
   }
 
-  /** Those of its calls that run here. */
   *underWay(): Generator<CallServed> {
     for (const { functionId, began } of this.#tasks.values())
       if (began !== undefined) yield { functionId, peer: this.#peer, since: began.at }
@@ -111,7 +110,7 @@ export class ServedLane {
     const request = parseRequest(frame)
     switch (request.type) {
       case CALL: {
-        // what is passed on is counted where it runs
+        // A relayed call counts towards its function only in the actors that run it.
         const what = request.kind === 'relay' ? `a relay of ${request.functionId}` : request.functionId
         const task = this.#begin(request.id, what, request.timeoutMs, request.kind, request.trace)
         if (request.kind !== 'value' || request.streams.length > 0 || request.args === null)
@@ -137,7 +136,7 @@ export class ServedLane {
     }
   }
 
-  /** A peer that belongs to this actor's tree hears that this actor does so as well. */
+  /** Answers a valid same-tree proof with this actor's own. */
   #greet(proof: unknown): void {
     const acquaintance = this.#acquaintance
     if (acquaintance.kin) return
@@ -187,8 +186,8 @@ export class ServedLane {
   }
 
   /**
-   * Whatever happens becomes the reply; that of a function that does not wait leaves with those of its batch. Gives
-   * whether it goes on later.
+   * Runs the function and replies with its value or error. A synchronous reply joins the current batch. Returns true if
+   * the function is asynchronous.
    */
   #run(task: Task, args: readonly unknown[]): boolean {
     let value: unknown

@@ -9,9 +9,9 @@ import { type CallRequest, PART_DATA } from '../wire/protocol.ts'
 import type { StreamArrivals } from '../streams/stream-arrivals.ts'
 
 /**
- * Runs a call whose data has a stream of its own.
+ * Runs a stream or context call.
  *
- * @param admit gives the function. @throws NotExposed, InvalidArgument when it cannot be called so
+ * @param admit looks up the function, and throws if it may not be called
  */
 export async function performStreaming(
   request: ReadyRequest,
@@ -20,7 +20,7 @@ export async function performStreaming(
   peer: string,
   scope: CancelScope & { readonly span?: TraceSpan | undefined },
 ): Promise<unknown> {
-  // Taken before anything can fail: from its end the caller learns that no item follows, and looks at the outcome.
+  // Claim the stream before anything can fail, because the caller reads the outcome only after the stream ends.
   const channel = await arrivals.expect(peer, request.id, PART_DATA, scope)
   channel.belongsTo({ functionId: request.functionId, peer, role: 'callee' })
   try {
@@ -32,8 +32,7 @@ export async function performStreaming(
     channel.end()
     return value
   } catch (error) {
-    // The consumer of a stream looks at the outcome after the end; readers of a context do not, so its end tells
-    // them.
+    // A stream's consumer checks the outcome after END. A context's readers do not, so END must flag the failure.
     channel.end(request.kind === 'context')
     throw error
   } finally {
@@ -42,8 +41,8 @@ export async function performStreaming(
 }
 
 /**
- * Sends what a generator yields. All of it runs in the call's scope: context follows who calls `next()`, and entering
- * it once costs less than for each item.
+ * Sends a generator's items. A generator runs in the scope of the code that calls `next()`, so the loop runs in the
+ * call's scope. Entering it once is cheaper than once per item.
  */
 async function produce(
   exposed: ExposedFunction,

@@ -4,13 +4,13 @@ import { type ActorRef, Cancelled, DeadlineExceeded } from '../../node/errors/er
 import type { TraceSpan } from '../../node/scopes/tracing.ts'
 import type { CallCounter, Moment } from '../stats/stats.ts'
 
-/** One call that runs here: the scope that it runs in, and what its reply needs. */
+/** An incoming call, and the cancel scope that it runs in. */
 export class Task extends CancelScope {
   readonly id: number
   readonly functionId: string
-  /** Of the caller. */
+  /** The caller's peer id. */
   readonly #peer: string
-  /** Where it is counted, and since when. */
+  /** `counter` and `began` are unset for built-ins. */
   counter: CallCounter | undefined
   began: Moment | undefined
   #timer: NodeJS.Timeout | ClockTimer | undefined
@@ -26,12 +26,12 @@ export class Task extends CancelScope {
     return { id: `${this.#peer.slice(-8)}-${this.id}`, functionId: this.functionId }
   }
 
-  /** What it is in a trace: nothing but in a program that is traced. */
+  /** Overridden when tracing is on. */
   get span(): TraceSpan | undefined {
     return undefined
   }
 
-  /** Cancels it when its caller's deadline is due. */
+  /** Cancels the task at the caller's deadline. */
   arm(timeoutMs: number, self: ActorRef): void {
     const ms = Math.min(timeoutMs, 2 ** 31 - 1)
     this.deadline = now() + ms
@@ -46,7 +46,7 @@ export class Task extends CancelScope {
   }
 }
 
-/** The same in a program that is traced. */
+/** A task with a span. A subclass, so that untraced tasks hold no span. */
 export class TracedTask extends Task {
   readonly #span: TraceSpan
 

@@ -1,23 +1,20 @@
 import type { Moment } from '../stats/stats.ts'
 import { threadCpuUsage } from '../../node/system/node-compat.ts'
 
-/**
- * Milliseconds of a turn of the event loop in which calls of one lane begin; those that are left begin in later turns. One
- * call that takes longer by itself is not cut short.
- */
+/** Milliseconds per event-loop turn in which one lane may start calls. A running call is never interrupted. */
 export const MAX_TURN_MS = 4
-/** Calls that go on after an `await` which begin in one turn, while it is not known how long they take, and at most. */
+/** Async calls started per turn: the initial limit, before their cost is measured, and the highest limit. */
 const FIRST_WAITING = 32
 const MAX_WAITING = 512
-/** Calls between two looks at the clock while they are quick: a look costs a fiftieth of a call. */
+/** Fast calls between clock reads. A read costs about 2 % of a call. */
 const CALLS_PER_LOOK = 8
-/** Milliseconds of a turn from which on the clock is looked at after each call. */
+/** After this many milliseconds of a turn, the clock is read after every call. */
 const QUICK_MS = 1
 
-/** Milliseconds after its last call in which another caller is expected to go on calling. */
+/** Milliseconds after its last call for which another lane counts as active. */
 const TALKING_MS = 1
 
-/** Whose calls were the last ones that began in an actor. */
+/** Tracks which lane started a call last, and when. */
 export class LatestCalls {
   #lane: object | undefined
   #at = Number.NEGATIVE_INFINITY
@@ -32,21 +29,20 @@ export class LatestCalls {
     this.#at = at
   }
 
-  /** When the last one of another lane began. */
+  /** Returns when any other lane last started a call. */
   ofOthers(lane: object): number {
     return lane === this.#lane ? this.#othersAt : this.#at
   }
 }
 
 /**
- * The share that the calls of one lane have of a turn of the event loop: a peer may send hundreds in one go, and those of
- * others would wait until all of them have run.
+ * Limits one lane's share of an event-loop turn, so that a batch of hundreds of calls does not delay other peers.
  *
- * Once it is spent, its next one begins in the next turn; while others call it leaves them as long as it had itself, so
- * that they notice nothing most of the time.
+ * A spent slice is renewed in the next turn. If other lanes are active, this lane first yields to them for the length
+ * of a slice.
  *
- * How long calls take is seen by the clock. What functions do after an `await` they do when everything that came has
- * begun; so of those as many begin in a turn as have time for it, by what the last ones took.
+ * Synchronous work is timed by the clock. Work after an `await` runs only once the whole batch has started, so async
+ * calls are limited by count, based on the CPU time of the previous batch.
  */
 export class TurnShare {
   readonly #now: () => Moment
@@ -54,24 +50,24 @@ export class TurnShare {
   readonly #onNext: () => void
   readonly #onTurn = (): void => this.#endTurn()
   readonly #onAwaited = (): void => this.#measure()
-  /** When the turn began whose end is awaited. */
+  /** When the current slice started. */
   #since: number | undefined
   #spent = false
   #yielding = false
-  /** Until when others have the event loop, if they call. */
+  /** This lane yields to active lanes until this time. */
   #yieldsUntil = 0
   #unlooked = 0
   #perLook = CALLS_PER_LOOK
-  /** Calls that wait, of this turn, and of those that came in one go the last time. */
+  /** Async calls started in this turn, and in the latest batch. */
   #waiting = 0
   #together = 0
   #last: Moment | undefined
   #maxWaiting = FIRST_WAITING
 
   /**
-   * @param now the time of everything that arrives in one go
-   * @param latest of all lanes of the actor
-   * @param onNext called when the next share begins after one that was spent
+   * @param now returns the timestamp of the current batch
+   * @param latest shared by all lanes of the actor
+   * @param onNext called when a spent slice is renewed
    */
   constructor(now: () => Moment, latest: LatestCalls, onNext: () => void) {
     this.#now = now
@@ -84,7 +80,7 @@ export class TurnShare {
     return this.#spent
   }
 
-  /** A call has begun. @param goesOn whether it goes on after an `await` */
+  /** Records that a call has started. */
   began(goesOn: boolean): void {
     const now = this.#now()
     this.#latest.note(this, now.at)
@@ -105,7 +101,7 @@ export class TurnShare {
       this.#together = 0
     }
     this.#together += 1
-    // One that came alone has nobody to share with.
+    // A batch of one call needs no limit.
     if (this.#together === 1) return
     if (this.#together === 2) {
       this.#awaitTurn(now.at)
@@ -115,8 +111,8 @@ export class TurnShare {
   }
 
   /**
-   * Sees what calls that came together take of the processor after their first `await`: ticks come when all microtasks
-   * are done. The clock would count what the machine does meanwhile, and slow down who is not to blame.
+   * Measures the batch's CPU time after its first `await`; `nextTick` runs once the microtasks have drained. Wall time
+   * would include other processes' work and throttle the lane unfairly.
    */
   #measure(): void {
     const began = processorMs()
@@ -142,9 +138,9 @@ export class TurnShare {
     let heardUntil = now
     if (!this.#yielding) {
       const took = now - this.#since!
-      // many that are quick may have spent it as well
+      // Many fast calls can spend a slice by count alone. No yield is needed then.
       this.#yieldsUntil = took < MAX_TURN_MS / 2 ? now : now + MAX_TURN_MS
-      // What others have sent during this share has not been read yet.
+      // Calls that other peers sent during this slice have not been read yet.
       heardUntil = this.#since!
     }
     this.#yielding = now < this.#yieldsUntil && heardUntil - this.#latest.ofOthers(this) < TALKING_MS
@@ -159,7 +155,7 @@ export class TurnShare {
   }
 }
 
-/** Of this thread, so far. */
+/** CPU time used by this thread. */
 function processorMs(): number {
   const { user, system } = threadCpuUsage()
   return (user + system) / 1_000

@@ -1,6 +1,6 @@
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 
-/** Calls that are cancelled together, and how many of them are under way. */
+/** The calls of one portal, which are cancelled and awaited together. */
 export class CallGroup extends CancelScope {
   #underWay = 0
   #idle: PromiseWithResolvers<void> | undefined
@@ -16,7 +16,7 @@ export class CallGroup extends CancelScope {
     this.#idle = undefined
   }
 
-  /** Resolves when none is under way. */
+  /** Resolves when no call is active. */
   async idle(): Promise<void> {
     if (this.#underWay === 0) return
     this.#idle ??= Promise.withResolvers<void>()

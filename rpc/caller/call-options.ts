@@ -2,14 +2,14 @@ import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
 
 export interface CallOptions {
-  /** Cancels the calls made with it; they reject with its reason. */
+  /** Aborting the signal cancels the calls, which reject with its reason. */
   readonly signal?: AbortSignal
-  /** Milliseconds for each call, streams included, until it rejects with DeadlineExceeded; default none. */
+  /** Milliseconds until each call, or whole stream, rejects with DeadlineExceeded. Default: no timeout. */
   readonly timeout?: number
   /**
-   * Says that the called functions may run more than once for one call: a call whose connection is lost is then sent
-   * again, 3 times in all, within its scope and time. Without it a call is never sent twice. For calls that give one
-   * value and take no streams.
+   * Declares that the functions are safe to run more than once. A call that loses its connection is then attempted up
+   * to 3 times in total, within its scope and timeout. By default a call is never sent twice. Not allowed for streams,
+   * contexts or streaming arguments.
    */
   readonly retry?: 'idempotent'
 }

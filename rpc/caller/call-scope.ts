@@ -6,8 +6,8 @@ import type { CallLimits } from './pending-call.ts'
 import type { ExplainingScope } from './remote-stream.ts'
 
 /**
- * The scope of a call that is more than one request: ends with the caller's scope, the portal, the signal or the
- * timeout, whichever is first.
+ * The scope of a multi-step call, such as a stream or a retry. The caller's scope, the portal, the signal or the
+ * timeout can cancel it.
  */
 export class CallScope extends CancelScope implements ExplainingScope {
   readonly #unlink: (() => void)[] = []
@@ -15,7 +15,7 @@ export class CallScope extends CancelScope implements ExplainingScope {
 
   readonly #doing: string
 
-  /** @param doing what the call does, in words */
+  /** @param doing describes the call in error messages */
   constructor(parent: CancelScope, portal: CancelScope, { signal, timeout }: CallLimits, doing: string) {
     super(parent)
     this.#doing = doing
@@ -29,7 +29,7 @@ export class CallScope extends CancelScope implements ExplainingScope {
     super.close()
   }
 
-  /** Settles like the work, with the caller's own signal or timeout speaking for the cancel that it caused. */
+  /** Awaits `work`. A cancel caused by the signal or timeout becomes the signal's reason or DeadlineExceeded. */
   async translate<T>(work: Promise<T>, last = true): Promise<T> {
     try {
       return await work

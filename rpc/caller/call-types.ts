@@ -2,14 +2,14 @@ import type { Context } from '../streams/context.ts'
 import type { AnyFunction } from '../functions/exposed.ts'
 import type { RemoteStream } from './remote-stream.ts'
 
-/** What `portal.run(fn)` gives: a stream for an `async function*`, else a promise of the value. */
+/** The return type of `portal.run(fn)`: a stream for an `async function*`, otherwise a promise of the value. */
 export type RunResult<F extends AnyFunction> = [ReturnType<F>] extends [never]
   ? Promise<never>
   : ReturnType<F> extends AsyncIterable<infer T>
     ? RemoteStream<T>
     : Promise<Awaited<ReturnType<F>>>
 
-/** What `portal.invoke()` gives: the value of a function, or the items of an `async function*`. */
+/** The result of `portal.invoke()`: a function's value, or the items of an `async function*`. */
 export type Invoked =
   | { readonly kind: 'value'; readonly value: unknown }
   | { readonly kind: 'stream'; readonly items: RemoteStream<unknown> }

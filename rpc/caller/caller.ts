@@ -35,11 +35,11 @@ import type { CallMade } from '../stats/active-calls.ts'
 import type { WireOwners } from '../wire/wire-owners.ts'
 import { libp2pWire, memoryWires, type Wire } from '../wire/wire.ts'
 
-/** Connections that are tried for one new stream, when those before broke while it was being opened. */
+/** Attempts to open a stream when connections close during negotiation. */
 const MAX_OPENING_ATTEMPTS = 3
 /** Milliseconds in which an actor that is asked to end has to accept the lane for that request. */
 const CANCEL_OPENING_MS = 3_000
-/** Actors to which one look measures round trips. */
+/** Actors pinged by one `roundTrips` call. */
 export const MAX_PINGED = 64
 
 /** The calling side of this process: one lane to each actor that it calls, dialled at the first call. */
@@ -53,7 +53,7 @@ export class Caller {
   readonly #cancelledHere = new Set<string>()
   readonly #obituaries = new Obituaries()
   readonly #ahead: WiresAhead
-  /** Hears that an actor has not acknowledged its cancel; resolves when its end is in other hands. */
+  /** Called when an actor does not acknowledge its cancel. Resolves once the shutdown has been handed over. */
   onUnheardCancel: ((actor: ActorRef, why: string) => Promise<void>) | undefined
   readonly #connecting = new Places(
     MAX_CONNECTING,
@@ -61,7 +61,7 @@ export class Caller {
     () => new LimitExceeded('MAX_CALLS_WAITING', `${MAX_CALLS_WAITING} calls of broadcasts wait to be connected`),
   )
 
-  /** @param callee this process's own, for an actor that calls itself */
+  /** @param callee serves this actor's calls to itself */
   constructor(host: CallingHost, self: ActorRef, callee: Callee, kinship: Kinship, owners: WireOwners, stats: Stats) {
     this.#host = host
     this.#ahead = new WiresAhead(host, owners)
@@ -83,7 +83,7 @@ export class Caller {
     host.surplus.moveBy([LANE_PROTOCOL], ({ remotePeer }) => move(remotePeer.toString()))
   }
 
-  /** Calls a function that answers with one value, in a way that takes arguments which stream. */
+  /** Calls a function that returns one value. Supports streaming arguments. */
   async call(target: Target, functionId: string, args: readonly unknown[], scope: CancelScope): Promise<unknown> {
     const call = await startCall(args, {
       self: this.self,
@@ -108,7 +108,7 @@ export class Caller {
     const turn = lane.relays.take(scope)
     if (turn !== undefined) await turn
     try {
-      // another one may have taken its place meanwhile
+      // The lane may have been replaced during the wait.
       const request = await (
         await this.laneTo(root, scope)
       ).start(call.functionId, relayArguments(ids, call), 'relay', scope)
@@ -118,7 +118,7 @@ export class Caller {
     }
   }
 
-  /** Calls a function in one of several actors, when those that are being connected to have had their turn. */
+  /** Calls one target of a broadcast, with a limit on concurrent dials. */
   async callInTurn(target: Target, { functionId, args, timeoutMs }: RelayedCall): Promise<unknown> {
     return await atMost(timeoutMs, async () => {
       const scope = currentScope()
@@ -158,7 +158,7 @@ export class Caller {
     const { name, id } = target
     this.#noteCancel(id)
     const { outcome } = cancelActor(lane, new Cancelled(this.self.name, why))
-    // Whoever has asked may wait no more by then: the actor has to end all the same.
+    // The timer outlives a cancelled caller, because the actor must still be stopped.
     const timer = new LoopTimer(ackMs, () => void giveUp({ name, id }, ackMs))
     const acknowledged = Promise.race([outcome, late.promise]).finally(() => timer.stop())
     await untilCancelled(scope, acknowledged)
@@ -193,7 +193,7 @@ export class Caller {
     return await untilCancelled(scope, readStats(lane))
   }
 
-  /** Milliseconds of a round trip to each of several actors that there are connections to, of those that answer in time. */
+  /** Pings connected actors. Returns the round-trip milliseconds of each one that replies in time. */
   async roundTrips(peers: readonly ActorRef[], withinMs: number): Promise<Map<string, number>> {
     const found = new Map<string, number>()
     const late = Promise.withResolvers<void>()
@@ -213,17 +213,17 @@ export class Caller {
     return new Map(found)
   }
 
-  /** Connects if need be. @throws ActorDied when nobody answers there */
+  /** Connects if needed. @throws ActorDied if the actor is unreachable */
   async reach(target: Target): Promise<void> {
     await this.laneTo(target, currentScope())
   }
 
-  /** Gets ready to call what will be an actor: the negotiation of its lane is over by then. */
+  /** Pre-opens a lane to a future actor, so that the first call skips protocol negotiation. */
   expect(id: string): void {
     outsideScopes(() => this.#ahead.open(id))
   }
 
-  /** Lets the supervisor of an actor, who sees its exit, tell the callers here how it died. */
+  /** Registers a child's exit report, so that failed calls can say how the child died. */
   explainDeath(id: string, death: Promise<ActorDied | undefined>): void {
     void death.then(this.#host.liveness.assumeAlive(id))
     this.#obituaries.expect(id, death, () => this.#cancelledHere.delete(id))
@@ -239,8 +239,8 @@ export class Caller {
   }
 
   /**
-   * The lane to an actor, which takes calls at once and is being opened when there was none; nothing when the actor may
-   * be one that is being restarted, so that there is something to wait for first.
+   * Returns a lane that accepts calls now, even if it is still opening. Returns `undefined` if the actor may be
+   * restarting.
    */
   laneNow(target: Target): Lane | undefined {
     const { comeback } = target
@@ -249,12 +249,12 @@ export class Caller {
     return lane?.live === true && comeback.pending() === undefined ? lane : undefined
   }
 
-  /** The lane to an actor, opened if need be. @throws ActorDied when nobody answers there */
+  /** Returns an open lane. @throws ActorDied if the actor is unreachable */
   async laneTo(target: Target, scope: CancelScope): Promise<Lane> {
     return await this.whenUp(target, scope, async (incarnation) => await this.#laneTo(incarnation, scope))
   }
 
-  /** Does something with an actor, and with its next incarnation when nothing has run in one that is found to have ended. */
+  /** Runs `work` once the actor is up. Retries on the next incarnation if this one ended before anything ran. */
   async whenUp<T>(target: Target, scope: CancelScope, work: (incarnation: Target) => Promise<T>): Promise<T> {
     const { comeback } = target
     if (comeback === undefined) return await work(target)
@@ -271,7 +271,7 @@ export class Caller {
     }
   }
 
-  /** A lane for what has no place in the order of calls, and need not wait while they go over to another one. */
+  /** Returns a lane for requests that need no ordering, and so need not wait for a lane migration. */
   async #openLaneTo(target: Target, scope: CancelScope): Promise<Lane> {
     const isUp = target.comeback?.pending() === undefined
     return (isUp ? this.#lanes.leaving(target.id) : undefined) ?? (await this.laneTo(target, scope))
@@ -293,7 +293,7 @@ export class Caller {
     return lane
   }
 
-  /** A new stream to an actor. @throws ActorDied when nobody answers there */
+  /** Opens a stream. @throws ActorDied if the actor is unreachable */
   async openWire(target: Target, protocol: string, scope?: CancelScope): Promise<Wire> {
     if (target.id === this.self.id) return this.#loopback(protocol)
     const ahead = protocol === LANE_PROTOCOL ? await this.#ahead.take(target.id) : undefined
@@ -306,7 +306,7 @@ export class Caller {
         return libp2pWire(stream, this.#owners.of(target.id))
       } catch (cause) {
         scope?.throwIfCancelled()
-        // The connection that was chosen was about to end: another one may live, or can be made.
+        // The connection was closing. Another may be open, or can be dialled.
         if (attempt < MAX_OPENING_ATTEMPTS && connection !== undefined && connection.status !== 'open') continue
         throw await this.#refusal(target, connection, cause)
       }
@@ -319,7 +319,7 @@ export class Caller {
         'MAX_STREAMS_PER_PEER',
         `${MAX_STREAMS_PER_PEER} streaming calls to ${target.name} are open: end or leave some of them`,
       )
-    // An actor that ends listens no more before it is gone: who has ended it is to know that first.
+    // An actor stops listening before it exits, so wait briefly for its exit report.
     await this.#obituaries.of(target.id)
     const end = this.#obituaries.endOf(target.id)
     if (end !== undefined) return ended(target, end.death, end.death ?? cause)
@@ -328,7 +328,7 @@ export class Caller {
     return new ActorDied(target, `${how}; the call was not sent${hint}`, { cause, mayHaveRun: false, lost: true })
   }
 
-  /** A new stream for a part of a call that has started. @throws ActorDied when nobody answers there: the call may have run */
+  /** Opens a stream for part of a started call. @throws ActorDied, with `mayHaveRun`, if the actor is unreachable */
   async openPart(target: Target, scope: CancelScope): Promise<PartWire> {
     try {
       return await this.#openPart(target, scope)

@@ -1,12 +1,12 @@
 import type { PendingCall } from './pending-call.ts'
 
-/** Calls of one actor to one other that run at a time; more wait for a place. */
+/** Concurrent calls from one actor to another. Further calls are queued. */
 export const MAX_CALLS_IN_FLIGHT = 4_096
 
 /** The requests that one lane has sent and that have no outcome yet, by id. */
 export class CallsInFlight {
   readonly #requests = new Map<number, PendingCall>()
-  /** Those that take a place: what is no call of a function takes none. */
+  /** Control requests do not count against the limit. */
   #places = 0
 
   get full(): boolean {
@@ -26,7 +26,7 @@ export class CallsInFlight {
     return this.#requests.get(id)
   }
 
-  /** The one that a reply is for; `undefined` when nobody waits for it, because it was not acknowledged in time. */
+  /** Removes and returns the request with this id, if it is still in flight. */
   take(id: number): PendingCall | undefined {
     const call = this.#requests.get(id)
     if (call === undefined) return undefined

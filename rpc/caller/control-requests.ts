@@ -9,12 +9,11 @@ export function cancelActor(lane: Lane, { by, why }: Cancelled): PendingCall {
   return lane.ask('CANCEL_ACTOR', (id) => [CANCEL_ACTOR, id, by.slice(0, MAX_WORDS), why.slice(0, MAX_WORDS)])
 }
 
-/** Asks which functions an actor has for this one. */
+/** Lists the functions that an actor serves. */
 export async function describeActor(lane: Lane): Promise<FunctionDescription[]> {
   return (await lane.ask('DESCRIBE', (id) => [DESCRIBE, id]).outcome) as FunctionDescription[]
 }
 
-/** Asks for what an actor has counted. */
 export async function readStats(lane: Lane): Promise<ActorStats> {
   return (await lane.ask('STATS', (id) => [STATS, id]).outcome) as ActorStats
 }

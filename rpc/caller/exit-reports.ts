@@ -1,18 +1,18 @@
 import type { ActorDied } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 
-/** Milliseconds that a cut lane waits for its peer's supervisor to say how the peer died, and that this is known after it. */
+/** Milliseconds that a closed lane waits for an exit report, and that `of` still returns it after the exit. */
 const OBITUARY_MS = 500
 
-/** Actors whose ends are remembered; the first one goes first. */
+/** Exits remembered. The oldest is evicted first. */
 const MAX_OBITUARIES = 1_000
 
-/** How actors died whose supervisors, in this process, see their exits. */
+/** Records how this actor's children ended, so that failed calls can report the cause. */
 export class Obituaries {
   readonly #deaths = new Map<string, Promise<ActorDied | undefined>>()
   readonly #ended = new Map<string, ActorDied | undefined>()
 
-  /** @param death resolves at the end of the actor @param onForget called when nobody asks any more */
+  /** @param death resolves when the actor exits @param onForget called shortly after the exit */
   expect(id: string, death: Promise<ActorDied | undefined>, onForget: () => void): void {
     this.#deaths.set(id, death)
     const forget = (): void => {
@@ -33,17 +33,17 @@ export class Obituaries {
     }, OBITUARY_MS).unref()
   }
 
-  /** Whether its end was seen here, and how it died unless that was asked for. */
+  /** Returns the recorded exit, if any. `death` is undefined after a requested exit. */
   endOf(id: string): { readonly death: ActorDied | undefined } | undefined {
     return this.#ended.has(id) ? { death: this.#ended.get(id) } : undefined
   }
 
-  /** Calls back at the end of an actor whose supervisor is in this process; never for others. */
+  /** Calls the listener when the actor exits, if it is a child of this actor. */
   onDeath(id: string, listener: (death: ActorDied | undefined) => void): void {
     void this.#deaths.get(id)?.then(listener)
   }
 
-  /** Nothing when nobody here knows, or does not within a bound. */
+  /** Waits briefly for the exit report. Returns `undefined` if the actor is not a child or no report arrives. */
   async of(id: string): Promise<ActorDied | undefined> {
     const death = this.#deaths.get(id)
     if (death === undefined) return undefined

@@ -2,10 +2,10 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { KnownFunction } from '../functions/exposed.ts'
 
 /**
- * The outcome of a call whose function may turn out to return a stream without being an `async function*`: types do not
- * tell the two apart, so a `for await` loop over this promise compiles. The loop raises what the call does.
+ * Makes a call's promise fail clearly in a `for await` loop.
  *
- * Once the function has given a value, its calls need none of this.
+ * A plain function that returns an async iterator has the same type as an `async function*`, so such a loop compiles.
+ * It then throws the call's error. The wrapper is skipped once the function has returned a value.
  */
 export function firstAnswer(exposed: KnownFunction, outcome: Promise<unknown>): Promise<unknown> {
   const answer = outcome.then((value) => {

@@ -33,20 +33,20 @@ import type { CallMade } from '../stats/active-calls.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
 
 /**
- * Streams that are being opened at a time; more wait their turn. A quarter of what a callee lets wait for their call:
- * with each round trip as many follow before those ahead have said which call they are for.
+ * Streams being opened at a time; more are queued. This is a quarter of `MAX_UNCLAIMED_STREAMS`, because each round
+ * trip can add this many before the earlier ones have sent HELLO.
  */
 export const MAX_STREAMS_OPENING = 64
 
 export interface LaneOptions {
   readonly peer: ActorRef
-  /** The lane whose place it takes: what the peer bounds is bounded for both of them together. */
+  /** The lane that this one replaces. They share semaphores, because the callee's limits are per peer. */
   readonly before?: Lane | undefined
-  /** Gives request ids, from 1 on, that are unique among all lanes of this process. */
+  /** Returns request ids, starting at 1, that are unique across this actor's lanes. */
   readonly nextId: () => number
   readonly acquaintance: Acquaintance
   readonly stats: Stats
-  /** Called once; what it gives, if anything, tells in place of the lane how the peer died. */
+  /** Called once. Returns the peer's exit report, if any, to reject pending calls with. */
   readonly onClose: () => Promise<ActorDied | undefined>
   /** Opens a stream for a part of a call that is too large for the lane. */
   readonly openPart: OpenPart
@@ -55,16 +55,16 @@ export interface LaneOptions {
 }
 
 /**
- * The calling side of one long-lived stream to another actor: requests out, results, errors and acknowledgements in.
+ * The calling side of the long-lived call stream to one actor.
  *
- * It takes calls before its stream is open. Those that cannot be sent at once wait in one line, whatever they wait for,
- * so that calls start over there in the order in which they were made here.
+ * A lane accepts calls before its stream is open. Calls that cannot be sent yet share one queue, so they start on the
+ * callee in the order in which they were made.
  */
 export class Lane implements CallCarrier {
   readonly peer: ActorRef
-  /** Of the streams that are being opened for calls of this lane. */
+  /** Limits the streams being opened for this lane's calls. */
   readonly openings: Places
-  /** Of the relays that run over there. */
+  /** Limits concurrent broadcast relays on the peer. */
   readonly relays: Places
   readonly #acquaintance: Acquaintance
   readonly stats: Stats
@@ -81,7 +81,7 @@ export class Lane implements CallCarrier {
   #closed = false
   #draining = false
   #refusal: ProtocolError | undefined
-  /** Another one has its places: whoever waits for one goes on to wait. */
+  /** A newer lane shares the semaphores, so closing this one must not wake their waiters. */
   #replaced = false
   #retired = false
 
@@ -96,7 +96,7 @@ export class Lane implements CallCarrier {
     this.#onClose = onClose
     this.openings = before?.openings ?? new Places(MAX_STREAMS_OPENING, MAX_CALLS_WAITING, () => this.#full())
     this.relays = before?.relays ?? new Places(MAX_RELAYS_PER_PEER, MAX_CALLS_WAITING, () => this.#full())
-    // Whoever needs the lane open asks for it; calls that wait are told themselves.
+    // Queued calls are rejected directly, so this promise may have no other handler.
     this.#opened.promise.catch(() => {})
   }
 
@@ -109,17 +109,17 @@ export class Lane implements CallCarrier {
     return this.#acquaintance.seesStacks
   }
 
-  /** Whether it is open: calls wait for nothing but places and room. */
+  /** Whether the stream is open. */
   get live(): boolean {
     return this.#frames !== undefined && !this.#closed
   }
 
-  /** Resolves when it is open. @throws Error what {@link fail} was given */
+  /** Resolves when the stream is open, or rejects with the error passed to {@link fail}. */
   get opened(): Promise<void> {
     return this.#opened.promise
   }
 
-  /** It is open: what waits is sent. */
+  /** Attaches the opened stream and sends the queued calls. */
   open(wire: Wire): void {
     if (this.#closed) return wire.close()
     const frames = new FrameStream(wire, {
@@ -134,7 +134,7 @@ export class Lane implements CallCarrier {
     this.#pump()
   }
 
-  /** It could not be opened: nothing of what waits was sent. */
+  /** Rejects the queued calls because the stream could not be opened. */
   fail(error: Error): void {
     if (this.#closed) return
     this.#closed = true
@@ -143,7 +143,7 @@ export class Lane implements CallCarrier {
     this.openings.admitAll()
   }
 
-  /** Takes no more calls, and ends with the last one that it has. */
+  /** Closes the lane once its last call has ended. */
   retire(): void {
     this.#retired = true
     this.#endIfDone()
@@ -154,7 +154,7 @@ export class Lane implements CallCarrier {
     else this.#frames.close()
   }
 
-  /** Sends a call, now or in its turn; whatever prevents that becomes its outcome. */
+  /** Sends or queues a call. A failure rejects the call and is not thrown. */
   send(call: PendingCall): void {
     if (call.settled) return
     call.waitFor(this)
@@ -165,10 +165,10 @@ export class Lane implements CallCarrier {
   }
 
   /**
-   * Starts a call; resolves when it is sent. From then on its caller sees to its cancel.
+   * Starts a call and resolves once it is sent. After that the caller must forward cancels itself.
    *
-   * @throws InvalidArgument when an argument cannot travel
-   * @throws LimitExceeded when too many calls wait, or the arguments are larger than a frame
+   * @throws InvalidArgument if an argument cannot be sent
+   * @throws LimitExceeded if the queue is full or the arguments are too large
    */
   async start(
     functionId: string,
@@ -183,7 +183,7 @@ export class Lane implements CallCarrier {
       tracing === undefined
         ? new PendingCall(functionId, values, kind, scope, streams)
         : new RequestInTrace(tracing, functionId, values, kind, scope, streams)
-    // Whoever started the call looks at the outcome later, or never when it left a stream early.
+    // The outcome is awaited later, or never if the caller leaves a stream early.
     call.outcome.catch(() => {})
     scope.link(call)
     this.send(call)
@@ -200,14 +200,14 @@ export class Lane implements CallCarrier {
     this.#line.leave(call)
   }
 
-  /** Those that have no outcome, sent or not. */
+  /** Lists the sent and queued calls. */
   *underWay(): Generator<CallMade> {
     for (const calls of [this.#inFlight.all(), this.#line.members()])
       for (const { functionId, began } of calls)
         if (began !== undefined) yield { functionId, actor: this.peer, since: began.at }
   }
 
-  /** Asks something of the actor itself, which waits for no place. @throws ActorDied when the lane is not open */
+  /** Sends a control request, bypassing the call queue. @throws ActorDied if the lane is not open */
   ask(what: string, frame: (id: number) => unknown[]): PendingCall {
     if (this.#closed || this.#frames === undefined) throw this.#gone(undefined, false)
     const call = new PendingCall(what, [])
@@ -311,7 +311,7 @@ export class Lane implements CallCarrier {
     )
   }
 
-  /** The call that a reply is for, whose place goes to one that waits. */
+  /** Removes the call that a reply is for, and sends queued calls into the free slot. */
   #take(id: number): PendingCall | undefined {
     const call = this.#inFlight.take(id)
     if (this.#line.size > 0) this.#pump()
@@ -319,7 +319,7 @@ export class Lane implements CallCarrier {
     return call
   }
 
-  /** Whoever is called takes the end of a lane for that of its caller, and cancels what still runs. */
+  /** Closing any earlier would make the callee cancel the calls that still run. */
   #endIfDone(): void {
     if (this.#line.size === 0 && this.#inFlight.size === 0) this.close()
   }

@@ -16,7 +16,7 @@ export interface LanesOptions {
   readonly kinship: Kinship
   readonly stats: Stats
   readonly obituaries: Obituaries
-  /** A new stream to an actor. @throws ActorDied when nobody answers there */
+  /** Opens a stream. @throws ActorDied if the actor is unreachable */
   readonly openWire: (target: Target, protocol: string) => Promise<Wire>
   readonly openPart: (target: Target, scope: CancelScope) => Promise<PartWire>
   readonly explainLoss: (id: string) => string
@@ -26,7 +26,7 @@ export interface LanesOptions {
 export class Lanes {
   readonly #options: LanesOptions
   readonly #lanes = new Map<string, Lane>()
-  /** Those that another one has taken the place of, until their last call has ended. */
+  /** Replaced lanes that still have calls. */
   readonly #former = new Set<Lane>()
   #lastId = 0
   readonly #nextId = (): number => ++this.#lastId
@@ -39,12 +39,12 @@ export class Lanes {
     return this.#lanes.get(id)
   }
 
-  /** The one to an actor, which takes calls at once and is being opened when there was none. */
+  /** Returns the lane to an actor, opening one if needed. It accepts calls immediately. */
   to(target: Target): Lane {
     return this.#lanes.get(target.id) ?? this.#start(target)
   }
 
-  /** The one that is open while calls go over to another one: for whatever has no place in their order. */
+  /** Returns the old lane during a migration, for requests that need no ordering. */
   leaving(id: string): Lane | undefined {
     if (this.#lanes.get(id)?.live !== false) return undefined
     return [...this.#former].findLast((lane) => lane.peer.id === id && lane.live)
@@ -56,9 +56,8 @@ export class Lanes {
   }
 
   /**
-   * Lets calls go on over the connection that is now the best one to an actor. Those that were made before keep their lane, and
-   * all have arrived there before the first one that comes over the new lane, so that calls start in the order in which they
-   * were made.
+   * Migrates to the best current connection. Earlier calls stay on the old lane. The new lane opens only after they
+   * have all arrived, which preserves call order.
    */
   async move(id: string): Promise<void> {
     const before = this.#lanes.get(id)
@@ -66,7 +65,7 @@ export class Lanes {
     await before.opened.catch(() => {})
     if (this.#lanes.get(id) !== before || !before.live) return
     const target = { ...before.peer, addresses: [] }
-    // without a better way it stays where it is
+    // Keep the old lane if no new stream opens.
     const wire = await this.#options.openWire(target, LANE_PROTOCOL).catch(() => undefined)
     if (wire === undefined) return
     if (this.#lanes.get(id) !== before || !before.live) return wire.close()
@@ -88,7 +87,7 @@ export class Lanes {
   #start({ name, id, addresses }: Target): Lane {
     const target = { name, id, addresses }
     const lane = this.#add(target)
-    // In no scope: that of its first caller is not the one of others who use the lane.
+    // The lane is shared, so cancelling its first caller must not abort the dial.
     void outsideScopes(async () => await this.#open(lane, target))
     return lane
   }
@@ -114,7 +113,7 @@ export class Lanes {
   }
 
   async #open(lane: Lane, target: Target): Promise<void> {
-    // The dial of a host that has fallen silent ends at its deadline, long after the actor is known to be gone.
+    // A dial to a silent host would time out long after the actor is known to be gone.
     this.#options.obituaries.onDeath(target.id, (death) => {
       if (lane.live) return
       this.#forget(lane)
@@ -134,23 +133,23 @@ export class Lanes {
   }
 }
 
-/** Resolves when an actor has begun all calls that a lane was given, or never will. */
+/** Resolves when the peer has started all of the lane's calls, or the lane is lost. */
 async function hasArrived(lane: Lane): Promise<void> {
-  // whoever has just been given it uses it in this turn
+  // Let callers that already hold the lane send in this turn.
   await setImmediate()
-  // not that of the actor, which may be cancelled: clean-up calls keep their place as well
+  // The actor's scope may be cancelled, but clean-up calls must stay ordered too.
   const scope = new CancelScope()
   try {
     const last = await lane.start(builtinId('ping'), [], 'value', scope)
     await last.outcome
   } catch {
-    // its connection is gone
+    // The connection is gone.
   } finally {
     scope.close()
   }
 }
 
-/** Why a call to an actor whose end was seen here was not sent. */
+/** Creates the error for a call to a child that has already exited. */
 export function ended(target: Target, death: ActorDied | undefined, cause: unknown): ActorDied {
   const how = death === undefined ? 'it has ended' : `it has ended (${death.message})`
   return new ActorDied(target, `${how}; the call was not sent`, { cause, mayHaveRun: false })

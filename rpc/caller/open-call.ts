@@ -15,7 +15,7 @@ export interface OpenedCall {
   readonly channel: Channel
 }
 
-/** Starts a call whose data has a stream of its own, without which nothing runs over there. */
+/** Starts a stream or context call. The callee runs it only once the data stream arrives. */
 export async function openCall(
   caller: Caller,
   target: Target,
@@ -27,7 +27,7 @@ export async function openCall(
 ): Promise<OpenedCall> {
   const open = async (to: Target): Promise<OpenedCall> =>
     await openOnce(caller, to, functionId, args, kind, scope, events)
-  // What streams is read once.
+  // A streaming argument can be read only once, so the call cannot be repeated.
   return args.some(isStream) ? await open(target) : await caller.whenUp(target, scope, open)
 }
 
@@ -43,7 +43,7 @@ async function openOnce(
   let lane: Lane | undefined
   let call: RunningCall | undefined
   try {
-    // The call goes first: its stream would be given up over there while the call still waits here for its place.
+    // Send the call first. Otherwise the callee could time the stream out while the call is still queued.
     call = await startCall(args, {
       self: caller.self,
       scope,
@@ -52,7 +52,7 @@ async function openOnce(
         const turn = to.openings.take(scope)
         if (turn !== undefined) await turn
         lane = to
-        // another one may have taken its place meanwhile
+        // The lane may have been replaced during the wait.
         return await (await caller.laneTo(target, scope)).start(functionId, values, kind, scope, streams)
       },
       openPart: async () => await caller.openPart(target, scope),
@@ -60,7 +60,7 @@ async function openOnce(
     const channel = new Channel(await caller.openWire(target, STREAM_PROTOCOL, scope), events, assembling.of(target.id))
     channel.belongsTo({ functionId, peer: target.id, role: 'caller' })
     channel.hello(call.id)
-    // A stream's caller sends no items; with both ends said, the libp2p stream closes after the last item.
+    // The caller sends no items. Ending its side now lets the stream close after the last item.
     if (kind === 'stream') channel.end()
     return { call, channel }
   } catch (error) {

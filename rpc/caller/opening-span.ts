@@ -5,7 +5,7 @@ import type { ChannelEvents } from '../streams/channel.ts'
 import type { OpenedCall } from './open-call.ts'
 import type { OpenedContext } from './remote-context.ts'
 
-/** Opens a stream inside of a span that lasts until nothing more comes over it. */
+/** Opens a stream in a span that ends when the stream closes. */
 export function openStreamInSpan(
   span: TraceSpan,
   scope: CallScope,
@@ -17,7 +17,7 @@ export function openStreamInSpan(
   return opened
 }
 
-/** Opens a context inside of a span that ends with its call. */
+/** Opens a context in a span that ends with the call. */
 export async function openContextInSpan(
   span: TraceSpan,
   scope: CallScope,

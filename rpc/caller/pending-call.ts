@@ -11,23 +11,23 @@ import type { CallKind, StreamArgument } from '../wire/protocol.ts'
 import type { CallOutcome, Moment, Stats } from '../stats/stats.ts'
 import type { ValueGraph } from '../codec/encode-graph.ts'
 
-/** Milliseconds that a cancelled call waits for the remote task to end before it goes on without it. */
+/** Milliseconds that a cancelled call waits for the remote task to end. */
 export const CANCEL_ACK_MS = 1_000
-/** Milliseconds by which the callee's clock may run out before the caller's own, for a deadline that both keep. */
+/** Milliseconds by which a deadline may fire earlier on the callee than on the caller. */
 export const DEADLINE_SKEW_MS = 1_000
 
-/** What bounds a call beside the scope that it is made in. */
+/** Limits that apply to a call in addition to its scope. */
 export interface CallLimits {
   readonly signal?: AbortSignal | undefined
   /** Milliseconds. */
   readonly timeout?: number | undefined
 }
 
-/** What a call travels by. */
+/** The part of a lane that a call uses. */
 export interface CallCarrier {
   readonly peer: ActorRef
   readonly stats: Stats
-  /** Tells the callee, which answers in any case. */
+  /** Sends CANCEL. The callee still replies to the call. */
   sendCancel(call: PendingCall, reason: Cancelled): void
   /** Forgets a call that was not sent yet. */
   withdraw(call: PendingCall): void
@@ -36,23 +36,22 @@ export interface CallCarrier {
 const NO_ARGUMENTS: readonly unknown[] = []
 
 /**
- * One call under way: settles with the remote outcome, or rejects when the peer is lost.
+ * An outgoing call. It settles with the remote outcome, or rejects when the peer is lost.
  *
- * It is itself what hears of the cancel of its scope, and holds all that is known of it: a call costs one of these and
- * a promise.
+ * It is its own cancel listener and holds all call state, so a call costs one object and one promise.
  */
 export class PendingCall extends CancelListener implements RunningCall {
   readonly functionId: string
-  /** `undefined` for requests that are no calls of a function: they take no place and wait for none. */
+  /** `undefined` for control requests, which bypass the queue and the in-flight limit. */
   readonly kind: CallKind | undefined
   readonly outcome: Promise<unknown>
-  /** Until it was sent. */
+  /** Cleared once the call is sent. */
   args: readonly unknown[] | ValueGraph
-  /** Those of them that stream. */
+  /** The streaming arguments. */
   readonly streams: readonly StreamArgument[] | undefined
   /** Chosen by the lane when it is sent; 0 before. */
   id = 0
-  /** Which of the lane's batches it left with. */
+  /** The batch that contains the request. Shows whether a lost call may have run. */
   batch = 0
   #began: Moment | undefined
   readonly #settle = Promise.withResolvers<unknown>()
@@ -84,7 +83,7 @@ export class PendingCall extends CancelListener implements RunningCall {
     this.outcome = this.#settle.promise
   }
 
-  /** When it was made; missing for what is no call. */
+  /** When the call was made. Undefined for control requests. */
   get began(): Moment | undefined {
     return this.#began
   }
@@ -93,31 +92,31 @@ export class PendingCall extends CancelListener implements RunningCall {
     return this.#settled
   }
 
-  /** When the nearest of its deadlines is, on the clock of this process, or `Infinity`. */
+  /** The earliest deadline, on this process's clock, or `Infinity`. */
   get deadline(): number {
     const above = this.#scope === undefined ? Number.POSITIVE_INFINITY : this.#scope.deadline
     return this.#bounds === undefined ? above : Math.min(above, this.#bounds.deadline)
   }
 
-  /** What it does, in words. */
+  /** Describes the call in error messages. */
   get doing(): string {
     return `calling ${this.functionId}${this.#carrier === undefined ? '' : ` in ${this.#carrier.peer.name}`}`
   }
 
-  /** Ends it with a signal or after a time as well. */
+  /** Applies a signal and a timeout. */
   bound(limits: CallLimits): void {
     this.#bounds = new Bounds(limits)
     this.#bounds.arm(this, limits)
   }
 
-  /** Ends it with a group as well, which waits for it. */
+  /** Adds the call to a group, which can cancel and await it. */
   join(group: CallGroup): void {
     this.#group = group
     group.enter()
     group.link((this.#membership = new Membership(this)))
   }
 
-  /** It is being made, and waits to be carried. */
+  /** Assigns the call to a lane and counts it as started. */
   waitFor(carrier: CallCarrier): void {
     this.#carrier = carrier
     if (this.#began !== undefined) return
@@ -125,7 +124,7 @@ export class PendingCall extends CancelListener implements RunningCall {
     carrier.stats.made.begin()
   }
 
-  /** It has left with a batch of its lane. */
+  /** Records that the request was written to a batch. */
   sent(carrier: CallCarrier, id: number, batch: number): void {
     this.#carrier = carrier
     this.id = id
@@ -134,7 +133,7 @@ export class PendingCall extends CancelListener implements RunningCall {
     this.#sending?.resolve()
   }
 
-  /** Resolves when it is sent. @throws Error what kept it from that */
+  /** Resolves when the call is sent, or rejects with the error that prevented it. */
   async untilSent(): Promise<void> {
     if (this.id > 0) return
     if (this.#settled) await this.outcome
@@ -143,10 +142,9 @@ export class PendingCall extends CancelListener implements RunningCall {
   }
 
   /**
-   * Asks the remote task to stop; the outcome follows from there, within `ackMs` in any case: by default the bound of
-   * its scope, else {@link CANCEL_ACK_MS}.
+   * Asks the remote task to stop. The call settles with the reply, or after `ackMs` at the latest.
    *
-   * @param cut the call's own stream broke: should the peer have died, that is the outcome
+   * @param cut the call's data stream broke; if the peer died, report the death instead of the cancel
    */
   cancel(reason: Cancelled, cut = false, ackMs = this.#scope?.ackMs ?? CANCEL_ACK_MS): void {
     if (this.#reason !== undefined || this.#settled) return
@@ -163,8 +161,8 @@ export class PendingCall extends CancelListener implements RunningCall {
   }
 
   /**
-   * The way to the callee is gone: should the callee have died, that is the outcome, and not the cancel that its death
-   * may bring about while this is being found out.
+   * Records that the connection is gone. If the callee died, the call reports the death, even if that death cancels the
+   * call's scope first.
    */
   lost(): void {
     this.#cut ||= this.#reason === undefined
@@ -177,11 +175,11 @@ export class PendingCall extends CancelListener implements RunningCall {
     this.#settle.resolve(value)
   }
 
-  /** The echo of our own cancel becomes the reason it was made with; every other failure stays what it is. */
+  /** Rejects the call. A failure caused by this side's own cancel is replaced with the cancel reason. */
   reject(error: unknown): void {
     if (this.#settled) return
     if (this.#reason === undefined && isDeadline(error)) {
-      // The callee's clock was first: our own deadline is due, and its cancel says which scope it belongs to.
+      // The callee's timer fired first. Wait for the local deadline, whose cancel identifies the scope that expired.
       this.#outOfTime = true
       this.#timer = new LoopTimer(DEADLINE_SKEW_MS, () => this.#fail(error))
       return
@@ -192,12 +190,12 @@ export class PendingCall extends CancelListener implements RunningCall {
     this.#fail(echo ? this.#reason : error)
   }
 
-  /** What its request says of the trace that it belongs to: nothing but in a program that is traced. */
+  /** The trace context to send. Overridden when tracing is on. */
   get trace(): string | undefined {
     return undefined
   }
 
-  /** Its caller is told the outcome. */
+  /** Hook that runs just before the outcome is delivered. */
   protected told(_outcome: CallOutcome, _error?: unknown): void {}
 
   protected override onCancelled(reason: Cancelled): void {
@@ -229,7 +227,7 @@ export class PendingCall extends CancelListener implements RunningCall {
   }
 }
 
-/** Passes a group's end on to a call of it. */
+/** Forwards a group's cancel to one call. */
 class Membership extends CancelListener {
   readonly #call: PendingCall
 
@@ -243,7 +241,7 @@ class Membership extends CancelListener {
   }
 }
 
-/** A signal and a time limit of one call; whichever ended it speaks for itself in place of the cancel it caused. */
+/** Enforces one call's signal and timeout, and maps their cancel to the signal's reason or DeadlineExceeded. */
 class Bounds {
   readonly deadline: number
   readonly #signal: AbortSignal | undefined
@@ -286,8 +284,8 @@ class Bounds {
 }
 
 /**
- * Rejects from within a function that the call's outcome follows: from there V8 finds the functions that wait for it.
- * The outcome follows it after one turn of the microtasks, so that it takes two.
+ * Throws from an async function that the call's promise has adopted, so that V8 can find the awaiting functions.
+ * Adoption takes one microtask, so this waits for two.
  */
 async function raiseAtCallSite(error: Error): Promise<never> {
   await Promise.resolve()
@@ -295,7 +293,6 @@ async function raiseAtCallSite(error: Error): Promise<never> {
   throw atCallSite(error)
 }
 
-/** A `FAILURE` that says nothing but "cancelled". */
 export function isCancel(error: unknown): error is Cancelled {
   return error instanceof Cancelled
 }

@@ -37,9 +37,9 @@ import { TracedCall } from './traced-call.ts'
 export const CANCEL_ACTOR_ACK_MS = 1_000
 
 /**
- * A way into another actor: calls its exposed functions as if they were here.
+ * A handle for calling another actor's exposed functions.
  *
- * Disposing a portal cancels the calls that were made through it and are still in flight; the actor lives on.
+ * Disposing a portal cancels its calls that are still in flight. The actor keeps running.
  *
  * @example
  * ```ts
@@ -57,7 +57,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   readonly #bounds: CallLimits | undefined
   readonly #life: CallGroup
 
-  /** @param result what the actor's main task gives, for one that has a main task */
+  /** @param result returns the outcome of a one-shot's main task */
   constructor(caller: Caller, target: Target, result?: () => Result, shared?: Portal<Result>, options?: CallOptions) {
     this.#caller = caller
     this.#target = target
@@ -68,7 +68,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     this.#life = shared === undefined ? new CallGroup() : shared.#life
   }
 
-  /** What a call says that is given one to send. */
+  /** Error text for an attempt to send a portal as a value. */
   get [CANNOT_TRAVEL](): string {
     return 'a Portal (send its name and call findActor(name) there; among several of that name, find it by its id)'
   }
@@ -77,19 +77,23 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     return this.#target.name
   }
 
-  /** The peer id; of a restarted actor, that of its latest incarnation. */
+  /** The actor's peer id. After a restart, this is the id of the latest incarnation. */
   get id(): string {
     return this.#target.id
   }
 
   /**
-   * Calls an exposed function in the actor; an `async function*` gives a stream. A generic function is given its types, as in
-   * `portal.run(first<User>, users)`, else its result is `unknown`; of overloads the last one counts.
+   * Calls an exposed function in the actor. Returns a promise, or a stream for an `async function*`.
    *
-   * @throws NotExposed when the function was not exposed here
-   * @throws RemoteActorError when the function raised; `cause` is its error, or `NotExposed` when the actor does not serve it
-   * @throws ActorDied when the actor is gone; its `mayHaveRun` is false when the call certainly was not sent
-   * @throws Cancelled when the current scope is cancelled; the remote task has stopped by then, or its bound is over
+   * Pass type arguments to a generic function, as in `portal.run(first<User>, users)`, or its result is `unknown`. An
+   * overloaded function is typed by its last overload.
+   *
+   * @throws NotExposed if the function was not exposed in this process
+   * @throws RemoteActorError if the function threw; `cause` is its error, or `NotExposed` if the actor does not serve
+   *   it
+   * @throws ActorDied if the actor is gone; `mayHaveRun` is false if the call was certainly not sent
+   * @throws Cancelled if the current scope is cancelled, once the remote task has stopped or the wait for it has timed
+   *   out
    */
   run<F extends AnyFunction>(fn: F, ...args: Parameters<F>): RunResult<F> {
     const exposed = exposedFunction(fn)
@@ -119,9 +123,10 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Starts a function that takes a {@link Context} and waits until it says `started()`.
+   * Starts a function that takes a {@link Context}, and waits until it calls `started()`.
    *
-   * @throws what the function raised before it started
+   * @throws RemoteActorError if the function throws before `started()`
+   * @throws GreenroomError `NOT_STARTED` if the function returns before `started()`
    * @example
    * ```ts
    * await using context = await portal.openContext(ticker, 3)
@@ -152,10 +157,10 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   }
 
   /**
-   * The same portal with a signal, a time limit or leave to retry for each call made through it. It shares its life
-   * with this one: disposing either ends the calls of both.
+   * Returns a portal that applies a signal, timeout or retry policy to each call. Disposing either portal cancels the
+   * calls of both.
    *
-   * @throws InvalidArgument when `timeout` is not in 0 to 2^31-1 milliseconds, or another option is none
+   * @throws InvalidArgument if `timeout` is outside 0 to 2^31-1 milliseconds, or another option is invalid
    * @example
    * ```ts
    * const patient = portal.with({ timeout: 5_000, retry: 'idempotent' })
@@ -168,11 +173,11 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   }
 
   /**
-   * What the main task of an actor started by `runInActor` gives: the same value, error or stream each time. A cancel
-   * point: giving it up does not end the actor. What is there already is given in a cancelled scope as well.
+   * Returns the outcome of the main task of an actor started by `runInActor`: the same value, error or stream each
+   * time. Waiting is a cancel point, but cancelling the wait does not stop the actor.
    *
-   * @throws Cancelled as soon as the current scope is cancelled, unless the main task has ended
-   * @throws GreenroomError `NO_MAIN_TASK` for an actor without one
+   * @throws Cancelled if the current scope is cancelled and the main task has not ended
+   * @throws GreenroomError `NO_MAIN_TASK` if the actor has no main task
    */
   result(): Result {
     if (this.#result === undefined)
@@ -180,7 +185,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     return this.#result()
   }
 
-  /** Milliseconds of a round trip to the actor and back, once there is a connection. */
+  /** Returns the round-trip time to the actor in milliseconds, excluding the time to connect. */
   async ping(): Promise<number> {
     await this.#caller.reach(this.#target)
     const sent = performance.now()
@@ -189,14 +194,14 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Calls an exposed function by `namespace#name`, whichever kind it is: what a person types. Unlike {@link call}, it asks the
-   * actor first what there is, and the actor tells its mesh who has called what, as an `act` event.
+   * Calls a value or stream function by `namespace#name`, for interactive tools. Unlike {@link call}, it first asks the
+   * actor for its functions, and the actor publishes the call and the caller as an `act` event.
    *
-   * A function that takes a {@link Context} cannot be called so: {@link openContext} opens it.
+   * Use {@link openContext} for a function that takes a {@link Context}.
    *
-   * @param args what the function takes; plain data and streams alike
-   * @throws NotExposed when there is no such function: the message lists those that there are
-   * @throws RemoteActorError when the function raised; `cause` is its error
+   * @param args the function's arguments, which may include streams
+   * @throws NotExposed if there is no such function; the message lists the available ones
+   * @throws RemoteActorError if the function threw; `cause` is its error
    * @example
    * ```ts
    * const outcome = await portal.invoke('film#hi')
@@ -217,10 +222,10 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Cancels the whole actor; resolves at its acknowledgement. The actor tells its mesh who has done so.
+   * Cancels the whole actor and resolves when it acknowledges. The actor reports the requester to its mesh.
    *
-   * @param options `reason`: why, at most 1,000 characters; whoever relies on the actor is told
-   * @throws ActorTooSlow when that does not come within 1,000 ms: whoever supervises the actor then uses force
+   * @param options `reason`: up to 1,000 characters, reported to code that depends on the actor
+   * @throws ActorTooSlow if the actor does not acknowledge within 1,000 ms; its parent then stops it by force
    */
   async cancelActor(options: { readonly reason?: string } = {}): Promise<void> {
     const { reason } = readOptions('portal.cancelActor', options, { reason: option.string() })
@@ -245,13 +250,13 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     return await this.#caller.stats(this.#target)
   }
 
-  /** Cancels what is in flight through this portal and waits for it. */
+  /** Cancels this portal's calls in flight and waits for them to end. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#life.cancel(new Cancelled('the caller', 'the portal was disposed'))
     await this.#life.idle()
   }
 
-  /** The path of nearly all calls: one object and one promise, and nothing to wait for in between. */
+  /** The hot path: one object, one promise and no `await`. */
   #call(functionId: string, args: readonly unknown[]): Promise<unknown> {
     try {
       this.#life.throwIfCancelled()
@@ -289,7 +294,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     return traced(this.#span(tracing, functionId, 'value'), perform)
   }
 
-  /** For a call that is more than one request. */
+  /** The slow path, for streaming arguments, retries and actors that may be restarting. */
   async #performInSteps(functionId: string, args: readonly unknown[]): Promise<unknown> {
     if (hasStream(args)) this.#assertNoRetry('a call whose arguments stream')
     const scope = this.#open(functionId)
@@ -303,7 +308,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   async #attempt(functionId: string, args: readonly unknown[], scope: CancelScope): Promise<unknown> {
     const target = this.#target
     if (this.#options.retry === undefined) return await this.#caller.call(target, functionId, args, scope)
-    // A copy: each attempt sends what the call was made with.
+    // Copy the arguments, so that every attempt sends their original values.
     const copy = decode(encode(transferableArguments(args))) as readonly unknown[]
     return await retrying(
       scope,
@@ -326,7 +331,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     return `calling ${functionId} in ${this.name}`
   }
 
-  /** What disposing the portal waits for, from now on until what this gives is called. */
+  /** Makes disposal wait until the returned function is called. */
   #tracked(scope: CallScope): () => void {
     this.#life.enter()
     return () => {

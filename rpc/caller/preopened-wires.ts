@@ -4,14 +4,14 @@ import { LANE_PROTOCOL } from '../wire/protocol.ts'
 import type { WireOwners } from '../wire/wire-owners.ts'
 import { libp2pWire, type Wire } from '../wire/wire.ts'
 
-/** Milliseconds within which a lane is opened ahead, or not at all. */
+/** Timeout for pre-opening a wire. */
 const AHEAD_MS = 5_000
 
-/** The wires of lanes that are opened before there is a call: to processes that are about to be actors. */
+/** Lane streams opened before the first call, to processes that are about to become actors. */
 export class WiresAhead {
   readonly #host: CallingHost
   readonly #owners: WireOwners
-  /** By peer id; nothing comes of one that cannot be opened. */
+  /** Keyed by peer id. Resolves to `undefined` if opening fails. */
   readonly #wires = new Map<string, Promise<Wire | undefined>>()
 
   constructor(host: CallingHost, owners: WireOwners) {
@@ -19,7 +19,7 @@ export class WiresAhead {
     this.#owners = owners
   }
 
-  /** Opens one to a peer that is connected, which waits until it is taken or its peer ends it. */
+  /** Opens a wire to a connected peer, and keeps it until it is taken or closed. */
   open(id: string): void {
     if (this.#wires.has(id)) return
     const opening = this.#open(id)
@@ -33,7 +33,7 @@ export class WiresAhead {
     })
   }
 
-  /** Opens it anew, over the connection that is now the best one to a peer. */
+  /** Reopens the wire on the best current connection. */
   async move(id: string): Promise<void> {
     const before = this.take(id)
     if (before === undefined) return
@@ -42,7 +42,7 @@ export class WiresAhead {
     wire?.close()
   }
 
-  /** The one to a peer, if it was opened or is being opened. */
+  /** Removes and returns the peer's wire, which may still be opening. */
   take(id: string): Promise<Wire | undefined> | undefined {
     const wire = this.#wires.get(id)
     this.#wires.delete(id)
@@ -55,7 +55,7 @@ export class WiresAhead {
       const connection = await this.#host.reach(id, [], signal)
       return libp2pWire(await connection.newStream(LANE_PROTOCOL, { signal }), this.#owners.of(id))
     } catch {
-      // the first call opens one itself, or tells why it cannot
+      // The first call opens its own wire and reports any error.
       return undefined
     }
   }

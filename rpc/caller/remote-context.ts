@@ -9,8 +9,10 @@ import { openCall, type OpenedCall } from './open-call.ts'
 import type { ExplainingScope } from './remote-stream.ts'
 
 /**
- * The caller's end of a context. Disposing it cancels the remote function and waits for its end, within a bound; what the
- * function raised, and neither `result()` nor the stream has told, is raised then.
+ * The caller's side of a context.
+ *
+ * Disposing it cancels the remote function and waits a bounded time for it to end. Disposal throws the function's error
+ * unless `result()` or the stream has already thrown it.
  */
 export interface RemoteContext<
   Send = unknown,
@@ -18,14 +20,14 @@ export interface RemoteContext<
   Started = unknown,
   Result = unknown,
 > extends AsyncDisposable {
-  /** What the function passed to `started()`. */
+  /** The value that the function passed to `started()`. */
   readonly started: Started
   stream(): ContextStream<Send, Receive>
   /** The function's value or error, the same each time. */
   result(): Promise<Result>
 }
 
-/** A context, and the call that it is. */
+/** A context and its underlying call. */
 export interface OpenedContext {
   readonly context: RemoteContext
   /** Resolves when the function has ended. */
@@ -33,7 +35,7 @@ export interface OpenedContext {
   readonly opened: OpenedCall
 }
 
-/** Starts a context function and waits until it says `started()`. */
+/** Starts a context function and waits until it calls `started()`. */
 export async function openRemoteContext(
   caller: Caller,
   target: Target,
@@ -42,7 +44,7 @@ export async function openRemoteContext(
   scope: ExplainingScope,
 ): Promise<OpenedContext> {
   const started = Promise.withResolvers<unknown>()
-  // Whoever waits for it comes later, or never when the call does not even start.
+  // Awaited later, or never if the call fails to start.
   started.promise.catch(() => {})
   const over = Promise.withResolvers<void>()
   const cut = new Cancelled('the caller', 'the context was cut')
@@ -64,14 +66,15 @@ export async function openRemoteContext(
   })
   result.then(
     async () => {
-      // Nobody reads on the other side any more; what it sent can still be read here.
+      // The callee has stopped reading. Items that it sent remain readable.
       channel.end()
-      // Outcome and `started()` travel on streams of their own: only this one's end tells that the latter never came.
+      // STARTED and the outcome use different streams. Only the end of the data stream proves that STARTED was not
+      // sent.
       await over.promise
       started.reject(endedBeforeStart(functionId))
     },
     async (error: Error) => {
-      // What the function raised waits for what it sent before; nothing more follows from one that was given up.
+      // Deliver earlier items before the function's error. Do not wait after a cancel or a death.
       if (!scope.cancelled && !(error instanceof ActorDied || error instanceof Cancelled)) await over.promise
       started.reject(error)
       channel.abort(error)
@@ -109,7 +112,7 @@ export async function openRemoteContext(
       try {
         await result
       } catch (error) {
-        // A scope that is cancelled tells itself.
+        // A cancelled scope reports its own cancel.
         if (error !== left && error !== told && !scope.cancelled) throw atCallSite(error)
       } finally {
         channel.close()

@@ -6,9 +6,7 @@ import { type FanOut, fanOut, type SubscribeOptions, type Subscription } from '.
 import type { Channel } from '../streams/channel.ts'
 import type { OpenedCall } from './open-call.ts'
 
-/**
- * The scope of a call; a signal or time limit that ended it speaks for itself in place of the cancel that it caused.
- */
+/** A call's scope. `explain` maps a cancel caused by a signal or timeout to the error that the caller expects. */
 export interface ExplainingScope extends CancelScope {
   explain(error: unknown): unknown
 }
@@ -26,16 +24,16 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
   #channel: Channel | undefined
   #stopping: Promise<void> | undefined
   #cancelled: Cancelled | undefined
-  /** What the producer was cancelled with because its consumer left early: nobody's failure. */
+  /** The cancel reason if the consumer left early, which is not a failure. */
   #left: Cancelled | undefined
-  /** The same when that was said by `return()`. */
+  /** The same reason, if the consumer left through `return()`. */
   #returned: Cancelled | undefined
   #ended = false
   #shared: FanOut<T> | undefined
 
   /**
-   * @param scope what it is cancelled by, and what knows how to tell the consumer about that
-   * @param onEnd called once, when nothing of the stream is left
+   * @param scope cancels the stream and maps its errors
+   * @param onEnd called once, when the call has ended
    */
   constructor(opened: Promise<OpenedCall>, producer: ActorRef, scope: ExplainingScope, onEnd: () => void) {
     this.#opened = opened
@@ -55,7 +53,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
   }
 
   next(): Promise<IteratorResult<T, undefined>> {
-    // What is there already needs no further promises: a consumer that keeps up takes nearly all items here.
+    // Fast path: a queued item needs no extra promises. Nearly all items take this path.
     const item = this.#ended || this.#cancelled !== undefined ? undefined : this.#channel?.takeQueued()
     return item === undefined ? this.#nextLater() : Promise.resolve(item as IteratorResult<T, undefined>)
   }
@@ -79,7 +77,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
       result = taken instanceof Promise ? await taken : taken
     } catch (error) {
       if (this.#cancelled !== undefined) return await this.#throwAfterStop(this.#cancelled)
-      // Another reader has ended it: as with a local generator, there is no more.
+      // Another reader called `return()`. Finish as a local generator would.
       if (this.#returned !== undefined && error === this.#returned) return { done: true, value: undefined }
       if (error instanceof Cancelled) return await this.#leave(error)
       return await this.#throwCut(call, error)
@@ -90,7 +88,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
     return result
   }
 
-  /** Whoever reads it is cancelled while the stream is not: it is left, as an error raised inside a local generator ends it. */
+  /** Ends the stream when only its reader is cancelled, as an error thrown inside a local generator would. */
   async #leave(reason: Cancelled): Promise<never> {
     this.#left ??= reason
     return await this.#throwAfterStop(reason)
@@ -105,10 +103,10 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
   }
 
   /**
-   * One of several consumers, each of which gets every item from here on; a {@link fanOut} with its default buffer. The
-   * producer is cancelled when the last one leaves.
+   * Adds a consumer that receives every item from now on, through a {@link fanOut} with the default buffer. The
+   * producer is cancelled when the last subscriber leaves.
    *
-   * @throws InvalidArgument when the last one has left
+   * @throws InvalidArgument if the last subscriber has already left
    * @example
    * ```ts
    * const stream = portal.run(count, 10)
@@ -116,7 +114,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
    * ```
    */
   subscribe(options?: SubscribeOptions): Subscription<T> {
-    // It ends with the stream, not with the scope of whoever is the first to subscribe.
+    // The fan-out must outlive the first subscriber's scope.
     this.#shared ??= outsideScopes(() => fanOut(this))
     return this.#shared.subscribe(options)
   }
@@ -129,7 +127,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
     await this.return()
   }
 
-  /** Settles when the remote generator has ended and so have its `finally` blocks. @throws what it raised */
+  /** Resolves when the remote generator and its `finally` blocks have ended. Rejects if the generator fails. */
   async finished(): Promise<void> {
     try {
       const { call } = await this.#opened
@@ -139,7 +137,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
     }
   }
 
-  /** Cancels the producer and waits until it has stopped, within a bound. @throws Error what its clean-up raised */
+  /** Cancels the producer and waits a bounded time for it to stop. Rejects if its clean-up throws. */
   async cancel(reason: Cancelled): Promise<void> {
     this.#ended = true
     this.#stopping ??= this.#stop(reason)

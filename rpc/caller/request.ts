@@ -7,18 +7,18 @@ import { CALL, MAX_PIECE_BYTES } from '../wire/protocol.ts'
 import { isPlain, MAX_VALUE_DEPTH, transferable } from '../codec/transferable.ts'
 import type { ValueGraph } from '../codec/encode-graph.ts'
 
-/** What to encode for arguments. @throws InvalidArgument when one cannot travel, with the path to the culprit */
+/** Prepares arguments for encoding. @throws InvalidArgument with the path to a value that cannot be sent */
 export function transferableArguments(args: readonly unknown[]): readonly unknown[] | ValueGraph {
   for (let i = 0; i < args.length; i++)
-    // The list of arguments is a level of its own.
+    // The argument list adds one level of nesting.
     if (!isPlain(args[i])) return transferable(args, 'args', MAX_VALUE_DEPTH + 1) as readonly unknown[] | ValueGraph
   return args
 }
 
 /**
- * Queues the request of a call; gives its arguments when they are too large for the lane, which carries the rest then.
+ * Queues a call's request. Arguments too large for the lane are returned encoded, to be sent separately.
  *
- * @throws LimitExceeded when they are larger than a value may be; nothing was sent
+ * @throws LimitExceeded if the arguments exceed `MAX_VALUE_BYTES`; nothing is sent
  */
 export function sendRequest(frames: FrameStream, id: number, call: PendingCall): Uint8Array | undefined {
   const { functionId, args, kind, streams, trace } = call
@@ -35,7 +35,7 @@ export function sendRequest(frames: FrameStream, id: number, call: PendingCall):
   return large
 }
 
-/** What is left of a deadline in whole milliseconds, at least 1; 0 when there is none. */
+/** Whole milliseconds until the deadline, at least 1. Returns 0 for no deadline. */
 function remaining(deadline: number): number {
   return deadline === Number.POSITIVE_INFINITY ? 0 : Math.max(1, Math.ceil(deadline - now()))
 }

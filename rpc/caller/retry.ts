@@ -1,16 +1,16 @@
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied } from '../../node/errors/errors.ts'
 
-/** Times that a call is sent at most when `retry` was asked for, the first one included. */
+/** Attempts per call with `retry`, including the first. */
 export const MAX_CALL_ATTEMPTS = 3
-/** Milliseconds before a call is sent a second time; twice as many before each further one. */
+/** Milliseconds before the first retry. The delay doubles each time. */
 export const RETRY_BACKOFF_MS = 50
 
 /**
- * Makes a call again while its connection is lost: at least once, as RPC calls it (A. D. Birrell and B. J. Nelson,
- * "Implementing Remote Procedure Calls", 1984). What the function raised, and the call's own cancel, end it.
+ * Retries a call that lost its connection, for at-least-once semantics (A. D. Birrell and B. J. Nelson, "Implementing
+ * Remote Procedure Calls", 1984). The function's errors and cancels are not retried.
  *
- * @param again whether an attempt that failed so may be followed by another one
+ * @param again whether this failure may be retried
  */
 export async function retrying(
   scope: CancelScope,
@@ -30,7 +30,7 @@ export async function retrying(
   }
 }
 
-/** That the last attempt was not sent says nothing of those before it. */
+/** An earlier attempt may have run even if the last one was not sent. */
 function summed(last: ActorDied, attempts: number, mayHaveRun: boolean): ActorDied {
   if (attempts === 1 || mayHaveRun === last.mayHaveRun) return last
   const how = `of ${attempts} attempts the last one was not sent, but the call may have run`

@@ -5,7 +5,7 @@ import type { CallKind, StreamArgument } from '../wire/protocol.ts'
 import type { CallOutcome } from '../stats/stats.ts'
 import type { ValueGraph } from '../codec/encode-graph.ts'
 
-/** A call in a program that is traced: it carries its trace, and ends its span. One that is in none is a plain one. */
+/** A call that sends its trace context and ends its span. A subclass, so that untraced calls hold no span. */
 export class TracedCall extends PendingCall {
   readonly #span: TraceSpan
 
@@ -23,7 +23,7 @@ export class TracedCall extends PendingCall {
   }
 }
 
-/** One request of a call whose span somebody else ends: it carries the trace of the code that makes it. */
+/** One request of a multi-step call. It sends the current trace context but does not own the span. */
 export class RequestInTrace extends PendingCall {
   readonly #trace: string | undefined
 

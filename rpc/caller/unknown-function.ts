@@ -4,7 +4,7 @@ import type { FunctionDescription } from '../wire/protocol.ts'
 /** Functions that an error lists. */
 const LISTED_FUNCTIONS = 32
 
-/** An error that lists what there is. */
+/** Creates an error that lists the available functions. */
 export function unknownFunction(name: string, functionId: string, known: readonly FunctionDescription[]): NotExposed {
   const listed = known.slice(0, LISTED_FUNCTIONS).map(({ id, kind }) => (kind === 'stream' ? `${id} (a stream)` : id))
   const more = known.length > listed.length ? ` and ${known.length - listed.length} more` : ''

@@ -9,19 +9,18 @@ import { ValueGraph } from './encode-graph.ts'
 const MAX_KEPT_BYTES = 256 * 1024
 const FIRST_KEPT_BYTES = 8 * 1024
 
-// References are off: what needs them is a graph, and for a decoder that follows them a few hostile bytes become a huge
-// value. Objects travel as msgpackr's records, defined anew in each message: as plain msgpack maps they could not be
-// told from a Map. Without `moreTypes` msgpackr 2.1.3 packs bytes of earlier messages into typed arrays. `toJSON` is
-// not called: `structuredClone` does not either.
+// References are off, because they let a few hostile bytes decode to a huge value; shared objects use ValueGraph.
+// Objects are sent as msgpackr records, redefined in each message, to distinguish them from a Map. Without `moreTypes`,
+// msgpackr 2.1.3 packs bytes of earlier messages into typed arrays. Like `structuredClone`, the codec ignores `toJSON`.
 const packr = new Packr({ moreTypes: true, useToJSON: false })
-// One of its own, so that what peers define never meets what is encoded here. `copyBuffers` keeps decoded bytes from
-// sharing (and pinning) the network chunk that they arrived in.
+// A separate instance keeps peers' record definitions away from the encoder. `copyBuffers` stops decoded bytes from
+// sharing, and pinning, the network chunk.
 const unpackr = new Unpackr({ structuredClone: false, mapsAsObjects: false, copyBuffers: true })
 let encoding = false
 carryErrors(() => encoding)
 addExtension({ Class: ValueGraph, type: 0x67, write: ({ nodes }: ValueGraph) => nodes, read: fromGraph })
 
-/** Where an encoded value lies in memory that the next one is written into as well. */
+/** A range of the encoder's shared buffer. The next encoding overwrites it. */
 export interface Encoded {
   readonly bytes: Uint8Array
   readonly start: number
@@ -29,9 +28,9 @@ export interface Encoded {
 }
 
 /**
- * One value as msgpack with msgpackr's extensions; each message stands by itself.
+ * Encodes a value as a self-contained msgpack message, with msgpackr's extensions.
  *
- * @param value a tree: what users give goes through `transferable()` first
+ * @param value must be a tree; pass user values through `transferable()` first
  */
 export function encode(value: unknown): Uint8Array {
   return pack(value)
@@ -48,14 +47,14 @@ function pack(value: unknown, mode?: number): Buffer {
   }
 }
 
-/** Copies a value as sending it to another actor would. @throws InvalidArgument with the path to what cannot travel */
+/** Copies a value as a call would. @throws InvalidArgument with the path to a part that cannot be sent */
 export function copyValue<T>(value: T, path: string): T {
   return decode(encode(transferable(value, path))) as T
 }
 
-/** Like {@link encode}, without memory of its own: to be copied before anything else is encoded. */
+/** Like {@link encode}, but into the shared buffer. Copy the result before encoding anything else. */
 export function encodeInPlace(value: unknown): Encoded {
-  // Typed for callers that know nothing of the modes: with them it gives its whole buffer, with `start` and `end` set.
+  // In these modes msgpackr returns its whole buffer with `start` and `end` set, which its types omit.
   const whole = pack(value, REUSE_BUFFER_MODE | RESET_BUFFER_MODE) as Buffer & { start: number; end: number }
   const { start, end } = whole
   return { bytes: whole, start, end }
@@ -64,11 +63,10 @@ export function encodeInPlace(value: unknown): Encoded {
 /** @throws ProtocolError when the bytes are not one well-formed value */
 export function decode(bytes: Uint8Array): unknown {
   first.end = 0
-  // A Buffer travels as msgpack's `bin`, which msgpackr decodes to the class of its input.
+  // A Buffer is sent as msgpack's `bin`, which msgpackr decodes to the class of its input.
   const input = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   try {
-    // Not `unpack`: of bytes that follow a value it makes an error message by `JSON.stringify`, and 300 bytes of shared
-    // references are a value whose JSON takes minutes.
+    // `unpack` reports trailing bytes using `JSON.stringify`, which can take minutes on 300 bytes of shared references.
     unpackr.unpackMultiple(input, takeFirst)
   } catch (cause) {
     throw new ProtocolError(`${bytes.byteLength} bytes do not decode as msgpack`, { cause })

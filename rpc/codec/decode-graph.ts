@@ -1,17 +1,13 @@
 import { ProtocolError } from '../../node/errors/errors.ts'
 import { MAX_HOLES, NODE } from './encode-graph.ts'
 
-/**
- * The value of a graph that a peer sent.
- *
- * @throws ProtocolError when it is none
- */
+/** Rebuilds a value from a peer's node list. @throws ProtocolError if the list is malformed */
 export function fromGraph(wire: unknown): unknown {
   if (!Array.isArray(wire) || wire.length === 0) throw wrong()
   return new GraphReader(wire).read()
 }
 
-/** Makes every object first, then puts them into each other: nothing recurs, however deep a peer nests. */
+/** Creates all objects first and then links them, so deep nesting needs no recursion. */
 class GraphReader {
   readonly #nodes: readonly unknown[]
   readonly #values: unknown[]
@@ -28,7 +24,7 @@ class GraphReader {
     return this.#values[0]
   }
 
-  /** Those that cannot be made before their parts, which are primitives. */
+  /** Creates the objects whose constructors need other, primitive nodes. */
   #complete(id: number, node: readonly unknown[]): void {
     if (node[0] === NODE.boxed) {
       const inner = this.#primitive(node[1])
@@ -86,7 +82,7 @@ class GraphReader {
   }
 }
 
-/** The value of a node, still without what is to be in it. */
+/** Creates a node's value, leaving containers empty. */
 function shell(node: unknown): unknown {
   if (!Array.isArray(node)) return node
   switch (node[0]) {
@@ -131,7 +127,7 @@ function bytesOf(node: readonly unknown[]): Uint8Array<ArrayBuffer> {
   throw wrong()
 }
 
-/** Assignment, which `__proto__` would make more of. */
+/** Sets an own property. Plain assignment to `__proto__` would change the prototype. */
 function define(object: object, key: unknown, value: unknown): void {
   if (typeof key !== 'string') throw wrong()
   if (key === '__proto__')

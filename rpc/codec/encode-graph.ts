@@ -3,7 +3,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { refusal } from './unsupported-values.ts'
 import { type Place, ValuePath } from './value-path.ts'
 
-/** Holes in the arrays of one value: they cost their sender nothing, and whoever walks over them much. */
+/** Array holes allowed in one value. Holes are free to send but expensive to iterate. */
 export const MAX_HOLES = 1_000_000
 /** Levels that are walked by recursion. Deeper objects are queued, so a long chain cannot overflow the stack. */
 const RECURSION_LEVELS = 100
@@ -33,12 +33,11 @@ export const NODE = {
 } as const
 
 /**
- * A value as a flat list of nodes, itself the first: one in which something is there twice, or that holds what
- * msgpackr carries otherwise than `structuredClone` does, or not at all.
+ * A value flattened to a list of nodes, root first. Used for shared or cyclic references, and for values that msgpackr
+ * does not copy as `structuredClone` does.
  *
- * A node is a primitive, date, error or bytes as they are, or an array that begins with one of {@link NODE}. An id is
- * the place of another node in the list. So cycles need neither recursion nor placeholders, and the codec no
- * references, with which a few hostile bytes could make huge values.
+ * A node is a leaf (primitive, date, error or bytes) or an array that starts with a {@link NODE} tag. An id is an index
+ * into the list. Cycles therefore need no recursion, placeholders or msgpackr references.
  */
 export class ValueGraph {
   readonly nodes: readonly unknown[]
@@ -48,7 +47,7 @@ export class ValueGraph {
   }
 }
 
-/** @throws InvalidArgument with the path to what cannot travel */
+/** @throws InvalidArgument with the path to a part that cannot be sent */
 export function toGraph(value: unknown, path: string, levels: number): ValueGraph {
   return new GraphBuilder(path, levels).build(value)
 }
@@ -81,7 +80,7 @@ class GraphBuilder {
     return new ValueGraph(this.nodes)
   }
 
-  /** The id of a value's node, which is made if there is none yet. */
+  /** Returns the id of a value's node, creating the node if needed. */
   add(value: unknown, levels: number): number {
     switch (typeof value) {
       case 'object':
@@ -115,7 +114,7 @@ class GraphBuilder {
     if (levels === 0)
       throw new InvalidArgument(`${this.#path.show()} is nested more than ${this.#maxLevels} levels deep`)
     const leaf = asLeaf(object)
-    // The id is taken before the parts are added: they may contain the whole.
+    // Assign the id first, because the object's contents may refer back to it.
     const node: unknown[] = []
     const id = this.#push(leaf ?? node)
     this.#ids.set(object, id)
@@ -197,7 +196,7 @@ class GraphBuilder {
   }
 }
 
-/** What msgpackr carries as it is; bytes without those around them, and without a class or realm of their own. */
+/** Returns a leaf node, or `undefined` for a container. A view is copied to its own buffer and its base class. */
 function asLeaf(object: object): unknown {
   if (types.isNativeError(object) || object instanceof Error) return object
   if (types.isDate(object)) return new Date(Date.prototype.getTime.call(object))
@@ -212,7 +211,7 @@ function asLeaf(object: object): unknown {
   return new View(bytes.buffer)
 }
 
-/** The typed arrays that a frame knows by itself. */
+/** The typed arrays that msgpackr supports. */
 export const TYPED_ARRAYS = [
   Int8Array,
   Uint8Array,

@@ -4,16 +4,13 @@ import { isError } from '../../node/errors/is-error.ts'
 import { ErrorValue, replaceErrors } from './error-value.ts'
 import { isPlain, transferable } from './transferable.ts'
 
-/** Links of a `cause` chain, and levels of nested `errors`, that travel. */
+/** Levels of `cause` and nested `errors` that are sent. */
 export const MAX_ERROR_DEPTH = 16
-/**
- * Errors of one failure (itself, its causes and the `errors` of all of them), and own properties of one error, that
- * travel.
- */
+/** Errors sent per failure, nested ones included, and own properties sent per error. */
 export const MAX_ERROR_PARTS = 1_000
-/** Characters of a message or stack that travel. */
+/** Characters sent of a message or stack. */
 export const MAX_ERROR_TEXT = 64 * 1024
-/** Characters of the texts of an error that is larger than a frame. */
+/** The same limit for a `brief` error. */
 const MAX_BRIEF_TEXT = 4 * 1024
 const MAX_CLASS_CHAIN = 8
 
@@ -24,28 +21,28 @@ interface EncodedError {
   message: string
   /** The message in UTF-16, when msgpack would change it. */
   exactMessage?: Uint8Array
-  /** Missing for a receiver that is not to see it. */
+  /** Omitted if the receiver may not see stacks. */
   stack?: string
   cause?: EncodedThrown
   errors?: EncodedThrown[]
-  /** Of a SuppressedError: what was thrown last, and what that suppressed. */
+  /** The two fields of a SuppressedError. */
   error?: EncodedThrown
   suppressed?: EncodedThrown
   props: Record<string, unknown>
 }
 type EncodedThrown = { error: EncodedError } | { value: unknown }
 
-/** What travels when a function raises: the thrown value and the way it came. */
+/** A failure on the wire: the thrown value, its origin, and the actors that it passed through. */
 export interface EncodedFailure {
   thrown: EncodedThrown
   origin: ActorRef
   path: string[]
 }
 
-/** How much of an error is sent: all that travels, or what surely fits into a frame. */
+/** How much of an error is sent. A `brief` error always fits in a frame. */
 export type Fidelity = 'full' | 'brief'
 
-/** What is left to spend on one failure; without it, errors that hold each other would grow without end. */
+/** The remaining limits for one failure. They stop cyclic errors from expanding forever. */
 interface Budget {
   errors: number
   readonly text: number
@@ -60,12 +57,12 @@ const newBudget = (fidelity: Fidelity, stacks: boolean): Budget =>
     : { errors: 1, text: MAX_BRIEF_TEXT, depth: 0, props: false, stacks }
 
 /**
- * Prepares whatever was thrown for the wire; never throws itself: parts that cannot travel are left out.
+ * Encodes any thrown value. Never throws: parts that cannot be sent are omitted.
  *
- * An error that itself came from another actor keeps its origin, and this actor is added to its path.
+ * An error from another actor keeps its origin, and this actor is appended to its path.
  *
- * @param stacks whether the receiver may see stacks: this error's and those of all errors in it, wherever they are from
- * @param fidelity `brief` for an error that is larger than a frame: its class and the first characters of its texts
+ * @param stacks whether to include stacks, also those of nested and forwarded errors
+ * @param fidelity `brief` sends only the class and the start of each string
  */
 export function encodeFailure(
   thrown: unknown,
@@ -83,7 +80,7 @@ export function encodeFailure(
   return { thrown: encodeThrown(thrown, 0, budget), origin: { name: self.name, id: self.id }, path: [self.name] }
 }
 
-/** Rebuilds what a peer raised. @throws ProtocolError when the encoding has another shape */
+/** Rebuilds a peer's failure. @throws ProtocolError if it is malformed */
 export function decodeFailure(wire: unknown): RemoteActorError {
   const failure = record(wire)
   const from = record(failure['origin'])
@@ -99,17 +96,17 @@ export function decodeFailure(wire: unknown): RemoteActorError {
   )
 }
 
-/** Prepares an error that is part of a value. It travels without stacks: who will read it is not known here. */
+/** Encodes an error inside a value. Stacks are omitted, because the receiver is not known here. */
 export function encodeErrorValue(error: Error): unknown {
   return encodeThrown(error, 0, newBudget('full', false))
 }
 
-/** Rebuilds an error that is part of a value. @throws ProtocolError when the encoding has another shape */
+/** Rebuilds an error inside a value. @throws ProtocolError if it is malformed */
 export function decodeErrorValue(wire: unknown): unknown {
   return decodeThrown(wire, 0, { errors: MAX_ERROR_PARTS }, 'at another actor')
 }
 
-/** Of errors that came with classes which are unknown here: whoever they are passed on to may know them. */
+/** The class chains of received errors whose class is unknown here. The next receiver may know it. */
 const unknownClasses = new WeakMap<Error, string[]>()
 
 /** The stack that came with an error, empty when none did. */
@@ -151,7 +148,7 @@ function encodeThrown(thrown: unknown, depth: number, budget: Budget, stack?: st
   return { error }
 }
 
-/** @param where stands below the message of an error that came without a stack */
+/** @param where the placeholder stack line for an error that has no stack */
 function decodeThrown(wire: unknown, depth: number, budget: Pick<Budget, 'errors'>, where: string): unknown {
   const thrown = record(wire)
   if (!('error' in thrown)) return thrown['value']
@@ -183,9 +180,9 @@ function decodeThrown(wire: unknown, depth: number, budget: Pick<Budget, 'errors
   return error
 }
 
-/** Of a class, without running its constructor on what a peer sent. */
+/** Creates an instance without running the class's constructor on a peer's data. */
 function instance(Class: ErrorClass, message: string, name: string): Error {
-  // The platform's own is known by internal state, which only its constructor makes: of two texts, so it is harmless.
+  // A DOMException needs internal state from its constructor, which is safe to call with two strings.
   if (Class === DOMException) return new DOMException(message, name)
   // A real error (with V8's error slot) given the class's prototype.
   return Object.setPrototypeOf(new Error(message), Class.prototype as object) as Error
@@ -208,9 +205,9 @@ function classChain(error: Error): string[] {
 }
 
 const SUPPRESSION = ['error', 'suppressed'] as const
-// `__keys__` is a name that msgpackr keeps its books under.
+// msgpackr uses `__keys__` internally.
 const SPOKEN_FOR = new Set(['name', 'message', 'stack', 'cause', '__proto__', '__keys__'])
-/** Properties that callers branch on. They also travel when a getter or the prototype provides them. */
+/** Properties that callers branch on. They are sent even if a getter or the prototype provides them. */
 const CODES = ['code', 'errno', 'status', 'statusCode']
 
 function ownProperties(error: Error, depth: number, budget: Budget): Record<string, unknown> {
@@ -220,7 +217,7 @@ function ownProperties(error: Error, depth: number, budget: Budget): Record<stri
   for (const key of [...new Set([...Object.keys(error), ...codes])].slice(0, MAX_ERROR_PARTS)) {
     if (SPOKEN_FOR.has(key)) continue
     const value = attempt(() => (error as unknown as Record<string, unknown>)[key])
-    // A list of errors travels with them.
+    // `encodeThrown` handles this array.
     if (key === 'errors' && Array.isArray(value)) continue
     const sent = value === undefined ? undefined : portable(value, depth, budget)
     if (sent !== undefined) props[key] = sent.value
@@ -230,7 +227,7 @@ function ownProperties(error: Error, depth: number, budget: Budget): Record<stri
   return props
 }
 
-/** What to encode for a value, the errors in it included, unless it cannot travel. */
+/** Prepares a value and the errors in it for encoding. Returns `undefined` if it cannot be sent. */
 function portable(value: unknown, depth: number, budget: Budget): { value: unknown } | undefined {
   const encodeInner = (error: Error): unknown =>
     depth >= budget.depth || budget.errors <= 0
@@ -239,7 +236,7 @@ function portable(value: unknown, depth: number, budget: Budget): { value: unkno
   return attempt(() => ({ value: replaceErrors(transferable(value, 'error'), encodeInner) }))
 }
 
-/** Errors are anybody's objects: a getter that throws costs its own property, never the rest. */
+/** Errors are user objects. A getter that throws loses only its own property. */
 function attempt<T>(read: () => T): T | undefined {
   try {
     return read()

@@ -6,7 +6,7 @@ import { addExtension } from './msgpack.ts'
 /** The msgpack extension of errors that are part of a value. */
 export const ERROR_EXTENSION = 0x45
 
-/** What msgpackr gives to the extensions that write in place. */
+/** The buffer and offset that msgpackr passes to an in-place extension. */
 interface Room {
   readonly target: Uint8Array
   readonly position: number
@@ -20,9 +20,9 @@ const write: Write = (value, makeRoom, pack) => {
 }
 
 /**
- * Lets errors travel inside values with their class, code and causes.
+ * Registers the extension that sends errors inside values with their class, code and causes.
  *
- * @param isEncoding whether greenroom's encoder is the one at work; other users of this msgpackr build are not affected
+ * @param isEncoding whether greenroom's encoder is running; other users of this msgpackr build are not affected
  */
 export function carryErrors(isEncoding: () => boolean): void {
   addExtension({

@@ -12,15 +12,15 @@ export class ErrorValue {
 }
 
 /**
- * A value with something else in the place of each error in it; what holds no error is not copied.
+ * Replaces every error in a value. Parts without errors are not copied.
  *
- * @param value a tree or a graph, as `transferable()` gives them
+ * @param value a tree or graph from `transferable()`
  */
 export function replaceErrors(value: unknown, replace: (error: Error) => unknown): unknown {
   if (typeof value !== 'object' || value === null) return value
   if (isError(value)) return replace(value)
   const inner = (part: unknown): unknown => replaceErrors(part, replace)
-  // Its nodes are leaves, errors among them, or lists of numbers.
+  // A graph is flat, so errors appear only as top-level nodes.
   if (value instanceof ValueGraph) {
     const nodes = value.nodes.map((node) => (isError(node) ? replace(node) : node))
     return isSame(nodes, value.nodes) ? value : new ValueGraph(nodes)

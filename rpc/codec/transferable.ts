@@ -2,22 +2,21 @@ import { types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isPlainText, toGraph, TYPED_ARRAYS } from './encode-graph.ts'
 
-/** Levels of nesting that a value may have on its way to another actor. */
+/** Maximum nesting depth of a sent value. */
 export const MAX_VALUE_DEPTH = 100_000
-/** Levels from which a value travels as a graph. A graph is flat, so msgpackr does not recurse into it. */
+/** Deeper values are sent as a graph, which is flat, so that msgpackr does not recurse. */
 const MAX_TREE_DEPTH = 100
 
-// What a walk has met so far; most values have one object at most, and need no set for it.
+// Objects seen by the current walk. Most values contain at most one object and need no set.
 let first: object | undefined
 let others: Set<object> | undefined
 
 /**
- * What to encode in a value's stead, with everything that `structuredClone` keeps: the value itself when it is a tree
- * of what msgpack carries as it is, else a graph of it.
+ * Prepares a value for encoding, preserving what `structuredClone` preserves. Returns the value itself if it is a tree
+ * that msgpack encodes exactly, and a graph otherwise.
  *
- * @param levels of nesting that it may have
- * @throws InvalidArgument before anything is sent, with the path to what cannot travel, as in
- *   `args[0].options.callback`
+ * @param levels the maximum nesting depth
+ * @throws InvalidArgument with the path to a part that cannot be sent, such as `args[0].options.callback`
  */
 export function transferable(value: unknown, path: string, levels: number = MAX_VALUE_DEPTH): unknown {
   const common = isTree(value, Math.min(levels, MAX_TREE_DEPTH))
@@ -27,13 +26,13 @@ export function transferable(value: unknown, path: string, levels: number = MAX_
   try {
     return toGraph(value, path, levels)
   } catch (error) {
-    // The frames of the walk would fill the stack, and the call that was made with this value would not be on it.
+    // The walk's stack frames would push the user's call out of the trace.
     if (error instanceof InvalidArgument) Error.captureStackTrace(error, transferable)
     throw error
   }
 }
 
-/** Whether a value is a primitive that msgpack carries as it is. */
+/** Whether a value is a primitive that msgpack encodes exactly. */
 export function isPlain(value: unknown): boolean {
   switch (typeof value) {
     case 'string':
@@ -50,7 +49,7 @@ export function isPlain(value: unknown): boolean {
   }
 }
 
-/** Runs no code of the value's owner, so that getters run once, in the graph. */
+/** Runs no user code, so that getters run only once, when the graph is built. */
 function isTree(value: unknown, levels: number): boolean {
   return typeof value === 'object' && value !== null ? isTreeObject(value, levels) : isPlain(value)
 }
@@ -77,7 +76,7 @@ function isTreeRecord(object: object, levels: number): boolean {
   for (const key in object) {
     const property = Object.getOwnPropertyDescriptor(object, key)
     if (property === undefined) continue
-    // msgpackr keeps books under `__keys__`, and renames `__proto__`.
+    // msgpackr uses `__keys__` internally, and renames `__proto__`.
     if (property.get !== undefined || property.set !== undefined || key === '__proto__' || key === '__keys__')
       return false
     if (!isPlainText(key) || !isTree(property.value, levels - 1)) return false
@@ -92,7 +91,7 @@ function isTreeArray(array: readonly unknown[], levels: number): boolean {
     const item = array[i]
     if (!isTree(item, levels - 1) || (item === undefined && !Object.hasOwn(array, i))) return false
   }
-  // More than its items: what a match of a regular expression has beside them, for one.
+  // Extra properties, as on a RegExp match, need a graph.
   return Object.keys(array).length === length
 }
 
@@ -116,7 +115,7 @@ function isTreeInstance(object: object, prototype: unknown, levels: number): boo
   return object instanceof Error
 }
 
-/** Whether a view has bytes of its own to copy: not shared with other threads, not transferred away, not cut off. */
+/** Whether the view's buffer is neither shared, detached nor resizable. */
 function isReadable(view: ArrayBufferView): boolean {
   const { buffer } = view
   return types.isArrayBuffer(buffer) && !buffer.detached && !buffer.resizable

@@ -1,6 +1,6 @@
 import { types } from 'node:util'
 
-/** What to send in the stead of objects of the platform, which are more than their properties. */
+/** Advice for platform objects, whose internal state cannot be sent. */
 const ADVICE: Readonly<Record<string, string>> = {
   URLSearchParams: 'send its text',
   Instant: 'send its text: String(instant)',
@@ -18,13 +18,13 @@ const ADVICE: Readonly<Record<string, string>> = {
   CryptoKey: 'export it, and think twice',
   Module: 'send its bytes and compile them there',
 }
-/** Under it a class of greenroom's says what its instances are and what to send in their stead; copies of greenroom share it. */
+/** Marks a greenroom class as unsendable. The property holds the error text. Shared by all copies of greenroom. */
 export const CANNOT_TRAVEL = Symbol.for('greenroom/cannot-travel/1')
 const STREAM_ADVICE = 'only an async argument itself, or what an `async function*` yields, is streamed'
 
 /**
- * Why an object cannot travel to another actor, or nothing when it can, its parts aside. Touches no proxy and runs no
- * getter of the object.
+ * Describes an object that cannot be sent, or returns `undefined`. Does not check its contents, and runs no proxy traps
+ * or user getters.
  */
 export function refusal(object: object): string | undefined {
   if (types.isProxy(object)) return 'a proxy'
@@ -62,7 +62,7 @@ function isOutOfBounds(view: ArrayBufferView): boolean {
   }
 }
 
-/** The name of the platform's class that an object is of: its private state would be lost on the way. */
+/** Returns the name of the object's platform class, if it has one. */
 function platformClass(object: object): string | undefined {
   if (types.isKeyObject(object)) return 'KeyObject'
   if (types.isCryptoKey(object)) return 'CryptoKey'
@@ -93,6 +93,6 @@ const isNative = (Class: Function): boolean => Function.prototype.toString.call(
 const isGlobal = (name: string, Class: Function): boolean =>
   /^[A-Z]/.test(name) && (globalThis as Record<string, unknown>)[name] === Class
 
-/** Node marks what its own `structuredClone` knows more of with symbols that it does not export. */
+/** Node marks classes with special `structuredClone` support by unexported symbols. */
 const isNodeCloneable = (prototype: object): boolean =>
   Object.getOwnPropertySymbols(prototype).some(({ description }) => description?.startsWith('messaging_') === true)

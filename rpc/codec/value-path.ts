@@ -4,7 +4,7 @@ export type Step =
   | { readonly property: string }
   /** The value of a map's key. */
   | { readonly itemOf: unknown }
-  /** An object among the keys of a map or the members of a set: which one of them has no words. */
+  /** A map key or set member, which a path cannot identify further. */
   | { readonly among: 'keys' | 'values' }
 
 /** Characters of a key that a path shows. */
@@ -12,10 +12,10 @@ const MAX_KEY_SHOWN = 60
 /** Steps that a path shows at its beginning, and at its end. */
 const STEPS_SHOWN = 10
 
-/** A place in a value: the last step to it, and the place before that. */
+/** A position in a value, as a linked list of steps. */
 export type Place = { readonly step: Step; readonly parent: Place } | undefined
 
-/** Where a walk over a value is, written as code that leads there: `args[0].options["a b"].get("key")`. */
+/** The current position of a walk, shown as code: `args[0].options["a b"].get("key")`. */
 export class ValuePath {
   readonly #root: string
   place: Place

@@ -1,7 +1,7 @@
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { BUILTIN_NAMESPACE, type ExposedFunction, type FunctionKind } from './exposed.ts'
 
-/** Calls of built-in functions of one peer that run here at a time, streams included. */
+/** Concurrent built-in calls per peer, streams included. */
 export const MAX_BUILTIN_CALLS = 64
 
 const PREFIX = `${BUILTIN_NAMESPACE}#`
@@ -25,13 +25,13 @@ export const BUILTINS = {
 
 export type BuiltinName = keyof typeof BUILTINS
 
-/** What runs for a peer, whose id the connection has shown; what it passes has yet to be checked. */
+/** The implementation of a built-in. `peer` is authenticated, but `args` are not validated. */
 export type Builtin = (peer: string, ...args: unknown[]) => unknown
 
-/** All but `ping`, which needs nothing. */
+/** Implementations of all built-ins except `ping`, which needs none. */
 export type BuiltinTable = Readonly<Record<Exclude<BuiltinName, 'ping'>, Builtin>>
 
-/** The name that travels, `greenroom#name`. */
+/** Returns the function id, `greenroom#name`. */
 export function builtinId(name: BuiltinName): string {
   return PREFIX + name
 }
@@ -41,19 +41,19 @@ export function isBuiltin(functionId: string): boolean {
 }
 
 /**
- * What every actor answers to members whatever it exposes: it is asked about itself, and asked to end. It is called like
- * any function, under the same limits, and is counted as a call of none.
+ * The inspection and control functions that every actor serves regardless of its allow-list. They are called like any
+ * function and under the same limits, but are left out of the served-call statistics.
  */
 export class Builtins {
   readonly #table = Promise.withResolvers<BuiltinTable>()
   readonly #running = new Map<string, number>()
 
-  /** Says what they do: those that were called before wait for it. */
+  /** Installs the implementations. Earlier calls wait for this. */
   serve(table: BuiltinTable): void {
     this.#table.resolve(table)
   }
 
-  /** The function as one peer calls it, if there is one of that name. */
+  /** Looks up a built-in and binds it to the calling peer. */
   find(functionId: string, peer: string): ExposedFunction | undefined {
     if (!isBuiltin(functionId)) return undefined
     const name = functionId.slice(PREFIX.length)

@@ -7,11 +7,11 @@ import { correctMainFlag } from '../../node/system/node-compat.ts'
 // oxlint-disable-next-line typescript/no-explicit-any
 export type AnyFunction = (...args: any[]) => unknown
 
-/** How a function answers: one value, or a stream of values (`async function*`). */
+/** Whether a function returns one value or a stream of values (`async function*`). */
 export type FunctionKind = 'value' | 'stream'
 
 export interface ExposedFunction {
-  /** `namespace#name`, what travels on the wire. */
+  /** `namespace#name`, as sent on the wire. */
   readonly id: string
   readonly kind: FunctionKind
   readonly namespace: string
@@ -19,9 +19,9 @@ export interface ExposedFunction {
   readonly call: AnyFunction
 }
 
-/** The same where it was exposed, which is where it is called from by itself. */
+/** A function that was passed to {@link expose} in this process. */
 export interface KnownFunction extends ExposedFunction {
-  /** False while it may still turn out to return a stream, which only an `async function*` can give. */
+  /** True once the function is known to return a value and not an async iterator. */
   givesValues: boolean
   /** The `import.meta` that it was exposed with: each copy of a module has its own. */
   readonly meta: ModuleMeta
@@ -31,14 +31,14 @@ interface ModuleMeta {
   readonly url: string
 }
 
-/** What {@link expose} gives: names a module for `startActor({ modules })`. */
+/** The result of {@link expose}. Pass it to `startActor({ modules })`. */
 export interface ExposedModule {
   readonly namespace: string
   /** URL of the module; an actor on this host imports it from here. */
   readonly url: string
 }
 
-/** Namespace of what every actor answers to members beside its allow-list. */
+/** Reserved for the built-in functions. */
 export const BUILTIN_NAMESPACE = 'greenroom'
 /** Characters of `namespace#name`. */
 export const MAX_FUNCTION_ID = 512
@@ -51,14 +51,14 @@ const byNamespace = new Map<string, { module: ExposedModule; functions: Map<stri
 /**
  * Makes functions of this module callable by other actors, as `namespace#name`.
  *
- * They are callable in the actors that were given the module, and in no others. Callers import the same function and
- * pass it to `portal.run`: there are no proxies, and its type is the call's type. An `async function*` is a stream; a
- * function that only returns one is refused when it is called, because its callers cannot tell it from others.
+ * Only actors that were given the module serve them. Callers import the same function and pass it to `portal.run`,
+ * which infers the call's types from it. Write a streaming function as `async function*`. Calling a plain function that
+ * returns an async iterator fails, because the caller cannot know in advance that it streams.
  *
  * @param meta the module's own `import.meta`
  * @param functions the functions by name
- * @param namespace default: the package's name and the module's path in it, without extension
- * @throws InvalidArgument when something is no function, another module has the namespace or another function the name
+ * @param namespace default: the package name plus the module's path in the package, without extension
+ * @throws InvalidArgument if a value is not a function, or the namespace or a name is invalid or taken
  * @example
  * ```ts
  * export async function hi(): Promise<string> {
@@ -95,7 +95,7 @@ export function expose(
     if (id.length > MAX_FUNCTION_ID)
       throw new InvalidArgument(`'${id.slice(0, 64)}…' has more than ${MAX_FUNCTION_ID} characters`)
     const former = exposed.get(name)
-    // Another copy of the module, as a test or a reload makes, takes over.
+    // A new copy of the module, from a test or a reload, replaces the old one.
     if (former !== undefined && former.meta === meta && former.call !== call)
       throw new InvalidArgument(
         `${id} is ${nameOf(former.call)} already and cannot be ${nameOf(call)} as well: give one of them another name`,
@@ -112,8 +112,8 @@ export function expose(
 }
 
 /**
- * @throws NotExposed when nobody exposed the function in this process
- * @throws InvalidArgument when it is no function
+ * @throws NotExposed if the function was not exposed in this process
+ * @throws InvalidArgument if `call` is not a function
  */
 export function exposedFunction(call: AnyFunction): KnownFunction {
   if (typeof call !== 'function')
@@ -125,7 +125,7 @@ export function exposedFunction(call: AnyFunction): KnownFunction {
   throw new NotExposed(name, `${name} is not exposed: call expose(import.meta, { ${name} }) in its module`)
 }
 
-/** @throws InvalidArgument when something is not what {@link expose} gives */
+/** @throws InvalidArgument unless `modules` is an array of {@link expose} results */
 export function checkModules(modules: unknown): void {
   const isModule = (module: unknown): boolean =>
     typeof module === 'object' && module !== null && 'namespace' in module && 'url' in module
@@ -135,7 +135,7 @@ export function checkModules(modules: unknown): void {
     )
 }
 
-/** The function that is exposed as `namespace#name`, if a module of this process does so. */
+/** Looks up a function of this process by `namespace#name`. */
 export function exposedAs(id: string): ExposedFunction | undefined {
   return byId.get(id)
 }
@@ -157,7 +157,7 @@ function nameOf(call: AnyFunction): string {
   return call.name === '' ? 'an anonymous function' : `the function ${call.name}`
 }
 
-/** A bound function has the prototype of the one that it calls, and no syntax of its own. */
+/** A bound generator function can be recognised only by its prototype. */
 function isStreamFunction(call: AnyFunction): boolean {
   return (types.isGeneratorFunction(call) && types.isAsyncFunction(call)) || call instanceof AsyncGeneratorFunction
 }
@@ -185,7 +185,7 @@ function defaultNamespace(url: string): string {
   }
 }
 
-/** @throws InvalidArgument when a name for tools is not `namespace#name` */
+/** @throws InvalidArgument unless `id` has the form `namespace#name` */
 export function checkFunctionId(id: string): void {
   if (!/^[^#]+#[^#]+$/.test(id)) throw new InvalidArgument(`'${id}' names no function: write 'namespace#name'`)
 }

@@ -4,15 +4,15 @@ import { fileURLToPath } from 'node:url'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { decodeLoosely } from '../../node/input/decode-text.ts'
 
-/** Where a module is, as any host that has its package can tell. */
+/** A module's location, valid on any host that has its package. */
 export interface PackagePath {
   /** Missing when the package has no name. */
   readonly name: string | undefined
-  /** Inside of the package, with slashes. */
+  /** Relative to the package, with forward slashes. */
   readonly path: string
 }
 
-/** @param url of a file @throws InvalidArgument when there is no package around it */
+/** @param url a file URL @throws InvalidArgument if the file is not in a package */
 export function packagePath(url: string): PackagePath {
   const file = fileURLToPath(url)
   const found = packageAround(dirname(file))

@@ -1,7 +1,7 @@
-/** First come, first served; whoever gives up leaves its place in the line at once, wherever it stands. */
+/** A FIFO queue with constant-time removal from any position. */
 export class WaitingLine<T extends object> {
   readonly #members = new Set<T>()
-  /** Kept, because one that begins anew would pass over everybody who has left since. */
+  /** Reused, because a new iterator would rescan the set's deleted entries. */
   #next: Iterator<T> | undefined
 
   get size(): number {
@@ -17,12 +17,11 @@ export class WaitingLine<T extends object> {
     if (this.#members.size === 0) this.#next = undefined
   }
 
-  /** Those that wait, first come first. */
+  /** Iterates from oldest to newest. */
   members(): Iterable<T> {
     return this.#members
   }
 
-  /** Takes the first one out. */
   shift(): T | undefined {
     if (this.#members.size === 0) return undefined
     this.#next ??= this.#members.values()
@@ -32,7 +31,7 @@ export class WaitingLine<T extends object> {
     return value
   }
 
-  /** Takes everybody out. */
+  /** Removes and returns all members. */
   clear(): T[] {
     const all = [...this.#members]
     this.#members.clear()

@@ -5,13 +5,13 @@ import { WaitingLine } from './fifo.ts'
 /** Sends, or reads, of one stream that may wait at a time. */
 export const MAX_WAITERS = 10_000
 
-/** Where several wait for their turn, up to a bound; whoever is cancelled leaves at once and keeps no place in it. */
+/** A bounded FIFO queue of waiters. A cancelled waiter is removed immediately. */
 export class TurnLine {
   readonly #maxWaiting: number
   readonly #refusal: () => Error
   readonly #waiting = new WaitingLine<PromiseWithResolvers<void>>()
 
-  /** @param refusal the error for one that comes when `maxWaiting` wait already */
+  /** @param overflowError creates the error to throw when `maxWaiting` callers already wait */
   constructor(maxWaiting: number, refusal: () => Error) {
     this.#maxWaiting = maxWaiting
     this.#refusal = refusal
@@ -22,10 +22,10 @@ export class TurnLine {
   }
 
   /**
-   * Waits for one's turn.
+   * Waits to be woken.
    *
-   * @throws Cancelled when the scope is cancelled
-   * @throws Error the refusal
+   * @throws Cancelled if the scope is cancelled
+   * @throws Error the overflow error if the queue is full
    */
   async wait(scope: CancelScope = currentScope()): Promise<void> {
     if (this.#waiting.size >= this.#maxWaiting) throw this.#refusal()
@@ -43,7 +43,7 @@ export class TurnLine {
     }
   }
 
-  /** Gives the turn to those who wait longest. */
+  /** Wakes the longest waiters. */
   wake(count = 1): void {
     for (let i = 0; i < count; i++) this.#waiting.shift()?.resolve()
   }
@@ -53,7 +53,7 @@ export class TurnLine {
   }
 }
 
-/** A line for the sends, or reads, of one stream. @param what of which kind they are, and where, in words */
+/** Creates the queue for one stream's sends or reads. @param what describes them in the overflow error */
 export function streamTurns(what: string): TurnLine {
   return new TurnLine(MAX_WAITERS, () => new InvalidArgument(`more than ${MAX_WAITERS} ${what}`))
 }

@@ -1,6 +1,6 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 
-/** A call that has no outcome yet, at its caller's side. */
+/** An outgoing call that has no outcome yet. */
 export interface CallMade {
   readonly functionId: string
   readonly actor: ActorRef
@@ -8,7 +8,7 @@ export interface CallMade {
   readonly since: number
 }
 
-/** A call that runs here. */
+/** An incoming call that is running. */
 export interface CallServed {
   readonly functionId: string
   /** Peer id of the caller. */

@@ -36,7 +36,7 @@ export function servedSpan(
   })
 }
 
-/** Tells what has gone over the stream of a call. */
+/** Records a stream's item and byte counts on its span. */
 export function setStreamed(span: TraceSpan, stream: Streamed): void {
   span.set({
     'greenroom.stream.items.received': stream.itemsReceived,
@@ -53,7 +53,7 @@ interface Streamed {
   readonly bytesSent: number
 }
 
-/** Does something inside of a span, which ends with it. */
+/** Runs `work` in a span and then ends the span. */
 export async function traced<T>(span: TraceSpan, work: () => Promise<T>): Promise<T> {
   try {
     const value = await span.run(work)
@@ -66,10 +66,10 @@ export async function traced<T>(span: TraceSpan, work: () => Promise<T>): Promis
 }
 
 /**
- * Ends a span with the call that it is of, and tells what has gone over its stream.
+ * Ends a span when its call ends, and records the stream's counts.
  *
- * @param gone resolves when nothing more comes over the stream
- * @param explain finds the error that the caller is told
+ * @param gone resolves when the stream has closed
+ * @param explain maps an error to the one that the caller sees
  */
 export async function endWithCall(
   span: TraceSpan,
@@ -94,7 +94,6 @@ export async function endWithCall(
   else span.end(outcomeOf(error), error)
 }
 
-/** How work that threw has ended. */
 export function outcomeOf(error: unknown): SpanOutcome {
   return error instanceof Cancelled ? 'cancelled' : 'failed'
 }

@@ -1,25 +1,25 @@
 import type { Latency } from '../../node/actor/actor-stats.ts'
 
 const SUB_BITS = 5
-/** Buckets of each power of two; below that many microseconds every microsecond has one of its own. */
+/** Buckets per power of two. Values below this have one bucket per microsecond. */
 const SUB_BUCKETS = 2 ** SUB_BITS
 const BUCKETS = SUB_BUCKETS * (32 - SUB_BITS + 1)
-/** Microseconds that a latency counts at most: 71 minutes. */
+/** Latencies are clamped to this many microseconds, about 71 minutes. */
 export const MAX_LATENCY_US = 2 ** 32 - 1
-/** Where the sum and the maximum stand, behind the buckets. */
+/** Indexes of the sum and the maximum, after the buckets. */
 const SUM = BUCKETS
 const MAX = BUCKETS + 1
 
 /**
- * Latencies in logarithmic groups of 32 linear buckets, after Gil Tene's HdrHistogram: recording is an addition in a
- * typed array, allocates nothing, and what is read back is at most 1/64 off however wide the range is.
+ * A log-linear histogram, after Gil Tene's HdrHistogram. Recording allocates nothing, and the relative error is at most
+ * 1/64.
  *
- * Counts are doubles: integers of 32 bits would be full after some hours of a busy actor.
+ * Counts are doubles, because a busy actor would overflow 32 bits within hours.
  */
 export class LatencyHistogram {
   readonly #cells = new Float64Array(BUCKETS + 2)
 
-  /** @param us microseconds; parts of one are cut off @param times how many took that long */
+  /** @param us microseconds, rounded down @param times the number of samples */
   record(us: number, times = 1): void {
     const whole = us < MAX_LATENCY_US ? us >>> 0 : MAX_LATENCY_US
     const cells = this.#cells
@@ -28,7 +28,7 @@ export class LatencyHistogram {
     if (whole > cells[MAX]!) cells[MAX] = whole
   }
 
-  /** Takes over what another one has recorded. */
+  /** Merges another histogram into this one. */
   add(other: LatencyHistogram): void {
     const max = Math.max(this.#cells[MAX]!, other.#cells[MAX]!)
     for (let i = 0; i < MAX; i++) this.#cells[i]! += other.#cells[i]!

@@ -1,19 +1,19 @@
 import type { ActorStats, CallStats, FunctionStats } from '../../node/actor/actor-stats.ts'
 import { LatencyHistogram } from './latency-histogram.ts'
 
-/** Functions that are counted each by itself; calls of more are counted together, under the id `*`. */
+/** Per-function counters. Further functions share the counter `*`. */
 export const MAX_COUNTED_FUNCTIONS = 512
 
 export type CallOutcome = 'succeeded' | 'failed' | 'cancelled'
 
-/** Calls of one kind, by how they ended. */
+/** Call counts by outcome, and their latencies. */
 export class CallCounter {
   started = 0
   succeeded = 0
   failed = 0
   cancelled = 0
   readonly latency = new LatencyHistogram()
-  /** Ended in the moment that is now, which is not over. */
+  /** Calls that ended in the current batch and have no recorded latency yet. */
   untimed = 0
 
   begin(): void {
@@ -42,8 +42,8 @@ export class CallCounter {
 }
 
 /**
- * The time of everything that arrives, or starts, in one go, on the clock of `performance.now()`: reading the clock costs
- * as much as all of the counting, and is done once for all of it.
+ * A `performance.now()` timestamp shared by a batch of calls. Reading the clock costs as much as all other counting, so
+ * it is read once per batch.
  */
 export class Moment {
   readonly at = performance.now()
@@ -82,7 +82,7 @@ interface CountedFunction {
 export class Stats {
   /** Calls made to others. */
   readonly made = new CallCounter()
-  /** Calls that named no function that may be called here. */
+  /** Calls to functions that this actor does not serve. */
   readonly unnamed = new CallCounter()
   bytesReceived = 0
   bytesSent = 0
@@ -95,7 +95,7 @@ export class Stats {
   readonly since = Date.now()
   readonly #begin = performance.now()
   readonly #functions = new Map<string, CountedFunction>()
-  /** Those open now; what they count is added up when somebody reads, and kept when they close. */
+  /** Open streams. Their counts are summed on read, and added to the totals on close. */
   readonly #streams = new Set<CountedStream>()
   #itemsReceived = 0
   #itemsSent = 0
@@ -106,22 +106,22 @@ export class Stats {
     this.#moment = undefined
   }
 
-  /** Lasts until the microtasks run. */
+  /** Returns the current batch's timestamp, which lasts until the microtasks run. */
   now(): Moment {
     if (this.#moment !== undefined) return this.#moment
     queueMicrotask(this.#endMoment)
     return (this.#moment = new Moment())
   }
 
-  /** A call made to another actor has ended: in the moment in which its answer arrived. */
+  /** Records the end of an outgoing call, timed at the batch that brought its reply. */
   madeEnded(began: Moment, outcome: CallOutcome): void {
     this.made.end(outcome)
     this.made.latency.record((this.now().at - began.at) * 1_000)
   }
 
   /**
-   * A call that was served has ended. Answers to calls that need no waiting leave together, at the end of the moment in
-   * which the calls arrived: that is when they are timed, all at once.
+   * Records the end of an incoming call. Synchronous replies are sent together at the end of their batch, so they are
+   * timed together then.
    */
   servedEnded(calls: CallCounter, began: Moment, outcome: CallOutcome): void {
     calls.end(outcome)
@@ -142,7 +142,7 @@ export class Stats {
     this.#streams.add(stream)
   }
 
-  /** Those that are open, the oldest first. */
+  /** Returns the open streams, oldest first. */
   openStreams(): CountedStream[] {
     return [...this.#streams]
   }
@@ -153,7 +153,7 @@ export class Stats {
     this.#itemsSent += stream.itemsSent
   }
 
-  /** The counter of an exposed function. Only for functions that exist: names of a peer's making must not fill it. */
+  /** Returns a function's counter. Pass only ids that exist, so that peers cannot fill the table. */
   served(id: string, kind: FunctionStats['kind']): CallCounter {
     return (this.#functions.get(id) ?? this.#count(id, kind)).calls
   }

@@ -8,16 +8,16 @@ import { PART_FIRST_ARGUMENT, type StreamArgument } from '../wire/protocol.ts'
 import { isStream, type StreamSource, takeSources } from './stream-sources.ts'
 import type { Wire } from '../wire/wire.ts'
 
-/** Milliseconds that the end of a call waits for the clean-up of arguments that streamed. */
+/** Milliseconds that an ending call waits for its streaming arguments to clean up. */
 export const SOURCE_RETURN_MS = 1_000
 
-/** A call under way, with or without arguments that stream. */
+/** A started call, with or without streaming arguments. */
 export interface RunningCall {
   readonly id: number
   readonly outcome: Promise<unknown>
   /**
-   * @param cut the call's own stream broke: should the peer have died, that is the outcome
-   * @param ackMs how long the outcome waits for the callee's acknowledgement
+   * @param cut the call's data stream broke; if the peer died, report the death instead of the cancel
+   * @param ackMs milliseconds to wait for the callee's acknowledgement
    */
   cancel(reason: Cancelled, cut?: boolean, ackMs?: number): void
 }
@@ -25,11 +25,11 @@ export interface RunningCall {
 /** A new stream to the callee, for one part of a call. */
 export interface PartWire {
   readonly wire: Wire
-  /** Whether failures that are sent to the callee carry stacks: known once both sides have met. */
+  /** Whether failures sent to the callee include stacks. Known after tree authentication. */
   readonly peer: { readonly peerSeesStacks: boolean }
 }
 
-/** How a call is started and what its arguments travel over. */
+/** Callbacks that send the request and open streams for its arguments. */
 export interface CallStart {
   readonly self: ActorRef
   readonly scope: CancelScope
@@ -39,7 +39,7 @@ export interface CallStart {
 
 const ofSource = new WeakMap<RemoteActorError, number>()
 
-/** Notes that a failure is the one that the caller's own source raised. */
+/** Records that a failure came from the caller's own streaming argument. */
 export function noteSource(failure: RemoteActorError, index: number): void {
   ofSource.set(failure, index)
 }
@@ -63,7 +63,7 @@ export async function startCall(args: readonly unknown[], how: CallStart): Promi
   }
 }
 
-/** Leaves the arguments that stream of a call that could not be started, and waits for their clean-up within a bound. */
+/** Closes the streaming arguments of a call that did not start, and waits a bounded time for their clean-up. */
 export async function leaveArguments(args: readonly unknown[]): Promise<void> {
   await leaveAll(takeSources(args, currentScope()).sources)
 }
@@ -72,7 +72,7 @@ async function leaveAll(sources: readonly StreamSource[]): Promise<void> {
   await bounded(sources.map(async (source) => await source.leave().catch(() => {})))
 }
 
-/** A call whose outcome waits, within a bound, until its sources were left. */
+/** A call whose outcome waits a bounded time for its streaming arguments to close. */
 class CallWithSources implements RunningCall {
   readonly id: number
   readonly outcome: Promise<unknown>
@@ -115,7 +115,7 @@ class CallWithSources implements RunningCall {
     await bounded(this.#pumps.map(async ({ left }) => await left))
   }
 
-  /** What the caller's own code raised comes back to it as it was. */
+  /** Restores the original error if the failure came from one of the caller's arguments. */
   #original(error: unknown): unknown {
     const source = ofSource.get(error as RemoteActorError)
     const pump = this.#pumps.find((one) =>
@@ -128,11 +128,11 @@ class CallWithSources implements RunningCall {
 /** Sends the items of one argument, in the scope of its call, as the callee grants credits for them. */
 class ArgumentPump {
   readonly source: StreamSource
-  /** Resolves when the source has ended, or was left and has cleaned up. */
+  /** Resolves when the source has ended or finished its clean-up. */
   readonly left: Promise<void>
-  /** What the source raised, or what kept its stream from being opened. */
+  /** The error from reading the source or opening its stream. */
   failure: { readonly error: unknown } | undefined
-  /** What the source raised when it was left. */
+  /** The error from closing the source. */
   cleanUpFailure: { readonly error: unknown } | undefined
   readonly #how: CallStart
   readonly #scope: CancelScope
@@ -141,7 +141,7 @@ class ArgumentPump {
   #leaving = false
   #closed = false
 
-  /** @param onCut its stream could not be opened: the call cannot go on */
+  /** @param onCut called if the stream cannot be opened, which must end the call */
   constructor(source: StreamSource, id: number, how: CallStart, onCut: () => void) {
     this.source = source
     this.left = this.#left.promise
@@ -155,7 +155,7 @@ class ArgumentPump {
     this.#scope.cancel(reason)
   }
 
-  /** Ends its stream; not before the call has ended, so that the callee hears of a cancel from the lane. */
+  /** Closes the stream. Call this after the call has ended, so that the callee sees a cancel on the lane first. */
   close(): void {
     this.#closed = true
     this.#scope.close()
@@ -181,7 +181,7 @@ class ArgumentPump {
       onCut()
       return
     }
-    // Context follows who calls next().
+    // A generator runs in the scope of the code that calls next().
     await (this.source.scope ?? this.#scope).run(async () => await this.#pump(this.#channel!, stacks))
   }
 

@@ -5,7 +5,7 @@ import { type ReadyRequest, receiveArguments } from './large-values.ts'
 import { type CallRequest, PART_FIRST_ARGUMENT } from '../wire/protocol.ts'
 import type { StreamArrivals } from './stream-arrivals.ts'
 
-/** A function raised what one of its arguments had raised: the caller has the original. */
+/** Marks an error that a function rethrew from a streaming argument. The caller has the original. */
 export class SourceRaised extends Error {
   readonly #index: number
 
@@ -18,17 +18,17 @@ export class SourceRaised extends Error {
     return this.#index
   }
 
-  /** `instanceof` for whatever a function may throw: it runs no code of that. */
+  /** Like `instanceof`, but runs no proxy traps of the thrown value. */
   static is(thrown: unknown): thrown is SourceRaised {
     return typeof thrown === 'object' && thrown !== null && #index in thrown
   }
 }
 
 /**
- * Performs a call with what its arguments stream: each one is an async iterable, or a `ReadableStream` when the caller
- * gave one. Whatever of them is unread when the call ends is left.
+ * Receives a call's arguments and runs it. A streaming argument becomes an async iterable, or a `ReadableStream` if the
+ * caller passed one. All are closed when the call ends.
  *
- * @throws SourceRaised when the call raised the failure of one of its arguments
+ * @throws SourceRaised if the function rethrew an argument's error
  */
 export async function withArguments(
   request: CallRequest,
@@ -57,10 +57,10 @@ export async function withArguments(
   }
 }
 
-/** An argument that streams, on the callee's side: leaving it ends its source in the caller. */
+/** The callee's side of a streaming argument. Leaving it closes the caller's source. */
 class ArgumentStream implements AsyncIterableIterator<unknown, undefined> {
   readonly index: number
-  /** What the source raised, once it was read. */
+  /** The source's error, once a read has thrown it. */
   failure: RemoteActorError | undefined
   readonly #peer: string
   readonly #scope: CancelScope
@@ -79,7 +79,7 @@ class ArgumentStream implements AsyncIterableIterator<unknown, undefined> {
     this.#arrival.then(
       (channel) => {
         this.#channel = channel
-        // Items go one way; with both ends said, the libp2p stream closes after the last one.
+        // The callee sends no items. Ending its side now lets the stream close after the last item.
         channel.end()
         if (this.#left) channel.close()
       },
@@ -107,7 +107,7 @@ class ArgumentStream implements AsyncIterableIterator<unknown, undefined> {
         this.failure = error
         throw error
       }
-      // The lane of a caller that died, or cancelled the call, says so as well.
+      // If the caller died or cancelled, the lane cancels the scope. Prefer that error.
       this.#scope.throwIfCancelled()
       const caller = { name: 'the caller', id: this.#peer }
       throw new ActorDied(caller, `args[${this.index}] was cut before its end`, { cause: error })
@@ -123,7 +123,7 @@ class ArgumentStream implements AsyncIterableIterator<unknown, undefined> {
     return this
   }
 
-  /** The call has ended: who still reads is told so. */
+  /** Called when the call ends. Pending and later reads throw Cancelled. */
   close(): void {
     this.#over = new Cancelled('the callee', `the call that args[${this.index}] belonged to has ended`)
     this.#leave()

@@ -1,4 +1,4 @@
-/** Bytes of large values of one peer that are put together at a time; more wait for those that came first. */
+/** Bytes of large values being reassembled per peer. Further values wait in FIFO order. */
 export const MAX_ASSEMBLING_BYTES = 256 * 1024 * 1024
 
 interface Waiting {
@@ -11,24 +11,23 @@ interface Account {
   readonly line: Waiting[]
 }
 
-/** What {@link AssemblyBudget.reserve} is for one peer. */
+/** Reserves memory from one peer's budget. Returns a function that releases it. */
 export type Reserve = (bytes: number, granted: () => void) => () => void
 
 /**
- * Memory for large values, by the peer that sends them.
+ * A per-peer memory budget for reassembling large values.
  *
- * A value gets all of its memory or none, in order of arrival: several that each hold a part would wait for each other
- * without end. A peer that announces much and sends little takes the places of its own values only.
+ * Reservations are all-or-nothing and FIFO, because partial ones could deadlock. A peer that announces much and sends
+ * little blocks only its own values.
  */
 export class AssemblyBudget {
   readonly #accounts = new Map<string, Account>()
 
-  /** The budget of one peer. */
   of(peer: string): Reserve {
     return (bytes, granted) => this.#reserve(peer, bytes, granted)
   }
 
-  /** Calls back once the bytes are there, at once if they are; what it gives returns them, or leaves the line. */
+  /** `granted` may run synchronously. The returned function frees the bytes or withdraws the request. */
   #reserve(peer: string, bytes: number, granted: () => void): () => void {
     const account = this.#accounts.get(peer) ?? { free: MAX_ASSEMBLING_BYTES, line: [] }
     this.#accounts.set(peer, account)
@@ -56,5 +55,5 @@ export class AssemblyBudget {
   }
 }
 
-/** The budget of this process: an actor is one. */
+/** The process-wide budget. */
 export const assembling = new AssemblyBudget()

@@ -5,16 +5,16 @@ import { decodeFailure, encodeFailure } from '../codec/error-codec.ts'
 import type { ReadyRequest } from './large-values.ts'
 import { MAX_VALUE_DEPTH, transferable } from '../codec/transferable.ts'
 
-/** Actors that one relay is for; for more of one tree there are several. */
+/** Targets per relay request. A larger tree needs several requests. */
 export const MAX_RELAY_TARGETS = 1_024
-/** Relays of one peer that run here at a time; a peer of this version queues on its own side before that. */
+/** Concurrent relays per peer. A peer of this version queues further ones itself. */
 export const MAX_RELAYS_PER_PEER = 16
-/** Actors that are being connected to at a time for broadcasts; more wait their turn. */
+/** Concurrent dials for broadcasts. More are queued. */
 export const MAX_CONNECTING = 16
-/** Levels of a value around the arguments of a call that is relayed, and around each of its outcomes. */
+/** Nesting levels that a relay adds around arguments and results. */
 const RELAY_LEVELS = 2
 
-/** What became of one call of a broadcast. */
+/** The outcome of one call of a broadcast. */
 export type Outcome =
   | { readonly status: 'fulfilled'; readonly value: unknown }
   | { readonly status: 'rejected'; readonly reason: unknown }
@@ -23,23 +23,21 @@ export type Outcome =
 export interface RelayedCall {
   readonly functionId: string
   readonly args: readonly unknown[]
-  /** Milliseconds for each actor; 0: no limit but that of the scope. */
+  /** Timeout per actor in milliseconds, or 0 to rely on the scope's deadline. */
   readonly timeoutMs: number
 }
 
-/** How the actor at a desk calls another one. */
 export interface RelayLine {
   readonly self: ActorRef
-  /** Calls an actor below this one, when others that are being connected to have had their turn; nothing for another one. */
+  /** Calls a descendant, with a limit on concurrent dials. Returns `undefined` for any other peer. */
   call(peerId: string, call: RelayedCall): Promise<unknown> | undefined
-  /** A call is answered without being run. */
+  /** Counts a call that was rejected without running. */
   refused(): void
 }
 
 /**
- * Passes calls on that a peer sends once for several actors of the tree below this root.
- *
- * It knows nothing of the function: each actor decides by its own allow-list, as for any call of anybody.
+ * Forwards a peer's broadcast to several actors in this root's tree. Each actor checks the function against its own
+ * allow-list.
  */
 export class RelayDesk {
   readonly #line: RelayLine
@@ -50,11 +48,11 @@ export class RelayDesk {
   }
 
   /**
-   * Performs one relay within the scope of its task; its outcomes as they travel, in the order of the targets.
+   * Runs one relay in its task's scope. Returns the encoded outcomes in target order.
    *
    * @param stacks whether the peer may see stacks
-   * @throws ProtocolError when the request has another shape
-   * @throws LimitExceeded when as many relays of this peer run already
+   * @throws ProtocolError if the request is malformed
+   * @throws LimitExceeded if the peer already has {@link MAX_RELAYS_PER_PEER} relays running
    */
   async perform(peer: string, request: ReadyRequest, task: CancelScope, stacks: boolean): Promise<unknown[]> {
     const { targets, call } = readRelay(request)
@@ -68,7 +66,7 @@ export class RelayDesk {
       const outcomes = await task.run(
         async () => await Promise.all(targets.map(async (id) => await settled(this.#callOne(id, call)))),
       )
-      // what the calls say of the end of their caller is no outcome
+      // If the relay was cancelled, the outcomes only reflect that cancel.
       task.throwIfCancelled()
       return outcomes.map((outcome) => encodeOutcome(outcome, this.#line.self, stacks))
     } finally {
@@ -92,15 +90,15 @@ export function relayArguments(targets: readonly string[], { args, timeoutMs }: 
 }
 
 /**
- * Checks that arguments can travel by a relay, which wraps them.
+ * Checks that arguments can be sent with a relay's extra nesting.
  *
- * @throws InvalidArgument with the path to what cannot
+ * @throws InvalidArgument with the path to a value that cannot be sent
  */
 export function checkRelayed(args: readonly unknown[]): void {
   for (const [index, arg] of args.entries()) transferable(arg, `args[${index}]`, MAX_VALUE_DEPTH - RELAY_LEVELS)
 }
 
-/** What a relay gave, one for each target. @throws ProtocolError when it has another shape */
+/** Decodes a relay's outcomes, one per target. @throws ProtocolError if they are malformed */
 export function readOutcomes(value: unknown, count: number): Outcome[] {
   if (!Array.isArray(value) || value.length !== count)
     throw new ProtocolError('a relay has not given one outcome for each actor')
@@ -113,7 +111,7 @@ export function readOutcomes(value: unknown, count: number): Outcome[] {
   })
 }
 
-/** What becomes of a promise. */
+/** Like `Promise.allSettled` for one promise. */
 export async function settled(work: Promise<unknown>): Promise<Outcome> {
   try {
     return { status: 'fulfilled', value: await work }
@@ -122,15 +120,15 @@ export async function settled(work: Promise<unknown>): Promise<Outcome> {
   }
 }
 
-/** Runs something within so many milliseconds, 0 for no limit of its own. @throws DeadlineExceeded */
+/** Runs `body` with a timeout, or without one for 0. @throws DeadlineExceeded */
 export async function atMost<T>(timeoutMs: number, body: () => Promise<T>): Promise<T> {
   return timeoutMs > 0 ? await failAfter(timeoutMs, body) : await body()
 }
 
 const DONE = 0
-/** The failure is that of the actor that was called. */
+/** The target's function threw. */
 const RAISED = 1
-/** The failure is that of the way to it. */
+/** The call failed between the root and the target. */
 const NOT_CALLED = 2
 
 function encodeOutcome(outcome: Outcome, self: ActorRef, stacks: boolean): unknown[] {
@@ -139,7 +137,7 @@ function encodeOutcome(outcome: Outcome, self: ActorRef, stacks: boolean): unkno
     return [reason instanceof RemoteActorError ? RAISED : NOT_CALLED, encodeFailure(reason, self, stacks)]
   }
   try {
-    // one value that is nested too deep to be wrapped must not cost the others theirs
+    // Check each result separately, so that one that is too deep does not fail the others.
     transferable(outcome.value, 'a result', MAX_VALUE_DEPTH - RELAY_LEVELS)
     return [DONE, outcome.value]
   } catch (error) {

@@ -21,23 +21,22 @@ import type { CountedStream, Stats, StreamOf } from '../stats/stats.ts'
 import { transferable } from '../codec/transferable.ts'
 import type { Wire } from '../wire/wire.ts'
 
-/** What a channel's owner hears beside items. */
+/** A channel's events other than items. */
 export interface ChannelEvents {
-  /** Which part of which call the stream belongs to; heard once, by the side that did not open it. */
+  /** Identifies the stream's call and part. Called once, on the accepting side. */
   onHello?(id: number, part: number): void
   onStarted?(value: unknown): void
   /** The peer will send no more items. */
   onEnd?(): void
-  /** The stream is gone; `error` says how, and is missing when both sides had ended. */
+  /** The stream has closed. `error` is undefined if both sides ended normally. */
   onClose?(error: Error | undefined): void
 }
 
 /**
- * Items in both directions over a call's own stream, under credits.
+ * Sends items in both directions over a call's own stream, with credit-based flow control.
  *
- * A sender spends credits in items and bytes and waits without them; a receiver grants new ones as its consumer takes
- * items. What is queued at the receiver is bounded by the window however slow the consumer is, and because nothing
- * is read off by `pause()`, a slow channel holds up no other stream of the connection.
+ * The sender spends item and byte credits, and the receiver grants more as items are consumed. The window bounds the
+ * receiver's queue. The stream is never paused, so a slow consumer does not block the connection's other streams.
  */
 export class Channel implements CountedStream {
   readonly #frames: FrameStream
@@ -48,13 +47,13 @@ export class Channel implements CountedStream {
   readonly #receiver: ItemReceiver
   #of: StreamOf | undefined
   #sendEnded = false
-  /** Its frame is out: after `#sendEnded` when a large item is still on its way. */
+  /** Whether END was sent. This lags `#sendEnded` while a large item is being sent. */
   #endSaid = false
   #failure: Error | undefined
   #closed = false
   #greeted = false
 
-  /** @param reserve memory for large items of the peer */
+  /** @param reserve the memory budget for the peer's large items */
   constructor(wire: Wire, events: ChannelEvents = {}, reserve: Reserve = new AssemblyBudget().of('')) {
     this.#events = events
     this.#stats = wire.stats
@@ -75,7 +74,7 @@ export class Channel implements CountedStream {
     this.#receiver = new ItemReceiver({
       grant: (items, bytes) => {
         this.#frames.send([CREDIT, items, bytes])
-        // A turn reads up to 2 MiB of the socket before its end: a sender that waited for that would stand still.
+        // Flush now. A turn can read up to 2 MiB from the socket, and the sender would stall until it ended.
         this.#frames.flush()
       },
       fail: (error) => this.abort(error),
@@ -83,12 +82,12 @@ export class Channel implements CountedStream {
     })
   }
 
-  /** Says which call it belongs to, for those who look at it. */
+  /** Records the stream's call, for inspection. */
   belongsTo(call: StreamOf): void {
     this.#of = call
   }
 
-  /** Missing while nobody knows which call it is for. */
+  /** Undefined until {@link belongsTo} is called. */
   get of(): StreamOf | undefined {
     return this.#of
   }
@@ -117,7 +116,7 @@ export class Channel implements CountedStream {
     return this.#frames.bytesSent
   }
 
-  /** Says which part of which call the stream belongs to: the opener's first frame. */
+  /** Sends the opener's first frame, which identifies the call and part. */
   hello(id: number, part = PART_DATA): void {
     this.#frames.send(part === PART_DATA ? [HELLO, id] : [HELLO, id, part])
   }
@@ -127,31 +126,29 @@ export class Channel implements CountedStream {
   }
 
   /**
-   * Sends one item; gives a promise only when the caller has to wait: for credits, for room, or for the event loop to
-   * turn once after much was sent.
+   * Sends one item. Returns a promise only if the caller must wait for credits, buffer space or an event-loop turn.
    *
-   * @throws Cancelled while it waits for credits or room, when the current scope is cancelled
+   * @throws Cancelled if the current scope is cancelled while waiting for credits or buffer space
    */
   send(value: unknown): Promise<void> | undefined {
     return this.#sender.send(value)
   }
 
-  /** Like {@link send} for what `encodeItem` gave. */
+  /** Like {@link send} for the output of `encodeItem`. */
   sendEncoded(body: Uint8Array): Promise<void> | undefined {
     return this.#sender.sendEncoded(body)
   }
 
   /**
-   * Says that no item follows.
+   * Ends the sending side.
    *
-   * @param failed because of an error that travels elsewhere: readers on the other side wait for it, and their owner
-   * hands it to them with `abort`
+   * @param failed an error follows on the lane; remote readers wait until it is passed to their `abort`
    */
   end(failed = false): void {
     this.#end(() => (failed ? [END, this.#sender.sent, true] : [END, this.#sender.sent]))
   }
 
-  /** Says that no item follows because what made them raised: readers on the other side raise the failure. */
+  /** Ends the sending side with an error, which remote readers throw. */
   break(failure: EncodedFailure): void {
     this.#end(() => [BROKEN, failure, this.#sender.sent])
   }
@@ -161,7 +158,7 @@ export class Channel implements CountedStream {
     return this.#receiver.takeQueued()
   }
 
-  /** The next item, as iterators give it. A cancel point. @throws Error how the stream broke */
+  /** Returns the next item. A cancel point. Throws if the stream broke. */
   next(): IteratorResult<unknown, undefined> | Promise<IteratorResult<unknown, undefined>> {
     return this.#receiver.next()
   }
@@ -213,7 +210,7 @@ export class Channel implements CountedStream {
         this.#onEnd()
         return
       case BROKEN: {
-        // Decoded first: a malformed failure is a stream that was cut, not one that has ended.
+        // Decode first, so that a malformed failure counts as a broken stream and not as an ended one.
         const broken = decodeFailure(frame.failure)
         this.#receiver.onEnd(frame.count, true)
         this.#receiver.fail(broken)

@@ -2,23 +2,23 @@ import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { atCallSite } from '../caller/call-site.ts'
 import type { Channel } from './channel.ts'
 
-/** Both directions of a context: what one side sends, the other one iterates. */
+/** A context's two-way stream. Each side iterates over the values that the other sends. */
 export interface ContextStream<Send, Receive> extends AsyncIterable<Receive, undefined> {
   /**
-   * Sends a value; resolves when there is room for the next one. Several tasks may send at a time, each one's values
-   * arrive in its order.
+   * Sends a value and resolves when there is room for the next. Several tasks may send concurrently; each task's values
+   * arrive in order.
    *
-   * @throws InvalidArgument after `end()`, or when the value cannot travel
+   * @throws InvalidArgument after `end()`, or if the value cannot be sent
    */
   send(value: Send): Promise<void>
-  /** Says that this side sends no more. */
+  /** Ends this side's sending. It can still receive. */
   end(): void
 }
 
 /**
- * What a function that talks in both directions takes as its first parameter.
+ * The first parameter of a function that exchanges messages with its caller in both directions.
  *
- * The idea is that of nng's contexts and of Trio's `task_status.started`: one call, many messages, any number of tasks.
+ * Modelled on nng's contexts and Trio's `task_status.started`.
  *
  * @example
  * ```ts
@@ -30,7 +30,7 @@ export interface ContextStream<Send, Receive> extends AsyncIterable<Receive, und
  * ```
  */
 export interface Context<Send = unknown, Receive = unknown, Started = unknown> {
-  /** Lets the caller's `openContext` go on; once. */
+  /** Resolves the caller's `openContext`. @throws InvalidArgument if the context has already started */
   started(value?: Started): void
   /** The stream to the caller; implies `started()`. */
   stream(): ContextStream<Send, Receive>
@@ -56,9 +56,9 @@ export function calleeContext(channel: Channel): Context {
 }
 
 /**
- * A channel as a context stream.
+ * Wraps a channel as a context stream.
  *
- * @param explain finds a better error than the one that the channel broke with, when there is one
+ * @param explain may replace the channel's error with a more informative one
  */
 export function channelStream<Send, Receive>(
   channel: Channel,

@@ -6,15 +6,14 @@ import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { Subscriber } from './subscriber.ts'
 
-/** Items that a fan-out keeps for those who are behind, unless it is told otherwise. */
+/** Default number of items buffered for slow subscribers. */
 export const FAN_OUT_BUFFER = 1_024
-/** The most items that a fan-out can be told to keep. */
 export const MAX_FAN_OUT_BUFFER = 65_536
 /** Subscriptions of one fan-out at a time. */
 export const MAX_SUBSCRIBERS = 10_000
 
 export interface FanOutOptions {
-  /** Items that are kept for those who are behind, 1 to 65,536; default 1,024. */
+  /** Items buffered for slow subscribers, 1 to 65,536. Default: 1,024. */
   readonly buffer?: number
 }
 
@@ -22,8 +21,8 @@ const FAN_OUT_OPTIONS: OptionTypes<FanOutOptions> = { buffer: option.integer(1, 
 
 export interface SubscribeOptions {
   /**
-   * What happens to a subscription that is `buffer` items behind: it is told that it has `Lagged` and goes on with the
-   * oldest item that is still there (`raise`, the default), or all others and the source wait for it (`wait`).
+   * The policy for a subscriber that falls `buffer` items behind. `raise` (the default) throws `Lagged` and then
+   * continues with the oldest buffered item. `wait` pauses the source, and so the other subscribers.
    */
   readonly onLag?: 'raise' | 'wait'
 }
@@ -31,46 +30,45 @@ export interface SubscribeOptions {
 const SUBSCRIBE_OPTIONS: OptionTypes<SubscribeOptions> = { onLag: option.oneOf(['raise', 'wait']) }
 
 /**
- * One consumer's view of a shared stream: every item from its beginning on.
+ * One consumer's view of a shared stream: every item since it subscribed.
  *
- * It ends like the source, in each of the four ways. Leaving it (`break`, `return()`, disposal) disturbs no other one.
+ * It ends or fails as the source does. Leaving it (`break`, `return()`, disposal) does not affect other subscriptions.
  */
 export interface Subscription<T> extends AsyncIterableIterator<T, undefined>, AsyncDisposable {
   /**
-   * The next item. A cancel point; a cancel loses no item.
+   * Returns the next item. A cancel point; a cancel loses no item.
    *
-   * @throws Lagged where items were lost; the next call goes on with the oldest item that is still there
+   * @throws Lagged if items were lost; the next call continues with the oldest buffered item
    */
   next(): Promise<IteratorResult<T, undefined>>
-  /** @throws Error when it was the last subscription, what the source's clean-up raised */
+  /** Unsubscribes. The last subscription also closes the source, and rejects if the source's clean-up throws. */
   return(): Promise<IteratorResult<T, undefined>>
   [Symbol.asyncIterator](): Subscription<T>
 }
 
 /** A stream that several consumers share; disposing it cancels the source and all subscriptions. */
 export interface FanOut<T> extends AsyncDisposable {
-  /** How many consumers there are. */
+  /** The number of active subscriptions. */
   readonly subscribers: number
   /**
-   * Another consumer, from the next item on.
+   * Adds a consumer, starting at the next item.
    *
    * @throws LimitExceeded above 10,000 subscriptions
-   * @throws InvalidArgument when the last one has left or the fan-out was disposed: its source is cancelled then
+   * @throws InvalidArgument if the last subscriber has left or the fan-out was disposed
    */
   subscribe(options?: SubscribeOptions): Subscription<T>
 }
 
 /**
- * Shares a stream, or any async iterable, among local consumers: each of them gets every item.
+ * Shares a stream, or any async iterable, among local consumers. Each consumer receives every item.
  *
- * The source is read at the pace of the fastest consumer, only while one waits. One that falls more than `buffer` items
- * behind is told how many it has lost, by a `Lagged` error in their place: items are never skipped in silence. With
- * `onLag: 'wait'` nothing is lost, and the slowest such consumer slows the source down. The source is cancelled when
- * the last consumer leaves.
+ * The source is read on demand, at the pace of the fastest consumer. A consumer that falls more than `buffer` items
+ * behind gets a `Lagged` error with the number of lost items. With `onLag: 'wait'` it slows the source instead and
+ * loses nothing. The source is cancelled when the last consumer leaves.
  *
- * The idea is that of tokio's broadcast channel, and of tractor's `MsgStream.subscribe()`.
+ * Modelled on tokio's broadcast channel and tractor's `MsgStream.subscribe()`.
  *
- * @throws InvalidArgument when the source is not async iterable or `buffer` is out of its bounds
+ * @throws InvalidArgument if the source is not async iterable or `buffer` is out of range
  * @example
  * ```ts
  * await using prices = fanOut(portal.run(ticks), { buffer: 64 })
@@ -88,7 +86,7 @@ export function fanOut<T>(source: AsyncIterable<T>, options: FanOutOptions = {})
 
 interface Slot<T> {
   value: T | undefined
-  /** How many subscribers have not taken it; nobody needs it at 0. */
+  /** Subscribers that have yet to take the value. At 0 the value is released. */
   left: number
 }
 
@@ -97,9 +95,9 @@ class SharedSource<T> implements FanOut<T> {
   readonly #buffer: number
   readonly #ring: Slot<T>[] = []
   readonly #subscribers = new Set<Subscriber<T>>()
-  /** Those of them that wait for an item that was not read yet. */
+  /** Subscribers that wait for the source's next item. */
   readonly #waiting = new Set<Subscriber<T>>()
-  /** The source is read in a scope of its own: the cancel of one consumer is not that of the others. */
+  /** The source has its own scope, so that cancelling one consumer does not affect the others. */
   readonly #scope: CancelScope
   readonly #unlink: () => void
   #iterator: AsyncIterator<T, unknown, undefined> | undefined
@@ -151,7 +149,7 @@ class SharedSource<T> implements FanOut<T> {
     await this.#stop(new Cancelled('the consumer', 'the fan-out was disposed'))
   }
 
-  /** What a subscriber gets next, if that is known. @throws Lagged, or how the source ended */
+  /** Returns the subscriber's next result, if available. @throws Lagged, or the source's error */
   #take(subscriber: Subscriber<T>): IteratorResult<T, undefined> | undefined {
     const lost = this.#head - subscriber.at - this.#buffer
     if (lost > 0) {
@@ -165,7 +163,7 @@ class SharedSource<T> implements FanOut<T> {
       return { done: false, value }
     }
     if (this.#ending === undefined) return undefined
-    // The end comes once, as with generators.
+    // The error is thrown only once, as with generators.
     if (this.#subscribers.delete(subscriber) && 'error' in this.#ending) throw this.#ending.error
     return { done: true, value: undefined }
   }
@@ -177,7 +175,7 @@ class SharedSource<T> implements FanOut<T> {
     return value
   }
 
-  /** Reads while somebody waits and nobody has to be waited for. */
+  /** Reads while a subscriber wants an item and no `wait` subscriber is a full buffer behind. */
   #read(): void {
     if (this.#reading !== undefined || !this.#wanted()) return
     this.#reading = this.#scope.run(async () => {
@@ -233,14 +231,14 @@ class SharedSource<T> implements FanOut<T> {
     await this.#stopping
   }
 
-  /** Those who are still there get the reason. @throws Error what the source's clean-up raised */
+  /** Fails the remaining subscribers with `reason`. Rejects if the source's clean-up throws. */
   async #cancel(reason: Cancelled): Promise<void> {
     if (this.#ending !== undefined) return
     for (const subscriber of this.#subscribers) subscriber.at = this.#head
     this.#ring.length = 0
     this.#end({ error: reason })
     try {
-      // A generator that is busy hears only of the cancel of its scope; one that is not cleans up undisturbed.
+      // Only a cancel can interrupt a busy generator. An idle one cleans up without being cancelled.
       if (this.#reading !== undefined) this.#scope.cancel(reason)
       this.#iterator ??= this.#source[Symbol.asyncIterator]()
       await this.#iterator.return?.()

@@ -7,10 +7,10 @@ import { WINDOW_BYTES, WINDOW_ITEMS } from './item-sender.ts'
 import { ITEM, MAX_PIECE_BYTES, MAX_VALUE_BYTES, PIECE_BYTES, parseStreamFrame } from '../wire/protocol.ts'
 import { streamTurns } from '../queues/wait-queue.ts'
 
-/** A large item of which the first pieces are there. */
+/** A partly received large item. */
 interface Assembly {
   readonly total: number
-  /** Pieces that came before there was memory for the whole. */
+  /** Pieces received before memory for the whole item was granted. */
   pieces: Uint8Array[]
   whole: Uint8Array | undefined
   received: number
@@ -19,7 +19,7 @@ interface Assembly {
   release: (() => void) | undefined
 }
 
-/** What a receiver asks of the stream that it belongs to. */
+/** The part of a channel that its receiver uses. */
 export interface ReceiverOwner {
   grant(items: number, bytes: number): void
   /** Memory for a large item. */
@@ -29,16 +29,16 @@ export interface ReceiverOwner {
 }
 
 /**
- * The receiving half of a stream: items queue up to a window, and the sender gets new credits as they are taken.
+ * The receiving half of a channel. It queues up to a window of items and grants credits as they are consumed.
  *
- * A large item comes in pieces. What is above a window of it is asked for once somebody waits for the item, and there is
- * memory for the whole in the peer's budget: items that nobody reads hold none of it.
+ * A large item arrives in pieces. Credits beyond its first window are granted only once a reader waits for it and the
+ * peer's budget covers it, so unread items hold none of the budget.
  */
 export class ItemReceiver {
   readonly #owner: ReceiverOwner
   readonly #readers = streamTurns('reads wait on one stream')
   #values: unknown[] = []
-  /** Bytes of credit that taking an item gives back; of a frame with several items the last one does. */
+  /** Byte credits returned for each item. The last item of a batch returns those of the whole frame. */
   #costs: number[] = []
   #head = 0
   #queuedBytes = 0
@@ -46,7 +46,7 @@ export class ItemReceiver {
   #takenItems = 0
   #takenBytes = 0
   #assembly: Assembly | undefined
-  /** Gives back the memory of a large item that is whole and waits to be taken: at most one is. */
+  /** Frees the budget of the queued large item. There is at most one. */
   #release: (() => void) | undefined
   #ended = false
   #endedBecause: Error | undefined
@@ -66,7 +66,7 @@ export class ItemReceiver {
     return this.#values.length - this.#head
   }
 
-  /** The other side has sent all. */
+  /** Whether the peer has ended its side. */
   get ended(): boolean {
     return this.#ended
   }
@@ -87,7 +87,7 @@ export class ItemReceiver {
     return { done: false, value }
   }
 
-  /** The next item, as iterators give it. A cancel point. @throws Error how the stream broke */
+  /** Returns the next item. A cancel point. Throws if the stream broke. */
   next(): IteratorResult<unknown, undefined> | Promise<IteratorResult<unknown, undefined>> {
     return this.#take() ?? this.#takeLater()
   }
@@ -109,7 +109,7 @@ export class ItemReceiver {
     this.#readers.wake(values.length)
   }
 
-  /** @param total of the whole item, with its first piece @throws ProtocolError when it is not what was announced */
+  /** @param total the item's size, sent with the first piece @throws ProtocolError if the sizes do not match */
   onPiece(piece: Uint8Array, total: number | undefined, bytes: number): void {
     if (this.#assembly === undefined) {
       if (total === undefined || total <= MAX_PIECE_BYTES || total > MAX_VALUE_BYTES)
@@ -139,7 +139,7 @@ export class ItemReceiver {
     this.#complete(assembly)
   }
 
-  /** @param awaitsFailure readers wait for a failure that comes another way */
+  /** @param awaitsFailure readers must wait for an error, which is passed to {@link fail} */
   onEnd(count: number, awaitsFailure: boolean): void {
     if (count !== this.#received) throw new ProtocolError(`${count} items were sent and ${this.#received} arrived`)
     if (this.#assembly !== undefined) throw new ProtocolError('the stream ended inside an item')
@@ -148,14 +148,14 @@ export class ItemReceiver {
     this.#readers.wakeAll()
   }
 
-  /** No item follows: whoever has read those that are there gets the error. */
+  /** Makes readers throw the error after the queued items. */
   fail(error: Error): void {
     this.#endedBecause ??= error
     this.#forgetAssembly()
     this.#readers.wakeAll()
   }
 
-  /** Forgets what is queued: nobody reads it. */
+  /** Discards the queued items. */
   drop(): void {
     this.#values = []
     this.#costs = []
@@ -193,14 +193,14 @@ export class ItemReceiver {
   }
 
   #taken(bytes: number): void {
-    // A large item is whole only once somebody waits at an empty queue: it is the first one to be taken.
+    // A large item is assembled only when the queue is empty, so it is always taken first.
     this.#release?.()
     this.#queuedBytes -= bytes
     this.#giveBack(1, bytes)
     if (this.#readers.length > 0) this.#demand()
   }
 
-  /** Grants come when half of the items or a quarter of the bytes of a window were taken: one frame for many items. */
+  /** Batches credits until half of the window's items or a quarter of its bytes are consumed. */
   #giveBack(items: number, bytes: number): void {
     this.#takenItems += items
     this.#takenBytes += bytes
@@ -211,7 +211,7 @@ export class ItemReceiver {
     this.#owner.grant(takenItems, takenBytes)
   }
 
-  /** Somebody waits for the item that comes in pieces. */
+  /** Reserves memory for the partly received item, because a reader waits for it. */
   #demand(): void {
     const assembly = this.#assembly
     const queued = this.#values.length - this.#head
@@ -219,7 +219,7 @@ export class ItemReceiver {
     let granted = false
     const release = this.#owner.reserve(assembly.total, () => {
       granted = true
-      // With the memory there at once, what follows waits until it can be given back.
+      // After a synchronous grant, assemble below, once `release` is stored.
       if (assembly.release !== undefined) this.#assemble(assembly)
     })
     assembly.release = release
@@ -249,7 +249,7 @@ export class ItemReceiver {
 
   #complete(assembly: Assembly): void {
     if (assembly.received < assembly.total || assembly.whole === undefined) return
-    // Bytes in a value are copied out of it, twice.
+    // Decoding copies a value's bytes twice.
     noteBuffer(2 * assembly.total)
     const frame = parseStreamFrame(decode(assembly.whole))
     release(assembly.whole)

@@ -10,34 +10,31 @@ import { isPlain, transferable } from '../codec/transferable.ts'
 import { streamTurns } from '../queues/wait-queue.ts'
 import type { PeerTraffic } from '../wire/wire.ts'
 
-/** Items that a receiver lets a sender have under way. */
+/** Items that a sender may have in flight. */
 export const WINDOW_ITEMS = 1_024
 /**
- * Bytes that a receiver lets a sender have under way; one frame may overdraw it. Calls of the same connection queue behind
- * what is under way, so more of it costs them more than it gives a stream.
+ * Bytes that a sender may have in flight; one frame may overdraw this. Calls on the same connection queue behind these
+ * bytes, so a larger window hurts calls more than it helps streams.
  */
 export const WINDOW_BYTES = 128 * 1024
 /**
- * Bytes that a sender has under way while calls go over the same connection: more than what a receiver takes before it
- * grants new credits, so that those always come.
+ * The reduced window while calls share the connection. It must exceed the receiver's threshold for granting credits, or
+ * the stream would stall.
  */
 export const SHARED_WINDOW_BYTES = 64 * 1024
-/** Bytes that a stream sends after the last call before it has its whole window under way again. */
+/** Bytes sent after the last call before the full window is restored. */
 export const CALM_BYTES = 4 * 1024 * 1024
-/**
- * Bytes that a stream sends before it lets the event loop turn once, so that what is small, calls and cancels, leaves
- * in between.
- */
+/** Bytes sent before yielding to the event loop, so that calls and cancels can be sent in between. */
 export const SEND_BYTES = 64 * 1024
-/** Small items that leave in one frame, and the characters of one text among them. */
+/** Small items per frame, and the longest string that counts as small. */
 const MAX_BATCH_ITEMS = 256
 const MAX_BATCH_TEXT = 256
 
 /**
- * The sending half of a stream: spends credits and waits without them.
+ * The sending half of a channel. It spends credits and waits when they run out.
  *
- * Numbers and other small items that need no copy are collected, and leave in one frame at the end of the turn of the
- * event loop at the latest: a frame costs more than such an item. Items above a piece leave in pieces.
+ * Small primitives are batched until the end of the event-loop turn at the latest, because a frame costs more than such
+ * an item. Large items are sent in pieces.
  */
 export class ItemSender {
   readonly #frames: FrameStream
@@ -55,13 +52,13 @@ export class ItemSender {
   #callsSeen: number
   #sentInCalm = CALM_BYTES
   #turn: Promise<void> | undefined
-  /** A large item that is on its way in pieces; others wait until it has left. */
+  /** The transfer of a large item. Other sends wait for it. */
   #pieces: Promise<void> | undefined
   #pieceCredit: PromiseWithResolvers<void> | undefined
 
   /**
-   * @param assertOpen throws when nothing can be sent any more
-   * @param traffic of the peer, for calls that the stream leaves room to; default none
+   * @param assertOpen throws if the stream is closed
+   * @param traffic the peer's call counter, used to shrink the window
    */
   constructor(frames: FrameStream, assertOpen: () => void, traffic: Readonly<PeerTraffic> = { calls: 0 }) {
     this.#frames = frames
@@ -75,12 +72,12 @@ export class ItemSender {
     return this.#sent
   }
 
-  /** What the other side lets it send. */
+  /** The remaining credits. */
   get credit(): { readonly items: number; readonly bytes: number } {
     return { items: this.#creditItems, bytes: Math.max(0, this.#creditBytes) }
   }
 
-  /** Sends one item; gives a promise only when the caller has to wait. A cancel point then. */
+  /** Sends one item. Returns a promise only if the caller must wait, which is a cancel point. */
   send(value: unknown): Promise<void> | undefined {
     this.#assertSendable()
     if (isSmall(value)) return this.#isFree() ? this.#collect(value) : this.#sendLater(() => this.#collect(value))
@@ -91,7 +88,7 @@ export class ItemSender {
     return this.#isFree() ? this.#transmitBytes(bytes) : this.#sendCopyLater(bytes)
   }
 
-  /** Like {@link send} for what {@link encodeItem} gave. */
+  /** Like {@link send} for the output of {@link encodeItem}. */
   sendEncoded(body: Uint8Array): Promise<void> | undefined {
     this.#assertSendable()
     return this.#sendBody(body)
@@ -101,7 +98,7 @@ export class ItemSender {
     return this.#isFree() ? this.#transmit(body) : this.#sendLater(() => this.#transmit(body))
   }
 
-  /** Nothing follows; calls back when all that was sent has been handed on. */
+  /** Refuses further items, and calls back once the accepted ones are written. */
   finish(then: () => void): void {
     this.#finished = true
     this.#flush()
@@ -109,7 +106,7 @@ export class ItemSender {
     else this.#pieces.then(then, () => {})
   }
 
-  /** @throws ProtocolError when there are more of them than the window has */
+  /** @throws ProtocolError if the credits would exceed the window */
   addCredits(items: number, bytes: number): void {
     if (this.#creditItems + items > WINDOW_ITEMS || this.#creditBytes + bytes > WINDOW_BYTES)
       throw new ProtocolError('more credits were granted than the window has')
@@ -119,7 +116,7 @@ export class ItemSender {
     else this.#pieceCredit?.resolve()
   }
 
-  /** The stream is gone: whoever waits finds out. */
+  /** Wakes all waiting sends, which then see that the stream is closed. */
   close(): void {
     this.#batch = []
     this.#turns.wakeAll()
@@ -135,7 +132,7 @@ export class ItemSender {
     return this.#pieces === undefined && this.#creditItems > 0 && this.#creditBytes > this.#batchBytes + this.#reserve()
   }
 
-  /** Credit that is left alone for now: calls queue behind what a stream of the same connection has under way. */
+  /** Byte credits held back while calls share the connection. */
   #reserve(): number {
     const { calls } = this.#traffic
     if (calls !== this.#callsSeen) {
@@ -150,7 +147,7 @@ export class ItemSender {
   }
 
   async #sendLater(transmit: () => Promise<void> | undefined): Promise<void> {
-    // What was collected is what the receiver grants new credits for.
+    // The receiver cannot return credits for batched items until they are sent.
     this.#flush()
     do {
       await this.#turns.wait()
@@ -207,7 +204,7 @@ export class ItemSender {
     return this.#pace(cost)
   }
 
-  /** What its owner does to the bytes meanwhile is not sent. */
+  /** Copies the bytes, because the caller may change them while the send waits. */
   #sendCopyLater(bytes: Uint8Array): Promise<void> {
     const copy = new Uint8Array(bytes)
     return this.#sendLater(() => {
@@ -217,7 +214,7 @@ export class ItemSender {
     })
   }
 
-  /** Goes on when whoever sent it is cancelled: half an item would be the end of the stream. */
+  /** Continues even if the sender is cancelled, because a partial item would break the stream. */
   async #sendPieces(body: Uint8Array): Promise<void> {
     for (let at = 0; at < body.byteLength; at += PIECE_BYTES) {
       while (this.#creditBytes <= this.#reserve()) {
@@ -262,7 +259,7 @@ export class ItemSender {
   }
 }
 
-/** What cannot change until it is encoded, travels as it is, and is not worth a frame of its own. */
+/** Whether a value can be batched: immutable, exactly encodable and too small for its own frame. */
 function isSmall(value: unknown): boolean {
   switch (typeof value) {
     case 'number':
@@ -277,10 +274,10 @@ function isSmall(value: unknown): boolean {
   }
 }
 
-/** An item as it travels. @param what it is, in words @throws LimitExceeded above {@link MAX_VALUE_BYTES} */
+/** Encodes an ITEM frame. `what` names it in the error. @throws LimitExceeded above {@link MAX_VALUE_BYTES} */
 export function encodeItem(value: unknown, what: string): Uint8Array {
   const body = encode([ITEM, value])
-  // The codec had more memory than that for it.
+  // The codec allocated more than the body's size.
   if (body.byteLength > MAX_PIECE_BYTES) noteBuffer(2 * body.byteLength)
   return bounded(body, what)
 }

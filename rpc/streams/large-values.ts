@@ -19,7 +19,7 @@ import type { Wire } from '../wire/wire.ts'
 /** Opens a stream for one part of a call. */
 export type OpenPart = (scope: CancelScope) => Promise<{ readonly wire: Wire }>
 
-/** A request whose arguments are all there. */
+/** A request whose arguments have arrived. */
 export type ReadyRequest = CallRequest & { readonly args: readonly unknown[] }
 
 /** Whether a frame was refused because it is too large for the lane; nothing of it was sent then. */
@@ -27,15 +27,15 @@ export function isTooLargeForLane(error: unknown): boolean {
   return error instanceof LimitExceeded && error.limit === 'MAX_FRAME_BYTES'
 }
 
-/** The arguments of a call as they travel beside the lane. @throws LimitExceeded above `MAX_VALUE_BYTES` */
+/** Encodes arguments that are too large for the lane. @throws LimitExceeded above `MAX_VALUE_BYTES` */
 export function encodeArguments(args: unknown, functionId: string): Uint8Array {
   return encodeItem(args, `the list of arguments of ${functionId}`)
 }
 
 /**
- * Sends what {@link encodeArguments} gave over a stream of its own, until it has arrived or the call has ended.
+ * Sends the output of {@link encodeArguments} on its own stream. Stops if the call ends.
  *
- * @param onFailure the stream could not be opened
+ * @param onFailure called if the stream cannot be opened
  */
 export function sendLargeArguments(
   call: RunningCall,
@@ -58,7 +58,7 @@ export function sendLargeArguments(
   })
 }
 
-/** The request with its arguments, which come on a stream of their own when they are too large for the lane. */
+/** Completes a request, receiving its arguments from their own stream if they were too large for the lane. */
 export async function receiveArguments(
   request: CallRequest,
   arrivals: StreamArrivals,
@@ -79,11 +79,11 @@ export async function receiveArguments(
 }
 
 /**
- * Hands an outcome that is too large for the lane to the caller, over a stream that the caller opens for it.
+ * Sends an outcome that is too large for the lane, on a stream that the caller opens.
  *
- * @param frame the RESULT that the lane would have carried
- * @param announce tells the caller on the lane
- * @throws LimitExceeded above `MAX_VALUE_BYTES`; nothing was announced then
+ * @param frame the RESULT or FAILURE
+ * @param announce notifies the caller on the lane
+ * @throws LimitExceeded above `MAX_VALUE_BYTES`, before anything is announced
  */
 export async function offerLargeOutcome(
   frame: readonly unknown[],
@@ -104,7 +104,7 @@ export async function offerLargeOutcome(
   }
 }
 
-/** Fetches an outcome that was announced. @param onReply gets the RESULT or FAILURE @param onFailure it did not come */
+/** Fetches an announced outcome. Calls `onReply` with the RESULT or FAILURE, or `onFailure` if the transfer fails. */
 export function fetchLargeOutcome(
   call: RunningCall,
   peer: ActorRef,
@@ -132,7 +132,7 @@ export function fetchLargeOutcome(
   })
 }
 
-/** Runs something in a scope that ends with the call. */
+/** Runs `body` in a scope that is cancelled when the call ends. */
 function whileItRuns(call: RunningCall, body: (scope: CancelScope) => Promise<void>): void {
   const scope = new CancelScope()
   const over = (): void => scope.cancel(new Cancelled('the call', 'it has ended'))
@@ -141,7 +141,7 @@ function whileItRuns(call: RunningCall, body: (scope: CancelScope) => Promise<vo
     try {
       await body(scope)
     } catch {
-      // Its stream is gone: so is the call, or the lane tells.
+      // The stream is gone. Either the call has ended or the lane reports the failure.
     }
   })
 }

@@ -4,21 +4,21 @@ import type { Cancelled } from '../../node/errors/errors.ts'
 
 type Items = AsyncIterator<unknown, unknown>
 
-/** Those that calls read from, by their iterator; a stream of Node gives a new one to whoever asks. */
+/** Active sources, keyed by iterator. A Readable is its own key, because it returns a new iterator each time. */
 const sources = new WeakMap<Items | Readable, SharedSource>()
 
 /**
- * An iterator that one call reads from, or several, which split its items. It is left with the last of them.
+ * An iterator whose items are split among the calls that read it. It is closed when the last call leaves.
  *
- * Its code runs in a scope of its own: what it waits for may go to any of them, whoever has asked.
+ * It runs in its own scope, so that cancelling one call does not interrupt it for the others.
  */
 export class SharedSource {
   readonly #key: Items | Readable
   readonly #items: Items
-  /** What its code runs in: whoever asks for an item does so in here. */
+  /** Readers must call `next()` in this scope. */
   readonly scope: CancelScope
   #readers = 0
-  /** Of the latest reader that was cancelled: what it has asked for may still be under way. */
+  /** The reason of the last cancelled reader, whose read may still be pending. */
   #reason: Cancelled | undefined
   #failure: { readonly error: unknown } | undefined
   #cleanUpFailure: { readonly error: unknown } | undefined
@@ -30,7 +30,7 @@ export class SharedSource {
     sources.set(key, this)
   }
 
-  /** Joins those that read from a stream; each one leaves once. @param reader the scope of its call */
+  /** Adds a reader, which must call `leave` once. @param reader the scope of the reading call */
   static join(stream: AsyncIterable<unknown>, reader: CancelScope): SharedSource {
     const key = stream instanceof Readable ? stream : stream[Symbol.asyncIterator]()
     const source = sources.get(key) ?? new SharedSource(key, reader)
@@ -38,11 +38,11 @@ export class SharedSource {
     return source
   }
 
-  /** @throws what it has raised, to each reader */
+  /** Throws the source's error to every reader. */
   async next(): Promise<IteratorResult<unknown, unknown>> {
     try {
       const result = await this.#items.next()
-      // a generator tells its failure once, and then that it has ended
+      // A generator throws only once and then reports that it is done.
       if (result.done === true && this.#failure !== undefined) throw this.#failure.error
       return result
     } catch (error) {
@@ -52,7 +52,7 @@ export class SharedSource {
     }
   }
 
-  /** Resolves when its clean-up has run, if no other call reads from it. @throws what that has raised */
+  /** Removes a reader. The last one closes the source, and rejects if the clean-up throws. */
   async leave(reason: Cancelled | undefined): Promise<void> {
     this.#readers -= 1
     this.#reason = reason ?? this.#reason
@@ -65,7 +65,7 @@ export class SharedSource {
     if (this.#cleanUpFailure !== undefined) throw this.#cleanUpFailure.error
   }
 
-  /** What it does goes on for as long as the most patient one of them. */
+  /** The source gets the latest deadline and the longest `ackMs` of its readers. */
   #admit({ deadline, ackMs }: CancelScope): void {
     this.#readers += 1
     this.scope.deadline = this.#readers === 1 ? deadline : Math.max(deadline, this.scope.deadline)

@@ -18,21 +18,21 @@ interface Arrival extends PromiseWithResolvers<Channel> {
 
 interface Unclaimed {
   readonly channel: Channel
-  /** It waits no longer: its place and its timer are free. */
+  /** Frees the stream's slot and timer. */
   readonly settle: () => void
 }
 
-/** Brings together a streaming call, which arrives on the lane, and its data stream, which may arrive before it. */
+/** Matches calls, which arrive on the lane, with their data streams. Either may arrive first. */
 export class StreamArrivals {
   readonly #waiting = new Map<string, Arrival>()
   readonly #unclaimed = new Map<string, Unclaimed>()
-  /** Accepted streams by peer that no call has claimed, so that one peer cannot take the places of another. */
+  /** Unclaimed streams per peer, so that one peer cannot use up another's slots. */
   readonly #unclaimedOf = new Map<string, number>()
   readonly #timers = new Set<LoopTimer>()
   readonly #onRefused: (peer: string) => void
   readonly #isAlive: (peer: string) => boolean
 
-  /** @param onRefused hears of every stream that came when its peer had no place left */
+  /** @param onRefused called for each stream above a peer's limit */
   constructor(onRefused: (peer: string) => void = () => {}, isAlive: (peer: string) => boolean = () => false) {
     this.#isAlive = isAlive
     this.#onRefused = onRefused
@@ -67,7 +67,7 @@ export class StreamArrivals {
     }
   }
 
-  /** Takes a stream, whose first frame says which call it is for; one that no call claims in time is aborted. */
+  /** Accepts a stream, whose first frame names its call. The stream is aborted if no call claims it in time. */
   accept(wire: Wire, peer: string): void {
     const others = this.#unclaimedOf.get(peer) ?? 0
     if (others >= MAX_UNCLAIMED_STREAMS) {
@@ -92,7 +92,7 @@ export class StreamArrivals {
         key = `${peer}:${id}:${part}`
         const call = this.#waiting.get(key)
         if (call !== undefined) {
-          // Claimed here and now: another stream that says the same finds nobody waiting.
+          // Remove the entry now, so that a duplicate stream cannot match the same call.
           this.#waiting.delete(key)
           settle()
           call.resolve(channel)

@@ -4,24 +4,24 @@ import { type Cancelled, InvalidArgument, LimitExceeded } from '../../node/error
 import { MAX_STREAM_ARGUMENTS, type StreamArgument } from '../wire/protocol.ts'
 import { SharedSource } from './shared-source.ts'
 
-/** An argument that streams, on the caller's side. */
+/** The caller's side of a streaming argument. */
 export interface StreamSource {
   readonly index: number
   readonly shape: StreamArgument[1]
-  /** What its code runs in, when that is not the scope of its call. */
+  /** The scope to read in, if it differs from the call's. */
   readonly scope?: CancelScope
   next(): Promise<IteratorResult<unknown, unknown>>
   /**
-   * Ends it early, unless other calls read from it; also when a `next()` is under way. Resolves when its clean-up has run.
+   * Closes the source unless other calls read it, even during a pending `next()`. Resolves after its clean-up.
    *
-   * @param reason what the call was cancelled with, if it was
+   * @param reason the call's cancel reason, if any
    */
   leave(reason?: Cancelled): Promise<unknown>
 }
 
 /**
- * Whether an argument streams to the callee: any async iterable, and any `ReadableStream`; no promise, also not that of a
- * call, which only explains itself to a loop.
+ * Whether an argument is streamed: any async iterable or `ReadableStream`. Promises are excluded, because a call's
+ * promise can have an async iterator that only throws.
  */
 export function isStream(argument: unknown): argument is AsyncIterable<unknown> {
   return (
@@ -34,11 +34,11 @@ export function isStream(argument: unknown): argument is AsyncIterable<unknown> 
 }
 
 /**
- * Takes the arguments that stream out of a call's arguments: from now on they are left whatever happens.
+ * Separates streaming arguments from plain values. The caller must `leave` every returned source.
  *
- * @param scope that of the call
- * @throws LimitExceeded when there are more than {@link MAX_STREAM_ARGUMENTS}
- * @throws InvalidArgument when somebody else reads from one of them
+ * @param scope the call's scope
+ * @throws LimitExceeded above {@link MAX_STREAM_ARGUMENTS} streams
+ * @throws InvalidArgument if a `ReadableStream` is locked
  */
 export function takeSources(
   args: readonly unknown[],
@@ -73,7 +73,7 @@ function sourceOf(stream: AsyncIterable<unknown>, index: number, scope: CancelSc
   }
 }
 
-/** By a reader of its own: the stream's iterator cannot be returned while it waits for the next chunk. */
+/** Uses a reader, because the stream's iterator cannot be closed during a pending read. */
 function readableSource(stream: ReadableStream<unknown>, index: number): StreamSource {
   const reader = stream.getReader()
   return {

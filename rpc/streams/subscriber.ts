@@ -2,23 +2,23 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { MAX_WAITERS } from '../queues/wait-queue.ts'
 
-/** What a subscriber asks of the fan-out that it belongs to. */
+/** The part of a fan-out that a subscriber uses. */
 export interface Feed<T> {
-  /** The next item or the end; nothing when that is not known yet. @throws Lagged, or how the source ended */
+  /** Returns the next result, if available. @throws Lagged, or the source's error */
   take(): IteratorResult<T, undefined> | undefined
-  /** It waits for what is not known yet. */
+  /** Asks to be woken when a result is available. */
   wait(): void
   unwait(): void
   leave(): Promise<void>
 }
 
-/** One consumer of a fan-out; an iterator and no generator, because it goes on after an error. */
+/** One consumer of a fan-out. Not a generator, because it must continue after throwing `Lagged`. */
 export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, AsyncDisposable {
   readonly #feed: Feed<T>
   readonly #reads: PromiseWithResolvers<IteratorResult<T, undefined>>[] = []
-  /** The number of its next item. */
+  /** Index of the next item. */
   at: number
-  /** Whether the source waits for it. */
+  /** Whether the source waits for this subscriber. */
   readonly holdsUp: boolean
   #left = false
 
@@ -54,7 +54,7 @@ export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, Async
     }
   }
 
-  /** Something is known: as many reads as that allows have their answer. */
+  /** Settles as many pending reads as possible. */
   wake(): void {
     while (this.#reads.length > 0) {
       try {

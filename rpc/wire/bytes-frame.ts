@@ -2,11 +2,11 @@ import { noteBuffer } from '../../node/system/early-gc.ts'
 import { types } from 'node:util'
 import { ITEM, MAX_PIECE_BYTES, PIECE } from './protocol.ts'
 
-/** Bytes of the longest head: an array of two, its type, an extension of up to 4 GiB that is a typed array of bytes. */
+/** Bytes of the longest head: array marker, frame type, and a 32-bit typed-array extension header. */
 export const BYTES_HEAD = 9
-/** Bytes from which on it pays to write and read such a frame without the codec; it also needs two bytes of length. */
+/** Smallest payload for which bypassing the codec pays. Such a payload needs a length of at least two bytes. */
 export const MIN_PLAIN_BYTES = 1024
-/** Levels of msgpack in a head. */
+/** The msgpack markers that a head uses. */
 const ARRAY_OF_TWO = 0x92
 const BIN_16 = 0xc5
 const BIN_32 = 0xc6
@@ -14,21 +14,21 @@ const EXTENSION_16 = 0xc8
 const EXTENSION_32 = 0xc9
 const TYPED_ARRAY = 0x74
 const OF_BYTES = 1
-/** Bytes of a head, by its third byte. */
+/** Head size in bytes, keyed by the head's third byte. */
 const HEAD_SIZES: Readonly<Record<number, number>> = { [BIN_16]: 5, [BIN_32]: 7, [EXTENSION_16]: 7, [EXTENSION_32]: 9 }
 
-/** Frames that consist of nothing but bytes. */
+/** Frame types whose payload can be raw bytes. */
 export type BytesFrameType = typeof ITEM | typeof PIECE
 
-/** Such a frame, whose bytes have memory of their own. */
+/** A raw-bytes frame. The payload has its own buffer. */
 export interface BytesFrame {
   readonly type: BytesFrameType
   readonly bytes: Uint8Array
-  /** Bytes of the frame that go before them. */
+  /** Size of the head that precedes the payload. */
   readonly head: number
 }
 
-/** The bytes that a value is, if it is nothing else and they are worth a frame without the codec. */
+/** Returns the value if it is a plain Uint8Array or Buffer that is large enough to bypass the codec. */
 export function plainBytes(value: unknown): Uint8Array | undefined {
   if (!types.isUint8Array(value)) return undefined
   const prototype: unknown = Object.getPrototypeOf(value)
@@ -38,7 +38,7 @@ export function plainBytes(value: unknown): Uint8Array | undefined {
   return types.isArrayBuffer(buffer) && !buffer.resizable && !(Symbol.asyncIterator in value) ? value : undefined
 }
 
-/** What goes before the bytes of a frame: together they are what the codec makes of `[type, bytes]`. */
+/** Builds a frame's head. Head plus payload equal the codec's encoding of `[type, bytes]`. */
 export function bytesHead(type: BytesFrameType, byteLength: number, isBuffer = false): Uint8Array {
   if (isBuffer)
     return byteLength < 0x10000
@@ -50,7 +50,7 @@ export function bytesHead(type: BytesFrameType, byteLength: number, isBuffer = f
     : Uint8Array.of(ARRAY_OF_TWO, type, EXTENSION_32, size >>> 24, size >>> 16, size >>> 8, size, TYPED_ARRAY, OF_BYTES)
 }
 
-/** A frame of bytes as the codec would make it, in memory of its own. */
+/** Joins head and payload in a new buffer. */
 export function joinedFrame(type: BytesFrameType, bytes: Uint8Array): Uint8Array {
   const head = bytesHead(type, bytes.byteLength, Buffer.isBuffer(bytes))
   noteBuffer(head.byteLength + bytes.byteLength)
@@ -61,9 +61,9 @@ export function joinedFrame(type: BytesFrameType, bytes: Uint8Array): Uint8Array
 }
 
 /**
- * Memory for a frame of bytes, by its first bytes; nothing when it is another frame, or not as {@link bytesHead} begins it.
+ * Allocates the payload buffer if the frame starts with a {@link bytesHead}. Otherwise returns `undefined`.
  *
- * @param size of the whole frame, of which at least {@link BYTES_HEAD} bytes are there
+ * @param size the size of the whole frame; `data` holds at least {@link BYTES_HEAD} bytes of it
  */
 export function bytesFrame(data: Uint8Array, start: number, size: number): BytesFrame | undefined {
   const type = data[start + 1]

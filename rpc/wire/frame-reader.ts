@@ -5,29 +5,29 @@ import { HEADER_BYTES } from './frame-writer.ts'
 
 /** Bytes of one frame, header excluded. */
 export const MAX_FRAME_BYTES = 1024 * 1024
-/** Bytes below which a piece of a frame is put together with the one before. */
+/** A chunk below this size is merged with the previous one. */
 const SMALL_BYTES = 1024
 
-/** Receives what arrives; `bytes` is the frame's size on the wire. */
+/** Receives frames. `bytes` is the frame's size on the wire. */
 export interface FrameReceiver {
   onFrame(frame: unknown, bytes: number): void
   /**
-   * Gets a frame before it is decoded: bytes `start` to `end`, which are the stream's and not to be kept. Gives whether
-   * it has taken it; else it comes to `onFrame`. For the few shapes that most frames have.
+   * Fast path for the most common frames, called before decoding. Must not keep the bytes. Returns false to have the
+   * frame decoded and passed to `onFrame`.
    */
   onBytes?(bytes: Uint8Array, start: number, end: number): boolean
-  /** Gets a frame that consists of nothing but bytes, with memory of their own; without it such a frame is decoded. */
+  /** Receives a raw-bytes frame in its own buffer. Without this method such frames go to `onFrame`. */
   onBytesFrame?(frame: BytesFrame, bytes: number): void
 }
 
-/** Finds frames, each with a four-byte big-endian length, in bytes however they are split, and hands them up. */
+/** Splits a byte stream into frames. Each frame has a four-byte big-endian length prefix. */
 export class FrameReader {
   readonly #receiver: FrameReceiver
   #stopped = false
   #chunks: Uint8Array[] = []
   #chunkBytes = 0
   #needed = HEADER_BYTES
-  /** A frame of bytes that comes; what of it is there. */
+  /** The raw-bytes frame that is being received. */
   #filling: BytesFrame | undefined
   #filled = 0
   #whole = 0
@@ -36,12 +36,12 @@ export class FrameReader {
     this.#receiver = receiver
   }
 
-  /** Which frame waits for its rest: a number of its own for each; 0 when none does. */
+  /** Sequence number of the partly received frame, or 0 if there is none. */
   get unfinished(): number {
     return this.#chunkBytes > 0 || this.#filling !== undefined ? this.#whole + 1 : 0
   }
 
-  /** Hands up nothing any more, and forgets what waits. */
+  /** Stops delivering frames and drops buffered bytes. */
   stop(): void {
     this.#stopped = true
     this.#chunks = []
@@ -50,10 +50,9 @@ export class FrameReader {
   }
 
   /**
-   * Takes bytes; gives whether some of them are kept where they are.
+   * Parses a chunk. Returns true if the reader may keep a reference to it.
    *
-   * @throws ProtocolError when they are no frames
-   * @throws what the receiver throws
+   * @throws ProtocolError if the bytes are not valid frames. The receiver's errors propagate too.
    */
   push(bytes: Uint8Array): boolean {
     let data = bytes
@@ -70,7 +69,7 @@ export class FrameReader {
     return this.#chunkBytes > 0
   }
 
-  /** Hands every complete frame up and gives how far it came. */
+  /** Delivers every complete frame. Returns the offset of the first unread byte. */
   #parse(data: Uint8Array, from: number): number {
     const receiver = this.#receiver
     let at = from
@@ -99,7 +98,7 @@ export class FrameReader {
     return at
   }
 
-  /** Copies to where it belongs what has come of a frame of bytes; gives how far it came. */
+  /** Copies into the pending raw-bytes frame. Returns the offset of the first unread byte. */
   #fill(data: Uint8Array, from: number): number {
     const frame = this.#filling!
     const to = Math.min(data.byteLength, from + frame.bytes.byteLength - this.#filled)
@@ -112,7 +111,7 @@ export class FrameReader {
     return to
   }
 
-  /** Small pieces are put together at once: a peer that sends byte by byte must not cost a network buffer each. */
+  /** Merges small chunks, so that a peer that sends byte by byte does not pin a network buffer per byte. */
   #keep(bytes: Uint8Array): void {
     const chunks = this.#chunks
     chunks.push(bytes)

@@ -7,25 +7,24 @@ import type { Wire } from './wire.ts'
 
 /** Bytes that may wait here for a peer that does not read. */
 export const MAX_QUEUED_BYTES = 16 * 1024 * 1024
-/** Bytes in a batch from which on {@link FrameStream.drained} asks senders to wait until it has left. */
+/** Batch size at which {@link FrameStream.drained} makes senders wait. */
 const FULL_BATCH_BYTES = 1024 * 1024
-/** Bytes that leave at once and from where they are, rather than from a copy of them at the end of the turn. */
+/** A payload of this size or more is sent immediately, without being copied into the batch. */
 const UNCOPIED_BYTES = 32 * 1024
 
-/** Receives what arrives on a {@link FrameStream}. */
+/** Receives the frames and events of a {@link FrameStream}. */
 export interface FrameHandler extends FrameReceiver {
-  /** What arrived is no frame, or was refused by this handler. What is sent now still leaves; then the stream is aborted. */
+  /** A frame was malformed, or the handler threw. Frames sent from here are flushed before the stream is aborted. */
   onBreach?(error: Error): void
-  /** Once; `error` is missing when the peer closed cleanly. */
+  /** Called once. `error` is undefined after a clean close. */
   onClose(error: Error | undefined): void
 }
 
 /**
- * Frames with a four-byte big-endian length over a wire.
+ * Sends and receives length-prefixed frames over a wire.
  *
- * All frames of one microtask, or of one turn of the event loop, leave in one send: what a send costs (a cipher call, a
- * header, a system call) is paid once a batch. A peer that breaks the framing gets its stream aborted; nobody else
- * notices.
+ * The frames of one microtask, or one event-loop turn, are sent as one batch, which shares a cipher call, a header and
+ * a system call. A framing error aborts only this stream.
  */
 export class FrameStream implements Stallable {
   readonly #wire: Wire
@@ -34,7 +33,7 @@ export class FrameStream implements Stallable {
   readonly #writer = new FrameWriter(MAX_FRAME_BYTES)
   readonly #reader: FrameReader
   readonly #flushLater = (): void => this.#flush()
-  /** Bytes of frames so far, those that wait here not included. */
+  /** Byte totals, excluding queued frames. */
   bytesReceived = 0
   bytesSent = 0
   #flushing = false
@@ -58,41 +57,38 @@ export class FrameStream implements Stallable {
     return this.#closed
   }
 
-  /** The number of the batch that is being filled: what was put into it has not left this process in any part. */
+  /** Sequence number of the batch being filled. No part of that batch has been sent. */
   get batch(): number {
     return this.#batch
   }
 
-  /** Whether senders do well to wait for {@link drained}. */
+  /** Whether senders should wait for {@link drained}. */
   get full(): boolean {
     return !this.#closed && (this.#blocked || this.#writer.length >= FULL_BATCH_BYTES)
   }
 
-  /** Resolves when the peer sends no more: after {@link close}, once it has read what was sent before. */
+  /** Resolves when the peer stops sending. After {@link close}, this means that the peer has read everything. */
   get ended(): Promise<void> {
     return this.#wire.ended
   }
 
   /**
-   * Queues a frame for the end of this microtask or turn of the event loop; gives its size in bytes. A closed stream
-   * drops it: whoever waits for an answer hears of the close.
+   * Queues a frame for the current batch and returns its size in bytes. A closed stream drops the frame; `onClose` has
+   * reported that.
    *
-   * @throws LimitExceeded when the frame is above {@link MAX_FRAME_BYTES} or more than {@link MAX_QUEUED_BYTES} wait;
-   * nothing was sent then
+   * @throws LimitExceeded if the frame exceeds {@link MAX_FRAME_BYTES} or the queue exceeds {@link MAX_QUEUED_BYTES}.
+   *   Nothing is sent.
    */
   send(frame: unknown): number {
     return this.write((writer) => writer.value(frame))
   }
 
-  /** Like {@link send}, however much waits: for the few small frames that stop work, which must never fail. */
+  /** Like {@link send}, but ignores the queue limit. For small frames that stop work and must never fail. */
   sendControl(frame: unknown): void {
     this.write((writer) => writer.value(frame), Number.POSITIVE_INFINITY)
   }
 
-  /**
-   * Like {@link send} for a small frame that is in no hurry: it leaves ahead of the next one, in the same send, or at
-   * the end of this turn of the event loop.
-   */
+  /** Queues a small, non-urgent frame. It is sent with the next frame, or at the end of this event-loop turn. */
   sendSoon(frame: unknown): void {
     if (this.#closed) return
     const writer = this.begin(Number.POSITIVE_INFINITY)
@@ -109,8 +105,8 @@ export class FrameStream implements Stallable {
   }
 
   /**
-   * Like {@link sendEncoded} for a frame in two parts. Large ones leave at once; what they consist of may be written
-   * again as soon as this returns.
+   * Like {@link sendEncoded} for a frame in two parts. Large frames are sent immediately. Both buffers may be reused
+   * once this returns.
    */
   sendParts(head: Uint8Array, bytes: Uint8Array): number {
     const writer = this.begin()
@@ -144,9 +140,9 @@ export class FrameStream implements Stallable {
   }
 
   /**
-   * Begins a frame that the caller writes; {@link end} ends it, or the writer's `undo()` when writing it threw.
+   * Starts a frame. Finish it with {@link end}, or call the writer's `undo()` if writing throws.
    *
-   * @throws LimitExceeded when more than `maxQueued` bytes wait
+   * @throws LimitExceeded if more than `maxQueued` bytes are queued
    */
   begin(maxQueued: number = MAX_QUEUED_BYTES): FrameWriter {
     const writer = this.#writer
@@ -156,7 +152,7 @@ export class FrameStream implements Stallable {
     return writer
   }
 
-  /** Ends a frame and queues it. @throws LimitExceeded when it is above the limit; nothing was sent then */
+  /** Finishes and queues a frame. @throws LimitExceeded if it exceeds the limit; nothing is sent */
   end(limit?: number): number {
     const size = this.#writer.close(limit)
     this.#queued()
@@ -172,8 +168,8 @@ export class FrameStream implements Stallable {
   }
 
   /**
-   * Resolves when there is room for more; gives nothing when there is room now. Of several that wait the first one
-   * may fill it again: senders of bulk ask until they get nothing.
+   * Resolves when the queue has room, or returns `undefined` if it has room now. Another waiter may refill the queue
+   * first, so bulk senders call this in a loop.
    */
   drained(): Promise<void> | undefined {
     if (!this.full) return undefined
@@ -187,7 +183,7 @@ export class FrameStream implements Stallable {
     this.#close(undefined)
   }
 
-  /** Like {@link close}, but takes what arrives until the peer has ended its side. */
+  /** Like {@link close}, but keeps receiving until the peer closes its side. */
   closeWriting(): void {
     if (this.#closed) return
     this.#blocked = false
@@ -246,7 +242,7 @@ export class FrameStream implements Stallable {
     this.#handler.onClose(error)
   }
 
-  /** Gives whether some of the bytes are kept where they are. */
+  /** Returns true if the reader may keep a reference to the bytes. */
   #receive(bytes: Uint8Array): boolean {
     if (this.#closed) return false
     this.bytesReceived += bytes.byteLength
@@ -260,7 +256,7 @@ export class FrameStream implements Stallable {
       return false
     }
     const { unfinished } = reader
-    // A frame has its time from its first byte on, however its bytes come.
+    // The timeout runs from a frame's first byte. Later bytes do not extend it.
     if (unfinished !== before) {
       if (unfinished === 0) unwatchStall(this)
       else watchStall(this)
@@ -276,7 +272,7 @@ export class FrameStream implements Stallable {
     this.abort(new Error(`a frame that began was not whole within ${FRAME_TIMEOUT_MS} ms`))
   }
 
-  /** The peer broke the framing or the protocol: the one place that every such error of a stream passes. */
+  /** Handles every framing or protocol error on this stream. */
   #refuse(error: Error): void {
     if (this.#closed) return
     this.#handler.onBreach?.(error)

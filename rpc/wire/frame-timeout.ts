@@ -1,13 +1,13 @@
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 
-/** Milliseconds within which a frame that began has to be whole, and a peer to end its side of a stream that has ended. */
+/** Milliseconds that a peer has to complete a started frame, or to close its side of a half-closed stream. */
 export const FRAME_TIMEOUT_MS = 10_000
 const TICKS = 5
 
-/** What waits for its peer's next bytes. */
+/** A stream that waits for more bytes from its peer. */
 export interface Stallable {
-  /** They did not come in time. */
+  /** Called on timeout. */
   onStall(): void
   /** A peer that is alive may be busy, and is waited for. */
   readonly isPeerAlive?: (() => boolean) | undefined
@@ -18,10 +18,10 @@ let tick = 0
 let timer: LoopTimer | undefined
 
 /**
- * Calls `onStall` unless {@link unwatchStall} is called within {@link FRAME_TIMEOUT_MS}, or up to a fifth later. Who is
- * watched already begins anew.
+ * Calls `onStall` after {@link FRAME_TIMEOUT_MS}, or up to a fifth later, unless {@link unwatchStall} is called first.
+ * Watching again restarts the timeout.
  *
- * One timer serves all, because frames that arrive in several reads are frequent: no timer and no clock for each.
+ * Frames often span several reads, so all streams share one timer and none reads the clock.
  */
 export function watchStall(waiting: Stallable): void {
   watched.set(waiting, tick)

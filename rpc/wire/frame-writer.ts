@@ -1,28 +1,28 @@
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { type Encoded, encodeInPlace } from '../codec/codec.ts'
 
-/** Bytes of a frame's length, which goes before it. */
+/** Size of a frame's length prefix. */
 export const HEADER_BYTES = 4
-/** Bytes of memory that a writer takes at a time: by what its batches need, within these. */
+/** Bounds of a slab's size, which follows the size of the batches. */
 const MIN_SLAB_BYTES = 512
 const MAX_SLAB_BYTES = 64 * 1024
-/** Characters up to which a loop writes a text faster than a call into the platform does. */
+/** Up to this length, a loop copies faster than a native call. */
 const LOOP_TEXT = 64
-/** Numbers below it are one byte in msgpack; msgpackr takes the upper half of those for its records. */
+/** Integers below this take one byte. msgpackr reserves 0x40 to 0x7f for its records. */
 const ONE_BYTE = 0x40
 
 /**
- * Frames, each with a four-byte big-endian length, written one behind the other into memory that is sent as it is.
+ * Writes length-prefixed frames into a slab that is sent without copying.
  *
- * What most frames consist of (numbers, texts, `true`, `null`) is written here; for all other values msgpackr writes
- * and the bytes are copied. Sent memory is never written again: whoever sends it may hold on to it.
+ * Primitives are encoded here. Other values are encoded by msgpackr and copied in. Sent bytes are never overwritten, so
+ * the transport may keep them.
  */
 export class FrameWriter {
   readonly #limit: number
   #slab: Buffer = Buffer.alloc(0)
   #start = 0
   #end = 0
-  /** Where the frame that is being written begins. */
+  /** Offset of the frame being written. */
   #frame = 0
 
   /** @param limit bytes of one frame, header excluded */
@@ -43,9 +43,9 @@ export class FrameWriter {
   }
 
   /**
-   * Ends the frame; gives its size, header excluded.
+   * Finishes the frame and returns its size, header excluded.
    *
-   * @throws LimitExceeded when it is above the limit; it is taken back then
+   * @throws LimitExceeded if the frame exceeds the limit; it is discarded
    */
   close(limit: number = this.#limit): number {
     const size = this.#end - this.#frame - HEADER_BYTES
@@ -62,7 +62,7 @@ export class FrameWriter {
     return size
   }
 
-  /** Ends a frame whose last bytes were not written here; they follow what {@link waiting} gives. */
+  /** Finishes a frame whose last `bytes` bytes the caller sends itself, after {@link waiting}. */
   closeBefore(bytes: number): number {
     const size = this.#end - this.#frame - HEADER_BYTES + bytes
     if (size > this.#limit) {
@@ -73,17 +73,17 @@ export class FrameWriter {
     return size
   }
 
-  /** What {@link take} would give now. */
+  /** The bytes that {@link take} would return. */
   get waiting(): Uint8Array {
     return this.#slab.subarray(this.#start, this.#end)
   }
 
-  /** Takes back the frame that is being written, or was written last. */
+  /** Discards the current or most recent frame. */
   undo(): void {
     this.#end = this.#frame
   }
 
-  /** Everything that was written since the last time. */
+  /** Removes and returns the bytes written since the last call. */
   take(): Uint8Array {
     const bytes = this.waiting
     if (this.#slab.length > MAX_SLAB_BYTES) this.#slab = Buffer.alloc(0)
@@ -96,7 +96,7 @@ export class FrameWriter {
     this.#start = this.#frame = this.#end = 0
   }
 
-  /** The head of an array; its elements follow. */
+  /** Writes an array header. The elements must follow. */
   array(length: number): void {
     this.#reserve(5)
     if (length < 16) this.#slab[this.#end++] = 0x90 | length
@@ -106,7 +106,7 @@ export class FrameWriter {
     }
   }
 
-  /** Any value that can travel. */
+  /** Writes any transferable value. */
   value(value: unknown): void {
     switch (typeof value) {
       case 'string':
@@ -130,7 +130,7 @@ export class FrameWriter {
     }
   }
 
-  /** A value that is encoded already. */
+  /** Appends bytes that are already encoded. */
   encoded(bytes: Uint8Array): void {
     this.#reserve(bytes.byteLength)
     this.#slab.set(bytes, this.#end)
@@ -167,7 +167,7 @@ export class FrameWriter {
     if (text.length > LOOP_TEXT || !this.#ascii(text)) this.#utf8(text, most)
   }
 
-  /** Writes a short text of ASCII; gives false, having written nothing, for another one. */
+  /** Writes a short ASCII string. Returns false and writes nothing if the string is not ASCII. */
   #ascii(text: string): boolean {
     const slab = this.#slab
     const { length } = text
@@ -186,7 +186,7 @@ export class FrameWriter {
     return true
   }
 
-  /** Its head has room for the most bytes that the text may become. */
+  /** The header is sized for `most`, the worst-case byte length. */
   #utf8(text: string, most: number): void {
     const slab = this.#slab
     const at = this.#end
@@ -223,7 +223,7 @@ export class FrameWriter {
     if (this.#end + bytes > this.#slab.length) this.#grow(bytes)
   }
 
-  /** A new piece of memory, with what was not sent yet at its beginning. */
+  /** Allocates a new slab and moves the unsent bytes to its start. */
   #grow(bytes: number): void {
     const waiting = this.#end - this.#start
     const wanted = Math.max(MIN_SLAB_BYTES, Math.min(MAX_SLAB_BYTES, 8 * (waiting + bytes)))

@@ -3,16 +3,15 @@ import type { FrameWriter } from './frame-writer.ts'
 import { CALL, type CallKind, RESULT, type StreamArgument } from './protocol.ts'
 import { ValueGraph } from '../codec/encode-graph.ts'
 
-// Most frames of a lane are calls and results whose values are numbers, texts and the like. They are written and read
-// here without arrays and objects in between; whatever looks different goes the general way, through msgpackr and the
-// parsers of protocol.ts, and means the same there.
+// Fast path for the most common lane frames: calls and results with primitive values. It needs no intermediate arrays
+// or objects. Other frames go through msgpackr and the parsers in protocol.ts, with the same meaning.
 
-/** First bytes of a CALL of six fields, and of one of eight, whose last one is a trace. */
+/** First byte of a CALL with six fields, and of a traced CALL with eight. */
 const PLAIN = 0x96
 const TRACED = 0x98
 const VALUE = [0xa5, ...Buffer.from('value')]
 
-/** Queues a CALL; gives its size. @throws LimitExceeded when it is above the limit; nothing was sent */
+/** Queues a CALL and returns its size. @throws LimitExceeded above `limit`; nothing is sent */
 export function sendCall(
   frames: FrameStream,
   id: number,
@@ -43,7 +42,7 @@ export function sendCall(
   return frames.end(limit)
 }
 
-/** Queues a RESULT; gives its size. @throws LimitExceeded when it is above the limit; nothing was sent */
+/** Queues a RESULT and returns its size. @throws LimitExceeded above `limit`; nothing is sent */
 export function sendResult(frames: FrameStream, id: number, value: unknown, limit?: number): number {
   const writer = frames.begin()
   try {
@@ -58,7 +57,7 @@ export function sendResult(frames: FrameStream, id: number, value: unknown, limi
   return frames.end(limit)
 }
 
-/** Any frame, within a limit of its own. @throws LimitExceeded above it; nothing was sent then */
+/** Queues any frame and returns its size. @throws LimitExceeded above `limit`; nothing is sent */
 export function sendFrame(frames: FrameStream, frame: readonly unknown[], limit: number): number {
   const writer = frames.begin()
   try {
@@ -70,7 +69,7 @@ export function sendFrame(frames: FrameStream, frame: readonly unknown[], limit:
   return frames.end(limit)
 }
 
-/** Together when there are objects among them: msgpackr names the keys of objects that are alike once. */
+/** Arguments that include objects are encoded as one array, so that msgpackr writes shared key sets once. */
 function writeArgs(writer: FrameWriter, args: readonly unknown[] | ValueGraph): void {
   if (args instanceof ValueGraph) {
     writer.value(args)
@@ -92,7 +91,7 @@ let bytes: Uint8Array
 let at = 0
 let end = 0
 
-/** A RESULT or CALL that was read; one object each lane, to be used before the next frame is read. */
+/** Holds the last RESULT or CALL that a lane read. The next frame overwrites the fields. */
 export class LaneFrameReader {
   id = 0
   value: unknown
@@ -102,7 +101,7 @@ export class LaneFrameReader {
   trace: string | undefined
   #lastFunction: Uint8Array = new Uint8Array()
 
-  /** Gives false for anything but a RESULT whose value is read here. */
+  /** Returns false unless the frame is a RESULT with a simple primitive value. */
   readResult(source: Uint8Array, from: number, to: number): boolean {
     if (source[from] !== 0x93 || source[from + 1] !== RESULT) return false
     bytes = source
@@ -117,7 +116,7 @@ export class LaneFrameReader {
     return true
   }
 
-  /** Gives false for anything but a CALL of kind `value` whose arguments are read here. */
+  /** Returns false unless the frame is a CALL of kind `value` with simple primitive arguments. */
   readCall(source: Uint8Array, from: number, to: number): boolean {
     const head = source[from]
     if ((head !== PLAIN && head !== TRACED) || source[from + 1] !== CALL) return false
@@ -147,7 +146,7 @@ export class LaneFrameReader {
     return true
   }
 
-  /** Behind an empty list of arguments that stream. */
+  /** The trace follows an empty list of streaming arguments. */
   #readTrace(): boolean {
     if (bytes[at++] !== 0x90) return false
     const trace = read()
@@ -156,7 +155,7 @@ export class LaneFrameReader {
     return true
   }
 
-  /** The same function is called many times in a row: its name is compared, and read only when it is another one. */
+  /** Consecutive calls often name the same function, so the id is decoded only when its bytes change. */
   #readFunction(): boolean {
     const last = this.#lastFunction
     if (last.length > 0 && at + last.length <= end) {
@@ -180,7 +179,7 @@ function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0
 }
 
-/** One number, text, boolean, `null` or `undefined`; {@link OTHER} for all else, and for what is cut off. */
+/** Reads one primitive. Returns {@link OTHER} for any other value and for truncated input. */
 function read(): unknown {
   if (at >= end) return OTHER
   const token = bytes[at++]!
@@ -234,7 +233,7 @@ function readDouble(): number | typeof OTHER {
   return double.getFloat64(0)
 }
 
-/** Texts of ASCII; others are left to msgpackr. */
+/** Reads an ASCII string. Other strings are left to msgpackr. */
 function readText(length: number): string | typeof OTHER {
   if (at + length > end) return OTHER
   const start = at
@@ -243,7 +242,7 @@ function readText(length: number): string | typeof OTHER {
   return latin1.call(bytes, start, at)
 }
 
-/** Buffer's own, for bytes of any kind. */
+/** This Buffer method works on any Uint8Array. */
 const { latin1Slice: latin1 } = Buffer.prototype as unknown as {
   readonly latin1Slice: (this: Uint8Array, start: number, end: number) => string
 }

@@ -30,42 +30,42 @@ export const BROKEN = 7
 export const ITEMS = 8
 
 /**
- * What a stream of a call carries, second field of HELLO: the call's own data, arguments or a result that are too large
- * for the lane, or an argument that streams.
+ * The second field of HELLO says what a stream carries: the call's items, arguments or a result too large for the lane,
+ * or a streaming argument.
  */
 export const PART_DATA = 0
 export const PART_ARGUMENTS = 1
 export const PART_RESULT = 2
 export const PART_FIRST_ARGUMENT = 16
 
-/** Bytes of an encoded item from which on it travels in pieces, and of each piece but the last one. */
+/** An encoded item above `MAX_PIECE_BYTES` is sent in pieces of `PIECE_BYTES`. */
 export const MAX_PIECE_BYTES = 128 * 1024
 export const PIECE_BYTES = 64 * 1024
-/** Bytes of one encoded value: of an item, of all arguments of a call, of a result. What is larger is streamed. */
+/** Maximum encoded size of an item, an argument list or a result. Users must stream larger data. */
 export const MAX_VALUE_BYTES = 64 * 1024 * 1024
 
 /** Arguments of one call that may stream. */
 export const MAX_STREAM_ARGUMENTS = 16
 
 /**
- * How a call answers: as its function's kind says, over a context in both directions, or with the outcomes of a value call
- * that is passed on to several actors below the callee.
+ * How a call replies: as its function's kind, over a two-way context, or (`relay`) with the outcomes of a value call
+ * that the callee forwards to its descendants.
  */
 export type CallKind = FunctionKind | 'context' | 'relay'
 
-/** An argument that streams: its place among the arguments, and what the function gets for it. */
+/** A streaming argument: its position, and the type in which the function receives it. */
 export type StreamArgument = readonly [index: number, shape: 'iterable' | 'readable']
 
-/** Function in the callee, and what is left of the caller's deadline in milliseconds (0: none). */
+/** A parsed CALL. `timeoutMs` is the time left until the caller's deadline, or 0 for none. */
 export interface CallRequest {
   readonly id: number
   readonly functionId: string
-  /** Null where an argument streams, and null when they are too large for the lane and come on a stream of their own. */
+  /** A streaming argument is null. The list is null if it is too large for the lane and has its own stream. */
   readonly args: readonly unknown[] | null
   readonly timeoutMs: number
   readonly kind: CallKind
   readonly streams: readonly StreamArgument[]
-  /** What a caller that is traced says of it; checked by who wants to go on with it. */
+  /** The caller's trace context, not yet validated. */
   readonly trace?: unknown
 }
 
@@ -89,7 +89,7 @@ export type LaneReply =
       readonly type: typeof FAILURE
       readonly id: number
       readonly failure: EncodedFailure
-      /** The argument whose own failure this is: the function raised what the caller's source had raised. */
+      /** Index of the streaming argument whose error the function rethrew. */
       readonly source: number | undefined
     }
   | { readonly type: typeof KINSHIP_BACK; readonly id: number; readonly proof: unknown }
@@ -107,10 +107,10 @@ export type StreamFrame =
 
 const NO_STREAMS: readonly StreamArgument[] = []
 const KINDS: readonly CallKind[] = ['value', 'stream', 'context', 'relay']
-/** Characters of a refusal, and of each part of a cancel's reason, that travel. */
+/** Characters sent of a refusal, and of each part of a cancel reason. */
 export const MAX_WORDS = 4_096
 
-/** @throws ProtocolError when a peer sent something else than a request of the call lane */
+/** @throws ProtocolError if the frame is not a valid lane request */
 export function parseRequest(frame: unknown): LaneRequest {
   const [type, id, a, b, c, d, e, f] = fields(frame)
   if (!isCount(id)) throw new ProtocolError('a lane frame has no request id')
@@ -135,7 +135,7 @@ export function parseRequest(frame: unknown): LaneRequest {
   }
 }
 
-/** @throws ProtocolError when a peer sent something else than a reply of the call lane */
+/** @throws ProtocolError if the frame is not a valid lane reply */
 export function parseReply(frame: unknown): LaneReply {
   const [type, id, a, b] = fields(frame)
   if (!isCount(id)) throw new ProtocolError('a lane frame has no request id')
@@ -147,7 +147,7 @@ export function parseReply(frame: unknown): LaneReply {
   throw new ProtocolError(`lane replies of type ${showType(type)} are unknown to this version`)
 }
 
-/** @throws ProtocolError when a peer sent something else than a frame of a call's own stream */
+/** @throws ProtocolError if the frame is not a valid stream frame */
 export function parseStreamFrame(frame: unknown): StreamFrame {
   const [type, a, b] = fields(frame)
   switch (type) {
@@ -188,7 +188,7 @@ function streamArguments(list: unknown, args: number): readonly StreamArgument[]
   return list
 }
 
-/** Only a number is shown: the text of what else a peer may send takes minutes to make, or raises. */
+/** Shows only numbers. Converting a peer's arbitrary value to a string can take minutes, or throw. */
 function showType(type: unknown): string {
   return typeof type === 'number' ? String(type) : typeof type
 }

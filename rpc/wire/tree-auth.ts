@@ -7,8 +7,8 @@ import type { OptionType } from '../../node/input/read-options.ts'
 export const TREE_KEY_BYTES = 32
 
 /**
- * Who is sent the stacks of errors: actors of one's own tree (the same root program and its descendants), every actor
- * of the mesh, or nobody.
+ * Which callers receive error stacks: actors in the same tree (a root and its descendants), every actor in the mesh, or
+ * none.
  */
 export type StackPolicy = 'tree' | 'mesh' | 'none'
 
@@ -17,10 +17,10 @@ const POLICIES: readonly StackPolicy[] = ['tree', 'mesh', 'none']
 export const stackPolicyType: OptionType<StackPolicy> = option.oneOf(POLICIES)
 
 /**
- * What this actor knows of its own tree, and how it proves that it belongs to it.
+ * Proves and verifies that two actors are in the same tree.
  *
- * A proof is HMAC-SHA256 (RFC 2104) with the tree's key over the peer ids of who proves and who is to believe it. Noise
- * has authenticated both, so a proof is worth nothing to anybody else, nor to anybody else's peer.
+ * A proof is HMAC-SHA256 (RFC 2104) with the tree key over the peer ids of prover and verifier. Noise has authenticated
+ * both ids, so no other pair of peers can reuse the proof.
  */
 export class Kinship {
   readonly #self: string
@@ -37,7 +37,7 @@ export class Kinship {
     this.#policy = policy
   }
 
-  /** Makes a peer kin that is of another tree, by a key that this actor and that tree alone know. */
+  /** Treats a peer of another tree as part of this one, using a key that only this actor and that tree know. */
   relate(peer: string, key: Uint8Array): void {
     this.#relatives.set(peer, key)
   }
@@ -46,7 +46,7 @@ export class Kinship {
     this.#relatives.delete(peer)
   }
 
-  /** Begins a lane with a peer, a stranger until it has proved something else. */
+  /** Creates the authentication state for a new lane. The peer starts out unverified. */
   meet(peer: string): Acquaintance {
     const key = this.#relatives.get(peer) ?? this.#treeKey
     return new Acquaintance(proof(key, this.#self, peer), proof(key, peer, this.#self), this.#policy)
@@ -57,9 +57,9 @@ function proof(key: Uint8Array, from: string, to: string): Uint8Array {
   return createHmac('sha256', key).update(`greenroom/kinship/1\n${from}\n${to}`).digest()
 }
 
-/** What is known of the peer of one lane. */
+/** The tree authentication state of one lane's peer. */
 export class Acquaintance {
-  /** Shows the peer that this actor belongs to its tree, if it does. */
+  /** This actor's proof, to send to the peer. */
   readonly proof: Uint8Array
   readonly #expected: Uint8Array
   readonly #policy: StackPolicy
@@ -81,7 +81,7 @@ export class Acquaintance {
     return this.#policy === 'mesh' || (this.#policy === 'tree' && this.#kin)
   }
 
-  /** Hears what the peer sent as its proof, anything at all; a wrong one leaves a stranger a stranger. */
+  /** Checks the peer's proof, which is untrusted input. A wrong proof changes nothing. */
   hear(proof: unknown): void {
     if (proof instanceof Uint8Array && proof.byteLength === this.#expected.byteLength)
       this.#kin ||= timingSafeEqual(proof, this.#expected)

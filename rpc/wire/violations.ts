@@ -3,31 +3,30 @@ import type { CallingHost } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { Stats } from '../stats/stats.ts'
 
-/** Breaches of the protocol that one peer is allowed within {@link STRIKES_WINDOW_MS}; one more drops it. */
+/** Protocol violations allowed per peer within {@link STRIKES_WINDOW_MS}. One more drops the peer. */
 export const MAX_STRIKES = 8
 /** Milliseconds after which a strike is forgotten. */
 export const STRIKES_WINDOW_MS = 10_000
-/** Milliseconds for which a dropped peer is kept out. */
+/** Milliseconds for which a dropped peer is banned. */
 export const BAN_MS = 10_000
-/** Streams of one peer refused for a limit that make one strike: a busy peer may run into a limit, and learns of it. */
+/** Refused streams that add up to one strike. An honest but busy peer can hit a limit too. */
 export const REFUSED_STREAMS_PER_STRIKE = 128
-/** Peers whose strikes are counted at a time; the one whose last strike is longest ago is forgotten first. */
+/** Peers tracked at a time. The least recent offender is evicted first. */
 export const MAX_WATCHED_PEERS = 1_024
 
 interface Conduct {
-  /** When each strike was, in the milliseconds of `performance.now()`. */
+  /** Time of each strike, from `performance.now()`. */
   strikes: number[]
   refusedStreams: number
 }
 
 /**
- * Counts what peers do against the protocol, and drops those that go on.
+ * Counts protocol violations and drops repeat offenders.
  *
- * A breach is what no peer of this version sends: bytes that are no frame, or a frame that may not come at that point.
- * What can happen to an honest one is none: late frames, cut streams, lost connections, and waiting.
+ * A violation is input that no peer of this version sends: malformed bytes, or a frame out of sequence. Late frames,
+ * broken streams, lost connections and delays do not count, because honest peers cause them too.
  */
 export class Misconduct {
-  /** Hears of every breach. */
   onBreach: ((peer: string, error: ProtocolError) => void) | undefined
   readonly #drop: CallingHost['drop']
   readonly #stats: Stats
@@ -39,7 +38,6 @@ export class Misconduct {
     this.#stats = stats
   }
 
-  /** What a peer sent broke the protocol. */
   breach(peer: string, error: ProtocolError): void {
     this.#stats.protocolErrors += 1
     this.#log.debug(`${peer.slice(-8)} broke the protocol: ${describeError(error)}`)
@@ -47,7 +45,7 @@ export class Misconduct {
     this.#strike(peer, this.#conductOf(peer), error)
   }
 
-  /** A peer was cut off because of how many streams it opened in one go: no later breach is needed to drop it. */
+  /** Drops a peer immediately because it opened too many streams at once. */
   flood(peer: string): void {
     this.#stats.protocolErrors += 1
     const error = new ProtocolError('it opened more streams in one go than an actor does')
@@ -55,7 +53,7 @@ export class Misconduct {
     this.#expel(peer, error)
   }
 
-  /** A stream of a peer was refused because the peer has as many as it may have. */
+  /** Records a stream that was refused because the peer is at its limit. */
   streamRefused(peer: string): void {
     this.#stats.streamsRefused += 1
     const conduct = this.#conductOf(peer)
@@ -82,7 +80,7 @@ export class Misconduct {
 
   #conductOf(peer: string): Conduct {
     const conduct = this.#peers.get(peer) ?? { strikes: [], refusedStreams: 0 }
-    // Set anew, so that the map is in the order of the last strikes.
+    // Re-insert to keep the map in least-recently-used order.
     this.#peers.delete(peer)
     this.#peers.set(peer, conduct)
     const [first] = this.#peers.keys()

@@ -3,10 +3,10 @@ import type { Misconduct } from './violations.ts'
 import type { Stats } from '../stats/stats.ts'
 import type { PeerTraffic, WireOwner } from './wire.ts'
 
-/** Peers whose traffic is known at a time; the one first met is forgotten first, and begins anew. */
+/** Peers with a traffic counter. The oldest is evicted first, and restarts at zero. */
 export const MAX_PEERS_IN_TRAFFIC = 1_024
 
-/** Who hears of what happens on the wires to each peer. */
+/** Creates each peer's {@link WireOwner}. */
 export class WireOwners {
   readonly #misconduct: Misconduct
   readonly #stats: Stats

@@ -5,48 +5,44 @@ import { onBytes, sendParts } from '../../node/network/libp2p-internals/fast-pat
 import { noteBuffer } from '../../node/system/early-gc.ts'
 import { type Stallable, unwatchStall, watchStall } from './frame-timeout.ts'
 
-/** What goes over all wires to one peer. */
+/** Counters shared by all wires to one peer. */
 export interface PeerTraffic {
-  /** Calls on its lanes so far, in both directions: streams that notice them leave them room. */
+  /** Calls so far, in both directions. Streams shrink their window while this grows. */
   calls: number
 }
 
-/** What a frame stream needs of the bytes below it: a libp2p stream, or memory when an actor calls itself. */
+/** The byte transport under a frame stream: a libp2p stream, or memory when an actor calls itself. */
 export interface Wire {
   /** False asks the sender to wait for `onDrain` before it sends more. */
   send(bytes: Uint8Array): boolean
-  /** Like `send` for bytes in several places, of which it keeps none; gives nothing when it cannot do that now. */
+  /** Like `send` for several buffers, none of which is kept. Returns `undefined` if that is not possible now. */
   readonly sendParts?: (parts: readonly Uint8Array[], bytes: number) => boolean | undefined
-  /** `false` says that it does not use the memory of the bytes any more. */
+  /** Returning `false` allows the buffer to be freed. */
   onData: ((bytes: Uint8Array) => unknown) | undefined
   onDrain: (() => void) | undefined
-  /** Called once, after which nothing arrives or leaves. */
+  /** Called once. Nothing is sent or received afterwards. */
   onClose: ((error: Error | undefined) => void) | undefined
   /** Ends the writing side after what was sent; the remote sees a clean close. */
   close(): void
   abort(error: Error): void
-  /** Resolves when the peer sends no more: in answer to `close`, once it has read everything before that. */
+  /** Resolves when the peer stops sending. After `close`, this means that the peer has read everything. */
   readonly ended: Promise<void>
-  /** Says that what came over it broke the protocol. */
+  /** Reports a protocol violation by the peer. */
   readonly blame?: ((error: ProtocolError) => void) | undefined
-  /** Counts what goes over it. */
   readonly stats?: Stats | undefined
-  /** Of all wires to the same peer. */
   readonly traffic?: PeerTraffic | undefined
   /** Whether the peer is known to be alive; no timeout ends the wire then. */
   readonly isPeerAlive?: (() => boolean) | undefined
 }
 
-/** Who wants to know what happens on a wire. */
+/** The counters and callbacks that a wire reports to. */
 export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic' | 'isPeerAlive'>
 
 /**
- * A libp2p stream as a wire.
+ * Wraps a libp2p stream as a wire.
  *
- * Listeners are attached here, synchronously: iterating a stream after data and FIN arrived never ends, and its own
- * async iterator reads through an unbounded queue.
- *
- * @param owner hears of it when the peer breaks the protocol on it, and counts its bytes
+ * Listeners are attached synchronously. The stream's async iterator is unusable: its queue is unbounded, and it never
+ * ends if data and FIN have already arrived.
  */
 export function libp2pWire(stream: Stream, { blame, stats, traffic, isPeerAlive }: WireOwner = {}): Wire {
   let closed = false
@@ -55,7 +51,7 @@ export function libp2pWire(stream: Stream, { blame, stats, traffic, isPeerAlive 
     ended: ended.promise,
     send: (bytes) => {
       if (stats !== undefined) stats.bytesSent += bytes.byteLength
-      // It is enciphered into a buffer as large.
+      // Encryption allocates a second buffer of the same size.
       noteBuffer(2 * bytes.byteLength)
       return stream.send(bytes)
     },
@@ -80,7 +76,7 @@ export function libp2pWire(stream: Stream, { blame, stats, traffic, isPeerAlive 
     traffic,
     isPeerAlive,
   }
-  // This side has ended, and everything that it sent is with the peer, which does not end its own.
+  // Times out a peer that leaves its side open after this side has flushed and closed.
   const halfOpen: Stallable = {
     isPeerAlive,
     onStall: () => stream.abort(new Error('the peer left the stream half open')),
@@ -105,7 +101,7 @@ export function libp2pWire(stream: Stream, { blame, stats, traffic, isPeerAlive 
     finish(undefined)
     wire.close()
   })
-  // The peer may have ended it while it was being opened, when nobody listened yet.
+  // The peer may have closed the stream before the listeners were attached.
   if (stream.status !== 'open' || stream.remoteWriteStatus === 'closed')
     queueMicrotask(() => {
       finish(new Error('the stream was closed while it was being opened'))
@@ -114,7 +110,7 @@ export function libp2pWire(stream: Stream, { blame, stats, traffic, isPeerAlive 
   return wire
 }
 
-/** Two wires that carry bytes to each other inside one process, each delivery in a microtask of its own. Their bytes leave no actor. */
+/** Creates a connected pair of in-process wires. Each delivery takes a microtask. Their bytes are not counted. */
 export function memoryWires(stats?: Stats): [Wire, Wire] {
   let open = true
   const make = (other: () => Wire): Wire => ({
