@@ -1,41 +1,41 @@
 import type { ActorRef } from '../errors/errors.ts'
 
-/** Events that an actor keeps, for those who come later; the oldest gives way. */
+/** Past events that an actor keeps for later observers. The oldest is dropped first. */
 export const MAX_KEPT_EVENTS = 256
-/** Characters of each text of an event. */
+/** Maximum characters in each text field of an event. */
 export const MAX_EVENT_TEXT = 1_000
 
-/** Who has acted on an actor from outside of it: the peer id is that of the connection that the wish came over. */
+/** The peer that performed an operator action. Its id comes from the connection that carried the request. */
 export interface Actant extends ActorRef {
-  /** The name is what the peer calls itself: it observes the mesh and is no actor that others know. */
+  /** True for an observer, which is not a registered actor. Its name is then self-declared. */
   readonly observer: boolean
 }
 
-/** What somebody did by hand. */
+/** An operator action, such as `greenroom kill`. */
 export type Act = 'cancel' | 'kill' | 'call' | 'logLevel'
 
-/** What happened in an actor, as it tells it itself. */
+/** The fields of an {@link ActorEvent} that depend on its type. */
 export type ActorFact =
-  /** A child is up: a process or thread that is an actor. */
+  /** A child actor has started. */
   | {
       readonly type: 'spawned'
       readonly child: ActorRef
       readonly kind: 'actor' | 'one-shot'
       readonly pid: number | undefined
       readonly startMethod: string | undefined
-      /** How often it was restarted before. */
+      /** The number of earlier restarts. */
       readonly restarts: number
     }
-  /** A child that failed is started again after some milliseconds. */
+  /** A failed child will be restarted after `delayMs`. */
   | { readonly type: 'restarting'; readonly child: ActorRef; readonly why: string; readonly delayMs: number }
-  /** Force is used against a child that does not end. */
+  /** A child did not stop and was sent a signal. */
   | {
       readonly type: 'forced'
       readonly child: ActorRef
       readonly signal: 'SIGTERM' | 'SIGKILL'
       readonly why: string
     }
-  /** A child has ended for good: by itself, because somebody asked for it, or by an error. */
+  /** A child has ended and will not be restarted. */
   | {
       readonly type: 'ended'
       readonly child: ActorRef
@@ -43,7 +43,7 @@ export type ActorFact =
       readonly outcome: 'done' | 'cancelled' | 'failed'
       readonly why: string | undefined
     }
-  /** Somebody acted by hand: `what` is the function, or the level. */
+  /** An operator action. `what` is the function called or the log level set. */
   | {
       readonly type: 'act'
       readonly act: Act
@@ -53,17 +53,17 @@ export type ActorFact =
       readonly why?: string
     }
 
-/** Something that happened in an actor; plain data. */
+/** A lifecycle event or operator action in an actor, as plain data. */
 export type ActorEvent = {
-  /** Milliseconds since 1970, by the clock of its machine. */
+  /** Milliseconds since the epoch, by the actor's clock. */
   readonly at: number
-  /** In which actor. */
+  /** The actor that emitted the event. */
   readonly actor: ActorRef
-  /** Counts the events of the actor from 1 on. */
+  /** Sequence number within the actor, starting at 1. */
   readonly seq: number
 } & ActorFact
 
-/** What happens in one actor: kept for a while, and told to those who listen. */
+/** Emits an actor's events to listeners and keeps the most recent ones. */
 export class ActorEvents {
   readonly #actor: ActorRef
   readonly #kept: ActorEvent[] = []
@@ -83,30 +83,30 @@ export class ActorEvents {
     return event
   }
 
-  /** Remembers what happened in another actor, whose own listeners have heard of it. */
+  /** Stores an event without notifying listeners, for example one that another actor has already emitted. */
   keep(event: ActorEvent): void {
     this.#kept.push(event)
     if (this.#kept.length > MAX_KEPT_EVENTS) this.#kept.shift()
   }
 
-  /** How many of one type there were since the actor started. */
+  /** The number of events of a type since the actor started. */
   count(type: ActorFact['type']): number {
     return this.#counts.get(type) ?? 0
   }
 
-  /** The latest ones, the oldest first. */
+  /** The stored events, oldest first. */
   recent(): readonly ActorEvent[] {
     return [...this.#kept]
   }
 
-  /** Gives the function that unlinks. */
+  /** Returns a function that unsubscribes. */
   listen(listener: (event: ActorEvent) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
   }
 }
 
-/** A text as an event tells it. */
+/** Truncates text to {@link MAX_EVENT_TEXT}. */
 export function eventText(text: string): string {
   return text.length > MAX_EVENT_TEXT ? `${text.slice(0, MAX_EVENT_TEXT - 1)}…` : text
 }

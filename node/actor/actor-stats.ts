@@ -1,6 +1,6 @@
 /**
- * Counters of one actor since its start, as `currentActor().stats()` and `portal.stats()` give them: plain data that
- * travels, can be kept as JSON and is read whole at one moment.
+ * An actor's counters since its start, returned by `currentActor().stats()` and `portal.stats()`. They are a consistent
+ * snapshot, and can be sent or stored as JSON.
  *
  * @example
  * ```ts
@@ -10,39 +10,39 @@
  * ```
  */
 export interface ActorStats {
-  /** When counting began, at the actor's start: milliseconds since 1970. */
+  /** The actor's start, in milliseconds since the epoch. */
   readonly since: number
-  /** Milliseconds from then until these numbers were read. */
+  /** Milliseconds from the start to this snapshot. */
   readonly uptimeMs: number
-  /** Calls of others, streams and contexts included, that came here. */
+  /** Incoming calls, including streams and contexts. */
   readonly served: CallStats
-  /** Calls made from here, to this actor itself too. */
+  /** Outgoing calls, including calls to this actor itself. */
   readonly made: CallStats
-  /** The functions that were called here, each from its first call on; at most 512, then `*` stands for all others. */
+  /** One entry per function that has been called. After 512 functions, the entry `*` covers the rest. */
   readonly functions: readonly FunctionStats[]
-  /** Bytes of lanes and of streams of calls, above the encryption. */
+  /** Bytes of calls and their streams, before encryption. */
   readonly bytes: { readonly received: number; readonly sent: number }
   readonly streams: {
-    /** Streams of calls that are open now, those of callers and callees. */
+    /** Streams open now, for both incoming and outgoing calls. */
     readonly open: number
     readonly itemsReceived: number
     readonly itemsSent: number
   }
   readonly refused: {
-    /** Calls that were answered without being run: not exposed, called in the wrong way, or above a limit. */
+    /** Calls rejected without running: not exposed, of the wrong kind, or over a limit. */
     readonly calls: number
-    /** Streams above a limit. */
+    /** Streams rejected by a limit. */
     readonly streams: number
-    /** Traces that calls brought and that cannot be; the calls ran all the same. */
+    /** Invalid trace contexts on incoming calls. The calls still ran. */
     readonly traces: number
-    /** Times that a peer broke the protocol. */
+    /** Protocol violations by peers. */
     readonly protocolErrors: number
-    /** Times that a peer was cut off because it went on doing so. */
+    /** Disconnections for repeated protocol violations. */
     readonly peersDropped: number
   }
 }
 
-/** `started` is the sum of the other counts. */
+/** Call counts by outcome. `started` is the sum of the other counts. */
 export interface CallStats {
   readonly started: number
   readonly succeeded: number
@@ -54,7 +54,7 @@ export interface CallStats {
   readonly latency: Latency
 }
 
-/** One exposed function that was called here. */
+/** Counters of incoming calls to one exposed function. */
 export interface FunctionStats extends Omit<CallStats, 'latency'> {
   /** `namespace#name`. */
   readonly id: string
@@ -63,9 +63,10 @@ export interface FunctionStats extends Omit<CallStats, 'latency'> {
 }
 
 /**
- * How long calls took, in microseconds: here from the request's arrival to its answer, streams to their end; for calls
- * made, from the call to its outcome. Values are at most 1/64 off, those below 32 µs at most 1 µs; above 71 minutes
- * they count as 71 minutes.
+ * Call durations in microseconds. An incoming call is timed from its arrival to its reply, or to the end of its stream.
+ * An outgoing call is timed until it settles.
+ *
+ * Values are accurate to 1/64, or to 1 µs below 32 µs, and are capped at 71 minutes.
  */
 export interface Latency {
   readonly count: number
@@ -74,6 +75,6 @@ export interface Latency {
   readonly p90Us: number
   readonly p99Us: number
   readonly maxUs: number
-  /** `[from, count]` of every bucket that is not empty, ascending, `from` in µs: what is added up over several actors. */
+  /** The non-empty histogram buckets in ascending order. Add these up to combine several actors. */
   readonly buckets: readonly (readonly [fromUs: number, count: number])[]
 }

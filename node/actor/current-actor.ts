@@ -11,25 +11,25 @@ export interface Actor {
   readonly id: string
   /** Multiaddrs that others dial, at most 8. */
   readonly addresses: readonly string[]
-  /** Whatever the parent passed at the start, copied once; changes stay in this process. */
+  /** A copy of the state that the parent passed at the start. Changes stay in this process. */
   readonly statespace: Record<string, unknown>
-  /** Words by which look-ups select it, sorted. */
+  /** Tags that lookups can select this actor by, sorted. */
   readonly tags: readonly string[]
-  /** Groups that it is a member of, sorted. */
+  /** The groups that this actor has joined, sorted. */
   readonly groups: readonly string[]
-  /** Of the program that it runs, when that was said. */
+  /** The application version, if one was given. */
   readonly version: string | undefined
-  /** Where Prometheus reads the metrics of this actor and those below it, when `run` or `joinMesh` was told to serve them. */
+  /** The Prometheus URL for this actor and its descendants, if `run` or `joinMesh` was given `metrics`. */
   readonly metricsUrl: string | undefined
   /** Aborts when the actor is cancelled. */
   readonly signal: AbortSignal
   readonly log: Log
   /**
-   * Says anew by which words the actor is selected; the mesh sees it as `updated`, here at once and elsewhere in the
-   * time that a new actor takes to be seen.
+   * Replaces this actor's tags. Watchers receive an `updated` event: at once locally, and elsewhere as fast as they
+   * would see a new actor.
    *
-   * @param tags all of them, at most 32 of 1 to 128 bytes
-   * @throws InvalidArgument with the path to what cannot be used; the tags are as before then
+   * @param tags at most 32, each 1 to 128 bytes
+   * @throws InvalidArgument naming the invalid tag; the tags are then unchanged
    * @example
    * ```ts
    * const { tags } = currentActor()
@@ -37,18 +37,19 @@ export interface Actor {
    * ```
    */
   setTags(tags: readonly string[]): void
-  /** Counters of this actor since its start: what others get by `portal.stats()`. */
+  /** Returns this actor's counters since its start. Other actors read them with `portal.stats()`. */
   stats(): ActorStats
   /**
-   * Releases something when the actor ends: normally, by a cancel, because its main task failed, or by an error that
-   * nobody caught in a child. What was registered last is released first, after the tasks of the actor have ended,
-   * within 1,000 ms for all of them and within the actor's own grace. An error is logged, and the others are released
-   * all the same. A process that is killed, or calls `process.exit()`, releases nothing.
+   * Registers a clean-up handler. It runs when the actor ends normally, is cancelled, fails in its main task or, in a
+   * child, has an uncaught error. It does not run after a kill or `process.exit()`.
    *
-   * @param release may call other actors through portals that it has: the cancel does not reach it; at most 1,000 are registered at a time
-   * @returns the function that takes it back
-   * @throws LimitExceeded when more are registered
-   * @throws InvalidArgument when the actor has released its resources already
+   * Handlers run in reverse order of registration, after the actor's tasks have ended. Together they have 1,000 ms,
+   * within the actor's grace period. If one throws, the error is logged and the others still run.
+   *
+   * @param release runs shielded from the actor's cancellation, so it can call other actors through existing portals
+   * @returns a function that unregisters the handler
+   * @throws LimitExceeded when 1,000 handlers are already registered
+   * @throws InvalidArgument when the handlers have already begun to run
    * @example
    * ```ts
    * const resources = new AsyncDisposableStack()
@@ -61,9 +62,9 @@ export interface Actor {
 const actors = new PerActor<Actor>()
 
 /**
- * The actor of this process.
+ * Returns the actor that the calling code runs in.
  *
- * @throws GreenroomError `NO_ACTOR` when neither `run` nor `joinMesh` is live in this process
+ * @throws GreenroomError `NO_ACTOR` when neither `run` nor `joinMesh` is active in this process
  * @example
  * ```ts
  * const line = `Hi my name is ${currentActor().name}`
@@ -80,10 +81,10 @@ export function currentActor(): Actor {
 }
 
 /**
- * Makes an actor the one of this process; gives the function that undoes it.
+ * Sets the current actor. Returns a function that unsets it.
  *
- * @param scope the actor's
- * @throws GreenroomError `ALREADY_RUNNING` while another actor is live: an actor is a process
+ * @param scope the actor's top scope
+ * @throws GreenroomError `ALREADY_RUNNING` when the process already runs an actor
  */
 export function becomeActor(actor: Actor, scope: CancelScope): () => void {
   const current = actors.of(scope)

@@ -3,19 +3,19 @@ import { CancelScope, currentScope } from '../scopes/cancel-scope.ts'
 import { InvalidArgument, LimitExceeded } from '../errors/errors.ts'
 import { areaLog } from './log.ts'
 
-/** Things that one actor may have registered at a time to be released at its end. */
+/** Maximum `onExit` handlers per actor. */
 export const MAX_EXIT_HANDLERS = 1_000
-/** Milliseconds in which all of them are released; what is not done then is not waited for. */
+/** Milliseconds for all handlers together. Unfinished handlers are then abandoned. */
 export const EXIT_HANDLERS_MS = 1_000
-/** What one of them may take of that alone; the others are begun beside it then. */
+/** The fraction of that time in which handlers run one by one. The remaining ones then start concurrently. */
 const SHARE_OF_ONE = 0.9
 
-/** What an actor releases at its end: the last registered first, once. */
+/** An actor's `onExit` handlers. They run once, in reverse order of registration. */
 export class ExitHandlers {
   readonly #handlers: (() => unknown)[] = []
   #running: Promise<void> | undefined
 
-  /** Gives the function that takes it back. */
+  /** Returns a function that unregisters the handler. */
   add(release: () => unknown): () => void {
     if (typeof release !== 'function')
       throw new InvalidArgument(`onExit takes the function that releases, got ${inspect(release, { depth: 0 })}`)
@@ -23,7 +23,7 @@ export class ExitHandlers {
       throw new InvalidArgument('this actor has released its resources: onExit comes too late')
     if (this.#handlers.length >= MAX_EXIT_HANDLERS)
       throw new LimitExceeded('MAX_EXIT_HANDLERS', `${MAX_EXIT_HANDLERS} functions wait for the end of this actor`)
-    // The same function may be registered twice, and each registration is taken back for itself.
+    // The wrapper lets two registrations of one function be removed separately.
     const handler = (): unknown => release()
     this.#handlers.push(handler)
     return () => {
@@ -32,10 +32,7 @@ export class ExitHandlers {
     }
   }
 
-  /**
-   * Calls all of them, one after the other, or side by side when nine tenths of the time are over; never rejects, and later calls
-   * give the same end.
-   */
+  /** Runs the handlers within `ms`. Never rejects; later calls return the same promise. */
   run(ms: number): Promise<void> {
     return (this.#running ??= this.#run(ms))
   }
@@ -43,7 +40,7 @@ export class ExitHandlers {
   async #run(ms: number): Promise<void> {
     const handlers = this.#handlers.splice(0).reverse()
     if (handlers.length === 0) return
-    // The actor's own scope is cancelled by now: a release that calls others needs one that is not.
+    // The actor's scope is already cancelled, and handlers may need to make calls.
     const scope = CancelScope.beside(currentScope())
     scope.deadline = performance.now() + ms
     const over = Promise.withResolvers<void>()

@@ -1,29 +1,29 @@
 import type { CallRef } from '../scopes/cancel-scope.ts'
 import type { ActorRef } from '../errors/errors.ts'
 
-/** Lines that an actor keeps of its log, and characters of their texts; the oldest give way. */
+/** Maximum lines, and total characters, that an actor keeps of its log. The oldest lines are dropped first. */
 export const MAX_KEPT_LINES = 1_000
 export const MAX_KEPT_CHARACTERS = 256 * 1024
-/** Characters of the text of one line. */
+/** Maximum characters in one line's text. */
 export const MAX_LINE_TEXT = 8_192
 
-/** A line of the log of an actor; plain data. */
+/** One line of an actor's log, as plain data. */
 export interface LogLine {
-  /** Milliseconds since 1970, by the clock of its machine. */
+  /** Milliseconds since the epoch, by the actor's clock. */
   readonly at: number
   readonly level: 'trace' | 'debug' | 'info' | 'warn' | 'error'
   readonly actor: ActorRef
-  /** Counts the lines of the actor from 1 on. */
+  /** Sequence number within the actor, starting at 1. */
   readonly seq: number
-  /** Part of the program: `actor` for its own lines, else one of the library's. */
+  /** `actor` for lines from `currentActor().log`, otherwise the part of the library that wrote the line. */
   readonly area: string
   /** At most 8,192 characters. */
   readonly text: string
-  /** The call of another actor that it was written in, if one was. */
+  /** The incoming call during which the line was written, if any. */
   readonly call?: CallRef
 }
 
-/** The log of one actor: what was written lately, and those who read along. */
+/** Keeps an actor's recent log lines and passes new ones to subscribers. */
 export class LogBook {
   readonly actor: ActorRef
   #lines: LogLine[] = []
@@ -54,7 +54,7 @@ export class LogBook {
     return this.#lines.slice(this.#first)
   }
 
-  /** Gives the function that unlinks. */
+  /** Subscribes to new lines. Returns a function that unsubscribes. */
   read(reader: (line: LogLine) => void): () => void {
     this.#readers.add(reader)
     return () => this.#readers.delete(reader)

@@ -8,11 +8,11 @@ import { LogBook, MAX_LINE_TEXT } from './log-buffer.ts'
 import { PerActor } from '../scopes/per-actor.ts'
 import { isError } from '../errors/is-error.ts'
 
-/** From the most to the least talkative. */
+/** From most to least verbose. */
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'silent'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]
 type Severity = Exclude<LogLevel, 'silent'>
-/** Milliseconds for which a level can be changed; without a time it stays. */
+/** Maximum duration of a temporary log level, in milliseconds. */
 export const MAX_LEVEL_MS = 24 * 60 * 60 * 1_000
 
 /** Writes lines that carry time, level, actor name, id and area. */
@@ -20,14 +20,14 @@ export type Log = { readonly [L in Severity]: (message: string, ...details: unkn
 
 const COLOURS = { trace: 'gray', debug: 'cyan', info: 'green', warn: 'yellow', error: 'red' } as const
 let threshold = LOG_LEVELS.indexOf('warn')
-/** The level that is in force again after the one for a time. */
+/** The level to restore when a temporary level expires. */
 let lasting: { readonly level: LogLevel; readonly timer: NodeJS.Timeout; readonly until: number } | undefined
 const books = new PerActor<LogBook>()
-/** Of a process that is no actor, or not yet. */
+/** Used while the process is not an actor. */
 const bookOfNobody = new LogBook({ name: 'greenroom', id: '' })
 let write = writeToStderr
 
-/** Names the actor in every line of its that is written from now on; gives what keeps them. @param scope the actor's */
+/** Labels later log lines with the actor that owns `scope`, and returns the buffer that stores them. */
 export function nameLogs(name: string, id: string, scope: CancelScope): LogBook {
   const book = new LogBook({ name, id })
   books.set(book, scope)
@@ -35,10 +35,10 @@ export function nameLogs(name: string, id: string, scope: CancelScope): LogBook 
 }
 
 /**
- * The level from which lines are written; default `warn`.
+ * Sets the lowest level that is logged. The initial level is `warn`.
  *
- * @param forMs milliseconds after which the level of before is in force again, 1 to 86,400,000; default it stays
- * @throws InvalidArgument on an unknown level, or another time
+ * @param forMs restores the previous level after 1 to 86,400,000 ms; by default the change is permanent
+ * @throws InvalidArgument on an unknown level or an invalid duration
  */
 export function setLogLevel(level: LogLevel, forMs?: number): void {
   checkLogLevel(level)
@@ -52,18 +52,18 @@ export function setLogLevel(level: LogLevel, forMs?: number): void {
   lasting = { level: before, timer, until: Date.now() + forMs }
 }
 
-/** @throws InvalidArgument when a level cannot be in force for such a time */
+/** @throws InvalidArgument when the duration of a temporary level is out of range */
 export function checkLevelMs(forMs: number | undefined): void {
   if (forMs !== undefined && !(Number.isInteger(forMs) && forMs >= 1 && forMs <= MAX_LEVEL_MS))
     throw new InvalidArgument(`a log level is changed for 1 to ${MAX_LEVEL_MS} ms, got ${inspect(forMs)}`)
 }
 
-/** The level that is in force when no other one is for a time. */
+/** The log level, ignoring any temporary one. */
 export function lastingLogLevel(): LogLevel {
   return lasting?.level ?? logLevel()
 }
 
-/** What is in force for a time, and milliseconds until it is over. */
+/** The temporary level, if any, and its remaining milliseconds. */
 export function passingLogLevel(): { readonly level: LogLevel; readonly forMs: number } | undefined {
   return lasting === undefined ? undefined : { level: logLevel(), forMs: Math.max(1, lasting.until - Date.now()) }
 }
@@ -74,12 +74,12 @@ export function checkLogLevel(level: LogLevel): void {
     throw new InvalidArgument(`log level '${String(level)}' is unknown: use one of ${LOG_LEVELS.join(', ')}`)
 }
 
-/** The level that is in force: children start with it. */
+/** The current log level, which new children inherit. */
 export function logLevel(): LogLevel {
   return LOG_LEVELS[threshold] ?? 'warn'
 }
 
-/** Sends the lines somewhere else than to stderr; gives the function that undoes it. */
+/** Sends log lines to `sink` instead of stderr. Returns a function that undoes this. */
 export function redirectLogs(sink: (line: string) => void): () => void {
   const before = write
   write = sink
@@ -88,9 +88,7 @@ export function redirectLogs(sink: (line: string) => void): () => void {
   }
 }
 
-/**
- * The log of one area: it writes from the process's level on, and always when `DEBUG=greenroom:<area>` asks for it.
- */
+/** Returns a logger for one area. It follows the process's level; `DEBUG=greenroom:<area>` enables all levels. */
 export function areaLog(area: string): Log {
   const at = (level: Severity) => {
     const rank = LOG_LEVELS.indexOf(level)
@@ -102,7 +100,7 @@ export function areaLog(area: string): Log {
 }
 
 /**
- * Turns pretty console lines on from a level and gives a log to write with; children inherit the level.
+ * Sets this process's log level and returns a logger that writes to stderr. Children inherit the level.
  *
  * @param level one of `trace`, `debug`, `info`, `warn`, `error`, `silent`; default `info`
  * @throws InvalidArgument on an unknown level
@@ -149,17 +147,17 @@ function show(detail: unknown): string {
     : inspect(detail, { depth: 4, compact: true, breakLength: Number.POSITIVE_INFINITY })
 }
 
-/** Lines on their way to stderr. */
+/** Pending writes to stderr. */
 let writing = 0
 const lose = (): void => {}
 
-/** A line that stderr does not take, because its reader has gone or its disk is full, is lost: no program ends by its log. */
+/** Drops the line if the pipe is closed or the disk is full, because logging must not crash a program. */
 function writeToStderr(line: string): void {
   const { stderr } = process
   if (writing++ === 0) stderr.on('error', lose)
   const written = (): void => {
     if (--writing === 0) stderr.off('error', lose)
   }
-  // the error comes after the callback
+  // The error event follows the callback.
   stderr.write(`${line}\n`, () => setImmediate(written))
 }

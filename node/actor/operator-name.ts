@@ -1,15 +1,15 @@
 import { hostname, userInfo } from 'node:os'
 
-/** Characters of the name of who acts by hand: no more bytes than an actor's name has. */
+/** In characters, so that the name fits the byte limit of actor names. */
 const MAX_OWN_NAME = 64
 
-/** Who acts by hand, as others are told: the user and the machine. */
+/** Returns `user@host`, which identifies the operator in events and logs. */
 export function ownName(): string {
   let user = 'somebody'
   try {
     user = userInfo().username
   } catch {
-    // a container may have no name for its user
+    // A container's user may have no name.
   }
   return `${user}@${hostname()}`.slice(0, MAX_OWN_NAME)
 }

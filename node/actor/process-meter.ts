@@ -1,40 +1,37 @@
 import { type EventLoopUtilization, monitorEventLoopDelay, performance } from 'node:perf_hooks'
 import { threadCpuUsage } from '../system/node-compat.ts'
 
-/** Milliseconds between two looks at the delay of the event loop: a look wakes an idle process, which costs more than it does. */
+/** Milliseconds between samples of the event loop's delay. Kept long, because each sample wakes an idle process. */
 const LOOP_LOOK_MS = 250
-/** The same until the second reading: who asks only once more is told soon. */
+/** The shorter interval used until the second reading, so that a one-off query gets a result soon. */
 const FIRST_LOOP_LOOK_MS = 8
-/** Milliseconds after the last question when measuring ends by itself. */
+/** Milliseconds after the last reading at which measuring stops. */
 export const METER_LINGER_MS = 75_000
-/** The same for who asks often, or never again: a screen that has scrolled on. */
+/** The same for a dashboard, which either polls often or has scrolled past the actor. */
 export const BRIEF_METER_LINGER_MS = 5_000
-/** Milliseconds that a reading is over, at least; who asks sooner gets the former one. */
+/** Minimum milliseconds that a reading covers. An earlier request gets the previous reading. */
 export const METER_WINDOW_MS = 500
-/** The same for the second reading, which is the first that tells of the event loop's delay. */
+/** The same for the second reading, which is the first to include the event loop's delay. */
 export const FIRST_METER_WINDOW_MS = 25
 
 /** How busy this process is. */
 export interface ProcessReading {
   readonly cpu: {
-    /** Milliseconds of processor time since the process, or the thread, began. */
+    /** Milliseconds of CPU time since the process or thread started. */
     readonly userMs: number
     readonly systemMs: number
-    /** Processors in use on average since the last question, else since the begin: 1 is one processor. */
+    /** Average CPUs in use since the previous reading, or since the start. 1 is one full CPU. */
     readonly share: number
   }
   readonly eventLoop: {
     /** The share of that time in which the event loop was not idle, 0 to 1. */
     readonly utilization: number
-    /** By how many milliseconds timers came late since the last question; null at the first one, which begins to measure. */
+    /** Timer delay in milliseconds since the previous reading. Null in the first reading, which starts the sampling. */
     readonly delayMs: { readonly p50: number; readonly p99: number; readonly max: number } | null
   }
 }
 
-/**
- * Measures this process while somebody asks: it costs nothing before the first question, and nothing again 75 s after the
- * last one.
- */
+/** Measures CPU and event loop load on demand. Sampling runs from the first reading until 75 s after the last. */
 export class ProcessMeter {
   readonly #cpuUsage: () => NodeJS.CpuUsage
   #delays: ReturnType<typeof monitorEventLoopDelay> | undefined
@@ -46,14 +43,14 @@ export class ProcessMeter {
   #loop: EventLoopUtilization
   #last: ProcessReading | undefined
 
-  /** @param isThread whether what is measured is a thread of the process */
+  /** @param isThread measure this thread instead of the whole process */
   constructor(isThread: boolean) {
     this.#cpuUsage = isThread ? threadCpuUsage : () => process.cpuUsage()
     this.#cpu = this.#cpuUsage()
     this.#loop = performance.eventLoopUtilization()
   }
 
-  /** @param lingerMs milliseconds for which it goes on measuring at least */
+  /** @param lingerMs keep sampling for at least this long */
   read(lingerMs = METER_LINGER_MS): ProcessReading {
     this.#stayAwake(lingerMs)
     const now = performance.now()
@@ -76,13 +73,12 @@ export class ProcessMeter {
     this.#at = now
     this.#cpu = cpu
     this.#loop = loop
-    // what has seen nothing yet goes on: from one timer to the next is the least that tells something
+    // Keep an empty histogram running: its first sample needs two timer ticks.
     if (reading.eventLoop.delayMs !== null) this.#measureDelays(LOOP_LOOK_MS)
     this.#last = reading
     return reading
   }
 
-  /** Whether it costs something now. */
   get isMeasuring(): boolean {
     return this.#delays !== undefined
   }
@@ -97,7 +93,7 @@ export class ProcessMeter {
 
   #stayAwake(lingerMs: number): void {
     if (this.#delays === undefined) this.#measureDelays(FIRST_LOOP_LOOK_MS)
-    // what was begun for who asks seldom is not ended sooner for others
+    // A short linger time must not cut off a reader that polls rarely.
     if (lingerMs < this.#lingerMs) return
     clearTimeout(this.#end)
     this.#lingerMs = lingerMs
@@ -115,7 +111,7 @@ export class ProcessMeter {
     this.#delays.enable()
   }
 
-  /** The histogram is of the times between two looks, which are that far apart without any delay. */
+  /** The histogram holds the times between samples, so the sampling interval is subtracted. */
   #readDelays(): { p50: number; p99: number; max: number } | null {
     const delays = this.#delays
     if (delays === undefined || delays.count === 0) return null

@@ -2,20 +2,17 @@ import * as greenroom from './errors.ts'
 
 const { InvalidArgument } = greenroom
 
-/** A class whose instances come back from other actors as themselves. */
+/** An Error subclass that can be passed to {@link registerError}. */
 export type ErrorClass = abstract new (...args: never[]) => Error
 
-/**
- * At most this many classes, copies included, may be registered in a process: names arrive from peers, the table must
- * not grow with them.
- */
+/** Maximum registered error classes per process, including copies. */
 export const MAX_ERROR_CLASSES = 1_000
-/** Characters of a class's id. */
+/** Maximum characters in a class id. */
 export const MAX_CLASS_ID = 256
-/** What the ids of greenroom's own classes begin with: nobody else's class of such a name is taken for one of them. */
+/** Prefix of the ids of greenroom's classes, so that a user's class of the same name is not mistaken for one. */
 const OWN = 'greenroom/'
 
-/** The platform's classes; `SuppressedError` is younger than the oldest Node that greenroom runs on. */
+/** Built-in classes. The oldest supported Node lacks `SuppressedError`. */
 const BUILT_IN = new Map<string, ErrorClass>(
   [
     Error,
@@ -31,7 +28,7 @@ const BUILT_IN = new Map<string, ErrorClass>(
   ].map((Class) => [Class.name, Class]),
 )
 
-/** The platform's class that is loaded when an error asks for it: `node:assert` would add three megabytes to an actor. */
+/** Loaded on demand, because `node:assert` would add 3 MB to every actor. */
 const ASSERTION = 'AssertionError'
 
 function builtIn(id: string): ErrorClass | undefined {
@@ -43,7 +40,7 @@ function builtIn(id: string): ErrorClass | undefined {
   return BUILT_IN.get(id)
 }
 
-/** What all copies of greenroom in a process know of classes; the version is that of this shape. */
+/** Shared by all copies of greenroom in a process. The version in {@link KEY} is the version of this shape. */
 interface Registry {
   /** The copies of each class. */
   readonly copies: Map<string, ErrorClass[]>
@@ -55,24 +52,23 @@ const { copies, ids } = ((globalThis as { [KEY]?: Registry })[KEY] ??= { copies:
 
 for (const [name, Class] of BUILT_IN) ids.set(Class.prototype as object, name)
 const OWN_CLASSES = new Map<string, ErrorClass>(
-  // By the names that they are exported under: a bundler may give them others.
+  // Use the export names, because a bundler may rename the classes.
   Object.entries(greenroom).flatMap(([name, value]) => (isErrorClass(value) ? [[OWN + name, value]] : [])),
 )
 for (const [id, Class] of OWN_CLASSES) add(Class, id)
 
 /**
- * Lets errors of a class come back from other actors as instances of that class.
+ * Registers an error class, so that its errors arrive from other actors as instances of that class.
  *
- * The class is known by its id, so both actors register it (usually at the top of the module that defines it). An
- * instance is rebuilt without running the constructor: own properties are restored as they were sent.
+ * Both actors must register the class under the same id, usually in the module that defines it. An instance is rebuilt
+ * from its own properties, without running the constructor.
  *
- * A module that a process has loaded twice has two copies of its classes. Classes that are registered with one explicit
- * id are copies of one class; without one, so are those of the same name, ancestors and source text. `instanceof` then
- * holds for the errors of each copy in the code of every other.
+ * A module that is loaded twice has two copies of its classes, and `instanceof` works across them. Classes count as
+ * copies if they share an explicit id or, without one, have the same name, ancestors and source text.
  *
- * @param Class an Error subclass; at most 1,000 of them, copies included
- * @param id what tells it from other classes, 1 to 256 characters, as in `shop/SoldOut`; default its name
- * @throws InvalidArgument when the class is no Error, has neither id nor name, or another class has its id already
+ * @param Class an Error subclass; at most 1,000 can be registered, including copies
+ * @param id a unique id of 1 to 256 characters, such as `shop/SoldOut`; default the class name
+ * @throws InvalidArgument when the class does not extend Error, has neither id nor name, or its id is taken
  * @example
  * ```ts
  * class SoldOut extends Error {
@@ -110,13 +106,13 @@ export function errorClass(id: string): ErrorClass | undefined {
   return builtIn(id) ?? OWN_CLASSES.get(id) ?? copies.get(id)?.[0]
 }
 
-/** What a class is known by in other actors: its id, or its bare name when it has none, if that is not another's. */
+/** The id to send for a class: its registered id, or else its name unless that is reserved. */
 export function classId(prototype: object): string | undefined {
   const id = ids.get(prototype)
   if (id !== undefined) return id
   const Class: unknown = prototype.constructor
   if (typeof Class !== 'function' || typeof Class.name !== 'string' || Class.name === '') return undefined
-  // A built-in of another realm is the one of this realm; any other class of such a name is not.
+  // A built-in from another realm maps to this realm's. A user's class of the same name does not.
   if (builtIn(Class.name) !== undefined) return ids.get(prototype) ?? (isNative(Class) ? Class.name : undefined)
   return Class.name.startsWith(OWN) || Class.name.length > MAX_CLASS_ID ? undefined : Class.name
 }
@@ -129,13 +125,13 @@ function add(Class: ErrorClass, id: string): void {
   if (all.length > 0) for (const copy of [...all, Class]) recogniseCopies(copy)
 }
 
-/** Lets `instanceof` hold for instances of every copy; a class that has its own idea of instances keeps it. */
+/** Makes `instanceof` accept instances of every copy, unless the class defines `Symbol.hasInstance` itself. */
 function recogniseCopies(Class: ErrorClass): void {
   if (Object.hasOwn(Class, Symbol.hasInstance) || !Object.isExtensible(Class)) return
   Object.defineProperty(Class, Symbol.hasInstance, { value: isInstance, configurable: true, writable: true })
 }
 
-/** Inherited by subclasses, which have no id of their own: for them it is what `instanceof` is without it. */
+/** Unregistered subclasses inherit this method, and get the ordinary `instanceof` from it. */
 function isInstance(this: ErrorClass, value: unknown): boolean {
   if (Function.prototype[Symbol.hasInstance].call(this, value)) return true
   const id = ids.get(this.prototype as object)
@@ -149,7 +145,7 @@ function isCopy(one: ErrorClass, other: ErrorClass): boolean {
   return sourceOf(one) === sourceOf(other) && ancestry(one) === ancestry(other)
 }
 
-/** Without what differs between a source whose types were blanked out and the JavaScript that was built of it. */
+/** Drops white space and semicolons, which differ between type-stripped source and compiled JavaScript. */
 const sourceOf = (Class: Function): string => Function.prototype.toString.call(Class).replaceAll(/[\s;]+/g, '')
 
 function ancestry(Class: ErrorClass): string {

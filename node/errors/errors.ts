@@ -6,15 +6,13 @@ export interface ActorRef {
   readonly id: string
 }
 
-/** Renders an actor as `name (abcd1234)`: the tail of a peer id is what tells two ids apart. */
+/** Formats an actor as `name (abcd1234)`. Peer ids share a prefix, so the suffix is shown. */
 export function showActor(actor: ActorRef): string {
   return `${actor.name} (${actor.id.slice(-8)})`
 }
 
 /**
- * The base of every error that greenroom itself throws.
- *
- * `code` is a stable upper-case word for programs; the message alone suffices for people.
+ * The base class of greenroom's errors. Test `code`, which is stable; the message is written for people.
  *
  * @example
  * ```ts
@@ -36,15 +34,15 @@ export class GreenroomError extends Error {
 }
 
 /**
- * Somebody cancelled the scope that this code runs in; `by` says who and `why` says for what reason.
+ * The current scope was cancelled. Code `CANCELLED`.
  *
- * A scope absorbs only the very instance that it was cancelled with, so a cancel that somebody else made goes on.
+ * A scope absorbs only the instance that it was cancelled with, so another scope's cancellation passes through it.
  */
 export class Cancelled extends GreenroomError {
   /** Name of the actor whose code asked for the cancel, or of the scope kind when no actor is running. */
   readonly by: string
   readonly why: string
-  /** What it cut short first, as in `waiting for an actor named 'gretchen'`, when that is known. */
+  /** The first operation that was interrupted, if known, such as `waiting for an actor named 'gretchen'`. */
   during: string | undefined
 
   constructor(by: string, why: string, options?: ErrorOptions) {
@@ -54,19 +52,22 @@ export class Cancelled extends GreenroomError {
   }
 }
 
-/** A `failAfter` scope, or the deadline of a call, ran out before its work ended. */
+/** A `failAfter` scope or a call ran out of time. Code `DEADLINE_EXCEEDED`. */
 export class DeadlineExceeded extends GreenroomError {
   /** The deadline in milliseconds, as it was given. */
   readonly ms: number
 
-  /** @param during what was under way when the time was over */
+  /** @param during the operation that the deadline interrupted */
   constructor(ms: number, during?: string, options?: ErrorOptions) {
     super('DEADLINE_EXCEEDED', `not done within ${ms} ms${during === undefined ? '' : `, while ${during}`}`, options)
     this.ms = ms
   }
 }
 
-/** A function raised in another actor: `cause` is the rebuilt error, `origin` the actor that it was first raised in. */
+/**
+ * A function threw in another actor. `cause` is the rebuilt error, and `origin` is the actor that first threw it. Code
+ * `REMOTE_ACTOR_ERROR`.
+ */
 export class RemoteActorError extends GreenroomError {
   readonly origin: ActorRef
   /** Names of the actors that the error passed through, from its origin to the last one before this process. */
@@ -90,15 +91,15 @@ export interface ActorDiedOptions extends ErrorOptions {
 }
 
 /**
- * The process behind a portal has ended, or the way to it is gone.
+ * The actor behind a portal has ended, or the connection to it was lost. Code `ACTOR_DIED`.
  *
- * @see {@link ActorDied.mayHaveRun} before a call is made again
+ * Check {@link ActorDied.mayHaveRun} before retrying the call.
  */
 export class ActorDied extends GreenroomError {
   readonly actor: ActorRef
   /** False when the call certainly was never sent; true when it may have run, wholly or in part. */
   readonly mayHaveRun: boolean
-  /** Whether nobody saw it die: only the way to it is gone, and it may be reached again. */
+  /** True when only the connection is known to be lost. The actor may become reachable again. */
   readonly lost: boolean
 
   constructor(actor: ActorRef, how: string, options: ActorDiedOptions = {}) {
@@ -110,7 +111,7 @@ export class ActorDied extends GreenroomError {
   }
 }
 
-/** The called function is not in the callee's allow-list. */
+/** The called function is not in the callee's allow-list. Code `NOT_EXPOSED`. */
 export class NotExposed extends GreenroomError {
   readonly functionName: string
 
@@ -120,7 +121,7 @@ export class NotExposed extends GreenroomError {
   }
 }
 
-/** An actor did not acknowledge its cancel within the bound; whoever supervises it has to use force. */
+/** An actor did not acknowledge a cancellation in time, so its parent must force it to stop. Code `ACTOR_TOO_SLOW`. */
 export class ActorTooSlow extends GreenroomError {
   readonly actor: ActorRef
 
@@ -130,7 +131,7 @@ export class ActorTooSlow extends GreenroomError {
   }
 }
 
-/** A child process did not become an actor: `cause` is why, `module` the one that failed to import, if one did. */
+/** A child failed to start. `cause` is the reason, and `module` names a failed import, if any. Code `BOOT_FAILED`. */
 export class BootFailed extends GreenroomError {
   readonly actorName: string
   readonly module: string | undefined
@@ -143,16 +144,16 @@ export class BootFailed extends GreenroomError {
 }
 
 /**
- * A supervisor has restarted its children as often as it may: `cause` is what ended the last one. Its nursery fails
- * with this.
+ * A supervisor reached its restart limit, which fails its nursery. `cause` is the last child's error. Code
+ * `TOO_MANY_RESTARTS`.
  */
 export class TooManyRestarts extends GreenroomError {
-  /** Of the child that would have been restarted next. */
+  /** The name of the child that would have been restarted next. */
   readonly child: string
 
   constructor(child: string, maxRestarts: number, withinMs: number, options?: ErrorOptions) {
     const restarts = maxRestarts === 1 ? 'restart' : 'restarts'
-    // one that ended by itself, without an error, has no cause
+    // A child that ended without an error has no cause.
     const why = options?.cause === undefined ? '' : ` (${describeError(options.cause)})`
     super(
       'TOO_MANY_RESTARTS',
@@ -163,14 +164,14 @@ export class TooManyRestarts extends GreenroomError {
   }
 }
 
-/** A peer broke the wire protocol; only the exchange with that peer is affected. */
+/** A peer violated the wire protocol. Only the exchange with that peer is affected. Code `PROTOCOL`. */
 export class ProtocolError extends GreenroomError {
   constructor(message: string, options?: ErrorOptions) {
     super('PROTOCOL', message, options)
   }
 }
 
-/** A named bound was reached; the message says which one, its value and what to do. */
+/** A limit was reached. `limit` is its name, and the message includes its value. Code `LIMIT_EXCEEDED`. */
 export class LimitExceeded extends GreenroomError {
   readonly limit: string
 
@@ -180,11 +181,11 @@ export class LimitExceeded extends GreenroomError {
   }
 }
 
-/** A consumer of a shared stream fell behind by more than is kept: `missed` items are lost to it, in this very place. */
+/** A consumer of a shared stream fell behind its buffer, and lost `missed` items at this position. Code `LAGGED`. */
 export class Lagged extends GreenroomError {
   readonly missed: number
 
-  /** @param buffer how many items are kept for those who are behind */
+  /** @param buffer the buffer size in items */
   constructor(missed: number, buffer: number) {
     super(
       'LAGGED',
@@ -195,7 +196,7 @@ export class Lagged extends GreenroomError {
   }
 }
 
-/** Another actor holds the claimed name, and the caller did not want to wait. */
+/** Another actor holds the claimed name, and the caller chose not to wait. Code `NAME_TAKEN`. */
 export class NameTaken extends GreenroomError {
   readonly claimName: string
   readonly holder: ActorRef
@@ -207,7 +208,7 @@ export class NameTaken extends GreenroomError {
   }
 }
 
-/** What was held, a claimed name or the arbiter's office, is held no more: whatever was done by it has to stop. */
+/** This actor has lost a claim or the arbiter's office. Work that depends on it must stop. Code `FENCED_OUT`. */
 export class FencedOut extends GreenroomError {
   /** The claimed name; undefined for the arbiter's office. */
   readonly claimName: string | undefined
@@ -218,16 +219,14 @@ export class FencedOut extends GreenroomError {
   }
 }
 
-/** What the caller passed cannot be used; the message names the argument and what it should be. */
+/** An argument or option is invalid. The message names it and the expected value. Code `INVALID_ARGUMENT`. */
 export class InvalidArgument extends GreenroomError {
   constructor(message: string, options?: ErrorOptions) {
     super('INVALID_ARGUMENT', message, options)
   }
 }
 
-/**
- * One line for any thrown value, errors or not; never throws itself: anything can be thrown, also what has no words.
- */
+/** Describes any thrown value. Never throws, even for a value that cannot be converted to a string. */
 export function describeError(error: unknown): string {
   try {
     if (!isError(error)) return String(error)
@@ -238,7 +237,7 @@ export function describeError(error: unknown): string {
   }
 }
 
-/** Why an actor has ended, for who knows already which one: its supervisor, and whoever reads what that says of it. */
+/** Like {@link describeError}, but omits the `name (id) died:` prefix when the reader already knows the actor. */
 export function describeDeath(error: unknown, name: string): string {
   if (!(error instanceof ActorDied) || error.actor.name !== name) return describeError(error)
   const known = `${showActor(error.actor)} died: `

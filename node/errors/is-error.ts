@@ -1,6 +1,6 @@
 import { types } from 'node:util'
 
-/** Like `instanceof Error`, but also true across realms: inside jest's sandbox, Node's own errors are no instances of `Error`. */
+/** Like `instanceof Error`, but works across realms. Inside jest's sandbox, Node's own errors fail `instanceof`. */
 export function isError(value: unknown): value is Error {
   if (types.isNativeError(value)) return true
   try {

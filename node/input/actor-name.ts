@@ -1,10 +1,10 @@
 import { inspect } from 'node:util'
 import { InvalidArgument } from '../errors/errors.ts'
 
-/** Bytes of an actor's name. */
+/** Maximum UTF-8 bytes in an actor name. */
 export const MAX_NAME_BYTES = 256
 
-/** @throws InvalidArgument when a name is no string, empty, or longer than {@link MAX_NAME_BYTES} */
+/** @throws InvalidArgument unless the name is a string of 1 to {@link MAX_NAME_BYTES} bytes */
 export function checkActorName(name: string): void {
   if (typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= MAX_NAME_BYTES) return
   const shown = inspect(name, { depth: 0 }).slice(0, 64)

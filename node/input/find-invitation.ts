@@ -1,8 +1,6 @@
 import { createHash } from 'node:crypto'
 
-/** What an invitation begins with. */
 export const INVITATION_PREFIX = 'greenroom:'
-/** Characters of an invitation. */
 export const MAX_INVITATION_CHARACTERS = 8 * 1024
 
 const CHECK_BYTES = 4

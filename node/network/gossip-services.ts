@@ -3,18 +3,15 @@ import { gossipsub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
 import { type IntroductionComponents, Introductions } from './connections/gossip-peers.ts'
 
-/**
- * Bytes of a gossip message, generously: discovery sends a quarter of it at most. What arrives above twice this ends
- * the stream.
- */
+/** Maximum bytes in a gossip message. Discovery sends at most a quarter of this; twice this ends the stream. */
 export const MAX_GOSSIP_BYTES = 1024 * 1024
-/** What gossipsub speaks, the latest version first. */
+/** Newest version first. */
 const GOSSIP_PROTOCOLS = ['/meshsub/1.2.0', '/meshsub/1.1.0', '/meshsub/1.0.0']
 
-/** What a root gossips with; the score is lifted that punishes peers which share an address. */
+/** A root's gossip services. The score penalty for peers that share an IP address is off. */
 export function gossipServices(): object {
   return {
-    // Gossip asks for it; nobody is identified, neighbours are introduced.
+    // Gossipsub requires this service, but it never runs: see gossip-peers.ts.
     identify: identify({ runOnConnectionOpen: false }),
     introductions: (components: IntroductionComponents) => new Introductions(components, GOSSIP_PROTOCOLS),
     gossip: gossipsub({

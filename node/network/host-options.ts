@@ -3,39 +3,35 @@ import type { Door } from './security/join-endpoint.ts'
 import type { Identity } from './security/identity.ts'
 import type { MeshSecrets } from './security/mesh-secrets.ts'
 
-/** What counts for libp2p. */
 export type HostMetrics = NonNullable<Libp2pOptions['metrics']>
 export type Transport = NonNullable<Libp2pOptions['transports']>[number]
 
 /** How an actor's libp2p node is started. */
 export interface HostOptions {
   readonly identity: Identity
-  /** 32 bytes; who does not have them cannot finish a handshake. Or several, while they are being changed. */
+  /** The 32-byte mesh secret that a handshake requires, or a set of secrets that can be rotated. */
   readonly secret: Uint8Array | MeshSecrets
   /**
-   * Multiaddrs to listen on; default a free port of the loopback interface and, on Linux, an abstract unix socket. `near`
-   * is what suffices for an actor below a root: on Linux that socket alone, which everybody who could reach the port reaches.
+   * Multiaddrs to listen on; default a free loopback port and, on Linux, an abstract unix socket. `near` is for child
+   * actors: on Linux it uses only the socket, which is reachable wherever the port would be.
    */
   readonly listen?: readonly string[] | 'near' | undefined
-  /** Multiaddrs that others are told; default those that it listens on. */
+  /** Multiaddrs to advertise; default the listen addresses. */
   readonly announce?: readonly string[] | undefined
-  /** Whether it passes on connections to those of this machine that listen at it, or to all members; default no. */
+  /** Act as a relay: `true` for actors on this machine, `members` for the whole mesh; default false. */
   readonly relays?: boolean | 'members' | undefined
-  /** An address of the host that passes on connections to this one, its peer id included; default none does. */
+  /** The address, with peer id, of a relay to listen at; default none. */
   readonly relay?: string | undefined
-  /** Whether routers are asked to pass on connections, or the URLs of their descriptions; default no. */
+  /** Map ports by UPnP: `true` to search for routers, or the URLs of their descriptions; default false. */
   readonly portMapping?: boolean | readonly string[] | undefined
-  /** Whether it gossips, as roots do; default yes. */
+  /** Run gossipsub, as roots do; default true. */
   readonly gossips?: boolean | undefined
-  /** What carries its connections, beside the relay; default tcp. */
+  /** The transport for direct connections; default TCP. */
   readonly transport?: Transport | undefined
-  /** Measures it; default nobody does. */
+  /** Collects libp2p's metrics; default none. */
   readonly metrics?: HostMetrics | undefined
-  /** Lets in who has no secret yet, for one question; default nobody. */
+  /** Answers joiners that do not have the mesh secret yet; default none. */
   readonly door?: Door | undefined
-  /**
-   * Whether connections take the fast path, whose bytes on the wire are the same; default `on`, unless the environment
-   * says `GREENROOM_FAST_PATH=off` when the host starts.
-   */
+  /** Use the fast path, which has the same wire format; default `on`, unless `GREENROOM_FAST_PATH=off` at start. */
   readonly fastPath?: 'on' | 'off' | undefined
 }

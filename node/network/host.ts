@@ -28,10 +28,9 @@ import { leaveUnnoted } from './libp2p-internals/unnoted-protocols.ts'
 
 const LOOPBACK = '/ip4/127.0.0.1/tcp/0'
 const UNIX = '/unix/'
-/** Milliseconds for which nearby addresses are not looked up anew: the system takes its time, and many actors may start at once. */
+/** Milliseconds for which local addresses are cached. The lookup is slow, and many actors may start at once. */
 export const NEARBY_MS = 1_000
 
-/** A connection that is open. */
 interface OpenConnection {
   readonly peer: string
   readonly address: string
@@ -49,38 +48,35 @@ export interface CallingHost {
   handle(protocol: string, handler: StreamHandler): Promise<void>
   /** Accepts streams of a protocol before there is a handler: the first {@link MAX_STREAMS_EXPECTED} wait for it. */
   expect(protocol: string): Promise<void>
-  /** The live connection to a peer, else a dial of exactly these addresses. */
+  /** Returns an open connection, or dials exactly these addresses. */
   connect(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection>
-  /** The live connection to a peer, else a dial of its latest addresses, and then of these. */
+  /** Returns an open connection, or dials the peer's latest addresses and then the given ones. */
   reach(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection>
-  /** Takes the latest addresses of peers from there, and how long those are dialled that are called dead. */
+  /** Sets the source of peers' latest addresses, and the policy for giving up on dead peers. */
   follow(book: AddressBook, patience: Patience): void
   readonly liveness: Liveness
   /** Whether there is a connection to a peer, or one that only waits for the peer's handshake. */
   hasRoute(peer: string): boolean
-  /** Where its connections begin and end. */
   readonly ends: ConnectionEnds
-  /** Leaves one to each peer. */
   readonly surplus: SurplusConnections
-  /** Ends those of who knows only a secret of before. */
   readonly former: FormerConnections
-  /** Listens at a relay as well. @param relay an address of it that ends in its peer id */
+  /** Takes a reservation at a relay, whose address must end in its peer id. */
   listenAt(relay: string): Promise<void>
-  /** Dials whoever is at an address, which knows a secret of the mesh; gives its peer id. */
+  /** Dials an address without knowing which member is there, and returns its peer id. */
   meet(address: string, signal: AbortSignal): Promise<string>
   isConnected(peer: string): boolean
   /** The connections that are open, the oldest first. */
   connections(): OpenConnection[]
   /** Aborts the connections to a peer and refuses new ones, in both directions, for some milliseconds. */
   drop(peer: string, reason: Error, ms: number): void
-  /** Aborts the connections to these peers and refuses others of them, in place of those that were banned before. */
+  /** Replaces the set of banned peers. Their connections are aborted, and new ones are refused. */
   ban(peers: ReadonlySet<string>): void
-  /** Aborts the connections to a peer over which nothing comes back within some milliseconds. */
+  /** Aborts the connections to a peer that do not answer a probe in time. */
   abortDeaf(peer: string, withinMs: number): Promise<void>
-  /** Called when the last connection to a peer is gone; the returned function unlinks. */
+  /** Calls back when a peer's last connection closes. Returns a function that unsubscribes. */
   onDisconnect(listener: (peer: string) => void): () => void
   onConnect(listener: (peer: string) => void): () => void
-  /** Hears of each peer that was cut off because it opened streams faster than an actor does. */
+  /** Calls back when a peer is disconnected for opening streams too fast. */
   onFlood(listener: (peer: string) => void): () => void
   stop(): Promise<void>
 }
@@ -88,19 +84,19 @@ export interface CallingHost {
 /** One actor's libp2p node, reduced to what the layers above use. */
 export interface Host extends CallingHost {
   /**
-   * Where processes of this machine reach it, {@link NEARBY_MS} ago at most, whatever others are told: what is announced may
-   * lead here from outside alone.
+   * Addresses for processes on this machine, cached for {@link NEARBY_MS}. Announced ones may work only from outside.
    */
   nearby(): readonly string[]
-  /** Of a root. */
+  /** Only roots gossip. */
   readonly gossip: GossipSub | undefined
   /**
-   * Whether a relay can connect to it. @param relay an address of it that ends in its peer id
+   * Asks a relay whether it can dial this host.
    *
-   * @throws Error when it cannot be reached, or relays for no members
+   * @param relay its address, ending in its peer id
+   * @throws Error when the relay is unreachable or does not relay for members
    */
   isReachedBy(relay: string, signal: AbortSignal): Promise<boolean>
-  /** Lets gossip know of a connected peer: those that are merely called are spared the exchange. */
+  /** Adds a connected peer to gossip. Peers that only exchange calls skip this cost. */
   introduce(peer: string): void
 }
 
@@ -158,7 +154,7 @@ export async function startHost(given: HostOptions): Promise<Host> {
       introduce: (peer) => {
         const all = node.getConnections(peerIdFromString(peer))
         const best = bestOf(all, node.peerId)
-        // gossip keeps to the first one that it hears of
+        // Gossipsub uses the first connection that it is given.
         for (const connection of best === undefined ? [] : new Set([best, ...all]))
           outsideScopes(() => introductions?.introduce(connection))
       },
@@ -170,14 +166,12 @@ export async function startHost(given: HostOptions): Promise<Host> {
   try {
     return await start([abstractSocket()])
   } catch {
-    // A sandbox that forbids such sockets.
+    // A sandbox may forbid abstract sockets.
     return await start([LOOPBACK])
   }
 }
 
-/**
- * Starts a libp2p node for a process that is no actor: it listens nowhere and gossips with nobody, it dials those that it asks.
- */
+/** Starts a dial-only libp2p node, without listeners or gossip, for a process that is not an actor. */
 export async function startCallingHost(options: Pick<HostOptions, 'identity' | 'secret'>): Promise<CallingHost> {
   const barred = new BarredPeers()
   const floods = new EventEmitter<{ flood: [peer: string] }>()
@@ -219,7 +213,7 @@ function wrap(
         protocol,
         (stream, connection) => {
           const peer = connection.remotePeer.toString()
-          // A connection that was being made while its peer was dropped has passed the gate before that.
+          // A connection may have passed the gater just before its peer was blocked.
           if (barred.has(peer)) connection.abort(new Error('the peer was dropped'))
           else handler(stream, peer)
         },
@@ -246,7 +240,7 @@ function wrap(
     former,
     listenAt: async (relay) =>
       await outsideScopes(async () => {
-        // it gives no place to who comes by another relay
+        // Dial directly first: a relay refuses reservations over a relayed connection.
         await node.dial(multiaddr(relay))
         await listenAt(parts, relay)
       }),
@@ -290,15 +284,14 @@ function wrap(
 }
 
 /**
- * Where an actor listens unless told otherwise: a free port of the loopback interface and, on Linux, an abstract unix
- * socket. Calls between processes of one machine are some 1.2 times faster over it; it has no file that a killed
- * process could leave behind, and the mesh secret guards it as it guards the port.
+ * The default listen addresses: a free loopback port and, on Linux, an abstract unix socket. The socket makes local
+ * calls about 1.2 times faster, leaves no file after a kill, and requires the mesh secret like the port.
  */
 function localAddresses(): string[] {
   return process.platform === 'linux' ? [LOOPBACK, abstractSocket()] : [LOOPBACK]
 }
 
-/** A socket of this machine leads to a root here, while what it announces may do so from outside alone; others pass over it. */
+/** Adds a unix socket for local peers, because announced addresses may work only from outside. */
 function withSocketAnnounced(options: HostOptions): HostOptions {
   const { announce = [], listen = localAddresses() } = options
   if (announce.length === 0 || listen === 'near' || process.platform !== 'linux') return options

@@ -9,10 +9,10 @@ const silent: Logger = Object.assign((): void => {}, {
 })
 
 /**
- * The logger that the libp2p stack is given: its own when `DEBUG` asks for output, else one that makes none.
+ * Gives libp2p a silent logger unless `DEBUG` is set.
  *
- * The stack makes three loggers for each component, connection and stream, and each looks at the terminal: a start spends
- * milliseconds on what nobody reads.
+ * libp2p creates three loggers per component, connection and stream. Each inspects the terminal, which adds
+ * milliseconds to start-up.
  */
 export function stackLogger(): { readonly logger?: ComponentLogger } {
   return process.env['DEBUG'] ? {} : { logger: { forComponent: () => silent } }

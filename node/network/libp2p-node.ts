@@ -23,33 +23,30 @@ import { stackLogger } from './libp2p-logger.ts'
 
 /** Streams of one protocol that one peer may hold open at a time, in each direction. */
 export const MAX_STREAMS_PER_PEER = 2_048
-/**
- * Streams of one connection beside those of any one protocol (lanes, gossip, identify), and those that are about to
- * close.
- */
+/** Extra streams per connection, for other protocols (lanes, gossip, identify) and streams that are closing. */
 export const OTHER_STREAMS = 256
-/** Connections of one actor. */
+/** Maximum connections per actor. */
 export const MAX_CONNECTIONS = 4_096
 /**
- * Connections of one peer, the oldest gives way: two that dial each other at the same moment need two, reconnects
- * after connections that died unnoticed more.
+ * Beyond this, a peer's oldest connection is aborted. Simultaneous dials need two, and reconnects after unnoticed
+ * failures need more.
  */
 export const MAX_CONNECTIONS_PER_PEER = 8
-/** Bytes of one stream that may be in flight: at or below the read buffer, past which a paused stream is reset. */
+/** Maximum bytes in flight per stream. Must fit the read buffer, whose overflow resets a paused stream. */
 export const MAX_STREAM_WINDOW = 1024 * 1024
 const MAX_READ_BUFFER = 4 * 1024 * 1024
 const DAY_MS = 24 * 60 * 60 * 1_000
 
-/** Tells of peers that open streams faster than an actor does. */
+/** Reports peers that open streams too fast. */
 export type Floods = EventEmitter<{ flood: [peer: string] }>
 
 export type ServiceMakers = NonNullable<Libp2pOptions['services']>
 
 /**
- * Starts a libp2p node for one actor: tcp, noise with the mesh secret in its prologue, yamux.
+ * Starts a libp2p node with TCP, yamux, and Noise with the mesh secret in its prologue.
  *
- * libp2p's defaults are made for strangers on the internet. Here every peer shares a secret, usually a host as well, so
- * the limits per address are lifted; what stays bounded is named above.
+ * libp2p's defaults assume untrusted internet peers. Ours share a secret and often a host, so the per-address limits
+ * are replaced by the limits above.
  */
 export async function startNode(
   options: HostOptions & { readonly secret: MeshSecrets },
@@ -63,7 +60,7 @@ export async function startNode(
     fast ? fastEncrypter(({ crypto }) => noise({ prologueBytes, crypto })) : noise({ prologueBytes }),
   )
   const muxer = yamux({
-    // More come in than go out: who opens one too many gets an error, while who takes one too many resets it silently.
+    // The outbound limit is lower, because exceeding it throws, while the inbound limit resets silently.
     maxInboundStreams: MAX_STREAMS_PER_PEER + 2 * OTHER_STREAMS,
     maxOutboundStreams: MAX_STREAMS_PER_PEER + OTHER_STREAMS,
     // Streams that come before this side has finished its handshake; one more ends the connection.
@@ -102,7 +99,7 @@ export async function startNode(
     connectionGater: {
       ...timeInboundHandshakes(),
       denyDialPeer: (peer) => barred.has(peer.toString()),
-      // not all dials go by the one above, and a peer may be barred while it is dialled
+      // Some dials bypass denyDialPeer, and a peer may be blocked during a dial.
       denyOutboundEncryptedConnection: (peer) => barred.has(peer.toString()),
       denyInboundEncryptedConnection: (peer) => {
         if (barred.has(peer.toString())) return true

@@ -1,13 +1,13 @@
 import { GreenroomError } from '../errors/errors.ts'
 
-/** What a person can do about it, by the system's code. */
+/** Advice by system error code. */
 const ADVICE: Readonly<Record<string, string>> = {
   EADDRINUSE: 'another program has that port: end it, or listen on another one',
   EADDRNOTAVAIL: 'this machine does not have that address',
   EACCES: 'this user may not take that port: choose one above 1023',
 }
 
-/** An error of a node that has not started: where it cannot listen, and what to do, when that is why. */
+/** Converts libp2p's listen failure to `CANNOT_LISTEN`, with addresses and advice. Returns other errors unchanged. */
 export function cannotListen(error: unknown): unknown {
   if (!(error instanceof Error && error.name === 'UnsupportedListenAddressesError')) return error
   const failed = [...error.message.matchAll(/^ {2}(\/\S+): (?:Error: )?(.*)$/gm)].map(([, address, why = '']) => {

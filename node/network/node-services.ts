@@ -4,20 +4,20 @@ import type { HostOptions } from './host-options.ts'
 import type { Introductions } from './connections/gossip-peers.ts'
 import type { ServiceMakers } from './libp2p-node.ts'
 
-/** What an actor's node does beside connecting. */
+/** The services of an actor's libp2p node. */
 export interface Services {
   parts: InnerParts
   gossip?: GossipSub
   introductions?: Introductions
 }
 
-/** What the options ask for. */
+/** Loads the optional services that the options enable. */
 export async function servicesOf({ relays, gossips = true }: HostOptions): Promise<ServiceMakers> {
   return {
     ...(relays === undefined || relays === false
       ? {}
       : { relay: (await import('./libp2p-internals/circuit-relay.ts')).relayService() }),
-    // Few actors do, and each start would load it.
+    // Only roots gossip, so other actors skip this import.
     ...(gossips ? (await import('./gossip-services.ts')).gossipServices() : {}),
   } as ServiceMakers
 }

@@ -6,12 +6,12 @@ export const MAX_STREAMS_EXPECTED = 16
 /** Takes an inbound stream; has to attach its listeners before it awaits anything. */
 export type StreamHandler = (stream: Stream, peer: string) => void
 
-/** Who takes the inbound streams of each protocol; those of an expected one wait for it. */
+/** Routes inbound streams by protocol, and queues them while an expected protocol has no handler yet. */
 export class StreamHandlers {
   readonly #register: (protocol: string, handler: StreamHandler) => Promise<void>
   readonly #expected = new Map<string, ExpectedProtocol>()
 
-  /** @param register tells libp2p of a protocol */
+  /** @param register registers a protocol with libp2p */
   constructor(register: (protocol: string, handler: StreamHandler) => Promise<void>) {
     this.#register = register
   }

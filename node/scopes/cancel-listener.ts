@@ -1,26 +1,25 @@
 import type { Cancelled } from '../errors/errors.ts'
 
-/** Whose cancel is being told right now. */
+/** The scope whose listeners are being notified. */
 let telling: CancelListener | undefined
 
 /**
- * What hears of a scope's cancel, once. It is linked into the scope's list itself, so that work that comes and goes by
- * the hundred thousand a second allocates no closure, no set entry and no signal for it.
+ * A one-time listener for a scope's cancellation. It is a node of an intrusive linked list, so that a call allocates no
+ * closure, set entry or signal to listen.
  *
- * Linking and unlinking are by hand because `AbortSignal.any` with a listener that nobody removes leaks
- * (nodejs/node#54614).
+ * `AbortSignal.any` is avoided because it leaks unless its listeners are removed (nodejs/node#54614).
  */
 export abstract class CancelListener {
   #scope: CancelListener | undefined
   #before: CancelListener | undefined
   #after: CancelListener | undefined
-  /** Of those that listen to this one, when it is a scope. */
+  /** The ends of this object's own listener list, if it is a scope. */
   #first: CancelListener | undefined
   #last: CancelListener | undefined
 
   protected abstract onCancelled(reason: Cancelled): void
 
-  /** Stops listening; nothing happens when it does not listen. */
+  /** Stops listening. Safe to call when not linked. */
   unlink(): void {
     const scope = this.#scope
     if (scope === undefined) return
@@ -31,7 +30,7 @@ export abstract class CancelListener {
     this.#scope = this.#before = this.#after = undefined
   }
 
-  /** Makes another one hear of the cancel of this one; it must not listen to anything yet. */
+  /** Appends a listener, which must not be linked yet. */
   protected adopt(listener: CancelListener): void {
     listener.#scope = this
     listener.#before = this.#last
@@ -41,8 +40,8 @@ export abstract class CancelListener {
   }
 
   /**
-   * Tells all that listen, in the order in which they came, those of a scope before the next one. A scope that hears of
-   * it hands its own listeners over instead of telling them: no depth of scopes uses up the stack.
+   * Notifies listeners depth first, in order of registration. A nested scope hands over its listeners instead of
+   * recursing, so deep nesting cannot overflow the stack.
    */
   protected tell(reason: Cancelled): void {
     const outer = tellFor(this)
@@ -56,7 +55,7 @@ export abstract class CancelListener {
     }
   }
 
-  /** Puts those that listen before all that are still to be told, when somebody tells. */
+  /** Moves this scope's listeners to the front of the list that is being notified. */
   protected handOver(): void {
     for (let listener = this.#last; listener !== undefined; listener = this.#last) {
       listener.unlink()
@@ -76,13 +75,13 @@ export abstract class CancelListener {
     listener.onCancelled(reason)
   }
 
-  /** Lets all go that listen. */
+  /** Unlinks all listeners. */
   protected release(): void {
     while (this.#first !== undefined) this.#first.unlink()
   }
 }
 
-/** Whoever is told next is told by this one; gives who told before. */
+/** Sets the notifying scope and returns the previous one. */
 function tellFor(teller: CancelListener | undefined): CancelListener | undefined {
   const before = telling
   telling = teller

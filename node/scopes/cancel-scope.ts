@@ -7,18 +7,18 @@ import { tracing } from './tracing.ts'
 const ambient = new AsyncLocalStorage<CancelScope | undefined>()
 let processScope: CancelScope | undefined
 let actorName = 'this process'
-/** The scopes of actors that share this process, and those beside them: in tests alone. */
+/** Maps parentless scopes to their actors when several share this process, which happens only in tests. */
 const tenants = new WeakMap<CancelScope, Tenant>()
 let isShared = false
 
-/** One of several actors of a process. */
+/** One of several actors that share a process. */
 export interface Tenant {
   readonly name: string
 }
 
-/** A call of another actor that something runs in. */
+/** Identifies an incoming call. */
 export interface CallRef {
-  /** The end of the caller's peer id, and the number that the caller has given the call. */
+  /** The suffix of the caller's peer id, and the caller's number for the call. */
   readonly id: string
   readonly functionId: string
 }
@@ -26,8 +26,8 @@ export interface CallRef {
 /**
  * A node in the tree of work that is cancelled together.
  *
- * Cancelling a scope cancels everything below it with the same reason *instance*: whoever absorbs a cancel recognises
- * its own by identity, as in Trio's cancel scopes.
+ * Cancelling a scope cancels its descendants with the same reason *instance*. As in Trio, a scope recognises its own
+ * cancellation by identity.
  */
 export class CancelScope extends CancelListener {
   #reason: Cancelled | undefined
@@ -44,7 +44,7 @@ export class CancelScope extends CancelListener {
     parent?.link(this)
   }
 
-  /** A scope that hears no cancel of another one, and belongs to the same actor and call. */
+  /** Creates a scope that belongs to the same actor and call as `scope`, but is not cancelled with it. */
   static beside(scope: CancelScope): CancelScope {
     const own = new CancelScope()
     own.#beside = scope
@@ -53,14 +53,14 @@ export class CancelScope extends CancelListener {
     return own
   }
 
-  /** The topmost scope above this one: for most code its actor's. */
+  /** The outermost ancestor, usually the actor's scope. */
   get top(): CancelScope {
     let top = this.#parent
     while (top !== undefined && top.#parent !== undefined) top = top.#parent
     return top ?? this
   }
 
-  /** Whether it is below another scope, or beside one that is. */
+  /** Whether this scope descends from `other`, also through scopes made by {@link beside}. */
   belongsTo(other: CancelScope): boolean {
     let scope: CancelScope | undefined = this.#parent ?? this.#beside
     while (scope !== undefined && scope !== other) scope = scope.#parent ?? scope.#beside
@@ -72,12 +72,12 @@ export class CancelScope extends CancelListener {
     return this.#reason !== undefined
   }
 
-  /** Why work in this scope has to stop, if it has to. */
+  /** The cancellation reason, if cancelled. */
   get reason(): Cancelled | undefined {
     return this.#reason
   }
 
-  /** The reason when the cancel was made on this very scope rather than above it. */
+  /** The reason, if this scope was cancelled directly and not through an ancestor. */
   get ownReason(): Cancelled | undefined {
     return this.#own
   }
@@ -115,7 +115,7 @@ export class CancelScope extends CancelListener {
     this.#ackMs = ms
   }
 
-  /** The nearest call that it runs in, if there is one. */
+  /** The nearest enclosing incoming call, if any. */
   get call(): CallRef | undefined {
     return (this.#parent ?? this.#beside)?.call
   }
@@ -128,13 +128,13 @@ export class CancelScope extends CancelListener {
     this.tell(this.#own)
   }
 
-  /** Lets something hear of the cancel, at once if it has happened already. */
+  /** Adds a listener, or notifies it at once if already cancelled. */
   link(listener: CancelListener): void {
     if (this.#reason === undefined) this.adopt(listener)
     else this.inform(listener, this.#reason)
   }
 
-  /** Calls back once at the cancel, at once if it has happened already; the returned function unlinks. */
+  /** Calls back on cancellation, at once if already cancelled. Returns a function that unsubscribes. */
   onCancel(callback: (reason: Cancelled) => void): () => void {
     if (this.#reason !== undefined) {
       callback(this.#reason)
@@ -145,16 +145,14 @@ export class CancelScope extends CancelListener {
     return () => listener.unlink()
   }
 
-  /** @throws Cancelled the reason, when work in this scope has to stop */
+  /** @throws Cancelled when this scope is cancelled */
   throwIfCancelled(): void {
     if (this.#reason !== undefined) throw this.#reason
   }
 
   /**
-   * As {@link throwIfCancelled}, but lets others run before it throws, as checkpoints of Trio do: a loop that swallows
-   * every cancel would otherwise keep all timers and signals of the process waiting.
-   *
-   * @throws Cancelled the reason
+   * Like {@link throwIfCancelled}, but yields to the event loop before throwing, as Trio's checkpoints do. Otherwise a
+   * loop that swallows cancellations would starve timers and signals.
    */
   async checkpoint(): Promise<void> {
     if (this.#reason === undefined) return
@@ -167,7 +165,7 @@ export class CancelScope extends CancelListener {
     return ambient.run(this, body, ...args)
   }
 
-  /** Unlinks the scope from its parent; a closed scope hears of no further cancels from above. */
+  /** Detaches the scope from its parent and its listeners. */
   close(): void {
     this.unlink()
     this.release()
@@ -204,7 +202,7 @@ export function currentSignal(): AbortSignal {
   return currentScope().signal
 }
 
-/** Makes a scope the one of all code of this process that runs in no other; gives the function that undoes it. */
+/** Sets the default scope for code that runs in no other. Returns a function that restores the previous one. */
 export function setProcessScope(scope: CancelScope, name: string): () => void {
   const before = { processScope, actorName }
   processScope = scope
@@ -216,22 +214,22 @@ export function setProcessScope(scope: CancelScope, name: string): () => void {
 }
 
 /**
- * Makes a scope that of an actor which shares its process with others: code that runs in the scope, or below, is that actor's.
- * Where an actor is a process, as everywhere but in tests, looking for one costs nothing.
+ * Assigns a scope and its descendants to one of several actors in this process. Only tests call this; without it,
+ * {@link tenantOf} skips its lookup.
  */
 export function shareProcess(scope: CancelScope, name: string): void {
   isShared = true
   tenants.set(scope, { name })
 }
 
-/** The actor that a scope belongs to, when it shares its process. @param scope default that of the calling code */
+/** The actor that owns a scope, by default the current one. Undefined unless actors share the process. */
 export function tenantOf(scope?: CancelScope): Tenant | undefined {
   return isShared ? tenants.get((scope ?? currentScope()).top) : undefined
 }
 
 /**
- * Runs a function, and everything it starts, in no scope and no trace: for what outlives its first user, as a
- * connection does. A socket's events run in the context that it was opened in.
+ * Runs a function outside any scope and trace. Use it for resources that outlive their first user, such as connections:
+ * a socket's events run in the context that opened it.
  */
 export function outsideScopes<T>(body: () => T): T {
   const traced = tracing

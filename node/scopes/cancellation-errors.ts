@@ -2,8 +2,8 @@ import { Cancelled } from '../errors/errors.ts'
 import { isError } from '../errors/is-error.ts'
 
 /**
- * Whether an error is nothing but the echo of a cancel: the reason itself, an `AbortError` caused by it, or several of
- * these in one. Never throws itself: anything can be thrown, also what throws when it is looked at.
+ * Whether an error only reports this cancellation: it is the reason, an `AbortError` caused by it, or an aggregate of
+ * these. Never throws.
  */
 export function isEcho(error: unknown, reason: Cancelled | undefined): boolean {
   return reason !== undefined && consistsOf(error, (one) => isReason(one, reason))
@@ -14,19 +14,16 @@ export function isReason(error: unknown, reason: Cancelled): boolean {
   return error === reason || (isAbort(error) && error.cause === reason)
 }
 
-/**
- * Whether what nobody awaited was cut short by some cancel: a promise that was given up, say. That is no failure. Never
- * throws itself.
- */
+/** Whether an error only reports cancellations, of any scope. Such an unhandled rejection is not a failure. */
 export function isStrayEcho(error: unknown): boolean {
   return consistsOf(error, (one) => (isAbort(one) ? one.cause : one) instanceof Cancelled)
 }
 
-/** Whether an error, or each of those that it holds together, passes a test. What throws when it is looked at does not. */
+/** Whether an error, or every error that it aggregates, passes a test. False if inspecting the error throws. */
 export function consistsOf(error: unknown, test: (error: unknown) => boolean): boolean {
   try {
     let passed = false
-    // Gives what is added meanwhile as well, and each once: errors may hold each other.
+    // A Set iterates over later additions too, and stops cycles.
     const held = new Set([error])
     for (const one of held) {
       if (test(one)) {
@@ -43,12 +40,12 @@ export function consistsOf(error: unknown, test: (error: unknown) => boolean): b
   }
 }
 
-/** As `using` makes it when the end of a resource fails after the block has; older platforms have no class for it. */
+/** Detects a `SuppressedError` from `using` by its shape, because older Node versions lack the class. */
 export function isSuppressed(error: unknown): error is Error & { error: unknown; suppressed: unknown } {
   return isError(error) && 'suppressed' in error && 'error' in error
 }
 
-/** Notes on a cancel what it cut short; the innermost wait, which hears of it first, has the word. */
+/** Records the operation that a cancellation interrupted. The first, innermost one wins. */
 export function noteInterrupted(error: unknown, what: string): void {
   if (error instanceof Cancelled) error.during ??= what
 }
@@ -57,7 +54,7 @@ function isAbort(error: unknown): error is Error {
   return isError(error) && error.name === 'AbortError'
 }
 
-/** What an error only holds together: the `errors` of an AggregateError, both of a SuppressedError. */
+/** The errors inside an AggregateError or a SuppressedError. */
 function partsOf(error: unknown): readonly unknown[] {
   if (isSuppressed(error)) return [error.error, error.suppressed]
   return error instanceof AggregateError && Array.isArray(error.errors) ? error.errors : []

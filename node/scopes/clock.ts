@@ -1,11 +1,11 @@
-/** A timer of a clock that a test has put in the place of the real one. */
+/** A timer of a fake clock. */
 export interface ClockTimer {
   stop(): void
 }
 
-/** What sleeps, timeouts, deadlines and restarts go by. What waits for other machines goes by the real clock. */
+/** The time source for sleeps, timeouts, deadlines and restarts. Network waits always use real time. */
 export interface Clock {
-  /** Milliseconds that never go back. */
+  /** Monotonic milliseconds. */
   now(): number
   /** Calls back once after some milliseconds, unless the timer is stopped before. */
   start(ms: number, due: () => void): ClockTimer
@@ -13,7 +13,7 @@ export interface Clock {
 
 let clock: Clock | undefined
 
-/** Milliseconds on the clock of this process: that of `performance.now()`, unless a test has put another in its place. */
+/** Returns `performance.now()`, or the time of the installed fake clock. */
 export function now(): number {
   return clock === undefined ? performance.now() : clock.now()
 }
@@ -27,7 +27,7 @@ export function stopTimer(timer: NodeJS.Timeout | ClockTimer | undefined): void 
   else clearTimeout(timer)
 }
 
-/** Puts a clock in the place of the real one; gives the function that undoes it, or nothing when there is one already. */
+/** Installs a fake clock. Returns a function that removes it, or undefined if one is already installed. */
 export function useClock(other: Clock): (() => void) | undefined {
   if (clock !== undefined) return undefined
   clock = other

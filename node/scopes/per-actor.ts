@@ -1,26 +1,26 @@
 import { type CancelScope, type Tenant, tenantOf } from './cancel-scope.ts'
 
 /**
- * What there is once an actor. An actor is a process, so that it is a variable; actors that share a process, as tests have
- * them, are told apart by the scope that code runs in.
+ * Holds one value per actor. Normally that is one per process. In tests, where actors share a process, the current
+ * scope selects the value.
  */
 export class PerActor<T> {
   #ofProcess: T | undefined
   readonly #ofTenants = new WeakMap<Tenant, T>()
 
-  /** That of the actor whose code this is. */
+  /** The current actor's value. */
   get current(): T | undefined {
     const tenant = tenantOf()
     return tenant === undefined ? this.#ofProcess : this.#ofTenants.get(tenant)
   }
 
-  /** What the actor of a scope has. */
+  /** The value of the actor that owns a scope. */
   of(scope: CancelScope): T | undefined {
     const tenant = tenantOf(scope)
     return tenant === undefined ? this.#ofProcess : this.#ofTenants.get(tenant)
   }
 
-  /** Gives the function that takes it back, unless there is another one by then. @param scope the actor's */
+  /** Sets the value of the actor that owns a scope. Returns a function that unsets it, unless it was replaced. */
   set(value: T, scope: CancelScope): () => void {
     const tenant = tenantOf(scope)
     if (tenant === undefined) this.#ofProcess = value

@@ -5,21 +5,22 @@ import { now, startTimer, stopTimer } from './clock.ts'
 import { DeadlineExceeded, InvalidArgument } from '../errors/errors.ts'
 import { beginWait, endWait } from './waits.ts'
 
-/** Timers of the platform wrap around above this: about 24.8 days. */
+/** The longest delay that Node's timers support: about 24.8 days. */
 export const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
-/** How the body of a scope ended: `cancelled` is true when the scope's own cancel ended it and `value` is missing. */
+/** The outcome of a scope: the body's `value`, or `cancelled: true` if the scope's own cancellation ended the body. */
 export type ScopeResult<T> = { cancelled: false; value: T } | { cancelled: true; value: undefined }
 
-/** What the body of {@link cancelScope} gets to steer its own scope. */
+/** The handle that {@link cancelScope} passes to its body. */
 export type CancelScopeHandle = Pick<CancelScope, 'cancel' | 'cancelled' | 'signal'>
 
 /**
- * Runs a function in a scope of its own that it, or anyone it hands the scope to, can cancel.
+ * Runs a function in a new scope, which can be cancelled through the handle that the function receives.
  *
- * Waits for the body to end, whatever happens: cancelling asks, it does not abandon. Sleeps, calls, streams and waits
- * of greenroom are cancel points; other code takes `currentSignal()`.
+ * Cancellation is cooperative, so this always waits for the body to end. greenroom's sleeps, calls, streams and waits
+ * are cancel points. Pass `currentSignal()` to other libraries.
  *
+ * @throws the body's error, unless it is this scope's own cancellation
  * @example
  * ```ts
  * const { cancelled } = await cancelScope(async (scope) => {
@@ -42,10 +43,10 @@ export async function cancelScope<T>(body: (scope: CancelScopeHandle) => T | Pro
 }
 
 /**
- * Runs a function for at most a time, then cancels it and goes on.
+ * Runs a function with a timeout. On timeout, cancels it, waits for it to end and returns `{ cancelled: true }`.
  *
- * @param ms milliseconds, 0 to {@link MAX_TIMEOUT_MS}; a nearer deadline of an enclosing scope wins
- * @throws whatever the body throws, except the echo of this scope's own deadline
+ * @param ms milliseconds, 0 to {@link MAX_TIMEOUT_MS}; an earlier deadline of an enclosing scope still applies
+ * @throws the body's error, unless it is this scope's own cancellation
  * @example
  * ```ts
  * const { cancelled, value } = await moveOnAfter(1_000, () => portal.run(slow))
@@ -58,12 +59,12 @@ export async function moveOnAfter<T>(ms: number, body: () => T | Promise<T>): Pr
 }
 
 /**
- * Runs a function for at most a time, then cancels it and throws.
+ * Runs a function with a timeout. On timeout, cancels it, waits for it to end and throws.
  *
- * @param ms milliseconds, 0 to {@link MAX_TIMEOUT_MS}; a nearer deadline of an enclosing scope wins
- * @throws DeadlineExceeded when the time ran out before the body ended, unless it has given a value in spite of that;
- * what the body raised after it, in `finally` say, is its `cause`
- * @throws whatever the body throws before
+ * @param ms milliseconds, 0 to {@link MAX_TIMEOUT_MS}; an earlier deadline of an enclosing scope still applies
+ * @throws DeadlineExceeded on timeout, unless the body still returns a value. An error that the body throws after the
+ *   timeout, for example in `finally`, becomes the `cause`.
+ * @throws the body's error, if it fails before the timeout
  * @example
  * ```ts
  * const portal = await failAfter(5_000, () => waitForActor('gretchen'))
@@ -78,7 +79,7 @@ export async function failAfter<T>(ms: number, body: () => T | Promise<T>): Prom
     scope = currentScope()
     return body()
   }).catch((error: unknown) => {
-    // Whoever was cancelled further out has to recognise its own reason.
+    // An outer scope must receive its own cancellation unwrapped.
     if (scope?.ownReason === undefined || isEcho(error, outer.reason)) throw error
     throw new DeadlineExceeded(ms, scope.ownReason.during, { cause: error })
   })
@@ -87,9 +88,9 @@ export async function failAfter<T>(ms: number, body: () => T | Promise<T>): Prom
 }
 
 /**
- * Runs a function that cancels from outside reach only after a time: for clean-up that must finish.
+ * Protects a function from outer cancellation for a limited time, so that clean-up can finish.
  *
- * A cancel that arrives while the shield holds is kept and delivered when its time is over.
+ * If the enclosing scope is cancelled, the body is cancelled only once that time has passed.
  *
  * @param ms milliseconds, 0 to {@link MAX_TIMEOUT_MS}, counted from the start of the body
  * @example
@@ -167,7 +168,7 @@ function checkMs(verb: string, ms: number): void {
     throw new InvalidArgument(`${verb} takes milliseconds from 0 to ${MAX_TIMEOUT_MS}, got ${inspect(ms)}`)
 }
 
-/** Refuses, in the name of a verb, a body that is no function. */
+/** @throws InvalidArgument naming the function `verb`, when its body is not a function */
 export function checkBody(verb: string, body: unknown): void {
   if (typeof body !== 'function')
     throw new InvalidArgument(`${verb} takes a function as its body, got ${inspect(body)}`)

@@ -1,53 +1,47 @@
-/** Characters of a trace that travels: a `traceparent`, and a space and a `tracestate` of 512 characters when there is one. */
+/** Maximum length of a trace context: a `traceparent`, then optionally a space and a 512-character `tracestate`. */
 export const MAX_TRACE_CHARACTERS = 568
 
 type SpanKind = 'internal' | 'client' | 'server'
 export type SpanOutcome = 'succeeded' | 'failed' | 'cancelled'
 export type SpanAttributes = Readonly<Record<string, string | number | boolean | undefined>>
 
-/** What one piece of work is in a trace. */
 export interface TraceSpan {
-  /** What others need to go on with the trace, as it travels; nothing when the trace leads nowhere. */
+  /** The trace context to send to other actors; undefined if there is none to propagate. */
   readonly trace: string | undefined
   /** Runs a function, and what it starts, inside of the span. */
   run<T>(body: () => T): T
   set(attributes: SpanAttributes): void
-  /** Once. @param error what was thrown; a cancel that was asked for is none */
+  /** Call once. Pass the thrown error, unless it is a requested cancellation. */
   end(outcome: SpanOutcome, error?: unknown): void
 }
 
-/** A span to begin. */
 export interface SpanStart {
   readonly kind: SpanKind
   readonly attributes: SpanAttributes
-  /** The trace that it goes on with, `null` to begin one; default that of the code which calls. */
+  /** The parent trace context, or `null` for a new trace; default the active context. */
   readonly from?: string | null | undefined
-  /** When it began: milliseconds since 1970; default now. */
+  /** Start time in milliseconds since the epoch; default now. */
   readonly at?: number | undefined
 }
 
-/** Where spans go: into the tracing SDK of the program, when it has one. */
+/** An adapter for the program's tracing SDK. */
 export interface Tracing {
   start(name: string, span: SpanStart): TraceSpan
-  /** The trace of the code that calls. */
+  /** The active trace context. */
   readonly trace: string | undefined
   /** Runs a function, and what it starts, in no trace. */
   outside<T>(body: () => T): T
 }
 
-/**
- * Missing in a program without a tracing SDK, which is all that its calls look at.
- *
- * A variable, and no function to ask, because calls come by hundreds of thousands a second.
- */
+/** Undefined without a tracing SDK. A variable instead of a getter, because every call reads it. */
 export let tracing: Tracing | undefined
 
-/** The same, for who is bundled apart from the calls and would not see it change. */
+/** For code in another bundle chunk, which would not see the variable change. */
 export function currentTracing(): Tracing | undefined {
   return tracing
 }
 
-/** Begins, or ends, to trace what this process does. */
+/** Turns tracing on or off for this process. */
 export function setTracing(next: Tracing | undefined): void {
   tracing = next
 }
@@ -55,8 +49,8 @@ export function setTracing(next: Tracing | undefined): void {
 const TRACE = /^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?: [ -~]{1,512})?$/
 
 /**
- * Whether it is a trace as it travels: version 00 of `traceparent` of W3C Trace Context
- * (https://www.w3.org/TR/trace-context/), with the `tracestate` behind it when there is one.
+ * Whether a value is a version 00 `traceparent`, optionally followed by a `tracestate`
+ * (https://www.w3.org/TR/trace-context/).
  */
 export function isTrace(value: unknown): value is string {
   return typeof value === 'string' && value.length <= MAX_TRACE_CHARACTERS && TRACE.test(value)

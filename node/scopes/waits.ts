@@ -1,6 +1,6 @@
 import { type Tenant, tenantOf } from './cancel-scope.ts'
 
-/** Something that code of this process waits for; calls are known to their lanes. */
+/** A wait in progress, for display in actor trees. Pending calls are tracked by their lanes instead. */
 export interface NamedWait {
   /** As in `sleeping for 100 ms`. */
   readonly what: string
@@ -8,11 +8,11 @@ export interface NamedWait {
   readonly since: number
 }
 
-/** Beside those of the process: of actors that share it. */
+/** For actors that share this process. */
 const waitsOfTenants = new WeakMap<Tenant, Set<NamedWait>>()
 const waitsOfProcess = new Set<NamedWait>()
 
-/** Lets others see what is waited for, until {@link endWait}. */
+/** Registers a wait until {@link endWait}. */
 export function beginWait(what: string): NamedWait {
   const wait = { what, since: performance.now() }
   waitsHere().add(wait)
@@ -23,7 +23,7 @@ export function endWait(wait: NamedWait): void {
   waitsHere().delete(wait)
 }
 
-/** What code of this process waits for now, in the order in which it began. */
+/** The current actor's waits, oldest first. */
 export function namedWaits(): NamedWait[] {
   return [...waitsHere()]
 }

@@ -1,8 +1,8 @@
 import { isTuned } from './process-tuning.ts'
 
-/** Bytes of buffers that are made until those that nobody uses any more are collected, whatever is going on. */
+/** Bytes of new buffers that force a minor garbage collection. */
 export const BYTES_PER_COLLECTION = 4 * 1024 * 1024
-/** The same for a moment in which nothing is waited for but another process. */
+/** The lower threshold that applies while waiting for another process. */
 export const BYTES_PER_PAUSE = 2 * 1024 * 1024
 
 type Collector = (options: { readonly type: 'minor'; readonly execution: 'sync' }) => void
@@ -11,11 +11,10 @@ let uncollected = 0
 let collectYoung: (() => void) | undefined
 
 /**
- * Says that a buffer was made which its user will soon be done with.
+ * Records the allocation of a short-lived buffer.
  *
- * Buffers lie outside of V8's heap, so the young generation, where they could be collected in a tenth of a millisecond,
- * never fills up with them: V8 notices megabytes later, and then marks the whole heap, several milliseconds long. A
- * collection of the young generation for every few megabytes of buffers spares that.
+ * Buffers live outside V8's heap, so they never trigger a minor collection, which takes 0.1 ms. V8 instead marks the
+ * whole heap later, which takes several milliseconds. A minor collection every few megabytes avoids that.
  */
 export function noteBuffer(bytes: number): void {
   uncollected += bytes
@@ -23,17 +22,14 @@ export function noteBuffer(bytes: number): void {
 }
 
 /**
- * Says that a call, or an answer, has just left: a collection that is due soon takes nobody's time while the other process
- * is at work. One that comes while an answer arrives is what the slowest calls beside bulk wait for.
+ * Collects early just after a call or reply was sent, while the other process is working. A collection during the
+ * arrival of a reply would add to tail latency.
  */
 export function notePause(): void {
   if (uncollected >= BYTES_PER_PAUSE) collect()
 }
 
-/**
- * Empties the young generation, so that no collection is due in what comes next: what is still in use leaves it when it has
- * outlived two of them.
- */
+/** Empties the young generation, so that no collection is due soon. Live objects are promoted after two. */
 export function emptyYoung(): void {
   collect()
   collect()
@@ -46,16 +42,16 @@ function collect(): void {
   collectYoung()
 }
 
-/** V8 shows its collector to contexts that are made while the flag is set; without it nothing is collected early. */
+/** V8 exposes `gc` to contexts created while the flag is set. If that fails, early collection is off. */
 function findCollector(): () => void {
-  // Asked for here: most actors never need them, and each start would load them.
+  // Loaded here because most actors never need them.
   const { setFlagsFromString } = process.getBuiltinModule('node:v8')
   const { runInNewContext } = process.getBuiltinModule('node:vm')
   try {
     setFlagsFromString('--expose-gc')
     const collector = runInNewContext('gc') as Collector
     return () => {
-      // There is so little to do that to wake V8's other threads for it takes longer.
+      // Waking V8's helper threads would take longer than the collection.
       setFlagsFromString('--no-parallel-scavenge')
       collector({ type: 'minor', execution: 'sync' })
       setFlagsFromString('--parallel-scavenge')

@@ -4,9 +4,9 @@ import { inOrderOfReach, ownInterfaces } from './local-interfaces.ts'
 import { isRelayed, leadsOutside } from '../nat/relay.ts'
 
 /**
- * The addresses that others are told of an actor, in the order in which they should try them.
+ * The addresses to advertise, in the order in which peers should dial them.
  *
- * @param found those that it does not listen at itself
+ * @param found external addresses, learnt from port mapping or dial-back
  */
 export function toldAddresses(
   node: Libp2p,
@@ -19,7 +19,7 @@ export function toldAddresses(
   return told.length < 2 ? told : inOrderOfReach(told, ownInterfaces())
 }
 
-/** The addresses at which processes of this machine reach an actor: also those in whose place others are told something else. */
+/** The addresses for processes on this machine, including listen addresses that `announce` hides from others. */
 export function nearbyAddresses(node: Libp2p, { addressManager, transportManager }: InnerParts): string[] {
   const listening = transportManager.getListeners().flatMap((listener) => listener.getAddrs().map(String))
   const own = listening
@@ -28,7 +28,7 @@ export function nearbyAddresses(node: Libp2p, { addressManager, transportManager
   return inOrderOfReach([...new Set([...own, ...toldAddresses(node, addressManager)])], ownInterfaces())
 }
 
-/** libp2p tells of a public address only once strangers have reached it there; these are the own listeners of this actor. */
+/** libp2p advertises a public address only after it has been verified. Our own listeners need no verification. */
 function vouchForOwn(addresses: InnerParts['addressManager']): void {
   for (const { multiaddr: address, type, verified } of addresses.getAddressesWithMetadata())
     if (type === 'transport' && !verified) addresses.confirmObservedAddr(address, { type: 'transport' })

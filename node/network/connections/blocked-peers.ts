@@ -1,9 +1,9 @@
-/** Peers that are kept out at a time; the one that was barred first is let in when there are more. */
+/** Maximum temporarily blocked peers. Beyond it, the oldest block is lifted. */
 export const MAX_BARRED_PEERS = 1_024
 
-/** Peers that are kept out, for a while or until that is taken back. */
+/** Peers whose connections are refused, either temporarily or by a ban. */
 export class BarredPeers {
-  /** Until when, in the milliseconds of `performance.now()`; in the order in which they were barred. */
+  /** Expiry times by `performance.now()`, oldest block first. */
   readonly #until = new Map<string, number>()
   #banned: ReadonlySet<string> = new Set()
 
@@ -15,7 +15,7 @@ export class BarredPeers {
     if (this.#until.size > MAX_BARRED_PEERS) this.#until.delete(first!)
   }
 
-  /** Replaces those that are kept out until that is taken back. */
+  /** Replaces the set of banned peers. */
   ban(peers: ReadonlySet<string>): void {
     this.#banned = peers
   }

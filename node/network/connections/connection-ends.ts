@@ -5,7 +5,7 @@ import { ownIpOf } from '../libp2p-internals/connection-fields.ts'
 import { ipOf } from './local-interfaces.ts'
 import { isRelayed, leadsOutside } from '../nat/relay.ts'
 
-/** Where the connections of an actor begin and end, and what becomes of them when one of these places is gone. */
+/** Watches the local and remote addresses of connections, and aborts connections whose address is gone. */
 export class ConnectionEnds {
   readonly #node: Libp2p
 
@@ -13,7 +13,7 @@ export class ConnectionEnds {
     this.#node = node
   }
 
-  /** Whether it listens, or is connected, beyond this machine. */
+  /** Whether any listen address or connection reaches beyond this machine. */
   leadOutside(): boolean {
     return [...this.#node.getMultiaddrs(), ...this.#node.getConnections().map(({ remoteAddr }) => remoteAddr)].some(
       (address) => leadsOutside(address.toString()),
@@ -41,10 +41,7 @@ export class ConnectionEnds {
     return unlink
   }
 
-  /**
-   * Aborts connections whose own end is at an address that this machine no longer has: TCP would go on for a quarter of an
-   * hour. Gives how many there were.
-   */
+  /** Aborts connections whose local IP address is gone, and returns their number. TCP would retry for 15 minutes. */
   abortStranded(gone: ReadonlySet<string>): number {
     const stranded = this.#node.getConnections().filter((connection) => gone.has(ownIpOf(connection) ?? ''))
     for (const connection of stranded)
@@ -52,7 +49,7 @@ export class ConnectionEnds {
     return stranded.length
   }
 
-  /** Aborts the connections to a peer whose other end is at one of these addresses, which it no longer has. */
+  /** Aborts the connections to IP addresses that a peer no longer has. */
   abortAt(peer: string, gone: ReadonlySet<string>): void {
     for (const connection of this.#of(peer))
       if (gone.has(ipOf(connection.remoteAddr.toString()) ?? ''))
@@ -60,8 +57,8 @@ export class ConnectionEnds {
   }
 
   /**
-   * Whenever somebody connects from elsewhere than its other connections, sees whether these still carry anything: it may have
-   * moved. Gives the function that ends that.
+   * Probes a peer's older connections when it connects from a new IP address, because it may have moved. Returns a
+   * function that stops watching.
    */
   watchMoves(withinMs: number): () => void {
     const onOpen = ({ detail: opened }: CustomEvent<Connection>): void => {
@@ -77,17 +74,17 @@ export class ConnectionEnds {
     return () => this.#node.removeEventListener('connection:open', onOpen)
   }
 
-  /** Hears of peers that were reached through a relay, and are now connected without one. */
+  /** Calls back when a relayed peer gains a direct connection. */
   onDirect(listener: (peer: string) => void): void {
     this.#node.addEventListener('connection:open', ({ detail: { remoteAddr, remotePeer } }) => {
-      // mostly the first one of a peer, of one that is just starting
+      // Most connections are a peer's first.
       const all = this.#node.getConnections(remotePeer)
       if (all.length < 2 || isRelayed(remoteAddr.toString())) return
       if (all.some((other) => isRelayed(other.remoteAddr.toString()))) setImmediate(listener, remotePeer.toString())
     })
   }
 
-  /** Hears of listeners that come and go, as those at relays do. */
+  /** Calls back when a listener opens or closes, as relay listeners do. */
   onListening(listener: () => void): () => void {
     this.#node.addEventListener('transport:listening', listener)
     this.#node.addEventListener('transport:close', listener)

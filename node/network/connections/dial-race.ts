@@ -1,12 +1,12 @@
-/** Milliseconds after which the next address of a peer is tried beside one that has not answered: RFC 8305, section 5. */
+/** Milliseconds before the next address is dialled in parallel (RFC 8305, section 5). */
 export const ATTEMPT_DELAY_MS = 250
 
 /**
- * Tries one target after the other, the next one when an earlier one has failed or has not come to its end in time, and gives
- * what comes first; the other attempts are aborted (Happy Eyeballs, RFC 8305).
+ * Starts staggered attempts, returns the first success and aborts the rest (Happy Eyeballs, RFC 8305). The next attempt
+ * starts after a failure or after {@link ATTEMPT_DELAY_MS}.
  *
- * @param discard takes what comes all the same once there is a first one
- * @throws AggregateError when all fail
+ * @param discard disposes of a result that arrives after the race has ended
+ * @throws AggregateError when all attempts fail
  */
 export async function firstToAnswer<A, T>(
   targets: readonly A[],
@@ -14,7 +14,7 @@ export async function firstToAnswer<A, T>(
   discard: (late: T) => void,
   signal: AbortSignal,
 ): Promise<T> {
-  // one each: what has answered goes on to use its signal
+  // One controller per attempt, because the winner keeps using its signal.
   const attempts = new Map<A, AbortController>()
   const failures: unknown[] = []
   const first = Promise.withResolvers<T>()

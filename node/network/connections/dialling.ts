@@ -22,17 +22,17 @@ const ACCEPTED = new Set(['upgrader:encrypt-outbound-connection', 'circuit-relay
 
 type OnProgress = (event: { readonly type: string }) => void
 
-/** What reaches the transport that dials, and the upgrader. */
+/** Options passed on to the transport and the upgrader. */
 interface TransportDialOptions {
   readonly signal: AbortSignal
   readonly onProgress?: OnProgress
   readonly localAddress?: string
   readonly localPort?: number
-  /** Whether it begins the handshakes, as who dials does; default yes. */
+  /** Whether this side starts the handshakes; default true. */
   readonly initiator?: boolean
 }
 
-/** Parts of libp2p that are used directly; it hands them to its services. */
+/** The libp2p components that we use directly. libp2p exposes them only to services. */
 export interface InnerParts {
   readonly addressManager: {
     getAddressesWithMetadata(): { readonly multiaddr: Multiaddr; readonly type: string; readonly verified: boolean }[]
@@ -43,27 +43,27 @@ export interface InnerParts {
     listen(addresses: Multiaddr[]): Promise<void>
     getListeners(): { getAddrs(): Multiaddr[] }[]
   }
-  /** Where it listened at no relay when it started. */
+  /** Loads the relay transport. Present only if the node started without it. */
   readonly loadRelay?: () => Promise<void>
 }
 
 /** The latest addresses of a peer; undefined when nothing is known of it. */
 export type AddressBook = (peer: string) => readonly string[] | undefined
 /**
- * Calls back when a peer that is called dead, before it was dialled or since, has had its time to answer; gives the function
- * that unlinks.
+ * Calls `giveUp` once a peer that was declared dead, before or during the dial, has had time to answer. Returns a
+ * function that unsubscribes.
  */
 export type Patience = (peer: string, giveUp: () => void) => () => void
 
 const endless: Patience = () => () => {}
 
-/** Makes the connections of one actor. */
+/** Opens an actor's outbound connections. */
 export class Dialling {
   readonly liveness = new Liveness()
   readonly #node: Libp2p
   readonly #barred: BarredPeers
   readonly #parts: InnerParts
-  /** By peer: dials of several addresses at once, which libp2p does not know as dials. */
+  /** Running address races by peer. They bypass libp2p's dial queue. */
   readonly #races = new Map<string, Promise<Connection>>()
   /** By peer: dials that wait for a busy peer. */
   readonly #redials = new Map<string, Promise<Connection>>()
@@ -85,17 +85,17 @@ export class Dialling {
     this.#patience = patience
   }
 
-  /** Ends what libp2p does not know as dials: a connection that came after its end would be closed by nobody. */
+  /** Aborts the dials that bypass libp2p's queue. A connection made after the node stops would leak. */
   close(): void {
     this.#closing.abort(new Error('the actor ends'))
   }
 
-  /** The live connection to a peer, else a dial of its latest addresses, and then of these, while there is patience with it. */
+  /** Returns an open connection, or dials the peer's latest addresses and then the given ones. */
   async reach(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     const open = this.#open(peer)
     if (open !== undefined) return open
     const given = new AbortController()
-    // the system of a process that is frozen takes connections for it: nothing refuses them, and each address takes its time
+    // The kernel accepts connections for a frozen process, so each address would use its whole timeout.
     const unlink = this.#patience(peer, () => given.abort(new Error('it is called dead, and does not answer')))
     try {
       return await abandonable(this.#connectOrRedial(peer, addresses, signal), given.signal)
@@ -160,12 +160,12 @@ export class Dialling {
     }
   }
 
-  /** The live connection to a peer, the best one of several, else a dial of exactly these addresses. */
+  /** Returns the best open connection, or dials exactly these addresses. */
   async connect(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     const open = this.#open(peer)
     if (open !== undefined) return open
     const dialled = await outsideScopes(async () => await this.#dialLocalFirst(peer, addresses, signal))
-    // the peer may have dialled at the same moment
+    // The peer may have dialled at the same moment.
     return this.#open(peer) ?? dialled
   }
 
@@ -177,14 +177,14 @@ export class Dialling {
     )
   }
 
-  /** Connects to a peer that is connected by a relay, at its latest addresses. @throws Error when it answers at none */
+  /** Dials the direct addresses of a relayed peer. Throws if none answers. */
   async connectDirectly(peer: string): Promise<void> {
     const latest = ofThatMachine(this.#book(peer) ?? [])
     const direct = latest.filter((address) => address.includes('/tcp/') && !isRelayed(address))
     await this.#race(peer, direct)
   }
 
-  /** Unix sockets first: one of another machine does not exist here and fails at once. */
+  /** Tries unix sockets first. Another machine's socket does not exist here, so it fails at once. */
   async #dialLocalFirst(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     const local = addresses.filter((address) => address.startsWith(UNIX))
     const rest = addresses.filter((address) => !address.startsWith(UNIX))
@@ -199,7 +199,7 @@ export class Dialling {
 
   async #dialRest(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     const targets = addresses.length < 2 ? addresses : ofThatMachine(addresses)
-    // libp2p tries one after the other: one that swallows what it is sent would use up the time of all
+    // libp2p dials addresses in turn, so one that drops packets would use the whole timeout.
     if (targets.length < 2 || targets.some(needsLookup)) return await this.#dial(peer, targets, signal)
     const racing = this.#races.get(peer)
     if (racing !== undefined) return await abandonable(racing, signal)
@@ -247,7 +247,7 @@ export class Dialling {
   }
 }
 
-/** The loopback addresses of a peer on another machine lead to this one: they are left out. */
+/** Omits the loopback addresses of a peer on another machine, because they would lead to this machine. */
 function ofThatMachine(addresses: readonly string[]): readonly string[] {
   const outside = addresses.filter(leadsOutside)
   if (outside.length === 0) return addresses
@@ -256,12 +256,12 @@ function ofThatMachine(addresses: readonly string[]): readonly string[] {
   return isHere ? addresses : outside
 }
 
-/** Whether libp2p has to find out what an address stands for. */
+/** Whether libp2p must resolve the address first. */
 function needsLookup(address: string): boolean {
   return address.startsWith('/dnsaddr/')
 }
 
-/** Lets one of those who wait for a dial go; the others go on waiting. */
+/** Stops waiting when the signal aborts, but lets the shared dial continue. */
 async function abandonable<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return await work
   const abandoned = Promise.withResolvers<never>()
@@ -278,6 +278,6 @@ async function abandonable<T>(work: Promise<T>, signal: AbortSignal | undefined)
 
 /** A dial without the peer id would make a second connection to a peer that is connected (js-libp2p #2714). */
 function withPeer(address: string, peer: string): Multiaddr {
-  // of a relayed address the first peer id is that of the relay
+  // In a relayed address, the first peer id is the relay's.
   return multiaddr(/\/p2p\/[^/]+$/.test(address) ? address : `${address}/p2p/${peer}`)
 }

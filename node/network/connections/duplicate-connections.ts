@@ -5,17 +5,20 @@ import { answers } from './unresponsive-connections.ts'
 import { loopTimeout } from '../../scopes/loop-timer.ts'
 import { hasPlace, isRelayed, SEEN_PROTOCOL } from '../nat/relay.ts'
 
-/** Milliseconds after which a second connection of a peer is looked at: whoever has just connected is about to call. */
+/** Milliseconds before a duplicate connection is handled. A peer that has just connected is about to make calls. */
 export const SETTLE_MS = 1_000
-/** Milliseconds that a peer has to answer over a connection: without an answer both stay. */
+/** Milliseconds that a peer has to answer a probe. Without an answer, both connections stay open. */
 export const ANSWER_MS = 60_000
 
-/** Open on a direct connection that its dialler leaves for another one of its own: the two ends may know those in another order. */
+/**
+ * An open stream of this protocol marks a connection as retired. It is needed when one side dialled both connections,
+ * because the two sides may list them in different orders.
+ */
 const SURPLUS_PROTOCOL = '/greenroom/surplus/1'
 
 /**
- * The one of several connections to a peer that both ends use: a direct one if there is any, and of these the one that the lower
- * peer id has dialled and does not leave.
+ * Picks the connection that both sides will use. Prefers a direct one, then one that is not retired, then one dialled
+ * by the lower peer id.
  */
 export function bestOf(connections: readonly Connection[], self: PeerId): Connection | undefined {
   const [first] = connections
@@ -26,15 +29,15 @@ export function bestOf(connections: readonly Connection[], self: PeerId): Connec
   return kept.find((connection) => connection.direction === direction) ?? kept[0] ?? direct[0] ?? first
 }
 
-/** Lets streams that this end has opened go on over another connection to the same peer. */
+/** Moves this side's streams to another connection to the same peer. */
 type Move = (to: Connection) => unknown
 
 /**
- * Leaves one direct connection to each peer, where both ends have dialled at the same moment, or one has at several addresses.
+ * Keeps one direct connection per peer. Duplicates arise when both sides dial at once, or one dials several addresses.
  *
- * Each end lets what it has opened go over to the one that stays. Whoever has dialled the other one ends it when nothing is left on
- * it. Nothing can be on its way then: the peer has answered over the one that stays, so it knows of it and opens nothing on the
- * other one any more; after that it has answered over the other one, and what it had opened there came before.
+ * Each side moves its streams to the preferred connection, and the dialler closes the duplicate when it is idle. Two
+ * probes ensure that nothing is in flight by then. An answer on the preferred connection shows that the peer opens no
+ * more streams on the duplicate. A later answer on the duplicate shows that its earlier streams have arrived.
  */
 export class SurplusConnections {
   readonly #node: Libp2p
@@ -47,13 +50,13 @@ export class SurplusConnections {
     node.addEventListener('connection:open', this.#onChange)
     node.addEventListener('connection:close', this.#onChange)
     void node.handle(SURPLUS_PROTOCOL, (stream, connection) => {
-      // its dialler takes that back when the one that was to stay has ended
+      // The dialler removes the mark if the preferred connection closes.
       stream.addEventListener('close', () => this.#look(connection.remotePeer), { once: true })
       if (!this.#leaving.has(connection)) void outsideScopes(async () => await this.#leave(connection))
     })
   }
 
-  /** Says how the streams of some protocols move that last as long as their connection; others are waited for. */
+  /** Registers how to move the long-lived streams of these protocols. Other streams are left to finish. */
   moveBy(protocols: readonly string[], move: Move): void {
     for (const protocol of protocols) this.#moves.set(protocol, move)
   }
@@ -67,7 +70,6 @@ export class SurplusConnections {
   readonly #onChange = ({ detail: { remotePeer } }: CustomEvent<Connection>): void => this.#look(remotePeer)
 
   #look(peer: PeerId): void {
-    // mostly there is one, of a peer that is just starting or has ended
     if (this.#node.getConnections(peer).length > 1) void outsideScopes(async () => await this.#settle(peer))
   }
 
@@ -81,16 +83,16 @@ export class SurplusConnections {
     this.#leaving.add(connection)
     for (;;) {
       const stays = this.#inPlaceOf(connection)
-      // one that was dialled first may lead to where the peer no longer is
+      // The older connection may lead to an address that the peer has left.
       if (stays === undefined || !(await answers(stays, ANSWER_MS))) break
       if (connection.direction === 'outbound' && stays.direction === 'outbound' && !(await markLeft(connection))) break
       if (!(await answers(connection, ANSWER_MS))) break
-      // the end of one is an answer as well, and nothing goes over to what has ended
+      // A probe also succeeds when its connection closes, so check again.
       if (this.#inPlaceOf(connection) !== stays) continue
       const ended = untilClosed(stays)
       this.#move(connection, stays)
       if (connection.direction === 'inbound') break
-      // what has moved comes back when the other one ends, and lasts
+      // If the preferred connection closes, the long-lived streams move back and never finish.
       await Promise.race([Promise.all(inUse(connection).map(untilClosed)), ended])
       if (inUse(connection).length === 0 && this.#inPlaceOf(connection) === stays)
         await connection.close().catch((error: Error) => connection.abort(error))
@@ -99,12 +101,12 @@ export class SurplusConnections {
     this.#leaving.delete(connection)
   }
 
-  /** The connection that makes another one needless. */
+  /** The connection that replaces this one, if any. */
   #inPlaceOf(connection: Connection): Connection | undefined {
     const { remotePeer, status } = connection
     if (this.#closing.signal.aborted || status !== 'open' || !isForCalls(connection)) return undefined
     const stays = this.#bestFor(connection)
-    // a place at a relay ends with the connection that it was given over
+    // A relay reservation ends with the connection that it was made on.
     return stays === connection || hasPlace(this.#node, remotePeer) ? undefined : stays
   }
 
@@ -118,7 +120,7 @@ export class SurplusConnections {
   }
 }
 
-/** Whether it is direct, and not one that an actor has made to be seen from its port: that ends when the port is of no use. */
+/** Excludes relayed connections, and the temporary ones that discover a port's public address. */
 function isForCalls({ remoteAddr, streams }: Connection): boolean {
   return !isRelayed(remoteAddr.toString()) && !streams.some(({ protocol }) => protocol === SEEN_PROTOCOL)
 }
@@ -127,16 +129,15 @@ function isLeft({ streams }: Connection): boolean {
   return streams.some(({ protocol }) => protocol === SURPLUS_PROTOCOL)
 }
 
-/** Tells the peer that nothing new is to go over a connection; false when nothing comes back. */
+/** Asks the peer to open no more streams on a connection. Returns false on a timeout. */
 async function markLeft(connection: Connection): Promise<boolean> {
   if (isLeft(connection)) return true
   const signal = loopTimeout(ANSWER_MS)
-  // one that does not know the protocol uses the connection that it knew first
+  // A peer without this protocol keeps using its oldest connection.
   await connection.newStream(SURPLUS_PROTOCOL, { signal }).catch(() => {})
   return !signal.aborted
 }
 
-/** Takes that back. */
 function unmark({ streams }: Connection): void {
   const marks = streams.filter(({ protocol, direction }) => protocol === SURPLUS_PROTOCOL && direction === 'outbound')
   for (const mark of marks) mark.abort(new Error('the connection stays'))

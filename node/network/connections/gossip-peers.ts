@@ -3,7 +3,7 @@ import type { Connection, PeerId } from '@libp2p/interface'
 import { type GossipStreams, outboundStreamsOf } from '../libp2p-internals/gossip-streams.ts'
 import type { SurplusConnections } from './duplicate-connections.ts'
 
-/** Of libp2p's registrar, what a service is given. */
+/** A service's callbacks in libp2p's registrar. */
 interface Topology {
   readonly notifyOnLimitedConnection?: boolean
   onConnect?(peer: PeerId, connection: Connection): unknown
@@ -21,14 +21,14 @@ export interface IntroductionComponents {
   readonly events: Events
 }
 
-/** Milliseconds after which gossip meets a peer anew that is left with another connection: both ends have to part before. */
+/** Milliseconds before gossip reconnects over a remaining connection. Both sides must have disconnected first. */
 export const MEET_AGAIN_MS = 250
 
 /**
- * Tells gossip who its neighbours are.
+ * Notifies gossipsub of its peers.
  *
- * Libp2p does so once a peer has been identified, which takes two streams, a signature and ten milliseconds of processor
- * time of an actor that starts, to learn protocols that every peer of a mesh speaks.
+ * libp2p does this only after running identify. That costs a starting actor two streams, a signature and 10 ms of CPU,
+ * to learn protocols that every mesh peer supports.
  */
 export class Introductions {
   readonly #topologies: () => Set<Topology>
@@ -36,12 +36,12 @@ export class Introductions {
   readonly #protocols: readonly string[]
   readonly #connectionsOf: (peer: PeerId) => Connection[]
 
-  /** @param protocols those of gossip */
+  /** @param protocols gossipsub's protocol ids */
   constructor({ registrar, events, connectionManager }: IntroductionComponents, protocols: readonly string[]) {
     this.#protocols = protocols
     this.#connectionsOf = (peer) => connectionManager.getConnections(peer).filter(({ status }) => status === 'open')
     this.#topologies = () => new Set(protocols.flatMap((protocol) => registrar.getTopologies(protocol)))
-    // Libp2p tells of the end of peers that it knows the protocols of.
+    // libp2p reports disconnections only for identified peers.
     events.addEventListener('peer:disconnect', ({ detail }) => {
       for (const topology of this.#topologies()) topology.onDisconnect?.(detail)
     })
@@ -50,17 +50,17 @@ export class Introductions {
     })
   }
 
-  /** Gossip keeps to the connection on which it met a peer, and does not notice that another one is left. */
+  /** Gossipsub sticks to a peer's first connection, and does not fail over to another by itself. */
   #goOn(peer: PeerId): void {
     const left = this.#connectionsOf(peer)
-    // one that it was about to leave is open until the peer ends its side as well
+    // A stream that gossip is leaving stays open until the peer closes its side too.
     const gossips = ({ streams }: Connection): boolean =>
       streams.some(
         ({ direction, protocol, writeStatus }) =>
           direction === 'outbound' && writeStatus === 'writable' && this.#protocols.includes(protocol),
       )
     if (left.length === 0 || left.some(gossips)) return
-    // who is still heard would not notice that this end has parted, and never say again what it subscribes to
+    // A peer whose stream is still open would miss the disconnection and never resend its subscriptions.
     const isHeard = ({ streams }: Connection): boolean =>
       streams.some(
         ({ direction, protocol, remoteWriteStatus }) =>
@@ -76,7 +76,7 @@ export class Introductions {
     setTimeout(meetAgain, MEET_AGAIN_MS).unref()
   }
 
-  /** Lets gossip leave a surplus connection while that is open: neither end has to part. */
+  /** Moves gossip off a duplicate connection while that is still open, so neither side sees a disconnection. */
   follow(surplus: SurplusConnections, gossip: GossipSub): void {
     const streams = outboundStreamsOf(gossip)
     if (streams !== undefined) surplus.moveBy(this.#protocols, (to) => this.#goOver(streams, to))
@@ -89,7 +89,7 @@ export class Introductions {
     const newStream: Connection['newStream'] = async (...given) => {
       try {
         const next = await to.newStream(...given)
-        // not sooner: the former connection ends with its last stream, and gossip that is on neither would part from the peer
+        // Close only now: the old connection ends with its last stream, and gossip needs one of the two.
         void former.close()
         return next
       } catch (error) {
@@ -97,7 +97,7 @@ export class Introductions {
         throw error
       }
     }
-    // it opens none where it knows of one; the peer ends its side of this one when it gets the next
+    // Gossipsub opens a stream only if it has none. The peer closes the old one when the new one arrives.
     streamsOutbound.delete(id)
     this.#introduced.add(to)
     this.#present(Object.create(to, { newStream: { value: newStream } }) as Connection)

@@ -1,16 +1,15 @@
 import { networkInterfaces } from 'node:os'
 import { describeError, GreenroomError } from '../../errors/errors.ts'
 
-/** Interfaces that containers and virtual machines of this machine talk over: nobody else reaches what is behind them. */
+/** Interfaces for local containers and virtual machines, which other machines cannot reach. */
 const INNER = /^(docker|br-|veth|virbr|vmnet|vboxnet|vnet|lxc|lxd|podman|cni|flannel|cali|cilium|kube)/
 
 let latest: ReadonlyMap<string, string> | undefined
 
 /**
- * The addresses that this machine has at the moment, each with the name of its interface; those of before while the system does
- * not tell them.
+ * Maps this machine's IP addresses to interface names. Returns the previous result if the system call fails.
  *
- * @throws GreenroomError `NO_INTERFACES` when it has never told them
+ * @throws GreenroomError `NO_INTERFACES` when there is no previous result
  */
 export function ownInterfaces(): ReadonlyMap<string, string> {
   const found = new Map<string, string>()
@@ -29,32 +28,32 @@ export function ownInterfaces(): ReadonlyMap<string, string> {
   return found
 }
 
-/** The addresses that this machine has, as a text: another one when it is in another network. */
+/** A fingerprint of this machine's IP addresses, for detecting a change of network. */
 export function interfacesNow(): string {
   return [...ownInterfaces().keys()].toSorted().join()
 }
 
-/** Whether this machine has an address that others reach it at, and not every machine with containers has as well. */
+/** Whether an IP address belongs to this machine. Container bridges do not count, as many machines share theirs. */
 export function isOwn(ip: string | undefined, interfaces: ReadonlyMap<string, string>): boolean {
   const name = interfaces.get(ip ?? '')
   return name !== undefined && !INNER.test(name)
 }
 
-/** The address of an interface that a multiaddr begins with; undefined when it begins with something else. */
+/** The IP address that a multiaddr starts with, if any. */
 export function ipOf(address: string): string | undefined {
   return /^\/ip[46]\/([^/]+)/.exec(address)?.[1]
 }
 
-/** An address as the system gives it for a socket of both families, without what makes it one. */
+/** Removes the `::ffff:` prefix that dual-stack sockets put on IPv4 addresses. */
 export function plainIp(address: string | undefined): string | undefined {
   return address?.replace(/^::ffff:(?=\d+\.)/i, '')
 }
 
 /**
- * Orders multiaddrs as others should try them: interfaces that lead to other machines, relays, those between this machine and
- * its own containers, this machine itself, and sockets of its file system, which are dialled before all others anyway.
+ * Sorts multiaddrs into dial order: external interfaces, relays, container bridges, loopback, unix sockets. Diallers
+ * try unix sockets first regardless of their position.
  *
- * @param interfaces names by address
+ * @param interfaces interface names by IP address
  */
 export function inOrderOfReach(addresses: readonly string[], interfaces: ReadonlyMap<string, string>): string[] {
   return addresses.toSorted((a, b) => reachOf(a, interfaces) - reachOf(b, interfaces))

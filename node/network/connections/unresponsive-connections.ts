@@ -2,15 +2,14 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection } from '@libp2p/interface'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 
-/** Nobody speaks it: to refuse it takes a connection that carries bytes both ways, and a peer whose event loop turns. */
+/** No peer supports this protocol. Its refusal proves a working connection and a running event loop. */
 const NOTHING = '/greenroom/nothing/1'
 /** Answers over a newer connection that prove that the peer had time to answer over the older one. */
 const ROUNDS = 5
 
 /**
- * Aborts those connections over which nothing comes back in time, because their peer is frozen or gone, or because
- * somebody between has forgotten them. TCP itself gives up after a quarter of an hour, and until then every dial finds
- * the connection that is there.
+ * Aborts connections that do not answer in time: the peer is frozen or gone, or a NAT has dropped their state. TCP
+ * would take 15 minutes, and until then every dial would reuse the dead connection.
  */
 export async function abortDeaf(connections: readonly Connection[], withinMs: number): Promise<void> {
   const abortIfDeaf = async (connection: Connection): Promise<void> => {
@@ -19,7 +18,7 @@ export async function abortDeaf(connections: readonly Connection[], withinMs: nu
   await Promise.all(connections.map(abortIfDeaf))
 }
 
-/** Whether something comes back over a connection in time; also one that ends meanwhile is not silent. */
+/** Whether a connection answers a probe, or closes, in time. */
 export async function answers(connection: Connection, withinMs: number): Promise<boolean> {
   return await withLoopTimeout(withinMs, async (signal) => await probe(connection, signal))
 }
@@ -45,7 +44,7 @@ async function probe(connection: Connection, signal: AbortSignal): Promise<boole
     stream.abort(new Error('nothing was to be said'))
     return true
   } catch {
-    // anything but silence is an answer: mostly that the protocol is not known
+    // Any error but the timeout is an answer, usually "protocol not supported".
     return !signal.aborted
   }
 }

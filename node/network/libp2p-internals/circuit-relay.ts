@@ -20,8 +20,8 @@ type ServerComponents = CircuitRelayServerComponents & Pick<Components, 'events'
 type Connections = Pick<Components['connectionManager'], 'getConnections'>
 
 /**
- * Lets a root pass on connections to the actors of its host, whose own ports are closed to others: libp2p's circuit relay v2,
- * without the limits that it has for strangers. What passes is encrypted between its ends.
+ * A circuit relay v2 server, without libp2p's limits for public relays. It lets a root forward connections to actors
+ * that cannot be dialled. Relayed traffic is encrypted end to end.
  */
 export function relayService(): (components: ServerComponents) => CircuitRelayService {
   const make = circuitRelayServer({
@@ -39,7 +39,7 @@ export function relayService(): (components: ServerComponents) => CircuitRelaySe
   }
 }
 
-/** The package knows of relays at ports alone: an actor to which one names a unix socket as well does not start. */
+/** Hides unix sockets from the server. A client fails to start if its reservation lists one. */
 function withoutSockets<C extends { readonly addressManager: { getAddresses(): Multiaddr[] } }>(components: C): C {
   const { addressManager } = components
   const ports = (): Multiaddr[] =>
@@ -57,14 +57,14 @@ export function relayTransport(): (components: Components) => Transport {
     maxInboundStopStreams: MAX_RELAYED_CONNECTIONS,
     maxOutboundStopStreams: MAX_RELAYED_CONNECTIONS,
   })
-  // It wants identify to find relays by what they speak: here they are named, and an actor below a root has none.
+  // The transport requires identify to discover relays. Ours are configured, and child actors lack that service.
   return (components) => {
     const transport = make(withDirectOnly(withoutUpkeep(components)))
     const store = reservationStoreOf(transport)
     if (store !== undefined) transport.createListener = (): Listener => new RelayListener(store, components)
     const dialBy: Transport['dial'] = transport.dial.bind(transport)
     const dial: Transport['dial'] = async (address, options) => {
-      // a relay that this actor is connected to by another one alone is dialled itself
+      // Dial the relay directly, in case the only connection to it is itself relayed.
       await components.connectionManager.openConnection(multiaddr(relayIn(address.toString())), options)
       return await dialBy(address, options)
     }
@@ -72,7 +72,7 @@ export function relayTransport(): (components: Components) => Transport {
   }
 }
 
-/** Turns off the transport's own upkeep of reservations, which `RelayPlaces` does instead. */
+/** Turns off the transport's own upkeep of reservations, which relay-reservations.ts does instead. */
 function withoutUpkeep(components: Components): Components {
   const skip = { value: async (): Promise<void> => {} }
   return Object.create(components, {
@@ -83,7 +83,7 @@ function withoutUpkeep(components: Components): Components {
   }) as Components
 }
 
-/** A relay passes on nothing that comes to it by another relay, or leads to one: such connections do not count here. */
+/** Hides relayed connections, because relays cannot be chained. */
 function withDirectOnly<C extends { readonly connectionManager: Connections }>(components: C): C {
   const { connectionManager } = components
   const getConnections = (peer?: PeerId): Connection[] =>

@@ -1,9 +1,9 @@
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { warnMissing } from './warn-missing.ts'
 
-/** Streams that a peer may open on one connection in one go; an actor waits for the answers to 64 at a time. */
+/** Burst limit for new streams on one connection. A well-behaved actor has at most 64 opens pending. */
 export const MAX_OPENS_AT_ONCE = 256
-/** Streams a second by which that fills up again: more than a peer can open that waits for each to be accepted. */
+/** The refill rate, which is higher than a peer can reach if it waits for each stream to be accepted. */
 export const OPENS_PER_SECOND = 10_000
 
 /** As much of `YamuxMuxer` as the guard needs; without the private field there is no guard. */
@@ -12,13 +12,13 @@ interface Opening {
 }
 
 /**
- * Watches how fast the peers of multiplexers open streams: each one opened costs this side a tenth of a millisecond
- * of work before anything can be known of it, and costs the peer twelve bytes.
+ * Disconnects peers that open streams too fast. An open costs the peer 12 bytes, but costs this side 0.1 ms before it
+ * can be checked.
  *
- * A token bucket that fills between turns of the event loop; who empties it is cut off. Within a turn the clock says how
- * long this side takes, which on a busy machine would fill it for those who flood it.
+ * The token bucket refills only between event loop turns. Otherwise, on a busy machine, the time spent handling a flood
+ * would refill it.
  *
- * @param onFlood hears of the multiplexer whose peer did that, before it is aborted
+ * @param onFlood called with the flooded multiplexer before it is aborted
  */
 export function guardOpens(make: () => StreamMuxerFactory, onFlood: (muxer: object) => void): () => StreamMuxerFactory {
   return () => {

@@ -1,13 +1,12 @@
 import type { Peer, PeerId, PeerStore } from '@libp2p/interface'
 
-/** What the ids of this project's protocols begin with. */
 const OWN = '/greenroom/'
 
 type Merge = (peer: PeerId, data: Parameters<PeerStore['merge']>[1], options?: object) => Promise<Peer | undefined>
 
 /**
- * Spares the peer store a note of each protocol of this project that somebody speaks: libp2p makes one on both sides for every
- * stream that is opened, which waits for it, and nobody reads it.
+ * Skips peer store writes for greenroom's protocols. libp2p delays each new stream for such a write on both sides, and
+ * nothing reads the result.
  */
 export function leaveUnnoted(store: PeerStore): void {
   const merge: Merge = store.merge.bind(store)

@@ -12,25 +12,21 @@ import { leadsOutside } from './relay.ts'
 import { readAddress } from './observed-ports.ts'
 import { toldAddresses } from '../connections/announced-addresses.ts'
 
-/** Asks a relay at which address it can connect to whoever asks. */
+/** Asks a relay to dial the requester and report the address that worked. */
 export const DIAL_BACK_PROTOCOL = '/greenroom/dial-back/1'
-/** Milliseconds in which a relay has to have connected: else it cannot, and says so then. One question a member in that time. */
+/** Milliseconds before a relay reports failure. It accepts one request per member in this time. */
 export const DIAL_BACK_MS = 3_000
-/** Addresses that a member tells; as many are tried where the relay sees it. */
+/** Maximum addresses in a request. Their ports are also tried on the member's observed IP address. */
 export const MAX_DIAL_BACK_ADDRESSES = 8
-/** Members that one relay tries at a time; one more gets no answer. */
+/** Maximum concurrent dial-backs per relay. Further requests are aborted. */
 export const MAX_DIALLED_BACK = 64
-/** Milliseconds for which an address that a relay found is told to others, unless that relay is asked again. */
+/** Milliseconds for which a discovered address is advertised without being confirmed again. */
 export const MAX_FOUND_AGE_MS = 1_200_000
-/** Bytes of a question. */
 const MAX_ASKED_BYTES = 1_024
 
 const PORT = /^(\/ip[46]\/[^/]+)\/tcp\/(\d+)$/
 
-/**
- * Lets members find out whether others can connect to them: this relay tries it, at the addresses that they tell and at those
- * ports of the one that it sees (the dial back of libp2p's AutoNAT).
- */
+/** Serves dial-back requests, as in libp2p's AutoNAT, so that members can learn whether they are reachable. */
 export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSignal): Promise<void> {
   const dialled = new Set<string>()
 
@@ -38,7 +34,7 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
     const attempt = async (address: string, one: AbortSignal): Promise<string> => {
       const connection = await parts.transportManager.dial(multiaddr(`${address}/p2p/${peer}`), { signal: one })
       connection.abort(new Error('it has shown that it can be made'))
-      // as to a container of this machine, which nobody else gets to
+      // A route over a container bridge works only from this machine.
       const ip = ownIpOf(connection)
       if (ip !== undefined && !isOwn(ip, ownInterfaces())) throw new Error('it leads to nowhere else')
       return address
@@ -59,7 +55,7 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
       const asked = await frames.read({ signal: over })
       const told = Buffer.from(asked.subarray()).toString().split('\n')
       const found = await reach(peer, whereToTry(told, withoutPeer(remoteAddr), ownPorts(node, parts)), over)
-      // sooner it would tell which ports of others are open, and which are not
+      // A faster failure would reveal which ports of other hosts are open.
       if (found === '' && !over.aborted) await ended
       await frames.write(Buffer.from(found), { signal: loopTimeout(DIAL_BACK_MS) })
       await stream.close({ signal: loopTimeout(DIAL_BACK_MS) })
@@ -74,16 +70,15 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
   )
 }
 
-/** Where this relay listens, and where others are told that it does. */
+/** This relay's listen and announced addresses. */
 function ownPorts(node: Libp2p, { addressManager, transportManager }: InnerParts): string[] {
   const listening = transportManager.getListeners().flatMap((listener) => listener.getAddrs())
   return [...listening, ...toldAddresses(node, addressManager)].map(withoutPeer)
 }
 
 /**
- * The ports of a member at the address that it is seen at, as a router may pass on what comes there, and those that it tells. Only
- * where others could try it as well: who comes to this relay by a public address does not get into the network of a home, and who
- * has no IPv6 not there.
+ * The member's addresses, plus their ports on its observed IP address, which a router may forward. Keeps only addresses
+ * that the relay's other clients could dial: no private ones if the relay is public, and no IPv6 if it has IPv4.
  */
 function whereToTry(told: readonly string[], seen: string, own: readonly string[]): string[] {
   const ports = portsOf(told).slice(0, MAX_DIAL_BACK_ADDRESSES)
@@ -101,7 +96,7 @@ function whereToTry(told: readonly string[], seen: string, own: readonly string[
   )
 }
 
-/** Whether it is a port of another machine. */
+/** Whether this is an IP and TCP address that other machines could dial. */
 function isPort(address: string): boolean {
   return PORT.test(address) && leadsOutside(address) && !/^\/ip(4\/0\.|6\/::(\/|ffff:))/i.test(address)
 }
@@ -110,7 +105,7 @@ function isIpv4(address: string): boolean {
   return address.startsWith('/ip4/')
 }
 
-/** The ports of machines among some addresses, each once, whatever way it was written. */
+/** The external TCP addresses in a list, normalised and without duplicates. */
 function portsOf(addresses: readonly string[]): string[] {
   const ports = addresses.flatMap((address) => {
     try {
@@ -126,18 +121,18 @@ function withoutPeer(address: { toString(): string }): string {
   return address.toString().replace(/\/p2p\/[^/]+$/, '')
 }
 
-/** An address that a relay found, and how long it is one: until then, as long as the machine stays where it is. */
+/** An address that a relay discovered. It is valid until it expires or the local interfaces change. */
 interface Found {
   readonly address: string
   readonly until: number
   readonly interfaces: string
 }
 
-/** Finds out whether others can connect to an actor. */
+/** Asks relays whether this actor can be dialled. */
 export class DialledBack {
   readonly #node: Libp2p
   readonly #addresses: InnerParts['addressManager']
-  /** By the relay that found it: addresses that this actor did not know of, as those of routers that pass on to it. */
+  /** Discovered addresses, such as a router's forwarded port, by relay. */
   readonly #found = new Map<string, Found>()
 
   constructor(node: Libp2p, { addressManager }: InnerParts) {
@@ -145,7 +140,7 @@ export class DialledBack {
     this.#addresses = addressManager
   }
 
-  /** What others are to be told beside the addresses that the actor knows of itself. */
+  /** The discovered addresses to advertise. */
   get found(): string[] {
     if (this.#found.size === 0) return []
     const interfaces = interfacesNow()
@@ -156,11 +151,11 @@ export class DialledBack {
   }
 
   /**
-   * Asks a relay. An address at which it could connect, and that the actor did not know of, is told to others from then on, until
-   * that relay finds another one or none, has not been asked for long, or the machine has other addresses.
+   * Returns whether a relay can dial this actor. A newly discovered address is advertised until that relay reports
+   * otherwise, the address expires, or the local interfaces change.
    *
-   * @param relay a connection to it, which leads through no other one
-   * @throws Error when it relays for no members, and so does not tell
+   * @param relay a direct connection to the relay
+   * @throws Error when the peer does not relay for members
    */
   async by(relay: Connection, signal: AbortSignal): Promise<boolean> {
     const interfaces = interfacesNow()

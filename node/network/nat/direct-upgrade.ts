@@ -8,15 +8,18 @@ import { areaLog } from '../../actor/log.ts'
 import { ownInterfaces } from '../connections/local-interfaces.ts'
 import { isOfThisMachine, isRelayed, relayIn } from './relay.ts'
 
-/** Times that both ends dial each other until a connection stays at its relay: both ends may begin at once, or be busy. */
+/**
+ * Hole punching attempts before a connection stays relayed. An attempt fails if both sides start it, or one is busy.
+ */
 export const DIRECT_TRIES = 4
-/** Milliseconds between two of them, doubled each time, with jitter. */
+/** Milliseconds between attempts, doubled each time, with jitter. */
 export const DIRECT_PAUSE_MS = 1_000
 
 /**
- * Looks for a direct way whenever a connection came by a relay of another machine, and when the direct way to such a peer has
- * broken: first to the addresses of the peer, which may be open to others though this one is not, then by hole punching. That on
- * Linux: elsewhere a port that is in use cannot be dialled from. What does it is loaded with the first such connection.
+ * Upgrades connections through another machine's relay to direct ones, and retries when a direct connection breaks.
+ *
+ * It dials the peer's addresses first, then tries hole punching, which is loaded on first use. Hole punching needs
+ * Linux, because other systems cannot dial from a port that is in use.
  */
 export class DirectWays {
   readonly #node: Libp2p
@@ -42,9 +45,9 @@ export class DirectWays {
 
   readonly #onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
     if (!isFromAfar(connection)) return
-    // whoever was reached has a place at the relay, and so a router that lets nobody in
+    // The inbound side starts: it holds the reservation, so it is the side behind NAT.
     void outsideScopes(async () => {
-      // whoever has connected is about to call, and has the processor to itself for that
+      // Delay loading, to leave the CPU to the new connection's first calls.
       if (this.#loading === undefined) await this.#pause(DIRECT_PAUSE_MS / 2)
       if (this.#closing.signal.aborted) return
       this.#loading ??= this.#load()
@@ -80,7 +83,7 @@ export class DirectWays {
     if (this.#sought.has(peer)) return
     this.#sought.add(peer)
     try {
-      // an address that swallows what it is sent would hold up the rest
+      // An address that drops packets must not delay hole punching.
       if (this.#isNeeded(connection))
         await Promise.race([this.#dialling.connectDirectly(peer).catch(() => {}), this.#pause(DIRECT_PAUSE_MS)])
       const punching = await this.#loading
@@ -94,7 +97,7 @@ export class DirectWays {
     }
   }
 
-  /** Whoever was dialled may be open to others all the same: its relay has answered first. */
+  /** The peer may be directly reachable even though its relay won the dial race. */
   async #dialAfter(ms: number, connection: Connection): Promise<void> {
     await this.#pause(ms)
     if (this.#isNeeded(connection))
@@ -112,7 +115,7 @@ export class DirectWays {
   }
 }
 
-/** Whether a connection came by a relay of another machine. */
+/** Whether a connection passes through a relay on another machine. */
 function isFromAfar({ remoteAddr }: Connection): boolean {
   const relay = relayIn(remoteAddr.toString())
   return relay !== undefined && !isOfThisMachine(relay, ownInterfaces())

@@ -12,22 +12,22 @@ import { ownInterfaces } from '../connections/local-interfaces.ts'
 import { isOfThisMachine, relayIn } from './relay.ts'
 import { MAX_SEEN_BYTES, readAddress, type SeenPort, SeenPorts } from './observed-ports.ts'
 
-/** How two actors tell each other where they are seen, and begin to dial each other. */
+/** Exchanges two actors' observed addresses and starts their simultaneous dials. */
 export const PUNCH_PROTOCOL = '/greenroom/punch/1'
 /** Milliseconds for one attempt. */
 export const PUNCH_MS = 10_000
 /** Milliseconds between two dials, with jitter. */
 const PUNCH_PAUSE_MS = 200
-/** Peers with which one actor does this at a time; the connections to others stay at their relay. */
+/** Maximum concurrent attempts per actor. Connections to further peers stay relayed. */
 export const MAX_PUNCHING = 64
 
 /**
- * Makes connections direct that came by a relay, through routers that let nobody in but who answers: both ends dial each other
- * at the same moment, each to the address at which the relay sees the other ("Peer-to-Peer Communication Across Network Address
- * Translators", Ford, Srisuresh and Kegel, 2005; the exchange is that of libp2p's DCUtR).
+ * TCP hole punching: both sides dial at once, each to the address at which the relay sees the other ("Peer-to-Peer
+ * Communication Across Network Address Translators", Ford, Srisuresh and Kegel, 2005). The exchange follows libp2p's
+ * DCUtR.
  *
- * Node does not dial from a port that it listens at. So each end opens a connection to the relay from a port of its own, which
- * Linux lets it dial others from as well. That needs no listener: TCP knows connections that both ends open.
+ * Node cannot dial from a listening port. So each side connects to the relay from a fresh port, which Linux lets it
+ * reuse to dial the peer. TCP's simultaneous open needs no listener.
  */
 export class HolePunching {
   readonly #node: Libp2p
@@ -43,7 +43,7 @@ export class HolePunching {
     this.#closing = closing
   }
 
-  /** Takes part when the other end begins. */
+  /** Starts accepting attempts from peers. */
   async answer(): Promise<void> {
     await this.#node.handle(
       PUNCH_PROTOCOL,
@@ -52,7 +52,7 @@ export class HolePunching {
     )
   }
 
-  /** Tries it with the other end of a relayed connection, which stays open for when the direct one breaks. */
+  /** Makes one attempt. The relayed connection stays open as a fallback. */
   async begin(connection: Connection): Promise<void> {
     const signal = AbortSignal.any([this.#closing, loopTimeout(PUNCH_MS)])
     try {
@@ -90,10 +90,10 @@ export class HolePunching {
     }
   }
 
-  /** Dials until it has an answer: whoever is first may be refused by the other one's router, which knows of nothing yet. */
+  /** Retries until connected. The peer's NAT may refuse dials until the peer has dialled out. */
   async #dialUntilMet(address: string, port: SeenPort, role: 'lead' | 'follow', signal: AbortSignal): Promise<void> {
     const { localAddress, localPort } = port
-    // both have dialled, and one of them has to be the one that was
+    // Both sides dial, but only one may initiate the handshake.
     const options = { localAddress, localPort, initiator: role === 'lead' }
     for (;;) {
       try {

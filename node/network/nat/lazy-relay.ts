@@ -8,14 +8,14 @@ export async function relayTransport(): Promise<(components: Components) => Tran
   return (await import('../libp2p-internals/circuit-relay.ts')).relayTransport()
 }
 
-/** The relays of an actor that listened at none when it started. */
+/** The relay transport of an actor that starts without listening at a relay. */
 export interface LazyRelay {
   readonly make: (components: Components) => Transport
-  /** Lets it listen at relays as well. */
+  /** Must be called before listening at a relay. */
   readonly load: () => Promise<void>
 }
 
-/** A transport that is loaded when it is needed: most actors never reach another one by a relay, and the package is a large one. */
+/** Loads the relay transport on first use. The package is large, and most actors never need it. */
 export function lazyRelay(): LazyRelay {
   let made: Transport | undefined
   let loading: Promise<Transport> | undefined

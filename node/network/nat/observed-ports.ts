@@ -8,17 +8,17 @@ import { loopTimeout } from '../../scopes/loop-timer.ts'
 import { ipOf } from '../connections/local-interfaces.ts'
 import { SEEN_PROTOCOL } from './relay.ts'
 
-/** Milliseconds that a relay has to say so, and that whoever asked has to take it. */
+/** Timeout in milliseconds for an observed-address request, on both sides. */
 export const SEEN_MS = 5_000
-/** Bytes of an address. */
+/** Maximum bytes in an address. */
 export const MAX_SEEN_BYTES = 128
 
-/** Ports that Linux does not give out by itself. */
+/** Below Linux's ephemeral port range. */
 const [FIRST_PORT, LAST_PORT] = [20_000, 32_767]
-/** Ports that are tried before it is given up: others may use them. */
+/** Random ports to try, since some may be in use. */
 const PORTS_TRIED = 5
 
-/** A port of this actor, and the address at which others see it. */
+/** A local port and its address as observed by a relay. */
 export interface SeenPort {
   readonly localPort: number
   /** All interfaces, of the family by which the relay was reached. */
@@ -26,7 +26,7 @@ export interface SeenPort {
   readonly address: string
 }
 
-/** Lets members find out at this relay what their routers make of their addresses. */
+/** Serves observed-address requests, so that members can learn their address outside their NAT. */
 export async function tellSeen(node: Libp2p): Promise<void> {
   await node.handle(SEEN_PROTOCOL, (stream, { remoteAddr }) => {
     const signal = loopTimeout(SEEN_MS)
@@ -37,7 +37,7 @@ export async function tellSeen(node: Libp2p): Promise<void> {
   })
 }
 
-/** Ports that relays have seen, each as long as somebody uses it: a router forgets what it made of one soon after. */
+/** Keeps each observed port connected to its relay while in use, because a NAT soon forgets an idle mapping. */
 export class SeenPorts {
   readonly #dial: InnerParts['transportManager']['dial']
   readonly #closing: AbortSignal
@@ -50,10 +50,10 @@ export class SeenPorts {
   }
 
   /**
-   * Gives a port that may be dialled from, until the work with it is done.
+   * Runs `work` with a port to dial from.
    *
-   * @param relay an address of it that ends in its peer id
-   * @throws Error when the relay cannot be reached or does not tell
+   * @param relay its address, ending in its peer id
+   * @throws Error when the relay is unreachable or does not answer
    */
   async use<T>(relay: string, signal: AbortSignal, work: (port: SeenPort) => Promise<T>): Promise<T> {
     const entry = this.#open.get(relay) ?? { users: 0, made: this.#make(relay) }
@@ -81,7 +81,7 @@ export class SeenPorts {
     for (let tried = 1; ; tried++) {
       const localPort = randomInt(FIRST_PORT, LAST_PORT + 1)
       try {
-        // its signal ends a connection that is up as well: this one is to last
+        // A dial's signal also aborts the established connection. firstToAnswer detaches it on success.
         const connection = await firstToAnswer(
           [multiaddr(relay)],
           async (target, own) => await this.#dial(target, { signal: own, localAddress, localPort }),
@@ -97,7 +97,7 @@ export class SeenPorts {
   }
 }
 
-/** The stream stays open as long as the connection: by it both ends know that this is not one to call over, nor one too many. */
+/** The stream stays open as a marker: neither side uses this connection for calls or closes it as a duplicate. */
 async function askSeen(connection: Connection, signal: AbortSignal): Promise<string> {
   try {
     const stream = await connection.newStream(SEEN_PROTOCOL, { signal })
@@ -109,7 +109,7 @@ async function askSeen(connection: Connection, signal: AbortSignal): Promise<str
   }
 }
 
-/** @throws Error when it is not the address of a port */
+/** @throws Error unless the bytes hold an IP and TCP multiaddr */
 export function readAddress(bytes: Uint8Array): string {
   const text = Buffer.from(bytes).toString()
   const [address] = /^\/ip[46]\/[^/]+\/tcp\/\d+/.exec(multiaddr(text).toString()) ?? []

@@ -1,8 +1,8 @@
 // The limits of port mapping. `port-mapper.ts` does the work, and is loaded only when a root asks for it.
 
-/** Milliseconds after which it is said that no router has opened a port. */
+/** Milliseconds without a mapping before a warning is logged. */
 export const PORT_MAPPING_WAIT_MS = 20_000
-/** Descriptions of routers that one root may be given. */
+/** Maximum routers per root. */
 export const MAX_GATEWAYS = 4
 /** Milliseconds between checks of a router's public address, and the longest pause between retries. */
 export const PORT_MAPPING_CHECK_MS = 30_000

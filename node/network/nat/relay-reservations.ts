@@ -5,17 +5,17 @@ import { loopTimeout } from '../../scopes/loop-timer.ts'
 import { interfacesNow } from '../connections/local-interfaces.ts'
 import { leadsOutside } from './relay.ts'
 
-/** Relays at which one actor keeps places. */
+/** Maximum relays at which an actor keeps reservations. */
 export const MAX_RELAYS = 2
-/** Milliseconds between two attempts to get a place at a relay, doubled up to {@link MAX_RELAY_RETRY_MS}, with jitter. */
+/** Milliseconds between reservation attempts, doubled up to {@link MAX_RELAY_RETRY_MS}, with jitter. */
 export const RELAY_RETRY_MS = 1_000
 export const MAX_RELAY_RETRY_MS = 60_000
 /** Milliseconds after which a relay is asked again whether it can connect to an actor, with jitter. */
 export const DIAL_BACK_AGAIN_MS = 600_000
-/** Milliseconds that one relay has to give a place. */
+/** Timeout in milliseconds for connecting to a relay and its dial-back. */
 const ASK_MS = 5_000
 
-/** A root that may pass on connections. */
+/** A root that may act as a relay. */
 export interface Relay {
   readonly peerId: string
   readonly addrs: readonly string[]
@@ -23,14 +23,14 @@ export interface Relay {
 
 type RelayedHost = Pick<Host, 'addresses' | 'ends' | 'isReachedBy' | 'listenAt' | 'reach' | 'peerId'>
 
-/** Keeps places at relays, by which an actor behind a router is reached: one that is lost is asked for again. */
+/** Maintains the relay reservations of an actor behind NAT, and replaces lost ones. */
 export class RelayPlaces {
   /** Resolves when all relays have been asked once; never rejects. */
   readonly first: Promise<void>
   readonly #host: RelayedHost
   readonly #relays: readonly Relay[]
   readonly #unlessReached: boolean
-  /** By relay: whether it can connect to this actor, and until when that counts. */
+  /** Dial-back results and their expiry times, by relay. */
   readonly #found = new Map<string, { readonly reached: boolean; readonly until: number }>()
   readonly #log = areaLog('discovery')
   readonly #closing = new AbortController()
@@ -41,7 +41,7 @@ export class RelayPlaces {
   #asking = false
   #warned = false
 
-  /** @param unlessReached whether a place is kept at those alone that cannot connect to this actor; default at any */
+  /** @param unlessReached reserve only at relays that cannot dial this actor */
   constructor(host: RelayedHost, relays: readonly Relay[], unlessReached = false) {
     this.#host = host
     this.#unlessReached = unlessReached
@@ -58,7 +58,7 @@ export class RelayPlaces {
     clearTimeout(this.#timer)
   }
 
-  /** This actor has other addresses: who could connect to it may not be able to any more. */
+  /** Repeats the dial-backs if the local addresses have changed. */
   moved(): void {
     const now = interfacesNow()
     if (!this.#unlessReached || now === this.#interfaces) return
@@ -70,7 +70,7 @@ export class RelayPlaces {
 
   async #ask(): Promise<void> {
     this.#asking = true
-    // those that have given a place first: at others there would soon be more places than are needed
+    // Start with the relays already in use, to avoid taking more reservations than needed.
     const places = this.#places()
     const relays = this.#relays.toSorted((a, b) => Number(places.has(b.peerId)) - Number(places.has(a.peerId)))
     for (const relay of relays) {
@@ -107,7 +107,7 @@ export class RelayPlaces {
     if (!this.#places().has(peerId)) await this.#host.listenAt(address)
   }
 
-  /** Whether as many relays as it needs have given it a place, or can connect to it. */
+  /** Whether enough relays hold a reservation for this actor or can dial it. */
   #isDone(): boolean {
     const settled = this.#relays.filter(({ peerId }) => this.#isSettled(peerId))
     return settled.length >= Math.min(MAX_RELAYS, this.#relays.length)
@@ -139,7 +139,7 @@ export class RelayPlaces {
     this.#timer.unref()
   }
 
-  /** Peer ids of the relays where it has a place. */
+  /** Peer ids of the relays that hold a reservation for this actor. */
   #places(): ReadonlySet<string> {
     return new Set(this.#host.addresses().flatMap((address) => /\/p2p\/([^/]+)\/p2p-circuit/.exec(address)?.[1] ?? []))
   }

@@ -7,20 +7,21 @@ import { areaLog } from '../../actor/log.ts'
 import { loopTimeout, withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { deriveFrom, MAX_SECRETS, type MeshSecrets } from './mesh-secrets.ts'
 
-/** How members show each other, over a connection that is up, which secrets they know. */
+/** A challenge and response that proves, on an open connection, which secrets a peer knows. */
 export const KNOWS_PROTOCOL = '/greenroom/knows/1'
-/** Milliseconds that a peer has to show a valid secret, once the one that it connected with has ended. */
+/** Milliseconds that a peer has to prove a valid secret after the one it connected with expires. */
 export const SHOW_WITHIN_MS = 5_000
-/** Answers to one another that an actor gives at a time; more are turned away. */
+/** Maximum challenges answered concurrently. Further ones are refused. */
 export const MAX_SHOWING = 64
 
 const BYTES = 32
 
 /**
- * Ends the connections of those who know only a secret that has ended: a connection outlives the secret that it was made with, and
- * whoever had found that out would stay for as long as it liked.
+ * Disconnects peers that know only an expired secret. Otherwise a connection made with a leaked secret could stay open
+ * for ever.
  *
- * Members of before a change are taken at their word: they may compute for minutes and answer nobody. All others are asked.
+ * Peers that were members before the rotation are exempt, because they may be busy for minutes. All others are
+ * challenged.
  */
 export class FormerConnections {
   readonly #node: Libp2p
@@ -28,7 +29,7 @@ export class FormerConnections {
   readonly #unlisten: () => void
   readonly #closing = new AbortController()
   #isMember: (peer: string) => boolean = () => false
-  /** Peers that were members, by what they had shown, when the secret was changed. */
+  /** Peers that were proven members at the last rotation. */
   #before: ReadonlySet<string> = new Set()
   #timer: NodeJS.Timeout | undefined
   #showing = 0
@@ -46,12 +47,12 @@ export class FormerConnections {
     this.#plan()
   }
 
-  /** Takes from there who is a member, so far as is known here. */
+  /** Sets the membership test. */
   follow(isMember: (peer: string) => boolean): void {
     this.#isMember = isMember
   }
 
-  /** Looks for a newer secret before each answer, where nobody tells of one. */
+  /** Sets a function that reloads the secrets before each response, for processes that are not sent rotations. */
   async renewBy(renew: () => Promise<void>): Promise<void> {
     this.#renew = renew
     await this.#answer()
@@ -95,7 +96,7 @@ export class FormerConnections {
     }
   }
 
-  /** Looks again when the next secret ends. */
+  /** Schedules a check for when the next secret expires. */
   #plan(): void {
     clearTimeout(this.#timer)
     if (this.#closing.signal.aborted) return
@@ -114,7 +115,7 @@ export class FormerConnections {
 
   async #ask(peer: string, connections: readonly Connection[]): Promise<void> {
     try {
-      // one of two may be about to be closed
+      // Use every connection, since a duplicate may be about to close.
       const hear = async (connection: Connection): Promise<void> =>
         await withLoopTimeout(SHOW_WITHIN_MS, async (signal) => await this.#hear(peer, connection, signal), {
           signal: this.#closing.signal,
@@ -122,7 +123,7 @@ export class FormerConnections {
       await outsideScopes(async () => await Promise.any(connections.map(hear)))
     } catch (error) {
       if (this.#closing.signal.aborted || this.#secrets.hasValid(peer)) return
-      // each connection has one of its own
+      // There is one error per connection.
       const why = (error as AggregateError).errors.map(describeError).join('; ')
       areaLog('node').info(`${peer.slice(-8)} shows no secret that is valid, and is cut off: ${why}`)
       for (const one of this.#connected().get(peer) ?? [])
@@ -162,7 +163,7 @@ export class FormerConnections {
   }
 }
 
-/** Good for one question, of one peer to one other: nobody can pass on what somebody else has shown. */
+/** Binds the proof to one challenge and both peer ids, so that it cannot be replayed or forwarded. */
 function proof(secret: Uint8Array, question: Uint8Array, asker: string, shower: string): Buffer {
   const key = deriveFrom(secret, 'greenroom/knows/1')
   return createHmac('sha256', key).update(question).update(`${asker} ${shower}`).digest()

@@ -3,27 +3,27 @@ import type { Ed25519PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { InvalidArgument } from '../../errors/errors.ts'
 
-/** Who an actor is on the network: an Ed25519 key and the peer id made of it. */
+/** An actor's Ed25519 key and the peer id derived from it. */
 export interface Identity {
   readonly privateKey: Ed25519PrivateKey
   readonly peerId: string
-  /** Whether it was kept: an earlier process may have had it. */
+  /** Whether the key was loaded from a store, so that an earlier process may have used it. */
   readonly resumed: boolean
 }
 
-/** Where a kept identity lives: reads the stored key, or stores the one that is offered and reads that back. */
+/** Storage for a persistent identity. */
 export interface KeyStore {
   /** The key's file, for error messages. */
   readonly path?: string
   load(): Promise<Uint8Array | undefined>
-  /** Stores unless there is a key already; gives the key that is stored afterwards. */
+  /** Stores the key unless one exists. Returns the stored key. */
   store(key: Uint8Array): Promise<Uint8Array>
 }
 
 /**
- * A fresh identity, or the one kept in a store.
+ * Loads the stored identity, or generates a new one.
  *
- * @throws InvalidArgument when the store holds something that is no Ed25519 key
+ * @throws InvalidArgument when the stored data is not an Ed25519 key
  */
 export async function openIdentity(keys?: KeyStore): Promise<Identity> {
   const kept = await keys?.load()

@@ -11,28 +11,31 @@ import { deriveFrom, MAX_SECRETS } from './mesh-secrets.ts'
 import { offerKeys, takeOffer } from './secret-offer.ts'
 import { throwIfWrongPeer } from './wrong-peer.ts'
 
-/** What a connection asks for, in the place of `/noise`, to get in by an invitation. */
+/** The encryption protocol that a joiner negotiates to redeem an invitation. */
 export const DOOR_PROTOCOL = '/greenroom/door/1'
-/** Bytes of what is asked at the door. */
+/** Maximum bytes in a join request. */
 export const MAX_QUESTION_BYTES = 4 * 1024
-/** Bytes of what the door answers. */
+/** Maximum bytes in a join response. */
 export const MAX_ANSWER_BYTES = 1024 * 1024
-/** Milliseconds that one visit may take, from the handshake to the answer. */
+/** Milliseconds for one join request, from the handshake to the response. */
 export const VISIT_TIMEOUT_MS = 5_000
-/** Visits at a time; more are turned away. */
+/** Maximum concurrent join requests. Further ones are refused. */
 export const MAX_VISITS = 16
-/** Keys that one door has. */
+/** Maximum keys that a join endpoint accepts. */
 export const MAX_DOOR_KEYS: number = MAX_SECRETS
-/** Milliseconds that a visitor has to read its answer and go. */
+/** Milliseconds that a joiner has to read the response and disconnect. */
 const LEAVE_MS = 1_000
 
-/** Who lets strangers in. */
+/** Handles requests from peers that have an invitation but not the mesh secret. */
 export interface Door {
-  /** The keys that open it, at most {@link MAX_DOOR_KEYS}, the newest first: 32 bytes that an invitation holds; no mesh secret can be had from them. */
+  /**
+   * The accepted keys, newest first, at most {@link MAX_DOOR_KEYS}. Each is 32 bytes, is carried by invitations, and
+   * does not reveal the mesh secret.
+   */
   keys(): readonly Uint8Array[]
   /**
-   * @param peer who asks: noise has proved that it has that peer id's key
-   * @param key the one that it came with
+   * @param peer the joiner's peer id, authenticated by Noise
+   * @param key the key that the joiner used
    */
   answer(question: Uint8Array, peer: string, key: Uint8Array): Promise<Uint8Array>
 }
@@ -41,10 +44,10 @@ type MakeNoise = ReturnType<typeof noise>
 type Components = Parameters<MakeNoise>[0]
 
 /**
- * A second way to encrypt a connection, which never becomes one of the mesh: it carries one question and one answer.
+ * An encrypter whose connections carry one request and one response, and never become mesh connections.
  *
- * Noise takes its prologue before either side has said anything, so a port that lets in members by the mesh secret and
- * strangers by an invitation has to be told beforehand which of the two a connection wants to be.
+ * Noise needs its prologue before the first message. So joiners negotiate a separate protocol in order to share a port
+ * with members.
  */
 export function doorEncrypter(door: Door): (components: Components) => ConnectionEncrypter {
   return (components) => {
@@ -65,10 +68,10 @@ export function doorEncrypter(door: Door): (components: Components) => Connectio
 }
 
 /**
- * Asks at the door of a root; gives its answer.
+ * Sends a request to a root's join endpoint and returns the response.
  *
- * @param addresses multiaddrs, each of which ends in a peer id; they are tried one after the other
- * @throws Error when nobody answers: nobody listens there, or the key is another
+ * @param addresses multiaddrs ending in a peer id, tried in turn
+ * @throws Error when no address answers, or the key is refused
  */
 export async function visitDoor(
   addresses: readonly string[],
@@ -141,7 +144,7 @@ async function receive(
   const frames = lpStream(connection, { maxDataLength: MAX_QUESTION_BYTES })
   const question = (await frames.read({ signal })).subarray()
   await frames.write(await door.answer(question, remotePeer.toString(), key), { signal })
-  // whoever throws here has the connection aborted: the visitor leaves once it has read the answer
+  // Returning aborts the connection, so wait for the joiner to read the response and disconnect.
   await frames.read({ signal: loopTimeout(LEAVE_MS) }).catch(() => {})
 }
 

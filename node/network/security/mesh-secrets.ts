@@ -1,11 +1,11 @@
 import { hkdfSync } from 'node:crypto'
 
-/** Secrets of a mesh that open connections side by side: the newest, and former ones for the time that a change of them takes. */
+/** Maximum secrets valid at once: the newest, and older ones during a rotation's overlap. */
 export const MAX_SECRETS = 4
-/** Peers of whom it is kept in mind by which secret they last connected; the one that connected first is forgotten. */
+/** Maximum peers whose last proven secret is remembered. The oldest entry is dropped first. */
 export const MAX_PROVED_PEERS = 8_192
 
-/** A secret and how long it opens connections. */
+/** A secret and its expiry time. */
 export interface TimedSecret {
   /** 32 bytes. */
   readonly secret: Uint8Array
@@ -13,26 +13,25 @@ export interface TimedSecret {
   readonly until: number | undefined
 }
 
-/** What a connection proves that it knows: the secrets of a mesh that are valid at the moment. */
+/** The valid secrets of a mesh, and the secret that each peer last proved. */
 export class MeshSecrets {
   #secrets: readonly TimedSecret[]
-  /** By peer id: the secret that it showed last. */
   readonly #proved = new Map<string, Uint8Array>()
   readonly #listeners = new Set<() => void>()
 
-  /** @param secrets the newest first; one alone is valid for ever */
+  /** @param secrets a list, newest first, or a single secret that never expires */
   constructor(secrets: Uint8Array | readonly TimedSecret[]) {
     this.#secrets = secrets instanceof Uint8Array ? [{ secret: secrets, until: undefined }] : secrets
   }
 
-  /** Replaces them, the newest first: connections that are up go on until the secret that they were made with has ended. */
+  /** Replaces the secrets, newest first. Open connections are unaffected until their secret expires. */
   set(secrets: readonly TimedSecret[]): void {
     const replaces = !isSame(secrets[0]!.secret, this.newest)
     if (replaces) for (const listener of this.#listeners) listener()
     this.#secrets = secrets.slice(0, MAX_SECRETS)
   }
 
-  /** Called right before another secret becomes the newest; the returned function unlinks. */
+  /** Calls back just before the newest secret changes. Returns a function that unsubscribes. */
   beforeChange(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -42,13 +41,13 @@ export class MeshSecrets {
     return this.#secrets[0]!.secret
   }
 
-  /** Those that open connections now, the newest first. */
+  /** The unexpired secrets, newest first. */
   valid(): TimedSecret[] {
     const now = Date.now()
     return this.#secrets.filter(({ until }) => until === undefined || now < until).slice(0, MAX_SECRETS)
   }
 
-  /** A peer has shown that it knows a secret. */
+  /** Records that a peer has proved a secret. */
   prove(peer: string, secret: Uint8Array): void {
     this.#proved.delete(peer)
     this.#proved.set(peer, secret)
@@ -56,13 +55,13 @@ export class MeshSecrets {
     if (this.#proved.size > MAX_PROVED_PEERS) this.#proved.delete(first!)
   }
 
-  /** Whether the last secret that a peer showed is the newest. */
+  /** Whether the secret that a peer last proved is the newest. */
   hasNewest(peer: string): boolean {
     const proved = this.#proved.get(peer)
     return proved !== undefined && isSame(proved, this.newest)
   }
 
-  /** Whether the last secret that a peer showed still opens connections. */
+  /** Whether the secret that a peer last proved is still valid. */
   hasValid(peer: string): boolean {
     const proved = this.#proved.get(peer)
     return proved !== undefined && this.valid().some(({ secret }) => isSame(proved, secret))
@@ -73,7 +72,7 @@ function isSame(a: Uint8Array, b: Uint8Array): boolean {
   return Buffer.from(a).equals(b)
 }
 
-/** Bytes for one purpose, from which the secret cannot be had (HKDF, RFC 5869). */
+/** Derives a key for one purpose that does not reveal the secret (HKDF, RFC 5869). */
 export function deriveFrom(secret: Uint8Array, purpose: string): Uint8Array {
   return new Uint8Array(hkdfSync('sha256', secret, new Uint8Array(), purpose, 32))
 }

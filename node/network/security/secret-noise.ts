@@ -4,13 +4,13 @@ import { deriveFrom, type MeshSecrets, type TimedSecret } from './mesh-secrets.t
 import { offerKeys, SecretRefused, takeOffer } from './secret-offer.ts'
 import { throwIfWrongPeer } from './wrong-peer.ts'
 
-/** How members encrypt: an offer of secrets, then Noise XX with the agreed one in its prologue. */
+/** The members' handshake: an offer of secrets, then Noise XX with the agreed secret in its prologue. */
 const NOISE_PROTOCOL = '/greenroom/noise/1'
 
 type MakeNoise = ReturnType<typeof noise>
 type Components = Parameters<MakeNoise>[0]
 
-/** What is made of one secret, when it is first needed. */
+/** Values derived from a secret on first use. */
 interface Made {
   readonly secret: Uint8Array
   readonly offerKey: Uint8Array
@@ -18,9 +18,9 @@ interface Made {
 }
 
 /**
- * Encrypts the connections of members: who knows none of the secrets that are valid on the other side gets no answer.
+ * The encrypter for connections between members. A peer without a valid secret gets no response.
  *
- * @param make Noise with a prologue
+ * @param make creates Noise with the given prologue
  */
 export function secretNoise(
   secrets: MeshSecrets,
@@ -47,7 +47,7 @@ export function secretNoise(
       options: SecureConnectionOptions = {},
     ): Promise<SecuredConnection> => {
       const known = current()
-      // of two ends that have dialled each other one is told that it was dialled; the multiplexer looks for that here
+      // In hole punching both sides dial. The multiplexer takes its role from this field.
       if (way === 'secureInbound') stream.direction = 'inbound'
       const agree = way === 'secureInbound' ? takeOffer : offerKeys
       const place = await agree(
@@ -58,7 +58,7 @@ export function secretNoise(
       const { secret, encrypter } = known[place]!
       const secured = await encrypter[way](stream, options).catch((cause: unknown) => {
         throwIfWrongPeer(cause)
-        // whoever does not know the secret says nothing and hangs up
+        // A peer with another secret closes the connection without a response.
         if (way === 'secureInbound' || options.signal?.aborted) throw cause
         throw new SecretRefused('the handshake did not come to its end: the other side may have another secret', {
           cause,

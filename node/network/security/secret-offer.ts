@@ -6,12 +6,11 @@ import { MAX_SECRETS } from './mesh-secrets.ts'
 const NONCE_BYTES = 16
 const TAG_BYTES = 16
 
-/** What bounds the wait for the other side. */
 interface Waiting {
   readonly signal?: AbortSignal
 }
 
-/** None of the secrets that one side has is known to the other one. */
+/** The two sides have no secret in common. */
 export class SecretRefused extends Error {
   override readonly name = 'SecretRefused'
 }
@@ -22,7 +21,7 @@ export class SecretRefused extends Error {
  * finds the key that it knows as well, and nobody else learns anything, not even that two connections are of one mesh.
  */
 
-/** Offers keys, the most wanted first, and gives the place of the one to use. With one key nobody waits for an answer. */
+/** Offers keys in order of preference, and returns the chosen index. A single key needs no round trip. */
 export async function offerKeys(
   stream: MessageStream,
   keys: readonly Uint8Array[],
@@ -45,7 +44,11 @@ export async function offerKeys(
   return chosen
 }
 
-/** Reads an offer, says which key is to be used, and gives its place among the own ones. @throws SecretRefused when none is known */
+/**
+ * Answers an offer, and returns the index in `keys` of the chosen key.
+ *
+ * @throws SecretRefused when no offered key is known
+ */
 export async function takeOffer(
   stream: MessageStream,
   keys: readonly Uint8Array[],

@@ -2,32 +2,30 @@ import { availableParallelism } from 'node:os'
 import { outsideScopes } from '../../../scopes/cancel-scope.ts'
 import { isTuned } from '../../../system/process-tuning.ts'
 
-/** Milliseconds after a write for which an answer is looked for without going to sleep. */
+/** Milliseconds to poll for a reply after a write. */
 export const POLL_MS = 0.2
-/** Milliseconds between two looks from which on something else is at work here: on this processor, or in this process. */
+/** A gap of this many milliseconds between polls means that other work needs this CPU or process. */
 export const DISTURBED_MS = 0.05
-/** Writes of a new connection after which nothing is looked for: those of a start wait for work, not for a processor. */
+/** Initial writes without polling. During start-up, replies wait for real work and not for a CPU to wake. */
 export const FIRST_WRITES = 100
-/** Writes after which nothing is looked for: twice as many each time that no answer came so soon, up to this. */
+/** Maximum backoff, in writes without polling. The backoff doubles each time polling finds no reply. */
 export const MAX_WRITES_PASSED = 1_023
-/** Bytes of a read from which on a connection carries bulk, and writes after it for which nothing is looked for. */
+/** A read of this many bytes indicates a bulk transfer, and suspends polling for the next few writes. */
 export const BULK_BYTES = 16 * 1024
 export const WRITES_PASSED_IN_BULK = 16
-/** Looks in a row, whatever the clock says. */
+/** Maximum consecutive polls, regardless of the clock. */
 export const MAX_LOOKS = 1_000
 
-/** With one processor the other process needs it to answer. */
+/** With one CPU, polling would keep the other process from replying. */
 const hasSpareCpu = availableParallelism() > 1
 
 /**
- * Keeps the event loop awake for a moment after a write, as long as answers come that soon.
+ * Keeps the event loop awake briefly after a write, as long as replies arrive that quickly.
  *
- * A processor that sleeps until an answer arrives takes longer to wake than the answer took: two thirds of a call on one
- * machine are that, at both ends. Who looks for it instead has it in a fifth of the time, for about as much of the
- * processor as falling asleep and waking cost. Where answers take longer, or somebody else needs the processor, the next
- * writes go without it, more of them each time.
+ * Waking a sleeping CPU at both ends takes two thirds of a local call. Polling gets the reply in a fifth of the time,
+ * for about the CPU cost of sleeping and waking. It backs off when replies are slower or the CPU is contended.
  *
- * After the busy polling of network sockets (Linux, `SO_BUSY_POLL`), and the adaptive halt polling of its virtual machines.
+ * Modelled on Linux's `SO_BUSY_POLL` and the adaptive halt polling of its virtual machines.
  */
 export class BusyPoll {
   readonly #enabled: boolean
@@ -36,7 +34,7 @@ export class BusyPoll {
   #looks = 0
   #lookedAt = 0
   #until = 0
-  /** Writes that go without: of the next ones, and after the next failure. */
+  /** Upcoming writes that skip polling. */
   #passing = FIRST_WRITES
   #penalty = 0
   readonly #look = (): void => {
@@ -55,7 +53,7 @@ export class BusyPoll {
     this.#enabled = enabled
   }
 
-  /** Something was written whose answer may come soon. */
+  /** Starts polling after a write, unless backing off. */
   wrote(): void {
     if (!this.#enabled) return
     if (this.#passing > 0) {
@@ -68,11 +66,11 @@ export class BusyPoll {
     this.#until = this.#lookedAt + POLL_MS
     if (this.#polling) return
     this.#polling = true
-    // what is looked for belongs to no call: a chain of looks would keep the scope of the first one
+    // A chain of polls would otherwise keep the first call's scope alive.
     outsideScopes(() => setImmediate(this.#look))
   }
 
-  /** So many bytes have arrived. */
+  /** Records a read. */
   read(bytes: number): void {
     if (bytes >= BULK_BYTES) this.#passing = WRITES_PASSED_IN_BULK
     if (!this.#polling || this.#answered) return

@@ -4,8 +4,8 @@ import { defaultCrypto } from '@libp2p/noise/crypto'
 import type { ByteList, Bytes } from './private-fields.ts'
 
 /**
- * Bytes from which on a noise frame is enciphered by OpenSSL. Below it the WASM cipher of the noise package is faster:
- * a call of it costs a third, a byte of it fifteen times as much.
+ * Frames of at least this many bytes use OpenSSL. Noise's WASM cipher is faster for smaller ones: it costs a third as
+ * much per call, but 15 times as much per byte.
  */
 export const OPENSSL_FROM_BYTES = 512
 
@@ -14,8 +14,8 @@ export const TAG_BYTES = 16
 const OPTIONS = { authTagLength: TAG_BYTES }
 
 /**
- * One noise frame in parts that need not lie side by side. Handed through the handshake, whose nonces thus advance, to
- * {@link fastCrypto}, which puts the result into `parts` and, when it encrypts, the tag beside them.
+ * A Noise frame in non-contiguous parts. It passes through the handshake, which advances the nonce, to {@link
+ * fastCrypto}, which replaces `parts` with the result and sets `tag` when encrypting.
  */
 export class Parts {
   parts: Uint8Array[]
@@ -62,7 +62,6 @@ export const fastCrypto: ICryptoInterface = {
   },
 }
 
-/** The parts of a list, or the one array that bytes are. */
 export function partsOf(bytes: Bytes): Uint8Array[] {
   return bytes instanceof Uint8Array ? [bytes] : [...(bytes as ByteList)]
 }

@@ -17,23 +17,23 @@ import { release } from './release.ts'
 import { seal } from './sealer.ts'
 import { ESTABLISHED, PAUSED, updateWindowByHalves } from './window-policy.ts'
 
-/** Bytes that wait in a socket until senders are asked to wait: two pieces of a stream with what goes around them. */
+/** The socket's high-water mark: two stream chunks plus framing. */
 const SOCKET_BYTES = 132 * 1024
 const SYN = 1
 const SESSION = 0
 const YAMUX_PROTOCOL_ERROR = 1
 
-/** A peer broke yamux in a way that the stock decoder would only see after it had read the frame to its end. */
+/** A yamux violation that the stock decoder would detect only after buffering the whole frame. */
 class FrameTooLarge extends Error {
   override readonly name = 'InvalidFrameError'
   readonly reason = YAMUX_PROTOCOL_ERROR
 }
 
 /**
- * Takes a connection's bytes past the layers of events between socket and streams.
+ * Moves bytes between a socket and its streams, bypassing libp2p's event layers.
  *
- * What it does not know (new streams, ends, resets, pings) goes to the stock methods, and so does everything while any
- * layer holds bytes of its own: order is kept because the fast path is taken only when all of them are empty.
+ * New streams, closes, resets and pings use the stock methods. So does all data while any layer has buffered bytes,
+ * which preserves ordering.
  */
 export class FastConnection {
   readonly #socket: SocketConnection
@@ -46,10 +46,10 @@ export class FastConnection {
   readonly #stockReceive: SocketConnection['onData']
   readonly #header = new Uint8Array(HEADER_BYTES)
   readonly #busyPoll = new BusyPoll()
-  /** Whether the bytes of the receiving side pass here; false while a layer below holds some. */
+  /** Whether reads take the fast path. False while a lower layer has buffered bytes. */
   #receiving = false
 
-  /** @param onMissing told once for each stream that has to run stock, with the field that it lacks */
+  /** @param onMissing called with the missing field for each stream that falls back to the stock path */
   constructor(noise: NoiseConnection, muxer: Muxer, onMissing: (field: string) => void) {
     this.#socket = noise.stream
     this.#noise = noise
@@ -87,7 +87,7 @@ export class FastConnection {
 
   // sending
 
-  /** Sends a data frame of an established stream; gives nothing when that is the stock path's to do. */
+  /** Sends a data frame on an established stream. Returns undefined if the stock path must send it. */
   #send(stream: MuxedStream, parts: readonly Uint8Array[], length: number): boolean | undefined {
     if (length === 0 || length > stream.sendWindowCapacity) return undefined
     if (stream.state !== ESTABLISHED && stream.state !== PAUSED) return undefined
@@ -98,7 +98,7 @@ export class FastConnection {
     try {
       sealed = seal(this.#noise.handshake, [this.#header, ...parts], HEADER_BYTES + length)
     } catch {
-      // The stock path meets the same error, with nothing sent, and ends the connection over it.
+      // Nothing was sent. The stock path hits the same error and closes the connection.
       return undefined
     }
     stream.sendWindowCapacity -= length
@@ -108,7 +108,7 @@ export class FastConnection {
     return false
   }
 
-  /** What the stock path sends, window updates and what had to wait: encrypted and written as the fast path does. */
+  /** Encrypts and writes the stock path's output, such as window updates and queued data. */
   #sendData(data: ByteList): { sentBytes: number; canSendMore: boolean } {
     const sentBytes = data.byteLength
     const sealed = seal(this.#noise.handshake, partsOf(data), sentBytes)
@@ -127,7 +127,7 @@ export class FastConnection {
     } else {
       socket.cork()
       for (let i = 0; i < last; i++) socket.write(parts[i]!)
-      // parts are written in order, and only the sealer had the memory of these
+      // Parts are written in order and have no other owner, so the last callback can free them all.
       canSendMore = socket.write(parts[last]!, (error) => {
         if (!error) for (const part of parts) release(part)
       })
@@ -155,7 +155,7 @@ export class FastConnection {
     }
   }
 
-  /** Starts to receive with what the stock decoders hold of frames whose rest is to come. */
+  /** Switches reads to the fast path, taking over the stock decoders' partial frames. */
   #takeOver(): boolean {
     if (!isOpenAndEmpty(this.#socket) || !isOpenAndEmpty(this.#noise)) return false
     this.#receiving = true
@@ -196,11 +196,11 @@ export class FastConnection {
   }
 
   #onDataHeader(header: FrameHeader): BytesListener | undefined {
-    // throws that data has to belong to a stream
+    // Throws yamux's error for data without a stream.
     if (header.streamID === SESSION) this.#muxer.handleFrame({ header })
     const stream = this.#streams.get(header.streamID)
     if (stream !== undefined && header.length > stream.recvWindowCapacity) {
-      // throws that the window is exceeded, before the frame's bytes are read
+      // Throws yamux's window error before the frame's bytes are read.
       stream.handleData({ header, data: new Uint8Array() })
     }
     if (stream !== undefined && header.flag === 0 && (stream.state === ESTABLISHED || stream.state === PAUSED))
@@ -223,7 +223,7 @@ export class FastConnection {
   }
 }
 
-/** What was in flight to a stream that is closed, as stock passes over it. */
+/** Discards data for a closed stream, as the stock path does. */
 function drop(): boolean {
   return false
 }
@@ -241,7 +241,7 @@ function deliver(stream: MuxedStream, bytes: Uint8Array): unknown {
     try {
       lent = take(bytes)
     } catch (error) {
-      // as an event target does with what a listener throws
+      // Report the error as an EventTarget would.
       process.nextTick(() => {
         throw error
       })
@@ -254,14 +254,14 @@ function deliver(stream: MuxedStream, bytes: Uint8Array): unknown {
 }
 
 /**
- * Lets a socket hold two pieces of a stream before it asks to wait: with Node's own 64 KiB each piece fills it, and the
- * events of a socket that is full and drains cost more than the piece. Where Node keeps that elsewhere it stays as it is.
+ * Raises the socket's high-water mark, if Node has the private field. At the default of 64 KiB every chunk fills the
+ * socket, and the drain events cost more than the chunk.
  */
 function widen({ _writableState: state }: SocketConnection['socket']): void {
   if (typeof state?.highWaterMark === 'number') state.highWaterMark = Math.max(state.highWaterMark, SOCKET_BYTES)
 }
 
-/** Nothing waits to be sent, and nothing hinders sending. */
+/** Whether a layer is writable and has nothing queued. */
 function isIdle(layer: MuxedStream | NoiseConnection | SocketConnection): boolean {
   return (
     layer.writeStatus === 'writable' &&

@@ -6,10 +6,10 @@ import { fastCrypto } from './ciphers.ts'
 import { FastConnection } from './fast-connection.ts'
 import { type Muxer, missingField, type NoiseConnection } from './private-fields.ts'
 
-/** Connections whose handshake takes the ciphers of the fast path. */
+/** Connections that use {@link fastCrypto}. */
 const prepared = new WeakSet<object>()
 
-/** Gives the connections that an encrypter makes the ciphers of the fast path. */
+/** Wraps an encrypter so that its connections use {@link fastCrypto}. */
 export function fastEncrypter<C, E extends ConnectionEncrypter>(
   make: (init: { crypto: ICryptoInterface }) => (components: C) => E,
 ): (components: C) => E {
@@ -23,7 +23,7 @@ export function fastEncrypter<C, E extends ConnectionEncrypter>(
   }
 }
 
-/** Takes the multiplexers that a factory makes over such connections past the layers of events. */
+/** Wraps a multiplexer factory to install the fast path on connections from {@link fastEncrypter}. */
 export function fastMuxer<M extends StreamMuxerFactory>(make: () => M): () => M {
   return () => {
     const factory = make()

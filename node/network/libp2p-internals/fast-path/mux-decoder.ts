@@ -5,32 +5,28 @@ export const HEADER_BYTES = 12
 export const DATA = 0
 export const WINDOW_UPDATE = 1
 
-/** What {@link MuxDecoder} does with frames. */
+/** Receives frames from a {@link MuxDecoder}. */
 export interface MuxHandler {
   /**
-   * Called at the header of a data frame: where its bytes go as they come, or nothing when the
-   * frame is to be kept until it is whole.
+   * Returns a listener for the frame's bytes as they arrive, or undefined to buffer the whole frame.
    *
-   * @throws Error when the frame is larger than it may be
+   * @throws Error when the frame is too large
    */
   onDataHeader(header: FrameHeader): BytesListener | undefined
-  /** A frame that has no bytes, or a data frame that was kept until it was whole. */
+  /** Receives a frame without a body, or a fully buffered data frame. */
   onFrame(header: FrameHeader, data: Uint8Array | undefined): void
-  /** A header that is not of this version of yamux; throws. */
+  /** Receives a header with an unknown yamux version. Must throw. */
   onBadHeader(header: Uint8Array): void
-  /** Asked after each frame, or part of one; false stops. */
+  /** Called after each frame or part of one. False stops decoding. */
   goesOn(): boolean
 }
 
-/**
- * Finds yamux frames in decrypted bytes, however they are split. What waits here is bounded: a header, or one data frame
- * that the handler asked to keep.
- */
+/** Decodes yamux frames from plaintext chunks. Buffers at most one header, or one data frame if the handler asks. */
 export class MuxDecoder {
   readonly #handler: MuxHandler
   readonly #header = new Uint8Array(HEADER_BYTES)
   #headerBytes = 0
-  /** Bytes of the current data frame that have not come. */
+  /** Bytes still missing from the current data frame. */
   #left = 0
   #frame: FrameHeader | undefined
   #take: BytesListener | undefined
@@ -41,11 +37,7 @@ export class MuxDecoder {
     this.#handler = handler
   }
 
-  /**
-   * Takes bytes; gives what is left of them when the handler stopped it.
-   *
-   * @throws what the handler throws
-   */
+  /** Decodes a chunk, and returns the remainder if the handler stopped early. The handler's errors propagate. */
   push(bytes: Uint8Array): Uint8Array | undefined {
     const end = bytes.byteLength
     let at = 0
@@ -77,14 +69,14 @@ export class MuxDecoder {
     return undefined
   }
 
-  /** Whether the memory of what was pushed since the last time is in use. */
+  /** Whether a listener has retained any bytes pushed since the last call. */
   takeLent(): boolean {
     const lent = this.#lent
     this.#lent = false
     return lent
   }
 
-  /** Gives up what has come of a frame and was not handed on, as bytes that begin a frame. */
+  /** Removes the undelivered part of the current frame and returns it, re-encoded as the start of a frame. */
   takePartial(): Uint8Array {
     if (this.#frame === undefined || this.#left === 0) {
       const partial = this.#header.slice(0, this.#headerBytes)

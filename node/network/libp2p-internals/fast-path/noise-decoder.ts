@@ -5,15 +5,15 @@ import { RELEASE_FROM_BYTES, release } from './release.ts'
 const LENGTH_BYTES = 2
 
 /**
- * Finds noise frames, `[2-byte length][ciphertext][16-byte tag]`, in what a socket reads and decrypts them.
+ * Decodes and decrypts Noise frames, `[2-byte length][ciphertext][16-byte tag]`, from socket reads.
  *
- * A frame that is split across two reads is decrypted in its two parts. One that comes in more is copied together as it
- * comes, so what waits here is bounded by one frame however small the reads are.
+ * A frame split across two reads is decrypted without joining them. More reads are copied into one buffer, so at most
+ * one frame is buffered however small the reads are.
  */
 export class NoiseDecoder {
   readonly #handshake: NoiseConnection['handshake']
   readonly #onPlaintext: (bytes: Uint8Array) => boolean
-  /** The start of a frame whose rest has not come. */
+  /** The start of an incomplete frame. */
   #partial: Uint8Array | undefined
   #filled = 0
   /** Whether `#partial` is memory of its own, as large as its frame, and not a view into an earlier read. */
@@ -23,15 +23,14 @@ export class NoiseDecoder {
   /** Whether plaintext that was decrypted in place is in the current read. */
   #lent = false
 
-  /** @param onPlaintext takes part of a frame; gives false to stop at the end of this frame */
+  /** @param onPlaintext receives part of a frame; returns false to stop at the end of that frame */
   constructor(handshake: NoiseConnection['handshake'], onPlaintext: (bytes: Uint8Array) => boolean) {
     this.#handshake = handshake
     this.#onPlaintext = onPlaintext
   }
 
   /**
-   * Takes one read, whose memory is freed as soon as nothing of it is in use; gives the frames that are left of it when it
-   * was stopped.
+   * Decodes one read, and frees its memory once unused. Returns the remainder if decoding was stopped.
    *
    * @throws Error when a frame is too short to hold a tag, or was tampered with
    */
@@ -64,7 +63,7 @@ export class NoiseDecoder {
     return goOn ? this.#scan(read, missing) : read.subarray(missing)
   }
 
-  /** Gives up what has come of a frame. */
+  /** Removes and returns the incomplete frame. */
   takePartial(): Uint8Array {
     const partial = this.#partial?.subarray(0, this.#filled) ?? new Uint8Array()
     this.#partial = undefined
@@ -110,7 +109,7 @@ export class NoiseDecoder {
   }
 
   #openSmall(frame: Uint8Array): boolean {
-    // the stock decoder passes over frames without even a tag
+    // The stock decoder skips empty frames too.
     if (frame.byteLength === 0) return true
     if (frame.byteLength < TAG_BYTES) throw new Error('Invalid chunk')
     return this.#onPlaintext(this.#handshake.decrypt(frame, this.#memoryFor(frame)) as Uint8Array)

@@ -133,8 +133,8 @@ const MUXED_STREAM: Shapes = {
 }
 
 /**
- * The first private field of a connection and its multiplexer that is not there or has another shape, as in
- * `noise.handshake.encrypt`; nothing when the fast path may use them.
+ * Returns the path of the first missing or changed private field, such as `noise.handshake.encrypt`, or undefined if
+ * the fast path can run.
  */
 export function missingField(noise: unknown, muxer: unknown): string | undefined {
   const of = fields
@@ -145,7 +145,7 @@ export function missingField(noise: unknown, muxer: unknown): string | undefined
     of('noise.handshake', (noise as NoiseConnection).handshake, { encrypt: 'function', decrypt: 'function' }) ??
     of('noise.decoder', (noise as NoiseConnection).decoder, { buffer: 'object' }) ??
     of('noise.decoder.buffer', (noise as NoiseConnection).decoder.buffer, BYTE_LIST) ??
-    // counted per packet by code that the fast path passes by
+    // The fast path would bypass the per-packet counters.
     ((noise as NoiseConnection).metrics === undefined ? undefined : 'noise.metrics') ??
     of('noise.stream', (noise as NoiseConnection).stream, { ...MESSAGE_STREAM, socket: 'object' }) ??
     of('noise.stream.readBuffer', (noise as NoiseConnection).stream.readBuffer, BYTE_LIST) ??

@@ -1,11 +1,10 @@
-/** Bytes from which on memory that nobody reads any more is given back at once. */
+/** The smallest buffer that is freed eagerly. */
 export const RELEASE_FROM_BYTES = 4 * 1024
 
 /**
- * Frees the memory of an array that nobody reads any more, and that shares it with no other array.
+ * Frees an array that is no longer needed, if it covers its whole buffer.
  *
- * V8 collects its whole heap each time some 64 MB of such memory have piled up outside of it: at the speed of bulk that
- * took a third of the receiver's time.
+ * V8 runs a full collection for about every 64 MB of external memory, which takes a third of a bulk receiver's time.
  */
 export function release(bytes: Uint8Array): void {
   const { buffer } = bytes

@@ -2,7 +2,7 @@ import { OPENSSL_FROM_BYTES, Parts, TAG_BYTES } from './ciphers.ts'
 import type { NoiseConnection } from './private-fields.ts'
 import { release } from './release.ts'
 
-/** Bytes of a noise frame, its tag included: what two bytes of length can say. */
+/** Maximum bytes in a Noise frame, including its tag. The length field has two bytes. */
 const MAX_NOISE_FRAME = 65_535
 const MAX_PLAINTEXT = MAX_NOISE_FRAME - TAG_BYTES
 const LENGTH_BYTES = 2
@@ -13,10 +13,10 @@ const JOIN_UP_TO_BYTES = 16 * 1024
 const scratch = new Uint8Array(JOIN_UP_TO_BYTES)
 
 /**
- * Encrypts bytes as noise frames, gives what goes to the socket. More than a frame holds is split evenly: ciphers and
- * system calls cost less for two frames of 33 KB than for one of 65 KB and a rest.
+ * Encrypts bytes as Noise frames and returns the buffers to write. Large inputs are split evenly: two 33 KB frames cost
+ * less in ciphers and system calls than a 65 KB frame and a remainder.
  *
- * @throws what the handshake throws when its nonces are used up; nothing must be sent on the connection then
+ * @throws Error when the nonces are exhausted; nothing more may be sent on the connection
  */
 export function seal(
   handshake: NoiseConnection['handshake'],

@@ -1,22 +1,22 @@
 import type { MuxedStream } from './private-fields.ts'
 
-/** The states of a yamux stream in which it has not told its peer yet that it opened, or accepted, the stream. */
+/** Yamux stream states. In the first two, the stream has yet to send its SYN or ACK. */
 const INIT = 0
 const SYN_RECEIVED = 2
 export const ESTABLISHED = 3
 export const PAUSED = 5
 
 /**
- * Lets a stream open its peer's window only when half of it is used; stock does so for each frame that comes in, which
- * costs a frame, a cipher call and a socket write each.
+ * Sends a window update only when half the window is used. Stock yamux sends one per received frame, at the cost of a
+ * cipher call and a socket write each.
  *
- * A sender stops when the whole window is used, so it never waits for an update that is held back here.
+ * A sender blocks only when the whole window is used, so it never waits for a withheld update.
  */
 export function updateWindowByHalves(stream: MuxedStream): void {
   const stock = stream.sendWindowUpdate.bind(stream)
   stream.sendWindowUpdate = () => {
     const { state } = stream
-    // a SYN or an ACK travels in it; a paused stream sends none, which stock sees to
+    // The first update carries the SYN or ACK. The stock method handles paused streams itself.
     if (state === INIT || state === SYN_RECEIVED || state === PAUSED || usedHalf(stream)) stock()
   }
 }
