@@ -1,12 +1,13 @@
+// Copies example files into the pages that quote them: `node scripts/quote-examples.ts`.
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
 const root = new URL('../', import.meta.url)
 
-/** A quoted file: the comment that names it, then a code block. */
-const QUOTE = /<!-- (examples\/[\w./-]+\.(?:ts|cjs)) -->\n```[jt]s\n[\s\S]*?```/g
+/** A quotation: an HTML comment with the file's path, then a code block. */
+const QUOTE = /<!-- (examples\/[\w./-]+\.(?:ts|cjs)) -->\n```[jt]s\n([\s\S]*?)```/g
 
-/** A text with every quoted example as its file says it, importing the package by its name. */
+/** Refreshes every quotation in `text`. Imports of the library are rewritten to use the package name. */
 export function quoteExamples(text: string): string {
   return text.replace(QUOTE, (_, file: string) => {
     const source = readFileSync(new URL(file, root), 'utf8')
@@ -16,14 +17,14 @@ export function quoteExamples(text: string): string {
   })
 }
 
-/** Paths of the texts that may quote examples. */
+/** Absolute paths of the pages that may quote examples. */
 export function quotingPages(): string[] {
   return globSync(['README.md', 'docs/*.md'], { cwd: root }).map((page) => fileURLToPath(new URL(page, root)))
 }
 
-/** The examples that a text quotes. */
-export function quotedExamples(text: string): string[] {
-  return [...text.matchAll(QUOTE)].map(([, file]) => file ?? '')
+/** The quotations in `text`, with the code as the page shows it. */
+export function quotedExamples(text: string): { file: string; code: string }[] {
+  return [...text.matchAll(QUOTE)].map(([, file = '', code = '']) => ({ file, code }))
 }
 
 if (import.meta.main) {

@@ -4,23 +4,49 @@ import { quotedExamples, quoteExamples, quotingPages } from '../../scripts/quote
 
 const root = new URL('../../', import.meta.url)
 const texts = quotingPages().map((page) => readFileSync(page, 'utf8'))
+const pages = globSync('docs/*.md', { cwd: root })
 
-test('the README and the pages quote the examples as they are', () => {
+function prose(page: URL): string {
+  return readFileSync(page, 'utf8').replaceAll(/^```[^]*?^```/gm, '')
+}
+
+function links(page: URL): string[] {
+  return [...prose(page).matchAll(/\]\((?!https?:)([^)]+)/g)].map(([, target = '']) => target)
+}
+
+/** The anchors that GitHub derives from a page's headings. */
+function anchors(page: URL): string[] {
+  return [...prose(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
+    heading
+      .toLowerCase()
+      .replaceAll(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  )
+}
+
+function resolves(link: URL): boolean {
+  return existsSync(link) && (link.hash === '' || anchors(link).includes(link.hash.slice(1)))
+}
+
+test('quoted examples match their files', () => {
   for (const text of texts) expect(text).toBe(quoteExamples(text))
 })
 
-test('every example is quoted, but for the main demo', () => {
-  const files = globSync('examples/{*,testing/*}.{ts,cjs}', { cwd: root }).filter(
-    (file) => file !== 'examples/premiere.ts',
-  )
-  expect(texts.flatMap(quotedExamples).toSorted()).toEqual(files.toSorted())
+test('every example is quoted or linked', () => {
+  const quoted = new Set(texts.flatMap(quotedExamples).map(({ file }) => file))
+  const files = globSync('examples/{*,testing/*,tutorial/*}.{ts,cjs}', { cwd: root })
+  expect(files.filter((file) => !quoted.has(file) && !texts.some((text) => text.includes(`](../${file})`)))).toEqual([])
 })
 
-test.each(['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...globSync('docs/*.md', { cwd: root })])(
-  'the links of %s lead somewhere',
+test('the README links to every page', () => {
+  const linked = new Set(links(new URL('README.md', root)))
+  expect(pages.filter((page) => !linked.has(page))).toEqual([])
+})
+
+test.each(['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...pages])(
+  'the links in %s lead to existing files and headings',
   (file) => {
-    const url = new URL(file, root)
-    const targets = [...readFileSync(url, 'utf8').matchAll(/\]\((?!https?:)([^)#]+)/g)].map(([, target = '']) => target)
-    expect(targets.filter((target) => !existsSync(new URL(target, url)))).toEqual([])
+    const page = new URL(file, root)
+    expect(links(page).filter((link) => !resolves(new URL(link, page)))).toEqual([])
   },
 )

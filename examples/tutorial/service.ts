@@ -1,0 +1,9 @@
+import { type Nursery, openNursery, run } from '../../index.ts'
+import { words } from './words.ts'
+
+async function startWorker(nursery: Nursery): Promise<void> {
+  await nursery.startActor('worker', { modules: [words] })
+  console.log('ready')
+}
+
+await run(() => openNursery(startWorker, { strategy: 'one-for-one' }), { mesh: 'tutorial', name: 'service' })
