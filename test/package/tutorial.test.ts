@@ -41,7 +41,7 @@ describe.skipIf(reason !== undefined)(`the tutorial's service${reason === undefi
     const [alpha, beta] = machines.hosts as [Host, Host]
     const shell = async (host: Host, line: string, env: NodeJS.ProcessEnv = {}): Promise<string> => {
       expect(page).toContain(line)
-      const [command = '', ...args] = [...host.command, 'sh', '-c', `PATH="$PWD/node_modules/.bin:$PATH" ${line}`]
+      const [command, ...args] = [...host.command, 'sh', '-c', `PATH="$PWD/node_modules/.bin:$PATH" ${line}`]
       return await execute(command, args, project, { timeout: STEP_MS, env: { ...machines.env(host), ...env } })
     }
     const start = async (file: string): Promise<Program> => {
