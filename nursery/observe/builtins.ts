@@ -26,10 +26,10 @@ import {
 import { readVitalsOf, VITALS_OPTIONS } from './read-vitals.ts'
 import { readWitnessed, tellWitnesses } from '../runtime/audit-copies.ts'
 
-/** Milliseconds in which the actors below have to say what they remember. */
+/** Timeout for descendants to return their history. */
 const RECALL_TIMEOUT_MS = 1_000
 
-/** What every actor answers to members. */
+/** Serves the built-in functions that members use to observe and control this actor. */
 export function serveBuiltins(runtime: ActorRuntime): void {
   const { rpc, children, actor, events, discovery } = runtime
   const news = runtime.options.parent === undefined ? keepNews(discovery) : undefined
@@ -95,7 +95,7 @@ export function serveBuiltins(runtime: ActorRuntime): void {
   rpc.serveBuiltins(table)
 }
 
-/** What happens here from now on, in batches; before it, what is remembered. */
+/** Yields the requested history as the first batch, then live items. */
 async function* observe(
   runtime: ActorRuntime,
   request: ObserveRequest,
@@ -108,7 +108,7 @@ async function* observe(
     ? onDiscoveryEvent(runtime.discovery, (event) => queue.push({ discovery: event }))
     : undefined
   try {
-    // says that it is heard from now on, also when nothing is remembered
+    // The first batch confirms the subscription, so send it even when it is empty.
     if (request.recent === 0) yield []
     else {
       const bounds: RecallBounds = { ...request, items: request.recent, timeoutMs: RECALL_TIMEOUT_MS }
@@ -117,7 +117,7 @@ async function* observe(
       const before = latestOf([...(await observation.recall(bounds, request.below)), ...wanted], request.recent)
       yield before
       const known = new Set(before.map(keyOf))
-      // what came while the others were asked may be among what they remember
+      // Items that arrived while the history was gathered may be in the history too.
       const meanwhile = queue.takeAll().filter((item) => 'missed' in item || !known.has(keyOf(item)))
       if (meanwhile.length > 0) yield meanwhile
     }

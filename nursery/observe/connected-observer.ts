@@ -26,11 +26,11 @@ import { LOG_LEVEL_OPTIONS } from './set-log-level.ts'
 import { sideBySide } from '../runtime/map-concurrently.ts'
 import { isSilence, type Vantage } from './observer-connection.ts'
 
-/** Actors that one observer asks at a time. */
+/** Maximum actors that one observer queries concurrently. */
 export const MAX_ASKED_AT_ONCE = 64
-/** Milliseconds that who acts on an actor is waited for. */
+/** Timeout for an administrative request, such as a kill or a log level change. */
 export const ACT_TIMEOUT_MS = 5_000
-/** Lines of before that are told unless it is said how many. */
+/** Default number of past log lines. */
 const RECENT_LINES = 100
 
 const FOLLOW_OPTIONS = {
@@ -42,7 +42,7 @@ const EVENT_OPTIONS: OptionTypes<EventOptions> = { ...FOLLOW_OPTIONS, ...TREE_OP
 const LOG_OPTIONS: OptionTypes<LogOptions> = { ...FOLLOW_OPTIONS, level: option.oneOf(LOG_LEVELS) }
 const END_OPTIONS = { reason: option.string(MAX_REASON) }
 
-/** Looks at a mesh from a place in it. */
+/** Implements MeshObserver by calling actors' built-in functions. */
 export class VantageObserver implements MeshObserver {
   readonly #vantage: Vantage
 
@@ -75,7 +75,7 @@ export class VantageObserver implements MeshObserver {
   async bans(): Promise<BannedMember[]> {
     const roots = (await this.#vantage.members()).filter(({ parent }) => parent === null)
     const { gate } = this.#vantage
-    // an actor below a root keeps no bans
+    // Only roots store bans.
     const root = roots.find(({ id }) => id === gate.id) ?? roots[0] ?? gate
     return (await failAfter(ACT_TIMEOUT_MS, async () => await this.#ask(root, 'bans'))) as BannedMember[]
   }
@@ -90,7 +90,7 @@ export class VantageObserver implements MeshObserver {
     const trees: ActorTree[] = []
     const silent: { actor: ActorRef; why: string }[] = []
     const ask = async (root: MemberSnapshot): Promise<ActorTree> =>
-      // those below have to be late before their root is
+      // Descendants must time out first, so that their root can still answer.
       (await failAfter(timeoutMs, async () => await this.#ask(root, 'tree', timeoutMs * 0.9))) as ActorTree
     const outcomes = await sideBySide(roots, MAX_ASKED_AT_ONCE, async (root) => {
       try {
@@ -211,7 +211,7 @@ export class VantageObserver implements MeshObserver {
   }
 }
 
-/** Who was asked to end somebody and says no has not failed: its reason is the answer. */
+/** Unwraps a remote refusal, so that the caller sees its code instead of a RemoteActorError. */
 function refusalIn(error: unknown): unknown {
   const cause = error instanceof RemoteActorError ? error.cause : undefined
   return cause instanceof GreenroomError ? new GreenroomError(cause.code, cause.message, { cause }) : error

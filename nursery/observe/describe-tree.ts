@@ -23,25 +23,25 @@ import {
 import { type ChildPage, type EndedPage, whyCancelled } from '../events/report.ts'
 import { wallClock } from '../runtime/wall-clock.ts'
 
-/** Of the time that an actor has to answer, what those below it get, so that it can still tell who did not. */
+/** Children get this share of their parent's timeout, so the parent has time to report those that do not answer. */
 const SHARE_BELOW = 0.75
 
 export interface TreeOptions {
-  /** Milliseconds in which the actors below have to answer, above 0, at most 60,000; default 1,000. */
+  /** Milliseconds to wait for descendants to answer: above 0, at most 60,000. Default 1,000. */
   readonly timeoutMs?: number
 }
 
 export const TREE_OPTIONS: OptionTypes<TreeOptions> = { timeoutMs: treeTimeoutType }
 
 /**
- * Describes this actor, or the one behind a portal, and what is alive below it: actors, nurseries, tasks, who waits for what,
- * since when, restarts with their reasons, and who ended lately and why.
+ * Returns a snapshot of this actor and its descendants: nurseries, actors, tasks, current waits, restarts and recent
+ * exits. Pass a portal to describe another actor.
  *
- * Each actor asks its children over the private channel. One that does not answer in time, because it is busy, is shown
- * as silent and keeps nobody else from answering. 2,000 children are told of at most, the others are counted.
+ * A child that is too busy to answer in time is marked `silent`, and the rest of the tree is still returned. At most
+ * 2,000 children are listed; the others are counted.
  *
- * @throws ActorDied when nobody answers behind the portal
- * @throws GreenroomError `NO_ACTOR` when no portal is given and this process is no actor
+ * @throws ActorDied if the portal's actor cannot be reached
+ * @throws GreenroomError `NO_ACTOR` if no portal is given and this process is not an actor
  * @example
  * ```ts
  * console.log(showTree(await describeTree()))
@@ -49,7 +49,7 @@ export const TREE_OPTIONS: OptionTypes<TreeOptions> = { timeoutMs: treeTimeoutTy
  * ```
  */
 export async function describeTree(options?: TreeOptions): Promise<ActorTree>
-/** Describes an actor anywhere in the mesh, and what is alive below it. */
+/** Returns a snapshot of any actor in the mesh and its descendants. */
 export async function describeTree(actor: Portal, options?: TreeOptions): Promise<ActorTree>
 export async function describeTree(
   actorOrOptions: Portal | TreeOptions = {},
@@ -62,7 +62,7 @@ export async function describeTree(
   return await describeActor(currentRuntime(), { timeoutMs, children: MAX_TREE_CHILDREN })
 }
 
-/** Describes an actor of this process and what is below it. */
+/** Describes an actor of this process, and asks its children over the IPC channel. */
 export async function describeActor(runtime: ActorRuntime, bounds: TreeBounds): Promise<ActorTree> {
   const { actor, scope } = runtime
   const waits = waitsOf(runtime)
@@ -114,7 +114,7 @@ function servesOf({ rpc, discovery }: ActorRuntime): ServedCall[] {
     .toSorted((a, b) => a.since - b.since)
 }
 
-/** What may be told of is shared out: to the own children first, then in equal parts to those who have some. */
+/** Spends the size budget on direct children first, then splits the rest equally among their subtrees. */
 async function describeNurseries(nurseries: readonly LiveNursery[], bounds: TreeBounds): Promise<NurseryTree[]> {
   let room = bounds.children
   let entries = bounds.entries ?? MAX_TREE_ALL_ENTRIES
@@ -178,7 +178,7 @@ function describeEnded({ report, why }: EndedPage): EndedChild {
   }
 }
 
-/** What the actors below an actor get of its bounds. */
+/** Returns the bounds that an actor passes to its children. */
 export function boundsBelow({ timeoutMs, ...others }: TreeBounds): TreeBounds {
   return { timeoutMs: timeoutMs * SHARE_BELOW, ...others }
 }

@@ -20,37 +20,36 @@ import {
 import { OBSERVED_AT_ONCE } from '../events/observed-queue.ts'
 import type { Vantage } from './observer-connection.ts'
 
-/** Milliseconds until a root that was lost, and is still a member, is observed again. */
+/** Delay before resubscribing to a root that stopped answering but is still a member. */
 export const OBSERVE_AGAIN_MS = 1_000
-/** Milliseconds that what is remembered is waited for before what happens now is told, unless told otherwise. */
+/** Default wait for history before live items are yielded. */
 export const RECALLED_MS = 1_500
-/** Roots that one observer follows at a time. */
+/** Maximum roots that one observer follows. */
 export const MAX_FOLLOWED_ROOTS = 1_024
-/** The oldest roots, which are asked what they remember of the mesh. */
+/** Number of oldest roots that are asked for the discovery history. */
 export const MAX_TELLERS = 3
 
-/** Stand among the roots whose past is waited for: for who they are, and for what the gate and the oldest ones remember of the mesh. */
+/** Keys in `#recalling` besides root ids: the member list, and the discovery history of the gate and oldest roots. */
 const MEMBERS = 'members'
 const NEWS = 'news'
 const OLDEST_NEWS = 'oldest news'
-/** What a root learns of the mesh, and nothing of itself. */
+/** Selects only a root's discovery events. */
 const OF_MESH = { events: false, level: 'silent', below: false, discovery: true } as const
 
-/** What was observed, and by whom; a gap where something is missing. */
+/** An observed item with its source, or a gap. */
 export type Followed = { readonly from: ActorRef; readonly item: Observed } | { readonly gap: Gap }
 
-/** What is followed in all trees of a mesh. */
 export interface FollowRequest extends Omit<ObserveRequest, 'below'> {
-  /** Milliseconds that what was before is waited for. */
+  /** How long to wait for history. */
   readonly timeoutMs: number
-  /** Whether to go on after what was before. */
+  /** Whether to continue with live items after the history. */
   readonly follow: boolean
 }
 
 /**
- * Follows all trees of a mesh, each root by a stream of its own, roots that join later included. Leaving the loop ends it.
+ * Follows every tree of a mesh, with one stream per root, including roots that join later. Leave the loop to stop.
  *
- * @param read what is given of an item; nothing for one that is passed over
+ * @param read maps an item to the value to yield, or to `undefined` to skip it
  */
 export function followMesh<T>(
   vantage: Vantage,
@@ -60,7 +59,7 @@ export function followMesh<T>(
   const following = new Following(vantage, request)
   const items = following.items(read)
   const leave = items.return.bind(items)
-  // A generator hears of `return()` when it yields next: one that waits has to be woken.
+  // `return()` queues behind a pending `next()`, so wake the generator first.
   items.return = async (value) => {
     following.leave()
     return await leave(value)
@@ -73,17 +72,17 @@ class Following {
   readonly #request: FollowRequest
   readonly #scope: CancelScope
   readonly #queue = new LossyQueue<Followed>((followed) => ('item' in followed ? sizeOf(followed.item) : 0))
-  /** Roots that are members, as far as the gate knows. */
+  /** Live roots, according to the gate. */
   readonly #live = new Map<string, Target>()
-  /** Those that are followed. */
+  /** Running subscriptions, by root id. */
   readonly #pumps = new Map<string, Promise<void>>()
   #gatePump: Promise<void> = Promise.resolve()
   readonly #recalled: Observed[] = []
-  /** What the gate remembers of the mesh. */
+  /** The gate's discovery history. */
   #news: News | undefined
-  /** What the oldest roots do, the oldest first; nothing of one that has not answered. */
+  /** Discovery histories of the oldest roots, oldest first. `undefined` until a root answers. */
   #told: (News | undefined)[] = []
-  /** Roots whose past is waited for. */
+  /** Sources whose history has not arrived yet. */
   #recalling: Set<string> | undefined
   #allRecalled = Promise.withResolvers<void>()
   #failure: { readonly error: unknown } | undefined
@@ -125,10 +124,10 @@ class Following {
     const { recent, discovery, follow } = this.#request
     if (recent > 0) this.#recalling = new Set(discovery ? [MEMBERS, NEWS] : [MEMBERS])
     const heard = Promise.withResolvers<void>()
-    // its news first, and its members then: nobody who joins in between is missed
+    // Subscribe before listing the members, so that no join in between is missed.
     if (follow || (recent > 0 && discovery))
       this.#gatePump = this.#scope.run(async () => await this.#hearGate(heard.resolve))
-    // of what was before nothing is missed meanwhile
+    // A history-only request cannot miss anything, so it need not wait.
     if (!follow) heard.resolve()
     await untilCancelled(currentScope(), Promise.race([heard.promise, this.#gatePump]))
     if (this.#failure !== undefined) throw this.#failure.error
@@ -143,7 +142,7 @@ class Following {
     this.#recall(MEMBERS, [])
   }
 
-  /** Gives the roots, the oldest first. */
+  /** Subscribes to all current roots and returns them, oldest first. */
   async #meetMembers(): Promise<Target[]> {
     const roots = (await this.#vantage.members()).filter(({ parent }) => parent === null)
     for (const { name, id, addresses } of roots) this.#meet({ name, id, addresses })
@@ -160,7 +159,7 @@ class Following {
       timer.stop()
     }
     this.#recalling = undefined
-    // where none of the oldest answers, the gate's news will do
+    // Fall back to the gate's history if none of the oldest roots answered.
     const told = this.#told.some((news) => news !== undefined) ? this.#told : [this.#news]
     const story = storyOf(told.flatMap((news) => news ?? []))
     const ofMesh = [...story.keys()].filter((item) => isWanted(item, this.#request))
@@ -179,7 +178,7 @@ class Following {
     )
   }
 
-  /** What the gate learns of the mesh; another root is the gate when it does not answer any more. */
+  /** Follows the gate's discovery events. Switches to another root if the gate stops answering. */
   async #hearGate(onHeard: () => void): Promise<void> {
     const { follow, actors } = this.#request
     while (!this.#scope.cancelled) {
@@ -208,17 +207,17 @@ class Following {
     }
   }
 
-  /** The oldest roots have seen more of the mesh than a gate that may be young. */
+  /** Reads the discovery history of the oldest roots, because the gate may have joined recently. */
   async #hearOldest(roots: readonly Target[]): Promise<void> {
     const hear = async (from: Target, rank: number): Promise<void> => {
       try {
-        // all of it, whoever is asked about: it shows whether that root was well
+        // Request it unfiltered: it shows whether that root was ever declared dead.
         for await (const items of this.#observe(from, { ...OF_MESH, recent: MAX_KEPT_NEWS })) {
           this.#told[rank] = { from, items }
           return
         }
       } catch {
-        // who follows its tree tells that it is silent
+        // The subscription to this root's tree reports the gap.
       }
     }
     this.#told = roots.map(() => undefined)
@@ -234,7 +233,7 @@ class Following {
     if (this.#request.discovery && isWanted(item, this.#request)) this.#queue.push({ from: gate, item })
   }
 
-  /** What happens in the tree of a root, for as long as it is a member. */
+  /** Follows a root's tree for as long as the root is a member. */
   async #hearRoot(root: Target): Promise<void> {
     const { events, level, recent, actors } = this.#request
     const request = { events, level, below: true, discovery: false, ...(actors === undefined ? {} : { actors }) }
@@ -274,7 +273,7 @@ class Following {
     else this.#queue.push({ gap: { at: Date.now(), type: 'lagged', missed: item.missed, actor: refOf(root) } })
   }
 
-  /** What a root remembers is there, or will not come. */
+  /** Records a source's history. A failed source passes an empty list. */
   #recall(from: string, items: readonly Observed[]): void {
     if (this.#recalling === undefined) return
     this.#recalled.push(...items)
@@ -288,7 +287,7 @@ class Following {
   }
 }
 
-/** Who has ended a root is remembered by others too, and by itself until it is gone. */
+/** Removes duplicates. The audit event for stopping a root is stored by that root and by others. */
 function withoutCopies(items: readonly Observed[]): Observed[] {
   return [...new Map(items.map((item) => [keyOf(item) ?? item, item])).values()]
 }

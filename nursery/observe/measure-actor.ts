@@ -2,7 +2,7 @@ import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { readVitalsOf } from './read-vitals.ts'
 import { hasMeters } from '../runtime/telemetry.ts'
 
-/** Lets the metrics SDK that the program has registered, if there is one, read how an actor is. */
+/** Reports the actor's vitals to the program's metrics SDK, if one is registered. */
 export async function measureActor(runtime: ActorRuntime): Promise<void> {
   if (!hasMeters()) return
   const { observeActor } = await import('../../telemetry/instruments.ts')

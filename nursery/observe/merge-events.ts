@@ -1,17 +1,17 @@
 import type { Target } from '../../rpc/caller/target.ts'
 import { type Observed, timeOf } from '../events/observed.ts'
 
-/** What one root remembers of the mesh, in the order in which it learnt of it. */
+/** One root's discovery history, in order of arrival. */
 export interface News {
   readonly from: Target
   readonly items: readonly Observed[]
 }
 
 /**
- * What happened in a mesh and who tells it, by what some roots remember, the oldest first.
+ * Merges the discovery histories of several roots, given oldest root first. Maps each event to its source.
  *
- * The oldest one tells it unless it was called dead: it was frozen or cut off then, and has learnt late, or never, what happened
- * meanwhile. In its place the next one tells what was since it came itself.
+ * The oldest root that was never declared dead is preferred, because a frozen or partitioned root sees events late or
+ * never. Events from before the preferred root's history come from the oldest root.
  */
 export function storyOf(news: readonly News[]): Map<Observed, Target> {
   const [oldest] = news
@@ -25,7 +25,7 @@ export function storyOf(news: readonly News[]): Map<Observed, Target> {
   ])
 }
 
-/** That who remembers it was called dead. */
+/** Whether the item says that its own root was declared dead. */
 function isAccusation(item: Observed): boolean {
   return 'discovery' in item && item.discovery.type === 'accused'
 }

@@ -10,74 +10,73 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import type { ActorTree } from '../events/actor-tree.ts'
 import type { TreeOptions } from './describe-tree.ts'
 
-/** A whole mesh, seen from one of its actors: to look at, to follow, and to act on. */
+/** Inspects, follows and controls a whole mesh. Returned by `observeMesh`. */
 export interface MeshObserver extends AsyncDisposable {
   readonly mesh: string
-  /** As whom it acts: an actor of the mesh, or an observer, whom nobody finds. */
+  /** The identity used for requests: this actor, or an outside observer that members cannot look up. */
   readonly self: ActorRef
-  /** Whose view of the mesh this is: the actor itself, or a root that the observer is connected to. */
+  /** The actor whose view of the mesh is shown: this actor, or the root that the observer is connected to. */
   readonly gate: ActorRef
   /**
-   * What the gate knows of the mesh.
+   * Returns the gate's view of the mesh.
    *
-   * @throws InvalidArgument when an option cannot be used
-   * @throws GreenroomError `MESH_UNREACHABLE` when no root of the mesh answers any more
+   * @throws InvalidArgument if an option is invalid
+   * @throws GreenroomError `MESH_UNREACHABLE` if no root answers
    */
   snapshot(options?: SnapshotOptions): Promise<DiscoverySnapshot>
-  /** All live actors that the gate knows, or those that `where` selects, the oldest first. */
+  /** Lists the live actors known to the gate, oldest first. `where` filters them. */
   members(options?: FindOptions): Promise<MemberSnapshot[]>
-  /** Who is banned from the mesh, as one of its roots knows; who was banned last comes last. */
+  /** Lists the banned members known to one root, oldest ban first. */
   bans(): Promise<BannedMember[]>
-  /** A way into an actor; it connects at the first call. */
+  /** Returns a portal to a member. It connects on the first call. */
   portal(member: ActorRef & { readonly addresses: readonly string[] }): Portal
   /**
-   * The trees of all roots, asked side by side.
+   * Describes the trees of all roots concurrently.
    *
-   * @param options `timeoutMs`: milliseconds in which all have to answer; default 1,000
+   * @param options `timeoutMs`: milliseconds to wait for each root; default 1,000
    */
   trees(options?: TreeOptions): Promise<MeshTrees>
   /**
-   * What happens in the mesh from now on: what the gate learns of it, and what happens in the actors of every tree, with its
-   * causes. Leaving the loop ends it. A cancel point.
+   * Yields the gate's discovery events and the lifecycle events of all actors, with their causes. Leave the loop to
+   * stop. A cancel point.
    *
-   * @throws GreenroomError `MESH_UNREACHABLE` when no root of the mesh answers any more
+   * @throws GreenroomError `MESH_UNREACHABLE` if no root answers
    */
   events(options?: EventOptions): AsyncGenerator<MeshEvent, void>
   /**
-   * Lines of the logs of all actors, or of some: those of before in the order of their times, then those that are written from
-   * now on as they arrive. A cancel point.
+   * Yields actors' recent log lines in time order. With `follow`, then yields new lines as they arrive. A cancel point.
    *
-   * @throws GreenroomError `MESH_UNREACHABLE` when no root of the mesh answers any more
+   * @throws GreenroomError `MESH_UNREACHABLE` if no root answers
    */
   logs(options?: LogOptions): AsyncGenerator<LogLine | Gap, void>
   /**
-   * Changes from which level on actors write log lines: each of those that `where` selects and all below it, or every actor.
+   * Sets the log level of every actor, or of the actors that `where` selects and their descendants.
    *
-   * @param options `forMs`: milliseconds after which the level of before is in force again, 1 to 86,400,000; default it stays
+   * @param options `forMs`: milliseconds until the previous level is restored, 1 to 86,400,000; default never
    */
   setLogLevel(level: LogLevel, options?: FindOptions & { readonly forMs?: number }): Promise<ActOutcome[]>
   /**
-   * Asks an actor to end; one that does not answer is ended by its parent, by the ladder. A root's `run` then rejects with a
-   * `Cancelled` that says who has done so, and why.
+   * Cancels an actor. If it does not answer, its parent stops it, with signals if needed. In a cancelled root, `run`
+   * rejects with a `Cancelled` that names the requester and the reason.
    *
-   * @returns when it has acknowledged, or its parent has ended it
-   * @throws GreenroomError `NOT_ENDED` when neither it nor its parent answers
+   * @returns once the actor has acknowledged or its parent has stopped it
+   * @throws GreenroomError `NOT_ENDED` if neither the actor nor its parent answers
    */
   cancel(member: MemberSnapshot, options?: { readonly reason?: string }): Promise<void>
   /**
-   * Ends an actor by SIGKILL, by way of its parent, to which it has died of that: a supervisor restarts it, or the nursery
-   * fails. A root ends itself, unless it is part of a service that owns the process.
+   * Has the actor's parent kill it with SIGKILL. This counts as a death: a supervisor restarts the actor, or its
+   * nursery fails. A root kills itself, unless it is embedded in a service that owns the process.
    *
-   * @throws GreenroomError `NOT_ENDED` when who has to do it does not answer, `NOT_KILLED` for a root in a service
+   * @throws GreenroomError `NOT_ENDED` if the parent or root does not answer, `NOT_KILLED` for an embedded root
    */
   kill(member: MemberSnapshot, options?: { readonly reason?: string }): Promise<void>
-  /** Ends what it follows, and its connections when they are its own; the actor that it looks from goes on. */
+  /** Ends the observer's streams and closes its own connections. An actor that observes keeps running. */
   leave(): Promise<void>
 }
 
 /** The trees of a mesh. */
 export interface MeshTrees {
-  /** Those of the roots that answered, the oldest root first. */
+  /** The trees of the roots that answered, oldest root first. */
   readonly trees: readonly ActorTree[]
   readonly silent: readonly Silence[]
 }
@@ -88,46 +87,46 @@ export interface Silence {
   readonly why: string
 }
 
-/** What became of an act on one of several actors: it did not answer when `why` is there. */
+/** The result of a request to one of several actors. `why` is set if it failed. */
 export interface ActOutcome {
   readonly actor: ActorRef
   readonly why?: string
 }
 
-/** Something in what is followed is missing. */
+/** Marks missing items in a stream of events or log lines. */
 export type Gap = {
-  /** Milliseconds since 1970, where the observer is. */
+  /** Milliseconds since 1970, on the observer's clock. */
   readonly at: number
 } &
-  /** So many items were lost on their way: somebody, the consumer perhaps, is too slow for them. */
+  /** Items were dropped because the consumer, or an actor that forwards them, was too slow. */
   (
     | { readonly type: 'lagged'; readonly missed: number; readonly actor: ActorRef | undefined }
-    /** Nothing is heard of an actor and those below it; it is asked again while it is a member. */
+    /** An actor and its descendants cannot be observed. The observer retries while the actor is a member. */
     | ({ readonly type: 'silent' } & Silence)
   )
 
-/** Something that happened in the mesh. */
+/** An item of `MeshObserver.events`. */
 export type MeshEvent = ActorEvent | (DiscoveryEvent & { readonly seenBy: ActorRef }) | Gap
 
 export interface FollowOptions {
-  /** Names or peer ids of those that are meant, also of such as start later; at most 64, default all. */
+  /** Names or peer ids of up to 64 actors to include, even if they start later. Default: all. */
   readonly actors?: readonly string[]
 }
 
 export interface EventOptions extends FollowOptions {
-  /** What happened in actors before and comes first, 0 to 1,000; default 0. */
+  /** Number of past events to yield first, 0 to 1,000. Default 0. */
   readonly recent?: number
-  /** Milliseconds in which all have to say what was before, above 0 to 60,000; default 1,500. */
+  /** Milliseconds to wait for past events: above 0, at most 60,000. Default 1,500. */
   readonly timeoutMs?: number
-  /** Whether to go on with what happens from now on; default it does. */
+  /** Whether to continue with new events. Default true. */
   readonly follow?: boolean
 }
 
 export interface LogOptions extends FollowOptions {
-  /** From which level on, of the lines that are written at all; default `trace`. */
+  /** Minimum level to include. Actors only write lines at their own level or above. Default `trace`. */
   readonly level?: LogLevel
-  /** Lines of before that come first, 0 to 1,000; default 100. */
+  /** Number of past lines to yield first, 0 to 1,000. Default 100. */
   readonly recent?: number
-  /** Whether to go on with those that are written from now on; default it ends after those of before. */
+  /** Whether to continue with new lines. Default false. */
   readonly follow?: boolean
 }

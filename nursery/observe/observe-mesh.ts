@@ -23,30 +23,30 @@ import type { MeshObserver } from './mesh-observer.ts'
 import { Vantage } from './observer-connection.ts'
 import { VantageObserver } from './connected-observer.ts'
 
-/** Roots of this machine that an observer tries to reach at a time; the first that answers is its gate. */
+/** Maximum roots that an observer dials concurrently. The first to answer becomes its gate. */
 export const MAX_GATES_TRIED = 3
-/** Milliseconds that each of them has for its answer before the next one is tried beside it. */
+/** Delay between those dials. */
 const HEAD_START_MS = 250
 
-/** Which mesh is observed, and as whom. */
+/** Options for `observeMesh`. */
 export interface ObserveOptions {
-  /** Name of the mesh; default `GREENROOM_MESH`. In an actor, and without one, it is the mesh of that actor. */
+  /** Name of the mesh. Default: the current actor's mesh, or `GREENROOM_MESH` outside an actor. */
   readonly mesh?: string
-  /** How acts name the observer, 1 to 256 bytes; default the user and the machine. */
+  /** The observer's name in audit events, 1 to 256 bytes. Default: the user name and hostname. */
   readonly name?: string
-  /** As for `run`: an invitation, or addresses of roots; default what this machine knows of the mesh. */
+  /** An invitation or root addresses, as for `run`. Default: the roots known to this machine. */
   readonly join?: string | readonly string[]
 }
 
 const OBSERVE_OPTIONS: OptionTypes<ObserveOptions> = { name: option.checkedBy(checkActorName), ...JOIN_OPTIONS }
 
 /**
- * Looks at a whole mesh. An actor looks from where it is; a process that is none connects to one root as an observer: it has no
- * record, so nobody finds or counts it, it listens nowhere, and whenever it ends nothing of it is left with others.
+ * Opens an observer of a whole mesh. In an actor, it uses that actor's view and connections. Otherwise it connects to
+ * one root without joining: it opens no port, is not listed as a member, and leaves no state behind.
  *
- * @throws GreenroomError `MESH_UNREACHABLE` when no root of the mesh answers, `SECRET_CHANGED` when this machine was away while
- * the secret was changed
- * @throws InvalidArgument when no mesh is named and this process is no actor
+ * @throws GreenroomError `MESH_UNREACHABLE` if no root answers, `SECRET_CHANGED` if this machine missed a rotation of
+ *   the mesh secret
+ * @throws InvalidArgument if no mesh is named and this process is not an actor
  * @example
  * ```ts
  * await using mesh = await observeMesh({ mesh: 'demo' })
@@ -84,14 +84,14 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   const { mesh, hints, places } = await resolveJoining(named, join)
   if (mesh === undefined)
     throw new InvalidArgument("which mesh is to be observed? give observeMesh() a 'mesh', or set GREENROOM_MESH")
-  // Opening an unknown mesh would found it, and this machine could then not join the real one.
+  // Opening an unknown mesh would create it, and this machine could then not join the real one.
   if (hints.length === 0 && (await secretHere(mesh)) === undefined) throw unreachable(mesh, 0)
   const files = await openMesh(mesh)
   const { rendezvous, ledger } = files
   let entries: Target[]
   try {
     entries = (await rendezvous.entries())
-      // who has been there the longest remembers the most
+      // The oldest root has the longest history.
       .toSorted((a, b) => Number(a.startedAt) - Number(b.startedAt))
       .map(({ peerId, addrs, name: of }) => ({ name: of, id: peerId, addresses: addrs }))
   } finally {
@@ -115,7 +115,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
     serves: false,
     namespaces: [],
     onCancelActor: () => {},
-    // of a tree that nobody else is in
+    // A random key, because the observer belongs to no tree.
     treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
     stacks: 'none',
   })
@@ -136,9 +136,9 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   }
 }
 
-/** Nobody tells an observer that the secret has changed: it looks for what is kept here when it cannot reach, or is asked by, a member. */
+/** Observers are not notified of a secret rotation, so reread the stored secrets when a dial fails or a member asks. */
 function keepsUp(host: CallingHost, secrets: MeshSecrets, files: MeshFiles): CallingHost {
-  // what cannot be read is as if nothing had changed
+  // Keep the current secrets if the file cannot be read.
   const renew = async (): Promise<void> => secrets.set(await files.readSecrets().catch(() => secrets.valid()))
   void host.former.renewBy(renew)
   const withNewest =
@@ -160,7 +160,7 @@ function keepsUp(host: CallingHost, secrets: MeshSecrets, files: MeshFiles): Cal
   }
 }
 
-/** Those that come first are preferred. @throws GreenroomError `MESH_UNREACHABLE`, `SECRET_CHANGED` */
+/** Prefers roots earlier in the list. @throws GreenroomError `MESH_UNREACHABLE`, `SECRET_CHANGED` */
 async function firstToAnswer(rpc: Rpc, roots: readonly Target[], mesh: string): Promise<Target> {
   const failures: unknown[] = []
   const found = new AbortController()

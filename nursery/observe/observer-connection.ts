@@ -6,29 +6,28 @@ import type { Target } from '../../rpc/caller/target.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
 
-/** Milliseconds that a root is waited for before another one is asked what the mesh is. */
+/** How long to wait for the gate before switching to another root. */
 export const GATE_TIMEOUT_MS = 5_000
-/** Roots that are remembered, to be asked when the one that is asked now answers no more. */
+/** Maximum fallback roots to remember. */
 export const MAX_OTHER_GATES = 16
 
-/** Where a mesh is looked at from. */
 export interface Place {
   readonly mesh: string
   readonly self: ActorRef
-  /** Whose view it is. */
+  /** The actor that is asked for the state of the mesh. */
   readonly gate: Target
-  /** Roots that may be there as well. */
+  /** Fallback roots. */
   readonly others?: readonly Target[]
   portal(target: Target): Portal
-  /** Lets go of what the place holds. */
+  /** Closes any connections that the observer owns. */
   close(): Promise<void>
 }
 
-/** One way into a mesh: the actor of this process, or a root that answers, in whose place another one comes when it ends. */
+/** An observer's access to a mesh through its gate: this process's actor, or a root, with failover to other roots. */
 export class Vantage {
   readonly mesh: string
   readonly self: ActorRef
-  /** What is under way; ends with it. */
+  /** The scope of the observer's background work. `close` cancels it. */
   readonly scope = new CancelScope()
   readonly #place: Place
   #gate: Target
@@ -54,7 +53,7 @@ export class Vantage {
     return this.#place.portal({ name, id, addresses })
   }
 
-  /** @throws GreenroomError `MESH_UNREACHABLE` when no root answers that is known of */
+  /** @throws GreenroomError `MESH_UNREACHABLE` if no known root answers */
   async look(options: SnapshotOptions): Promise<DiscoverySnapshot> {
     for (;;) {
       const gate = this.#gate
@@ -82,7 +81,7 @@ export class Vantage {
     return members
   }
 
-  /** Whether a silent child was alive when the members were last listed. Lists them again for the next question. */
+  /** Whether a silent child was alive in the last member list. Refreshes the list in the background. */
   isAlive(id: string): boolean {
     if (!this.#children.has(id)) return false
     if (this.#refreshing) return true
@@ -94,7 +93,7 @@ export class Vantage {
     return true
   }
 
-  /** Who was asked does not answer: another root is asked from now on. @throws GreenroomError `MESH_UNREACHABLE` */
+  /** Switches from an unresponsive gate to another root. @throws GreenroomError `MESH_UNREACHABLE` */
   leaveGate(gate: Target, cause: unknown): void {
     if (this.#gate === gate) this.#useAnother(cause)
   }
@@ -122,13 +121,13 @@ export class Vantage {
   }
 }
 
-/** Whether nobody has answered, as opposed to answering with an error. */
+/** Whether a call got no answer, as opposed to an error in reply. */
 export function isSilence(error: unknown): boolean {
   if (error instanceof ActorDied) return true
   return error instanceof GreenroomError && (error.code === 'DEADLINE_EXCEEDED' || error.code === 'ACTOR_TOO_SLOW')
 }
 
-/** Whether who was asked was cancelled, and cleans up: it answers nothing else any more. */
+/** Whether the callee is shutting down, and so rejects every call. */
 function isEnding(error: unknown): boolean {
   return error instanceof RemoteActorError && error.cause instanceof Cancelled
 }

@@ -23,9 +23,9 @@ import {
 import { wallClock } from '../runtime/wall-clock.ts'
 
 export interface VitalsOptions {
-  /** Milliseconds that the actor waits for round trips to those that it is connected to, at most 64, 0 to 60,000; default 0: none is measured. */
+  /** Measures round trips to up to 64 connected peers, waiting this many milliseconds, 0 to 60,000. Default 0: off. */
   readonly roundTripMs?: number
-  /** Only what a row of a table needs, for those who ask often: no functions, connections and counters, and 16 streams at most; default everything. */
+  /** Omits functions, connections and counters, and lists at most 16 streams. For frequent polling. Default false. */
   readonly brief?: boolean
 }
 
@@ -35,12 +35,12 @@ export const VITALS_OPTIONS: OptionTypes<VitalsOptions> = {
 }
 
 /**
- * How an actor is: its process, memory, processor share, event loop, calls, connections and streams. Measuring the event loop
- * begins with the first question and ends 75 s after the last one.
+ * Returns an actor's vitals: process, memory, CPU, event loop, calls, connections and streams. Event loop measurement
+ * starts with the first request and stops 75 s after the last.
  *
- * @param actor default the one of this process
- * @throws ActorDied when nobody answers behind the portal
- * @throws GreenroomError `NO_ACTOR` when no portal is given and this process is no actor
+ * @param actor default: the current actor
+ * @throws ActorDied if the portal's actor cannot be reached
+ * @throws GreenroomError `NO_ACTOR` if no portal is given and this process is not an actor
  * @example
  * ```ts
  * const { host, pid, cpu, memory } = await readVitals(await waitForActor('gretchen'))
@@ -53,7 +53,7 @@ export async function readVitals(actor?: Portal, options: VitalsOptions = {}): P
   return (await actor.call(builtinId('vitals'), roundTripMs, brief)) as ActorVitals
 }
 
-/** Reads how an actor of this process is. @param roundTripMs milliseconds that round trips are waited for; 0: none is measured */
+/** Reads the vitals of an actor of this process. @param roundTripMs timeout for round trips; 0 skips them */
 export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, brief = false): Promise<ActorVitals> {
   const { actor, options, meter, discovery, host, rpc } = runtime
   const { registry } = discovery.state

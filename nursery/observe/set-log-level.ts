@@ -5,18 +5,18 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 
 export interface LogLevelOptions {
-  /** Milliseconds after which the level of before is in force again, 1 to 86,400,000; default it stays. */
+  /** Milliseconds until the previous level is restored, 1 to 86,400,000. Default: never. */
   readonly forMs?: number
 }
 
 export const LOG_LEVEL_OPTIONS: OptionTypes<LogLevelOptions> = { forMs: option.integer(1, MAX_LEVEL_MS) }
 
 /**
- * Changes from which level on an actor, and all below it, write log lines. The actor tells its mesh who did so.
+ * Sets the log level of an actor and its descendants. The actor records the requester in an audit event.
  *
- * @param actor also one that this process is itself, by a portal to it
- * @throws InvalidArgument on an unknown level, or another time
- * @throws ActorDied when nobody answers there
+ * @param actor a portal to any actor, including the current one
+ * @throws InvalidArgument if `level` or `forMs` is invalid
+ * @throws ActorDied if the actor cannot be reached
  * @example
  * ```ts
  * await setLogLevel(await waitForActor('gretchen'), 'debug', { forMs: 60_000 })

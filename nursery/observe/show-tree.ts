@@ -2,16 +2,16 @@ import { inspect } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { ActorTree, ChildTree, EndedChild, NurseryTree } from '../events/actor-tree.ts'
 
-/** A line and what is below it. */
+/** A line of the tree, with its children. */
 interface Branch {
   readonly text: string
   readonly below: readonly Branch[]
 }
 
 /**
- * The text of what `describeTree` gives: one line for each actor, wait, call and task, with how long it has been so.
+ * Formats the result of `describeTree` as text: one line per actor, wait, call and task, each with its age.
  *
- * @throws InvalidArgument when it is no tree
+ * @throws InvalidArgument if `tree` is not a result of `describeTree`
  * @example
  * ```ts
  * process.stderr.write(`${showTree(await describeTree())}\n`)
@@ -108,7 +108,7 @@ function showId(id: string): string {
   return `…${id.slice(-8)}`
 }
 
-/** Names and reasons are the program's own: none of them begins a line. */
+/** Replaces control characters, so that users' names and reasons cannot start a new line. */
 function oneLine(text: string): string {
   return text.replaceAll(/[\p{Cc}\p{Zl}\p{Zp}]+/gu, ' ')
 }

@@ -6,22 +6,22 @@ import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ActorVitals } from '../events/actor-vitals.ts'
 import { readVitalsOf } from './read-vitals.ts'
 
-/** Actors below a root whose metrics are read with its own, the oldest first; the others are counted. */
+/** Maximum descendants included in a root's metrics, oldest first. The rest are only counted. */
 export const MAX_SCRAPED_ACTORS = 256
-/** Milliseconds that one actor has to tell how it is, and all of them together. */
+/** Scrape timeouts for one actor and for the whole tree. */
 export const SCRAPE_ACTOR_MS = 1_000
 export const SCRAPE_MS = 5_000
-/** Actors that are asked at a time. */
+/** Maximum concurrent requests. */
 const ASKED_AT_ONCE = 16
 
-/** How an actor and those below it are. */
+/** The vitals of a root and its descendants. */
 export interface TreeReadings {
   readonly readings: readonly ActorVitals[]
-  /** How many did not answer in time, or were too many. */
+  /** Number of actors that timed out or exceeded the limit. */
   readonly silent: number
 }
 
-/** Asks each actor of a root's tree how it is, within bounds. */
+/** Reads the vitals of every actor in a root's tree, for a metrics scrape. */
 export async function readTreeOf(runtime: ActorRuntime): Promise<TreeReadings> {
   const { scope, self, discovery } = runtime
   const below: ActorRecord[] = []

@@ -3,16 +3,16 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { OUTPUT_REST_MS } from '../process/actor-output.ts'
 import { MAX_OUTPUT_PIECE } from './spawn-protocol.ts'
 
-/** Bytes of output that a host keeps for an owner who is out of reach; what comes beyond them is lost, and counted. */
+/** Maximum bytes of output buffered while the owner is unreachable. Further bytes are dropped and counted. */
 export const MAX_HELD_OUTPUT = 256 * 1024
 
-/** Where output goes; `drained` is a promise when there is no room at the moment. */
+/** A destination for output. `drained` is set while it is full. */
 export interface OutputWay {
   send(fd: 1 | 2, bytes: Uint8Array): void
   readonly drained: Promise<void> | undefined
 }
 
-/** What an actor writes, on its way to an owner that may be out of reach for a while. The actor never waits for that. */
+/** Forwards a hosted actor's output to its owner. A disconnected owner never blocks the actor. */
 export class GuestOutput {
   readonly #held: [fd: 1 | 2, bytes: Uint8Array][] = []
   readonly #sources: readonly Readable[]
@@ -27,7 +27,7 @@ export class GuestOutput {
     this.#ended = Promise.all([this.#read(stdout, 1), this.#read(stderr, 2)]).then(() => {})
   }
 
-  /** Sends what was held, and what comes, this way; without one it is held. */
+  /** Sends buffered and future output to the sink. Without a sink, output is buffered. */
   goBy(way: OutputWay | undefined): void {
     this.#way = way
     if (way === undefined) return this.#resume()
@@ -38,7 +38,7 @@ export class GuestOutput {
     this.#lostBytes = 0
   }
 
-  /** Resolves when all of it was read, within a bound. */
+  /** Waits up to {@link OUTPUT_REST_MS} for the remaining output, then closes the pipes. */
   async rest(): Promise<void> {
     const late = Promise.withResolvers<void>()
     const timer = new LoopTimer(OUTPUT_REST_MS, late.resolve)

@@ -28,27 +28,27 @@ import {
   type Told,
 } from './spawn-protocol.ts'
 
-/** What a host tells of one actor at most, and keeps to tell again. */
+/** Maximum lifecycle events sent, and kept for replay, per hosted actor. The exit is always sent. */
 export const MAX_TOLD = 64
 
 export interface GuestOptions {
   readonly runtime: ActorRuntime
   readonly placement: string
-  /** Peer id of the actor whose nursery it belongs to. */
+  /** Peer id of the actor whose nursery owns this one. */
   readonly owner: string
   readonly order: SpawnOrder
-  /** Where its modules are here. */
+  /** The URLs of its modules on this host. */
   readonly urls: readonly string[]
   readonly page: ChildPage
-  /** Its process is gone. */
+  /** Called when the process has exited. */
   onExit(): void
-  /** Its owner has heard everything, or is not waited for any more. */
+  /** Called when the owner has received every event, or the wait for it has expired. */
   onForgotten(): void
 }
 
 const log = areaLog('nursery')
 
-/** An actor that this host runs for another one, below this process, for as long as its owner is there. */
+/** The host's side of a placement: a child process run for a remote owner, and stopped if the owner is lost. */
 export class Guest {
   readonly placement: string
   readonly owner: string
@@ -60,14 +60,14 @@ export class Guest {
   #carrier: Carrier | undefined
   #output: GuestOutput | undefined
   #stream: FrameStream | undefined
-  /** Of the last beat that was answered, in milliseconds since this began. */
+  /** Send time of the last answered heartbeat, in milliseconds after `#since`. */
   #answered = 0
   #isUp = false
   #ownerWasThere: boolean
   #exited = false
   #forgetting: NodeJS.Timeout | undefined
 
-  /** @param stream on which it was asked for */
+  /** @param stream the stream that carried the spawn request */
   constructor(options: GuestOptions, stream: FrameStream) {
     const { runtime, order, urls, page } = options
     this.#options = options
@@ -92,7 +92,7 @@ export class Guest {
           this.#tell({ type: 'step', step, why })
         },
         onAskedToEnd: (reason) => page.askedToEnd(whyCancelled(reason)),
-        // it is the owner who observes
+        // Observed items go straight to the owner.
         onObserved: () => {},
         onGone: (id) => runtime.discovery.childEnded(id),
       },
@@ -110,7 +110,7 @@ export class Guest {
     return this.#stream !== undefined
   }
 
-  /** Goes on over another stream of its owner; tells what was told after `heard` again. */
+  /** Resumes on a new stream from the owner, and replays the events after number `heard`. */
   attach(stream: FrameStream, heard: number): void {
     const before = this.#stream
     this.#stream = stream
@@ -136,7 +136,7 @@ export class Guest {
     }
   }
 
-  /** A stream is gone. */
+  /** Called when a stream has closed. */
   left(stream: FrameStream): void {
     if (this.#stream !== stream) return
     this.#stream = undefined
@@ -146,7 +146,7 @@ export class Guest {
     else this.checkOwner()
   }
 
-  /** Ends it when its owner is known to have ended: a lost connection alone may come back. */
+  /** Stops the actor if its owner is known to be dead. A lost connection alone may recover. */
   checkOwner(): void {
     const { runtime, order } = this.#options
     const isThere = runtime.discovery.state.registry.get(this.owner) !== undefined
@@ -155,7 +155,7 @@ export class Guest {
     this.#ownerWasThere ||= isThere
   }
 
-  /** Ends it by this host's own decision, with at most `maxGraceMs` of grace. A later call may shorten that. */
+  /** Stops the actor on the host's own initiative, within `maxGraceMs`. A later call may shorten that. */
   giveUp(why: string, maxGraceMs = LOST_GRACE_MS): void {
     if (this.#exited) return
     const { runtime, order } = this.#options
@@ -166,7 +166,7 @@ export class Guest {
     void this.#process.end(new Cancelled(runtime.actor.name, why), Math.min(order.graceMs, maxGraceMs))
   }
 
-  /** Its owner will not come back, or need not. */
+  /** Stops waiting for the owner and releases the placement. */
   forget(): void {
     clearTimeout(this.#forgetting)
     clearInterval(this.#beats)
@@ -228,7 +228,7 @@ export class Guest {
     events.onMessage(message)
   }
 
-  /** Questions of the owner have numbers below zero here, and never meet those of this process. */
+  /** Negates the owner's request numbers, so that they cannot collide with this host's. */
   #pass(message: Asked): void {
     this.#carrier?.send('request' in message ? { ...message, request: -message.request } : message)
   }
@@ -245,13 +245,13 @@ export class Guest {
     else page.end(kind === 'normal' ? 'done' : 'cancelled')
   }
 
-  /** What it wrote comes before its end. */
+  /** Sends the remaining output, then the exit. */
   async #finish(how: string, code: number | null): Promise<void> {
     this.#exited = true
     await this.#output?.rest()
     this.#tell({ type: 'exited', how, code })
     clearInterval(this.#beats)
-    // An owner that is out of reach may come back to hear it.
+    // An unreachable owner may reconnect to receive the exit.
     this.#forgetting = setTimeout(() => this.forget(), this.#options.order.lostAfterMs)
     this.#options.onExit()
   }
@@ -266,8 +266,8 @@ export class Guest {
   }
 
   /**
-   * An owner that computes answers no heartbeat. While it is registered, its root on the same machine answers in its place.
-   * A partition silences both, so this host still gives up no later than the owner.
+   * A busy owner answers no heartbeats. While it is registered, its root on the same machine answers instead. A
+   * partition silences both, so this host still gives up no later than the owner.
    */
   async #askOwnersRoot(beat: number): Promise<void> {
     const { runtime, order } = this.#options

@@ -7,24 +7,24 @@ import { InvalidArgument, showActor } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 
-/** The group of the roots that start actors for others. */
+/** The group of all roots with `allowSpawn`. */
 export const HOSTS_GROUP = 'greenroom:hosts'
-/** Entries of a list of hosts. */
+/** Maximum entries in an `on` list. */
 export const MAX_HOST_CHOICES = 64
-/** Hosts that an error names. */
+/** Maximum hosts listed in an error message. */
 const MAX_SHOWN_HOSTS = 8
 
-/** A host peer by name, by peer id (as in a portal to it), or by what has to hold for it. */
+/** Selects a host peer by name, by peer id (a portal to it works too), or with a `where` filter. */
 export type HostChoice = string | { readonly id: string } | { readonly where: Where; readonly name?: string }
 
 /** Which host peers an actor may be placed on. */
 export interface HostSelection {
   readonly matches: (record: ActorRecord) => boolean
-  /** As in `a host named 'alpha'`. */
+  /** A description for messages, such as `a host named 'alpha'`. */
   readonly words: string
 }
 
-/** @throws InvalidArgument with the path to what cannot be used */
+/** Parses the `on` option. @throws InvalidArgument naming the invalid entry */
 export function hostSelection(on: HostChoice | readonly HostChoice[]): HostSelection {
   if (!Array.isArray(on)) return selectionFrom(on as HostChoice, 'on')
   const list: readonly HostChoice[] = on
@@ -65,10 +65,9 @@ function ofLookUp(name: string | undefined, options: FindOptions | undefined): H
 }
 
 /**
- * The hosts that an actor may be placed on, the best one first: those with the fewest actors below them, then by peer id; one
- * that was lost a moment ago comes last.
+ * Returns the matching hosts, ordered by fewest actors and then by peer id. The host `avoid` comes last.
  *
- * @param actorsOn how many actors a host has, as far as is known here
+ * @param actorsOn returns the known number of actors on a host
  */
 export function rankHosts(
   registry: Registry,
@@ -84,7 +83,7 @@ export function rankHosts(
     .map(({ record }) => record)
 }
 
-/** Why there is no host, in words: what was asked for, and who is there. */
+/** The error text for when no host matches. It lists the available hosts. */
 export function noHost(registry: Registry, { words }: HostSelection): string {
   const there = hosts(registry)
   const shown = there.slice(0, MAX_SHOWN_HOSTS).map(showHost)

@@ -30,19 +30,19 @@ import {
   type Told,
 } from './spawn-protocol.ts'
 
-/** Dials in a row that have to be refused before a host counts as ended: nobody listens where it did. */
+/** A host counts as dead after this many consecutive refused dials. */
 export const HOST_REFUSALS = 3
-/** Milliseconds before the first dial after a lost connection; doubled up to a beat. */
+/** First delay between redials. It doubles up to the heartbeat interval. */
 const FIRST_PAUSE_MS = 50
 
 export interface LinkEvents {
   onAccepted(pid: number): void
-  /** It was not started there, and will not be; `unreachable` when nothing certain was heard. */
+  /** The host did not start the actor. `unreachable` means that it gave no definite answer. */
   onRefused(code: RefusalCode | 'unreachable', why: string): void
   onTold(event: Told): void
   onPassed(message: Answered): void
   onOutput(fd: 1 | 2, bytes: Uint8Array): void
-  /** Nothing more will be heard. @param goneInMs until it is surely gone there, if that host runs */
+  /** The host is lost. @param goneInMs time until the actor is certain to have exited, unless the host is frozen */
   onLost(how: string, goneInMs: number): void
 }
 
@@ -52,16 +52,16 @@ export interface LinkOptions {
   readonly order: SpawnOrder
   readonly times: PlacementTimes
   readonly dialMs: number
-  /** Until a host that has lost its owner has ended the actor. */
+  /** Time that a host needs to stop the actor after losing its owner. */
   readonly lostEndMs: number
-  /** A stream to the host. */
+  /** Opens a stream to the host. */
   openWire(signal: AbortSignal): Promise<Wire>
   /** Whether the host is alive, and connections reach it. */
   isBusy(): boolean
   abortDeaf(withinMs: number): Promise<void>
 }
 
-/** A stream to a peer that may start actors for others. */
+/** Opens a spawn protocol stream to a host. */
 export async function openSpawnWire(
   host: Host,
   { id, addresses }: Target,
@@ -77,9 +77,11 @@ export async function openSpawnWire(
 }
 
 /**
- * One placement at one host, over as many streams as it takes: asks for it, answers the host's beats, dials anew when a stream is
- * lost, and gives up when nothing is heard for too long. Only a beat is answered, and the host counts from the sending of the
- * last beat that was: so in whichever direction the way is cut, both ends give up by themselves, the host not later.
+ * The owner's side of a placement. It requests the actor, answers heartbeats, redials when the stream is lost, and
+ * gives up after a long silence.
+ *
+ * The host counts from when it sent the last answered heartbeat, and the owner from when it last received a frame.
+ * Whichever direction is cut, both give up independently, and the host never later than the owner.
  */
 export class HostLink {
   readonly #options: LinkOptions
@@ -110,7 +112,7 @@ export class HostLink {
     else this.#send(this.#end)
   }
 
-  /** Dropped while the host cannot be reached: whoever asks has a bound. */
+  /** Drops the message while the host is unreachable. Every requester has its own timeout. */
   pass(message: Asked): void {
     this.#send([PASS, message])
   }
@@ -195,7 +197,7 @@ export class HostLink {
     }
   }
 
-  /** Whether the host is silent, and for how long. */
+  /** Probes or gives up on a host that has been silent for too long. */
   #look(): void {
     const { times, host, lostEndMs } = this.#options
     const now = performance.now()
@@ -212,7 +214,7 @@ export class HostLink {
     else if (silentMs > times.lostAfterMs / 2 && !this.#probing) void outsideScopes(async () => await this.#probe())
   }
 
-  /** TCP would try for a quarter of an hour on a connection that leads nowhere any more. */
+  /** Closes an unresponsive connection, on which TCP would keep retrying for about 15 minutes. */
   async #probe(): Promise<void> {
     this.#probing = true
     try {
@@ -245,7 +247,7 @@ export class HostLink {
     }
   }
 
-  /** A reading that the compiler does not narrow over awaits. */
+  /** A getter, so that TypeScript does not keep `#state` narrowed across awaits. */
   get #isOver(): boolean {
     return this.#state === 'over'
   }

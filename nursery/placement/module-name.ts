@@ -5,10 +5,10 @@ import { packagePath } from '../../rpc/functions/package-path.ts'
 import { MAX_MODULE_NAME, MAX_PLACED_MODULES, type ModuleName } from './spawn-protocol.ts'
 
 /**
- * What a module is called on other hosts: its package and its path in it, since it lies elsewhere there. One of a package
- * without a name is called by its path below the host's directory.
+ * Names a module by package and path, because its absolute path differs between hosts. A module of an unnamed package
+ * is named relative to the host's directory.
  *
- * @throws InvalidArgument when it is in no package, or has too long a name
+ * @throws InvalidArgument if the module is not in a package or its name is too long
  */
 export function moduleName(module: ExposedModule | string): ModuleName {
   if (typeof module === 'string') return { name: checkModuleName(module), namespace: undefined }
@@ -19,7 +19,7 @@ export function moduleName(module: ExposedModule | string): ModuleName {
   return { name: checkModuleName(`${name ?? '.'}/${path}`), namespace }
 }
 
-/** @throws InvalidArgument when it names nothing inside of a package or directory */
+/** @throws InvalidArgument unless the name is a relative path that stays inside its package or directory */
 export function checkModuleName(name: unknown): string {
   const isName = typeof name === 'string' && name !== '' && name.length <= MAX_MODULE_NAME
   if (!isName || /^[/\\]|:|\\|\0/.test(name) || /(^|\/)\.\.(\/|$)/.test(name))
@@ -29,7 +29,7 @@ export function checkModuleName(name: unknown): string {
   return name
 }
 
-/** @throws InvalidArgument when there are too many, or one cannot be named */
+/** @throws InvalidArgument if there are too many modules or one cannot be named */
 export function moduleNames(modules: readonly (ExposedModule | string)[]): ModuleName[] {
   if (modules.length > MAX_PLACED_MODULES)
     throw new InvalidArgument(

@@ -18,26 +18,26 @@ import { moduleNames } from './module-name.ts'
 import { lostEndMs, placementTimes } from './placement-times.ts'
 import { PLACEMENT_ID_LENGTH, type SpawnOrder, type Told } from './spawn-protocol.ts'
 
-/** Bytes of an order beyond the statespace, generously: what is larger than a frame cannot be sent. */
+/** Bytes of a frame left free around a spawn order, as a generous margin. */
 const ORDER_ROOM = 64 * 1024
 
 export interface PlacedCarrierOptions {
   readonly runtime: ActorRuntime
   readonly spec: ActorSpec
   readonly on: HostSelection
-  /** Peer id of a host that was lost a moment ago. */
+  /** Peer id of a host that was just lost. */
   readonly avoid: string | undefined
 }
 
-/** What came of asking a host: the actor is up, or has come to its own end there; or it is not, and others may be asked. */
+/** The result of trying one host. `settled`: the actor started or exited there. `final`: do not try other hosts. */
 type Attempt = 'settled' | { readonly failed: string; readonly final: boolean }
 
-/** The placements of this actor: by peer id of the host, those that others may not know of yet. */
+/** Each actor's placements by host id, so that ranking can count actors that are not yet in the registry. */
 const placedOn = new WeakMap<ActorRuntime, Map<string, Set<PlacedCarrier>>>()
 
 /**
- * Carries an actor in a process on another host, below the host peer there. What is asked of it and what becomes of it goes over
- * a stream to that peer, which has the ladder, since it alone sees the process.
+ * The carrier of an actor on another host. Requests and events go over a stream to the host peer. That peer is the
+ * parent process, so it runs the shutdown escalation.
  */
 export class PlacedCarrier implements Carrier, Ladder {
   readonly noun = 'process'
@@ -70,12 +70,12 @@ export class PlacedCarrier implements Carrier, Ladder {
     return this.#gone
   }
 
-  /** The host peer that it runs below, once one has taken it. */
+  /** Set once a host has accepted the actor. */
   get host(): ActorRef | undefined {
     return this.#host
   }
 
-  /** Peer id of the actor, once it is one. */
+  /** Set once the actor is ready. */
   get peerId(): string | undefined {
     return this.#peer?.id
   }
@@ -86,11 +86,11 @@ export class PlacedCarrier implements Carrier, Ladder {
       this.#started = true
       void this.#place(this.#order)
     } else if (isQuestion(message))
-      // who may connect it hears from its host
+      // Other messages, such as changes of secrets and bans, come from the actor's host.
       this.#link?.pass(message)
   }
 
-  /** Its host has the ladder, and kills what is not up yet at once. */
+  /** Asks the host to stop the actor. The host kills it at once if it is still booting. */
   kill(why: string): boolean {
     if (this.#started) this.#end(this.#options.runtime.self.name, why)
     else queueMicrotask(() => this.#exit('it was not started', null))
@@ -121,7 +121,7 @@ export class PlacedCarrier implements Carrier, Ladder {
     this.#link?.end(by, why, isNormal)
   }
 
-  /** Asks one host after the other, the best one first, until it is up on one: a host may refuse, and may be lost meanwhile. */
+  /** Tries hosts in rank order until the actor starts. A host may refuse, or be lost during the start. */
   async #place(order: SpawnOrder): Promise<void> {
     const { runtime, on, avoid } = this.#options
     const { registry } = runtime.discovery.state
@@ -189,12 +189,12 @@ export class PlacedCarrier implements Carrier, Ladder {
         onOutput: (fd, bytes) => this.#output.write(fd, bytes),
         onLost: (how, goneInMs) => {
           forget()
-          // others end what is open to an actor when they hear of its death, and may never have heard of its life
+          // Discovery closes connections to a dead actor, but it may never have received this actor's record.
           if (this.#peer !== undefined)
             void runtime.host.abortDeaf(this.#peer.id, profiles[runtime.options.profile].dialTimeout)
           const moves = mayMove()
           if (!moves) this.#events.onLost?.(how)
-          // Nobody starts it elsewhere while it may still run there.
+          // Do not start the actor elsewhere while it may still be running on the lost host.
           this.#late = setTimeout(() => {
             if (moves) outcome.resolve({ failed: how, final: false })
             else this.#exit(how, null)
@@ -226,7 +226,7 @@ export class PlacedCarrier implements Carrier, Ladder {
     }
   }
 
-  /** Its owner is of its tree, as far as stacks are concerned. */
+  /** Registers the actor's tree key, so that it and its owner exchange error stacks. */
   #meet(name: string, id: string): void {
     const { runtime, spec } = this.#options
     if (name !== spec.name || id === runtime.self.id) throw new ProtocolError('it is another actor than was asked for')
@@ -282,7 +282,7 @@ export class PlacedCarrier implements Carrier, Ladder {
   }
 }
 
-/** How many actors a host has: those whose records are known, and those placed by this actor whose records are not yet. */
+/** Counts a host's actors: those in the registry, plus this actor's placements that are not registered yet. */
 function actorsOn(runtime: ActorRuntime): (host: string) => number {
   const { registry } = runtime.discovery.state
   const known = new Map<string, number>()

@@ -7,11 +7,11 @@ import { packageAround } from '../../rpc/functions/package-path.ts'
 import { checkModuleName } from './module-name.ts'
 
 /**
- * The URL of a module that a spawner has named: `./path` below the directory, else a file of the package around the directory
- * or of one that is installed for it, else what Node resolves the name to from there.
+ * Resolves a module name from a spawn order to a file URL. `./path` is relative to `directory`. Other names are tried
+ * in the enclosing package, then in node_modules, then with Node's resolver.
  *
- * @param directory absolute
- * @throws InvalidArgument saying where it was looked for
+ * @param directory an absolute path
+ * @throws InvalidArgument listing the paths tried
  */
 export function resolveModule(name: string, directory: string): string {
   checkModuleName(name)
@@ -32,7 +32,7 @@ function placesOf(name: string, directory: string): string[] {
   }
 }
 
-/** Honours what a package says of itself: `exports`, `main`. */
+/** Honours a package's `exports` and `main`. */
 function resolvedByNode(name: string, directory: string): string | undefined {
   try {
     const file = createRequire(join(directory, 'package.json')).resolve(name)

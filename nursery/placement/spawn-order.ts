@@ -17,9 +17,9 @@ import { MAX_PLACED_ADDRESSES, MAX_PLACED_MODULES, type ModuleName, type SpawnOr
 type Unchecked = { readonly [Field in keyof SpawnOrder]?: unknown }
 
 /**
- * Checks every field of what somebody wants to be started here.
+ * Validates every field of a spawn order from another actor.
  *
- * @throws GreenroomError naming the field and what it should be
+ * @throws GreenroomError naming the invalid field
  */
 export function checkOrder(wire: unknown): SpawnOrder {
   const order = object<Unchecked>('order', wire)
@@ -80,7 +80,7 @@ function text(what: string, value: unknown): string {
   throw new InvalidArgument(`${what} is a string of at most ${MAX_TEXT} characters, got ${showGiven(value)}`)
 }
 
-/** Characters of an address, or of a namespace. */
+/** Maximum characters of an address, namespace or trace context. */
 const MAX_TEXT = 512
 
 function ms(what: string, value: unknown, least: number, most: number): number {

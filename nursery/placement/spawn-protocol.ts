@@ -9,7 +9,7 @@ import type { ActorLimits } from '../process/limits.ts'
 import type { StepName } from '../events/report.ts'
 import type { StartMethod } from '../events/start-method.ts'
 
-/** Carries the version: a peer that speaks another one, or that starts nothing for others, refuses it. */
+/** A peer refuses this protocol if it has another version or does not host actors. */
 export const SPAWN_PROTOCOL = '/greenroom/spawn/1'
 
 /** Frame types from the owner, first element of each frame; docs/protocol.md has their shapes. */
@@ -26,27 +26,27 @@ export const TOLD = 19
 export const PASSED = 20
 export const OUTPUT = 21
 
-/** Characters of the number of a placement, which its owner draws at random. */
+/** Length of a placement id, which the owner chooses at random. */
 export const PLACEMENT_ID_LENGTH = 32
-/** Characters of the name of a module. */
+/** Maximum characters of a module name. */
 export const MAX_MODULE_NAME = 512
-/** Modules of an actor on another host. */
+/** Maximum modules of an actor on another host. */
 export const MAX_PLACED_MODULES = 64
-/** Addresses of an actor, or of its owner, that travel. */
+/** Maximum addresses sent for an actor or its owner. */
 export const MAX_PLACED_ADDRESSES = 8
-/** Bytes of one piece of output. */
+/** Maximum bytes in one OUTPUT frame. */
 export const MAX_OUTPUT_PIECE = 64 * 1024
 
-/** A module by package and path, as in `some-package/worker.js`, or by a path below the host's directory, as in `./worker.js`. */
+/** A module named by package (`some-package/worker.js`) or relative to the host's directory (`./worker.js`). */
 export interface ModuleName {
   readonly name: string
-  /** What it exposes there; missing when only the host knows. */
+  /** The namespace that it exposes. Missing if only the host has the module. */
   readonly namespace: string | undefined
 }
 
-/** What a host is asked to start. */
+/** A request to a host to start an actor. */
 export interface SpawnOrder {
-  /** Whose nursery the actor belongs to; its peer id is that of the stream. */
+  /** The actor whose nursery owns the new one. Its peer id comes from the stream. */
   readonly owner: { readonly name: string; readonly addresses: readonly string[] }
   readonly name: string
   readonly modules: readonly ModuleName[]
@@ -58,36 +58,36 @@ export interface SpawnOrder {
   readonly normalGraceMs?: number
   readonly bootTimeoutMs: number
   readonly limits: ActorLimits
-  /** What the actor, those below it, and its owner know of each other. */
+  /** A key shared by the actor, its descendants and its owner. */
   readonly treeKey: Uint8Array
   readonly stacks: StackPolicy
   readonly startMethod: StartMethod
   readonly warmActors: number
-  /** The trace that it is started in. */
+  /** Trace context of the spawn. */
   readonly trace: string | undefined
   readonly beatMs: number
   readonly lostAfterMs: number
 }
 
 /**
- * Why a host does not start an actor, or knows nothing of it: `full` and `leaving` are a reason to ask another one, `module`
- * and `invalid` are the asker's own affair.
+ * Why a host refuses. After `full` or `leaving`, try another host. `module` and `invalid` are faults in the request.
+ * `unknown` means that the host has no such placement.
  */
 export type RefusalCode = 'full' | 'leaving' | 'module' | 'invalid' | 'unknown'
 const REFUSAL_CODES: readonly string[] = ['full', 'leaving', 'module', 'invalid', 'unknown'] satisfies RefusalCode[]
 
-/** What becomes of an actor; told in order, and again after a connection was lost, until its owner has heard it. */
+/** A hosted actor's lifecycle event. Events are numbered, and replayed after a reconnect. */
 export type Told =
   | Extract<ChildMessage, { type: 'ready' | 'bootFailed' | 'crashed' | 'cancelled' }>
   | { readonly type: 'step'; readonly step: StepName; readonly why: string }
-  /** The host ends it by itself. */
+  /** The host is stopping the actor on its own initiative. */
   | { readonly type: 'givenUp'; readonly why: string }
   | { readonly type: 'exited'; readonly how: string; readonly code: number | null }
 
 export type OwnerFrame =
-  /** The order is checked by the host, which says what is wrong with it. */
+  /** The host validates the order later, so that it can refuse with a reason. */
   | { readonly type: typeof SPAWN; readonly placement: string; readonly order: unknown }
-  /** Goes on after a lost connection; `heard` is the number of what was last told. */
+  /** Resumes after a lost connection. `heard` is the number of the last event received. */
   | { readonly type: typeof RESUME; readonly placement: string; readonly heard: number }
   | { readonly type: typeof END; readonly by: string; readonly why: string; readonly isNormal: boolean }
   | { readonly type: typeof BEAT_BACK; readonly beat: number }
@@ -101,12 +101,12 @@ export type HostFrame =
   | { readonly type: typeof PASSED; readonly message: Answered }
   | { readonly type: typeof OUTPUT; readonly fd: 1 | 2; readonly bytes: Uint8Array }
 
-/** What an owner asks its actor over the private channel, and what comes back: everything else there is the host's own. */
+/** The IPC messages that a host relays between owner and actor. It handles all others itself. */
 export type Asked = Question
 export type Answered = Extract<ChildMessage, { type: 'described' | 'recalled' | 'observed' | 'heard' }>
 const QUESTIONS: readonly string[] = ['describe', 'observe', 'recall', 'taken', 'logLevel'] satisfies Asked['type'][]
 
-/** @throws ProtocolError when an owner sent something else */
+/** @throws ProtocolError if the frame is malformed */
 export function parseOwnerFrame(frame: unknown): OwnerFrame {
   const [type, a, b, c] = fields(frame)
   switch (type) {
@@ -125,7 +125,7 @@ export function parseOwnerFrame(frame: unknown): OwnerFrame {
   }
 }
 
-/** @throws ProtocolError when a host sent something else */
+/** @throws ProtocolError if the frame is malformed */
 export function parseHostFrame(frame: unknown): HostFrame {
   const [type, a, b] = fields(frame)
   switch (type) {
