@@ -1,7 +1,7 @@
-// Writes docs/cli.md: what each subcommand is for, and what it printed when it was run on a real mesh of three roots.
+// Writes the subcommand sections of docs/cli.md, with output from a real mesh of three roots and a host peer.
 //
-//   node scripts/command-docs.ts           all anew
-//   node scripts/command-docs.ts --keep    the options anew, with the examples that are there
+//   node scripts/command-docs.ts           run the examples again
+//   node scripts/command-docs.ts --keep    update the options and keep the examples
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -13,16 +13,18 @@ import type { Command } from 'commander'
 import { greenroomCommand } from '../cli/program.ts'
 import { type Run, recordTerminal } from './recording/terminal-recording.ts'
 
-/** Milliseconds that one run of the command, or the start of a root, may take. */
+/** Timeout for one command, or for a root to start. */
 const LIMIT_MS = 60_000
-/** Characters of one example, so that a page stays one that people read. */
-const MAX_SHOWN = 2_400
+/** Longer output is cut. */
+const MAX_LINES = 7
+/** Options that the page describes once for all subcommands. */
+const COMMON_OPTIONS = ['--mesh', '--context', '--json']
 
-/** The window in which `watch` is shown, and milliseconds for which it looks before it is. */
+/** The terminal size for `watch`, and how long it runs before the screenshot. */
 const SCREEN = { columns: 80, rows: 24 }
 const WATCHED_MS = 6_000
 
-/** What follows it in the page is written here. */
+/** This script replaces everything after the mark. */
 const MARK = '<!-- written by scripts/command-docs.ts from here on -->'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -35,66 +37,33 @@ const TREES = [
   ['circus', 'clown', 'lion'],
 ]
 
-/** What is shown of each subcommand, in this order; by its name, as it is typed. */
-const SHOWN: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  members: [['members'], ['members', '--json']],
-  actors: [
-    ['actors', '--where', 'root=opera'],
-    ['actors', '--where', 'name=tenor', '--json'],
-  ],
-  tree: [['tree', 'opera']],
-  top: [
-    ['top', '--limit', '4'],
-    ['top', '--limit', '1', '--json'],
-  ],
-  logs: [
-    ['logs', 'lion'],
-    ['logs', 'lion', '--json'],
-  ],
-  events: [
-    ['events', '--recent', '8'],
-    ['events', '--type', 'act', '--recent', '2', '--json'],
-  ],
-  arbiter: [['arbiter'], ['arbiter', '--json']],
-  describe: [
-    ['describe', 'tenor'],
-    ['describe', 'tenor', '--json'],
-  ],
-  ping: [
-    ['ping', 'tenor'],
-    ['ping', 'tenor', '--json'],
-  ],
-  rtt: [['rtt'], ['rtt', 'clown', '--json']],
-  doctor: [
-    ['doctor', '--verbose'],
-    ['doctor', '--json'],
-  ],
-  call: [
-    ['call', 'tenor', 'troupe#hi'],
-    ['call', 'tenor', 'troupe#add', '1', '2', '--json'],
-    ['call', 'tenor', 'troupe#fail', '"too far"', '--json'],
-  ],
-  stream: [['stream', 'lion', 'troupe#count', '3', '--json']],
-  cancel: [['cancel', 'frank', '--reason', 'the show is over', '--json']],
-  kill: [['kill', 'chorus']],
-  level: [['level', 'debug', 'lion', '--for', '5m', '--json']],
-  bench: [['bench', 'berlin', '--for', '200ms', '--json']],
-  invite: [
-    [
-      'invite',
-      '--uses',
-      '1',
-      '--address',
-      '/ip4/192.0.2.1/tcp/4001/p2p/12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb',
-      '--json',
-    ],
-  ],
-  context: [
-    ['context', 'add', 'home', 'stage'],
-    ['context', 'list'],
-    ['context', 'list', '--json'],
-  ],
-}
+/** Run in this order, and split at spaces. test/cli compares the JSON shapes with real output. */
+const EXAMPLES = [
+  'members',
+  'members --json',
+  'actors --where root=opera',
+  'actors --where name=tenor --json',
+  'tree opera',
+  'top --limit 2',
+  'top --limit 1 --json',
+  'logs lion',
+  'logs lion --json',
+  'events --recent 3',
+  'arbiter',
+  'arbiter --json',
+  'describe tenor',
+  'ping tenor --json',
+  'rtt clown --json',
+  'doctor',
+  'call tenor troupe#add 1 2',
+  'stream lion troupe#count 2',
+  'cancel frank --reason upgrade',
+  'kill chorus',
+  'level debug lion --for 5m --json',
+  'bench berlin --for 200ms --json',
+  'invite --uses 1 --address 192.0.2.1:4001/p2p/12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb',
+  'context add home stage',
+]
 
 const directory = mkdtempSync(join(tmpdir(), 'greenroom-docs-'))
 const env: NodeJS.ProcessEnv = {
@@ -112,13 +81,12 @@ writeFileSync(file, page(process.argv.includes('--keep') ? keptExamples() : awai
 async function newExamples(): Promise<Map<string, readonly string[]>> {
   try {
     await startMesh()
-    await run(['call', 'lion', 'troupe#mutter', '"somebody looks at me"'])
+    await run(['call', 'lion', 'troupe#mutter', '"disk almost full"'])
     await run(['call', 'tenor', 'troupe#hi'])
     const outputs = new Map<string, readonly string[]>()
-    for (const [name, examples] of Object.entries(SHOWN)) {
-      const shown: string[] = []
-      for (const args of examples) shown.push(await example(args))
-      outputs.set(name, shown)
+    for (const line of EXAMPLES) {
+      const [name = ''] = line.split(' ')
+      outputs.set(name, [...(outputs.get(name) ?? []), await example(line)])
     }
     outputs.set('watch', [await screenExample()])
     return outputs
@@ -167,15 +135,24 @@ async function run(args: readonly string[]): Promise<{ readonly text: string; re
   return { text: text.trimEnd(), code }
 }
 
-async function example(args: readonly string[]): Promise<string> {
-  const { text, code } = await run(args)
-  const typed = ['greenroom', ...args.map((arg) => (/^[\w./:=#*-]+$/.test(arg) ? arg : `'${arg}'`))].join(' ')
-  const cleaned = text.replaceAll(directory, '/run/user/1000')
-  const lines = cleaned.length > MAX_SHOWN ? `${cleaned.slice(0, cleaned.lastIndexOf('\n', MAX_SHOWN))}\n…` : cleaned
-  return `\`\`\`console\n$ ${typed}\n${lines}${code === 0 ? '' : `\n(exit code ${code})`}\n\`\`\``
+async function example(line: string): Promise<string> {
+  const { text, code } = await run(line.split(' '))
+  if (code !== 0) throw new Error(`greenroom ${line} exited with ${code}: ${text}`)
+  const lines = (line.endsWith('--json') ? compactJson(text) : text).split('\n')
+  const shown = lines.length > MAX_LINES ? [...lines.slice(0, MAX_LINES), '…'] : lines
+  return ['```console', `$ greenroom ${line}`, ...shown, '```']
+    .join('\n')
+    .replaceAll(directory, '/run/user/1000')
+    .replaceAll(/12D3KooW\w+(\w{8})/g, '…$1')
+    .replace(/(greenroom:[\w-]{24})[\w-]+/, '$1…')
 }
 
-/** What stands on the screen of `watch` when it is quit. */
+function compactJson(text: string): string {
+  const value: unknown = JSON.parse(text)
+  return Array.isArray(value) && value.length > 1 ? `[${JSON.stringify(value[0])},…]` : JSON.stringify(value)
+}
+
+/** The last screen of `watch` before it quits. */
 async function screenExample(): Promise<string> {
   const variables = ['XDG_RUNTIME_DIR', 'XDG_STATE_HOME', 'XDG_CONFIG_HOME', 'GREENROOM_MESH']
   const settings = variables.map((name) => `${name}='${env[name] ?? ''}'`).join(' ')
@@ -202,23 +179,16 @@ function page(outputs: ReadonlyMap<string, readonly string[]>): string {
 }
 
 function section(one: Command, examples: readonly string[]): string {
-  const parts = one.commands.filter((part) => part.name() !== 'help')
-  const description = one.description()
-  return [
-    `## greenroom ${one.name()}`,
-    `${description[0]?.toUpperCase()}${description.slice(1)}.`,
-    `\`greenroom ${one.name()} ${one.usage()}\``,
-    ...parts.map((part) => `- \`greenroom ${one.name()} ${part.name()} ${part.usage()}\`: ${part.description()}`),
-    options(one),
-    ...examples,
+  const name = `greenroom ${one.name()}`
+  const items = [
+    ...one.commands
+      .filter((part) => part.name() !== 'help')
+      .map((part) => `- \`${name} ${part.name()} ${part.usage()}\`: ${part.description()}`),
+    ...one.options
+      .filter(({ long }) => !COMMON_OPTIONS.includes(long ?? ''))
+      .map((option) => `- \`${option.flags}\`: ${one.createHelp().optionDescription(option)}`),
   ]
+  return [`## ${name}`, `\`${name} ${one.usage()}\`: ${one.description()}.`, items.join('\n'), ...examples]
     .filter((text) => text !== '')
     .join('\n\n')
-}
-
-function options(one: Command): string {
-  const rows = one.options
-    .filter(({ long }) => !['--mesh', '--context', '--json'].includes(long ?? ''))
-    .map(({ flags, description }) => `| \`${flags.replaceAll('|', '\\|')}\` | ${description.replaceAll('|', '\\|')} |`)
-  return rows.length === 0 ? '' : ['| option | |', '| --- | --- |', ...rows].join('\n')
 }

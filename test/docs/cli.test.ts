@@ -4,11 +4,11 @@ import { greenroomCommand } from '../../cli/program.ts'
 
 const page = readFileSync(new URL('../../docs/cli.md', import.meta.url), 'utf8')
 const commands = greenroomCommand(() => async () => {}).commands.filter((one) => one.name() !== 'help')
-/** What `greenroom <name>` is said to be, without the sections of the others. */
+/** The section of one subcommand. */
 const sectionOf = (name: string): string =>
   page.split(/^(?=## greenroom )/m).find((section) => section.startsWith(`## greenroom ${name}\n`)) ?? ''
 
-/** Subcommands whose output is no example: scripts, and what concerns other machines. */
+/** Subcommands that print a script or need other machines. */
 const WITHOUT_EXAMPLE = new Set([
   'up',
   'join',
@@ -44,7 +44,7 @@ describe('docs/cli.md', () => {
       expect(screen).toMatch(new RegExp(`^[> ] +(└ )?\\*?${name} +\\w+ `, 'm'))
   })
 
-  test('shows no subcommand that there is not', () => {
+  test('lists exactly the subcommands that exist', () => {
     const shown = [...page.matchAll(/^## greenroom (\w+)$/gm)].map(([, name]) => name ?? '')
     expect(shown.toSorted()).toEqual(commands.map((one) => one.name()).toSorted())
   })

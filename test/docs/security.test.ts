@@ -1,20 +1,14 @@
-import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { evidence } from './security-evidence.ts'
+import { readProjectFile } from './sources.ts'
 
-const root = new URL('../../', import.meta.url)
-const page = readFileSync(new URL('docs/security.md', root), 'utf8')
-
-const shown = [...page.matchAll(/`(test\/[\w./-]+\.test\.ts)`: "([^"]+)"/g)].map(([, file = '', title = '']) => ({
-  file,
-  title,
-}))
-const attempts = page.split('\n').filter((line) => line.startsWith('| to '))
-
-test('each attempt on the page on security is answered by a law', () => {
+test('docs/security.md has a test for each attempt', () => {
+  const tables = readProjectFile('docs/security.md').matchAll(/^\| Attempt .*\n.*\n((?:\|.*\n)+)/gm)
+  const attempts = [...tables].flatMap(([, rows = '']) => rows.match(/(?<=^\| )[^|]+(?= \|)/gm) ?? [])
   expect(attempts.length).toBeGreaterThan(15)
-  for (const attempt of attempts) expect(attempt).toMatch(/ \| `test\/[\w./-]+`: "[^"]+" \|$/)
+  expect(attempts).toEqual(Object.keys(evidence))
 })
 
-test.each(shown)('$file has the law: $title', ({ file, title }) => {
-  expect(readFileSync(new URL(file, root), 'utf8')).toContain(title)
+test.each(Object.values(evidence))('%s has the test: %s', (file, title) => {
+  expect(readProjectFile(file)).toContain(title)
 })

@@ -29,7 +29,7 @@ const usual = [10, 100, 1_000]
 export const targets: readonly Target[] = [
   {
     id: 'change',
-    what: 'a change is at 99.99 % of the nodes (p50 / p99)',
+    what: 'a change reaches 99.99 % of the nodes (p50 / p99)',
     anchor: 'Serf 2.0 / 2.2 / 2.6 s',
     target: '≤ 0.5 / 1 / 1.5 s at 100 / 1k / 10k',
     sizes: usual,
@@ -107,7 +107,7 @@ export const targets: readonly Target[] = [
   },
   {
     id: 'isolation',
-    what: 'a root that hears nobody has given up all others (p50 / p99)',
+    what: 'an isolated root drops all others (p50 / p99)',
     anchor: 'not known',
     target: '≤ 39 s, whatever their number',
     sizes: usual,
@@ -124,7 +124,7 @@ export const targets: readonly Target[] = [
   },
   {
     id: 'flapping',
-    what: '1 % of the nodes are not heard 20 s of every 40, for 3 min',
+    what: '1 % of the nodes are silent for 20 s of every 40, for 3 min',
     anchor: 'Rapid exact, memberlist fails',
     target: 'exactly the faulty removed',
     sizes: [100, 1_000],
@@ -140,7 +140,7 @@ export const targets: readonly Target[] = [
   },
   {
     id: 'rack',
-    what: 'a hundredth that was cut off comes back: one arbiter, equal digests',
+    what: 'a partitioned 1 % rejoins: one arbiter, equal digests',
     anchor: 'not known',
     target: '≤ 10 s',
     sizes: [1_000],
@@ -148,7 +148,7 @@ export const targets: readonly Target[] = [
   },
   {
     id: 'handful',
-    what: 'a thousandth that was cut off comes back: one arbiter, equal digests',
+    what: 'a partitioned 0.1 % rejoins: one arbiter, equal digests',
     anchor: 'not known',
     target: '≤ 10 s',
     sizes: [],
@@ -157,7 +157,7 @@ export const targets: readonly Target[] = [
   },
   {
     id: 'storm',
-    what: 'so many join at once, until all know all',
+    what: 'all roots join at once: time to converge',
     anchor: 'Akka 155 s, Rapid ~45 s, memberlist 95 s',
     target: '≤ 15 s (1,000), ≤ 30 s (2,000)',
     sizes: [10, 100, 1_000, 2_000],
@@ -165,7 +165,7 @@ export const targets: readonly Target[] = [
   },
   {
     id: 'latecomers',
-    what: 'a tenth joins at once, while the others are there, until all know all',
+    what: '10 % join a running mesh at once: time to converge',
     anchor: 'not known',
     target: '≤ 30 s',
     sizes: [],
@@ -174,7 +174,7 @@ export const targets: readonly Target[] = [
   },
   {
     id: 'false-positives',
-    what: 'living called dead on the Lifeguard grid, against plain SWIM settings',
+    what: 'false positives on the Lifeguard grid, against plain SWIM settings',
     anchor: 'Lifeguard 1.53 % (1.89 % at healthy members)',
     target: 'no more than either',
     sizes: [128],

@@ -8,7 +8,7 @@ const docs = new URL('../../../docs/', import.meta.url)
 const begin = '<!-- targets: written by npm run simulate -- --targets --write -->'
 const end = '<!-- end of targets -->'
 
-/** What was measured last, row by row and size by size. */
+/** The latest result for each row and size. */
 const measured = new URL('plots/measured.json', docs)
 
 /**
@@ -30,7 +30,7 @@ export function writeDocs(newer: readonly Result[]): void {
   for (const [name, svg] of plotsOf(results)) writeFileSync(new URL(`plots/${name}.svg`, docs), svg)
 }
 
-/** What the docs show. */
+/** The results that the docs show. */
 export function readMeasured(): Result[] {
   return JSON.parse(readFileSync(measured, 'utf8')) as Result[]
 }
@@ -53,7 +53,7 @@ export function plotsOf(results: readonly Result[]): Map<string, string> {
   })
   const plots = {
     detection: {
-      title: 'A root is gone: until every other one knows',
+      title: 'Time until every root detects a failure',
       yLabel: 'seconds',
       series: [
         line('crash', 'crash, p50', 'p50', 1_000),
@@ -63,22 +63,22 @@ export function plotsOf(results: readonly Result[]): Map<string, string> {
       ],
     },
     spread: {
-      title: 'A change, until 99.99 % have it',
+      title: 'Time until a change reaches 99.99 % of the roots',
       yLabel: 'seconds',
       series: [line('change', 'p50', 'p50', 1_000), line('change', 'p99', 'p99', 1_000)],
     },
     joining: {
-      title: 'So many join at once, until all know all',
+      title: 'Time to converge when all roots join at once',
       yLabel: 'seconds',
       series: [line('storm', 'join storm', 'p50', 1_000)],
     },
     healing: {
-      title: 'Two halves meet: until there is one arbiter, and all know all',
+      title: 'Time to converge after a partition heals',
       yLabel: 'seconds',
       series: [line('heal', 'halves', 'p50', 1_000)],
     },
     succession: {
-      title: 'Until everybody follows another arbiter',
+      title: 'Time until every root follows a new arbiter',
       yLabel: 'seconds',
       series: [
         line('succession', 'after a crash, p99', 'p99', 1_000),
@@ -86,7 +86,7 @@ export function plotsOf(results: readonly Result[]): Map<string, string> {
       ],
     },
     traffic: {
-      title: 'What an idle root sends',
+      title: 'Traffic sent by an idle root',
       yLabel: 'KB/s',
       series: [line('idle', 'mean', 'p50', 1_000), line('idle', 'busiest root', 'p99', 1_000)],
     },

@@ -1,0 +1,217 @@
+// The constants that docs/limits.md lists.
+export { MAX_INPUT_BYTES } from '../../cli/input/read-input.ts'
+export { MAX_CONTEXTS } from '../../cli/mesh/contexts.ts'
+export { MAX_ASKED_A_SECOND_A_HOST, MAX_ASKED_AT_ONCE_A_HOST } from '../../cli/model/mesh-reader.ts'
+export {
+  MAX_INVITATION_ADDRESSES,
+  MAX_INVITATION_MS,
+  MAX_INVITATION_USES,
+} from '../../discovery/admission/invitation-format.ts'
+export { MAX_COUNTED_INVITATIONS } from '../../discovery/admission/invitation-issuer.ts'
+export { MAX_LEDGER_BYTES, EXCHANGE_TIMEOUT_MS, MAX_EXCHANGES } from '../../discovery/admission/ledger-exchange.ts'
+export { MAX_LEDGER_FILE_BYTES } from '../../discovery/admission/ledger-file.ts'
+export {
+  MAX_TELLING,
+  RENEW_PAUSE_MS,
+  MAX_RENEW_PAUSE_MS,
+  TOLD_WITHIN_MS,
+} from '../../discovery/admission/ledger-keeper.ts'
+export { MAX_FORMER_SECRETS, RENEW_MS, KNOWN_MEMBER_MS } from '../../discovery/admission/ledger.ts'
+export {
+  MAX_ROSTER,
+  MAX_ROTATION_BYTES,
+  OVERLAP_MS,
+  MIN_OVERLAP_MS,
+  MAX_OVERLAP_MS,
+  MAX_ANCESTORS,
+} from '../../discovery/admission/rotation.ts'
+export {
+  MAX_CLAIMS_PER_ACTOR,
+  MAX_CLAIMS,
+  MAX_CLAIMS_WAITING,
+  MAX_CLAIM_NAME_BYTES,
+} from '../../discovery/arbiter/claim.ts'
+export { CLOCK_MARGIN } from '../../discovery/core/election/leadership.ts'
+export { MAX_ELECTORS } from '../../discovery/core/state/quorum.ts'
+export { MAX_WAITING_CHANGES } from '../../discovery/lookup/changes.ts'
+export { MAX_KEPT_NEWS } from '../../discovery/lookup/recent-events.ts'
+export { MAX_BROADCAST_ACTORS } from '../../discovery/lookup/recipients.ts'
+export { MAX_BANS, MAX_BAN_REASON, MAX_BAN_BYTES } from '../../discovery/records/ban.ts'
+export {
+  MAX_TAGS,
+  MAX_TAG_BYTES,
+  MAX_GROUPS,
+  MAX_GROUP_BYTES,
+  MAX_VERSION_BYTES,
+} from '../../discovery/records/metadata.ts'
+export { MAX_MEMBERSHIP_BYTES } from '../../discovery/rendezvous/membership.ts'
+export { MAX_KEPT_ROOTS, MAX_ADDRESS_BOOK_BYTES } from '../../discovery/seeds/address-book.ts'
+export { ADDRESS_CHECK_MS } from '../../discovery/seeds/address-changes.ts'
+export { MAX_JOIN_ADDRESSES, MAX_JOIN_PLACES } from '../../discovery/seeds/join-addresses.ts'
+export { LAN_ANNOUNCEMENT_BYTES } from '../../discovery/seeds/lan-announcement.ts'
+export { LAN_ANNOUNCE_MS, MAX_LAN_READS } from '../../discovery/seeds/lan-watch.ts'
+export { MAX_PLACE_ADDRESSES } from '../../discovery/seeds/seed-watch.ts'
+export {
+  MESSAGES_PER_SECOND,
+  MESSAGES_AT_ONCE,
+  EXCESS_PER_STRIKE,
+  MAX_UNREAD_BYTES,
+  READING_MS,
+} from '../../discovery/shell/inbox.ts'
+export { MAX_NEIGHBOUR_STREAMS } from '../../discovery/shell/neighbours.ts'
+export { RETELL_MS } from '../../discovery/shell/shell.ts'
+export { MAX_VOTE_FILE_BYTES } from '../../discovery/shell/vote-file.ts'
+export { MAX_KEPT_EVENTS, MAX_EVENT_TEXT } from '../../node/actor/actor-events.ts'
+export { MAX_EXIT_HANDLERS, EXIT_HANDLERS_MS } from '../../node/actor/exit-handlers.ts'
+export { MAX_KEPT_LINES, MAX_KEPT_CHARACTERS, MAX_LINE_TEXT } from '../../node/actor/log-buffer.ts'
+export { MAX_LEVEL_MS } from '../../node/actor/log.ts'
+export { MAX_INVITATION_CHARACTERS } from '../../node/input/find-invitation.ts'
+export { ATTEMPT_DELAY_MS } from '../../node/network/connections/dial-race.ts'
+export { SETTLE_MS, ANSWER_MS } from '../../node/network/connections/duplicate-connections.ts'
+export { HANDSHAKE_TIMEOUT_MS } from '../../node/network/connections/inbound-handshakes.ts'
+export { MAX_OPENS_AT_ONCE, OPENS_PER_SECOND } from '../../node/network/libp2p-internals/open-guard.ts'
+export {
+  MAX_STREAMS_PER_PEER,
+  MAX_CONNECTIONS,
+  MAX_CONNECTIONS_PER_PEER,
+  MAX_STREAM_WINDOW,
+} from '../../node/network/libp2p-node.ts'
+export {
+  DIAL_BACK_MS,
+  MAX_DIAL_BACK_ADDRESSES,
+  MAX_DIALLED_BACK,
+  MAX_FOUND_AGE_MS,
+} from '../../node/network/nat/dial-back.ts'
+export { DIRECT_TRIES, DIRECT_PAUSE_MS } from '../../node/network/nat/direct-upgrade.ts'
+export { PUNCH_MS, MAX_PUNCHING } from '../../node/network/nat/hole-punching.ts'
+export { SEEN_MS, MAX_SEEN_BYTES } from '../../node/network/nat/observed-ports.ts'
+export {
+  PORT_MAPPING_WAIT_MS,
+  MAX_GATEWAYS,
+  PORT_MAPPING_CHECK_MS,
+  PORT_MAPPING_RENEW_MS,
+} from '../../node/network/nat/port-mapping.ts'
+export {
+  MAX_RELAYS,
+  RELAY_RETRY_MS,
+  MAX_RELAY_RETRY_MS,
+  DIAL_BACK_AGAIN_MS,
+} from '../../node/network/nat/relay-reservations.ts'
+export { MAX_RELAYED_ACTORS, MAX_RELAYED_CONNECTIONS } from '../../node/network/nat/relay.ts'
+export { SHOW_WITHIN_MS, MAX_SHOWING } from '../../node/network/security/expired-secret-connections.ts'
+export {
+  MAX_QUESTION_BYTES,
+  MAX_ANSWER_BYTES,
+  VISIT_TIMEOUT_MS,
+  MAX_VISITS,
+  MAX_DOOR_KEYS,
+} from '../../node/network/security/join-endpoint.ts'
+export { MAX_SECRETS, MAX_PROVED_PEERS } from '../../node/network/security/mesh-secrets.ts'
+export { MAX_STREAMS_EXPECTED } from '../../node/network/stream-handlers.ts'
+export { MAX_TRACE_CHARACTERS } from '../../node/scopes/tracing.ts'
+export {
+  MAX_TREE_CHILDREN,
+  MAX_TREE_ENTRIES,
+  MAX_TREE_ENDED,
+  MAX_TREE_ALL_ENTRIES,
+  MAX_TREE_TEXT,
+  MAX_TREE_TIMEOUT_MS,
+  TREE_TIMEOUT_MS,
+} from '../../nursery/events/actor-tree.ts'
+export { MAX_VITAL_ENTRIES, MAX_BRIEF_STREAMS } from '../../nursery/events/actor-vitals.ts'
+export { PASS_UP_MS, UNTAKEN_MS } from '../../nursery/events/forwarding.ts'
+export { MAX_OBSERVED_ITEMS, MAX_OBSERVED_CHARACTERS } from '../../nursery/events/lossy-queue.ts'
+export { MAX_OBSERVERS } from '../../nursery/events/observation.ts'
+export { OBSERVED_AT_ONCE, MAX_BATCH_CHARACTERS, BATCH_PACE_MS } from '../../nursery/events/observed-queue.ts'
+export { MAX_NAMED_ACTORS, MAX_RECALLED_ITEMS, MAX_RECALLED_CHARACTERS } from '../../nursery/events/observed.ts'
+export {
+  MAX_REPORTED_CHILDREN,
+  MAX_REPORTED_STEPS,
+  MAX_REPORTED_TEXT,
+  MAX_REPORTS_OF_ERROR,
+} from '../../nursery/events/report.ts'
+export { MAX_TREE_LINES, MAX_TREE_CAUSES } from '../../nursery/failure-tree.ts'
+export { LINGER_MS } from '../../nursery/main-tasks.ts'
+export { CANCEL_GRACE_MS, GRACE_PER_LEVEL } from '../../nursery/nursery-options.ts'
+export { MAX_ASKED_AT_ONCE, ACT_TIMEOUT_MS } from '../../nursery/observe/connected-observer.ts'
+export { OBSERVE_AGAIN_MS, RECALLED_MS, MAX_FOLLOWED_ROOTS, MAX_TELLERS } from '../../nursery/observe/follow-mesh.ts'
+export { MAX_GATES_TRIED } from '../../nursery/observe/observe-mesh.ts'
+export { GATE_TIMEOUT_MS, MAX_OTHER_GATES } from '../../nursery/observe/observer-connection.ts'
+export { MAX_SCRAPED_ACTORS, SCRAPE_ACTOR_MS, SCRAPE_MS } from '../../nursery/observe/tree-readings.ts'
+export { MAX_HELD_OUTPUT } from '../../nursery/placement/guest-output.ts'
+export { MAX_TOLD } from '../../nursery/placement/guest.ts'
+export { HOST_REFUSALS } from '../../nursery/placement/host-link.ts'
+export {
+  MAX_PLACED_ACTORS,
+  MAX_PLACED_ACTORS_PER_PEER,
+  PLACED_ACTORS_BOUND,
+} from '../../nursery/placement/hosting-options.ts'
+export { SPAWN_WAIT_MS, MAX_SILENT_SPAWNS } from '../../nursery/placement/hosting.ts'
+export {
+  MIN_BEAT_MS,
+  MAX_LOST_AFTER_MS,
+  LOST_GRACE_MS,
+  HOST_STOP_GRACE_MS,
+  LATE_END_MS,
+} from '../../nursery/placement/placement-times.ts'
+export {
+  PLACEMENT_ID_LENGTH,
+  MAX_MODULE_NAME,
+  MAX_PLACED_MODULES,
+  MAX_PLACED_ADDRESSES,
+  MAX_OUTPUT_PIECE,
+} from '../../nursery/placement/spawn-protocol.ts'
+export { MAX_OUTPUT_LINE, OUTPUT_REST_MS } from '../../nursery/process/actor-output.ts'
+export { BOOT_TIMEOUT_MS, MAX_DESCRIPTIONS } from '../../nursery/process/actor-process.ts'
+export { SAY_AGAIN_MS } from '../../nursery/process/latest-wins.ts'
+export { LIMIT_CHECK_MS, MIN_MEMORY_MB } from '../../nursery/process/limits.ts'
+export { ORPHAN_GRACE_MS, MAX_DEPTH } from '../../nursery/process/orphan-guard.ts'
+export { MAX_PRELOADED, MAX_PRELOAD_URL } from '../../nursery/process/preload.ts'
+export { SAME_SIGNAL_MS } from '../../nursery/process/stop-signal.ts'
+export { WARM_ACTORS, MAX_WARM_ACTORS, REFILL_MS } from '../../nursery/process/warm-pool.ts'
+export { SIGNAL_GRACE_MS, DEAF_ROOT_MS } from '../../nursery/root/stop-deadline.ts'
+export { MAX_WITNESSES, WITNESS_MS } from '../../nursery/runtime/audit-copies.ts'
+export { MAX_REASON, MAX_OBSERVER_NAME } from '../../nursery/runtime/requester.ts'
+export { SLOW_STOP_MS } from '../../nursery/runtime/unfinished-work.ts'
+export { RESTARTS_BOUND } from '../../nursery/supervision/restart-policy.ts'
+export { EXIT_NOTICE_MS } from '../../nursery/supervision/supervised-actor.ts'
+export { MAX_CHILDREN } from '../../nursery/task-group.ts'
+export { MAX_LANES_PER_PEER, REPLIES_READ_MS } from '../../rpc/callee/callee.ts'
+export { MAX_TASKS_PER_PEER } from '../../rpc/callee/served-lane.ts'
+export { MAX_TURN_MS } from '../../rpc/callee/time-slice.ts'
+export { MAX_CALLS_WAITING, MAX_WAITING_BYTES } from '../../rpc/caller/call-queue.ts'
+export { MAX_PINGED } from '../../rpc/caller/caller.ts'
+export { MAX_CALLS_IN_FLIGHT } from '../../rpc/caller/calls-in-flight.ts'
+export { MAX_STREAMS_OPENING } from '../../rpc/caller/lane.ts'
+export { CANCEL_ACK_MS, DEADLINE_SKEW_MS } from '../../rpc/caller/pending-call.ts'
+export { CANCEL_ACTOR_ACK_MS } from '../../rpc/caller/portal.ts'
+export { MAX_CALL_ATTEMPTS, RETRY_BACKOFF_MS } from '../../rpc/caller/retry.ts'
+export { MAX_HOLES } from '../../rpc/codec/encode-graph.ts'
+export { MAX_ERROR_DEPTH, MAX_ERROR_PARTS, MAX_ERROR_TEXT } from '../../rpc/codec/error-codec.ts'
+export { MAX_VALUE_DEPTH } from '../../rpc/codec/transferable.ts'
+export { MAX_BUILTIN_CALLS } from '../../rpc/functions/builtins.ts'
+export { MAX_WAITERS } from '../../rpc/queues/wait-queue.ts'
+export { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
+export { MAX_ASSEMBLING_BYTES } from '../../rpc/streams/assembly-budget.ts'
+export { MAX_RELAY_TARGETS, MAX_RELAYS_PER_PEER, MAX_CONNECTING } from '../../rpc/streams/broadcast.ts'
+export { MAX_SUBSCRIBERS } from '../../rpc/streams/fan-out.ts'
+export {
+  WINDOW_ITEMS,
+  WINDOW_BYTES,
+  SHARED_WINDOW_BYTES,
+  CALM_BYTES,
+  SEND_BYTES,
+} from '../../rpc/streams/item-sender.ts'
+export { ARRIVAL_TIMEOUT_MS, MAX_UNCLAIMED_STREAMS } from '../../rpc/streams/stream-arrivals.ts'
+export { MAX_FRAME_BYTES } from '../../rpc/wire/frame-reader.ts'
+export { MAX_QUEUED_BYTES } from '../../rpc/wire/frame-stream.ts'
+export { FRAME_TIMEOUT_MS } from '../../rpc/wire/frame-timeout.ts'
+export { NEGOTIATION_TIMEOUT_MS } from '../../rpc/wire/open-stream.ts'
+export { MAX_PIECE_BYTES, PIECE_BYTES, MAX_VALUE_BYTES, MAX_STREAM_ARGUMENTS } from '../../rpc/wire/protocol.ts'
+export { MAX_STRIKES, STRIKES_WINDOW_MS, BAN_MS, REFUSED_STREAMS_PER_STRIKE } from '../../rpc/wire/violations.ts'
+export { MAX_PEERS_IN_TRAFFIC } from '../../rpc/wire/wire-owners.ts'
+export { MAX_SCRAPERS, SCRAPE_REQUEST_MS } from '../../telemetry/endpoint.ts'
+export { MAX_MEASURED_FUNCTIONS } from '../../telemetry/metrics.ts'
+export { MAX_SPAN_TEXT, MAX_SPAN_STACK } from '../../telemetry/tracer.ts'
+export { MAX_FIRINGS } from '../../testing/fake-clock.ts'
+export { MAX_TEST_ACTORS } from '../../testing/test-mesh.ts'
