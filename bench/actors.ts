@@ -2,7 +2,7 @@ import { expose, failAfter, findActor, findActors, sleep } from '../index.ts'
 import { answer } from './instruments.ts'
 import { ARGUMENT, IDLE_MS, PIECE_BYTES } from './subject.ts'
 
-/** Milliseconds until an actor's record has to be known in its mesh. */
+/** Timeout for an actor's record to appear in the registry. */
 const KNOWN_MS = 10_000
 
 export function echo(value: unknown): unknown {
@@ -22,7 +22,7 @@ export async function* pieces(): AsyncGenerator<Uint8Array, never> {
   for (;;) yield piece
 }
 
-/** Milliseconds of this actor's first call to one that it knows by its record and has no connection to. */
+/** Times the first call to an actor that is in the registry but not yet connected, in milliseconds. */
 export async function callCold(name: string): Promise<number> {
   await failAfter(KNOWN_MS, async () => {
     while (findActors(name).length === 0) await sleep(10)

@@ -6,10 +6,9 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 const root = fileURLToPath(new URL('..', import.meta.url))
 
 /**
- * Builds the library as its package has it, and gives the URL of what programs import: a program of a user loads that, and no sources
- * whose types have to be stripped first.
+ * Compiles the library and returns its entry URL. Users load compiled code, so type stripping must not be measured.
  *
- * @param directory a folder that is there and empty
+ * @param directory an existing empty folder
  */
 export function buildLibrary(directory: string): string {
   const modules = join(root, 'node_modules')

@@ -1,5 +1,4 @@
-// How long the command of the package takes to answer on a running mesh, from its start to its end: three roots with ten
-// actors, on one machine.
+// Times the built command from start to exit, against three roots with ten actors on one machine.
 //
 //   npm run build && node bench/commands.ts [runs of each]
 import { spawnSync } from 'node:child_process'
@@ -7,9 +6,9 @@ import { fileURLToPath } from 'node:url'
 import { median } from './statistics.ts'
 import { startTroupe, TROUPE } from './troupe.ts'
 
-/** Runs that are not counted: the first ones write what they have compiled. */
+/** Uncounted runs that fill the compile cache. */
 const WARM_UP = 3
-/** Stands for another actor in each run: one that was asked before answers sooner. */
+/** Replaced with a different actor in each run, because a warmed-up actor replies sooner. */
 const ANOTHER = '{actor}'
 const COMMANDS = [
   'members',

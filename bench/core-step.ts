@@ -8,19 +8,19 @@ import type { ActorRecord } from '../discovery/records/record.ts'
 
 /** Roots of the mesh that the core knows; each has a child. */
 const ROOTS = 1_000
-/** Changes that gossip brings in a second: actors that come, go, change, are suspected and refute that. */
+/** Gossiped changes: actors start, end, update, are suspected and refute. */
 const CHANGES_PER_SECOND = 20
 /** Neighbours that probe this root, and how often each does in a second. */
 const WATCHERS = 6
 const PROBES_PER_SECOND = 2
-/** Milliseconds of the core's time that go by between two looks at the processor's. */
+/** Simulated milliseconds between two readings of CPU time. */
 const STRETCH_MS = 1_000
 
 /**
- * Microseconds of one step of discovery's core, on average, in a mesh of 1,000 roots: probes and their answers, timers,
- * and changes by gossip, as they come to a root. Feeding it is counted as well.
+ * Returns the mean microseconds per step of the discovery core in a mesh of 1,000 roots. The inputs are a root's usual
+ * probes, acks, timers and gossip. The driver's overhead is included.
  *
- * @param windowMs how long to measure, of processor time
+ * @param windowMs the CPU time to measure for
  */
 export function coreStep(windowMs: number): number {
   const core = new FedCore()
@@ -36,7 +36,7 @@ export function coreStep(windowMs: number): number {
   return (1_000 * spent) / (core.steps - before)
 }
 
-/** Of this thread: what else runs on the machine does not count. */
+/** This thread's CPU time, which excludes other load on the machine. */
 function cpuMs(): number {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1_000
@@ -69,13 +69,13 @@ class FedCore {
     this.prepare(STRETCH_MS)
   }
 
-  /** Makes what gossip will bring, so that its making is not measured. */
+  /** Generates gossip in advance, outside the measurement. */
   prepare(ms: number): void {
     const count = (CHANGES_PER_SECOND * ms) / 1_000
     this.#gossip = Array.from({ length: count }, () => this.#change())
   }
 
-  /** Lets time pass for the core. */
+  /** Advances simulated time. */
   live(ms: number): void {
     const end = this.#now + ms
     const every = 1_000 / (WATCHERS * PROBES_PER_SECOND)
@@ -152,19 +152,19 @@ class FedCore {
     }
   }
 
-  /** The same mix in every run. */
+  /** A seeded generator, so that every run has the same inputs. */
   #next(): number {
     this.#random = (Math.imul(this.#random, 1_664_525) + 1_013_904_223) >>> 0
     return this.#random / 2 ** 32
   }
 }
 
-/** As long as real ones. */
+/** A fake peer id of realistic length. */
 function idOf(index: number): string {
   return `12D3KooW${String(index).padStart(44, 'x')}`
 }
 
-/** The even ones are roots, each followed by its child. */
+/** Even indexes are roots. Each is followed by its child. */
 function known(index: number, version: number): Known {
   const peerId = idOf(index)
   const root = idOf(index - (index % 2))

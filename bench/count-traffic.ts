@@ -1,4 +1,4 @@
-// Imported before a program, tells in TRAFFIC_REPORT how many bytes the connections have carried that it opened.
+// Preload with --import. Writes the byte counts of a program's outgoing connections to the file TRAFFIC_REPORT.
 import { subscribe } from 'node:diagnostics_channel'
 import { renameSync, writeFileSync } from 'node:fs'
 import type { Socket } from 'node:net'

@@ -13,7 +13,7 @@ import { ratePerSecond, roundTrips } from './load.ts'
 import { Meter } from './meter.ts'
 import { percentile } from './statistics.ts'
 
-/** What the bench tells the calling end of a pair to measure. */
+/** A measurement request to the calling process of a pair. */
 export type Command =
   | { readonly type: 'calls'; readonly inFlight: number; readonly windowMs: number }
   | { readonly type: 'pull'; readonly kind: Kind; readonly windowMs: number }
@@ -27,25 +27,21 @@ export type Command =
   | { readonly type: 'step'; readonly windowMs: number }
   | { readonly type: 'profile'; readonly command: Command; readonly caller: string; readonly callee: string }
 
-/** What was measured, by metric. */
+/** Measured values by metric. */
 export type Reading = Readonly<Record<string, number>>
 
 /** The answer to one command. */
 export type Reply = { readonly reading: Reading } | { readonly error: string } | { readonly ready: true }
 
-/** New processes that make their first call in one turn, of which the median counts: each is a roll of the dice. */
+/** Cold calls per round, each in a new process. They are noisy, so the median is reported. */
 const COLD_CALLS = 3
 
-/** Measures a subject as it is told to: see {@link serve}. */
+/** Serves measurement commands for a subject. See {@link serve}. */
 export async function serveCommands(subject: Subject, failed: Promise<never>): Promise<void> {
   await serve(async (command) => await measure(subject, command), failed)
 }
 
-/**
- * Obeys commands over the private channel, one after the other, until the channel closes or `failed` rejects.
- *
- * @throws what `failed` rejects with, while the channel is open
- */
+/** Serves commands from the IPC channel until it closes. Rejects if `failed` rejects first. */
 export async function serve(take: (command: Command) => Promise<Reading>, failed: Promise<never>): Promise<void> {
   const released = Promise.withResolvers<void>()
   const obey = async (command: Command): Promise<void> => {

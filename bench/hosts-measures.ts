@@ -2,7 +2,7 @@ import { profiles } from '../discovery/records/profile.ts'
 import { whyNoNetwork } from '../test/hosts/support/network.ts'
 import type { Measure } from './measure.ts'
 
-/** Milliseconds in which a host that is cut off has to be known as gone: a probe, its repetition, and the longest suspicion. */
+/** The target for detecting a partitioned host is a probe, an indirect probe and the longest suspicion. */
 const { probe, suspicion } = profiles.lan
 const NOTICED_MS = probe.interval + probe.timeout + probe.indirect + suspicion.max
 

@@ -1,4 +1,4 @@
-// A root on a host of its own that `bench/hosts.ts` measures: serves echoes, and makes calls as it is told to.
+// A root on its own host, driven by `bench/hosts.ts`. It serves echoes and makes calls on request.
 import {
   currentActor,
   expose,
@@ -15,26 +15,26 @@ import { monotonic } from './mesh-talk.ts'
 import { percentile } from './statistics.ts'
 import { ARGUMENT } from './subject.ts'
 
-/** How it is started, as JSON in its one argument. */
+/** The root's options, passed as one JSON argument. */
 export interface MemberPlan {
   readonly name: string
   readonly mesh: string
   readonly listen: string
   readonly join: readonly string[]
   readonly profile: 'loopback' | 'lan'
-  /** Names of actors below it, which stay as long as it does. */
+  /** Child actors that run for the root's lifetime. */
   readonly actors?: readonly string[]
 }
 
-/** What it is told; each is answered by its number. */
+/** A request from the benchmark. The reply repeats the request's number. */
 export type MemberTask =
-  /** Calls an actor for a time, that often at a time. */
+  /** Calls an actor for `windowMs` with `inFlight` concurrent calls. */
   | { readonly calls: string; readonly inFlight: number; readonly windowMs: number }
-  /** Calls what never answers, and tells when that was rejected. */
+  /** Makes a call that never returns, and reports when it rejects. */
   | { readonly hang: string }
-  /** Starts an actor, below itself or on another host, and tells how long it took to its first answer. */
+  /** Times a local or remote spawn, up to the first result. */
   | { readonly spawn: 'here' | { readonly on: string } }
-  /** Tells when an actor was out of the registry. */
+  /** Reports when an actor leaves the registry. */
   | { readonly lost: string }
 
 export type MemberReply = Readonly<Record<string, number>>

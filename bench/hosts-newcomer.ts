@@ -1,5 +1,5 @@
-// A host that comes by an invitation, which `GREENROOM_JOIN` has: it finds an actor by its name, calls it once, and tells when that was
-// answered. It imports the library from where it is told to.
+// Joins with the invitation in `GREENROOM_JOIN`, finds an actor, and reports when one call has returned. The library's
+// URL is an argument.
 import type * as Library from '../index.ts'
 import { monotonic } from './mesh-talk.ts'
 import { ARGUMENT } from './subject.ts'

@@ -1,4 +1,4 @@
-// Roots on hosts of their own, which are network namespaces: what it costs to come, to call between hosts, and to lose one.
+// Measures joining, calls, spawns and failure detection between hosts, which are network namespaces.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -18,16 +18,16 @@ import { monotonic } from './mesh-talk.ts'
 import type { HostsEvent } from './subject.ts'
 
 const MESH = 'bench-hosts'
-/** A test of this file is short, and its numbers mean nothing. */
+/** A quick mode for tests. Its figures are meaningless. */
 const isBrief = process.env['GREENROOM_BENCH_BRIEF'] === '1'
 const PROFILE = isBrief ? 'loopback' : 'lan'
-/** Newcomers of one turn, of which the median counts. */
+/** Samples per round. The median is reported. */
 const NEWCOMERS = isBrief ? 1 : 3
-/** Times that calls by each way are measured in one turn of the bench: the shorter each, the less do both ways differ by what else runs. */
+/** Alternations between the two routes per round. Short turns expose both to the same background load. */
 const TURNS = isBrief ? 2 : 40
-/** Milliseconds that a process may take to say something. */
+/** Timeout for a message from a child process. */
 const PATIENCE_MS = 45_000
-/** Milliseconds for which a mesh that was disturbed is left alone. */
+/** Time for the mesh to settle after a change. */
 const CALM_MS = 500
 
 const here = (file: string): string => fileURLToPath(new URL(file, import.meta.url))
@@ -38,10 +38,10 @@ network.wire(one, two)
 const base = mkdtempSync(join(tmpdir(), 'greenroom-bench-hosts-'))
 const running = new Set<ChildProcess>()
 let newcomers = 0
-/** What newcomers import, once one was measured. */
+/** URL of the compiled library, built on first use. */
 let library: string | undefined
 
-/** Starts a file on a host, with files of its own. */
+/** Runs a file on a host, with its own runtime and state directories. */
 function start(host: Host, directory: string, file: string, args: readonly string[], env = {}): ChildProcess {
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   const [ip = '', ...inHost] = host.command
@@ -79,7 +79,7 @@ class Member {
   private constructor(child: ChildProcess, addresses: readonly string[]) {
     this.addresses = addresses
     this.#child = child
-    // one listener for each task that is under way
+    // Each pending task adds a listener.
     child.setMaxListeners(32)
   }
 
@@ -173,15 +173,15 @@ const measures: Record<HostsEvent, (windowMs: number) => Promise<Reading>> = {
 
 type Way = 'near' | 'far'
 
-/** How calls went; with one in flight, the microseconds that half of them took at most. */
+/** Calls per second and, with one call in flight, the median latency in microseconds. */
 interface Pace {
   readonly rate: number
   readonly p50?: number
 }
 
 /**
- * Calls a second between hosts, and their share of those by the loopback interface: medians of many short turns. With one in flight
- * the share is that of the median call: a single one that had to wait for a core counts for hundreds in a rate.
+ * Returns the call rate between hosts and its ratio to loopback, as medians of many short turns. With one call in
+ * flight the ratio uses median latency, because one call that waits for a CPU distorts a rate.
  */
 async function inTurns(
   windowMs: number,
@@ -200,7 +200,7 @@ async function inTurns(
   return { far: middle(rates), share: middle(shares) }
 }
 
-/** The same by a bare TCP connection. */
+/** Measures echoes over bare TCP. */
 async function echoes(way: Way, windowMs: number): Promise<Pace> {
   const [address, port] = way === 'near' ? ['127.0.0.1', ports.near] : [one.address, ports.far]
   const answer = heard<Pace>(echoCaller)
@@ -208,7 +208,7 @@ async function echoes(way: Way, windowMs: number): Promise<Pace> {
   return await answer
 }
 
-/** Milliseconds from the start of a new process to the answer that it gets. */
+/** Milliseconds from spawning a process until it receives its first reply. */
 async function untilAnswered(
   file: string,
   args: readonly string[],

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import type { Session } from 'node:inspector/promises'
 
-/** What the bench asks a process about itself; both ends of every pair can answer. */
+/** A request to a process's instrumentation. Both processes of a pair support it. */
 export type Question = 'allocated' | 'cpu' | 'memory' | 'startProfile' | { readonly profileInto: string }
 
 /** Microseconds between two samples of a profile. */
@@ -10,8 +10,8 @@ const SAMPLING_US = 200
 let session: Session | undefined
 
 /**
- * `cpu`: microseconds of processor time that this process has used. `allocated`: bytes that V8 has ever allocated on the heap of this process. `memory`: its resident bytes. The others
- * begin a CPU profile of this process and write it into a file.
+ * Returns this process's CPU time in microseconds (`cpu`), total heap allocation in bytes (`allocated`) or resident
+ * bytes (`memory`). The other requests start and save a CPU profile.
  */
 export async function answer(question: Question): Promise<number> {
   if (question === 'allocated') return process.getBuiltinModule('node:v8').getHeapStatistics().total_allocated_bytes
@@ -27,7 +27,7 @@ function processorTime(): number {
 }
 
 async function startProfile(): Promise<number> {
-  // An actor whose memory is measured does not pay for the tools of one that is profiled.
+  // Imported lazily, so that the inspector does not inflate memory measurements.
   const inspector = await import('node:inspector/promises')
   session = new inspector.Session()
   session.connect()

@@ -4,10 +4,9 @@ import { ARGUMENT, IDLE_MS, type Lifetime, MANY } from './subject.ts'
 
 /** Idle siblings of an actor that fails, or daemons that are cancelled. */
 const SIBLINGS = 3
-/** Milliseconds over which the processor time of an idle actor is counted. */
+/** Milliseconds over which an idle actor's CPU time is measured. */
 const WATCH_MS = 2_000
 
-/** Measures one of them. */
 export async function lifetime(what: Lifetime): Promise<number> {
   switch (what) {
     case 'warm':
@@ -82,7 +81,7 @@ async function reap(): Promise<number> {
   return performance.now() - start
 }
 
-/** Percent of one processor that an idle actor uses. */
+/** Percent of one CPU that an idle actor uses. */
 async function idle(): Promise<number> {
   return await openNursery(async (nursery) => {
     const portal: Portal = await nursery.startActor('idle', { modules: [actors] })

@@ -1,4 +1,4 @@
-/** Work done a second by `inFlight` loops that each await one round trip after another, for about `windowMs`. */
+/** Measures the round trips per second of `inFlight` concurrent loops, for about `windowMs`. */
 export async function ratePerSecond(
   inFlight: number,
   windowMs: number,

@@ -1,4 +1,4 @@
-// Greenroom beside its floors, interleaved in one run: `npm run bench -- --help` says what can be asked for.
+// Benchmarks greenroom against its floors (minimal baselines), interleaved in one run. See `npm run bench -- --help`.
 import { type Options, readOptions } from './options.ts'
 import { profilePair } from './profile.ts'
 import { playRounds } from './rounds.ts'
@@ -11,7 +11,7 @@ if (options !== undefined) await main(options)
 async function main({ measures: chosen, pairs: names, rounds, windowMs, json, profile }: Options): Promise<void> {
   const reasons = new Map(chosen.map((measure) => [measure, measure.whyNot?.()]))
   const measures = chosen.filter((measure) => reasons.get(measure) === undefined)
-  // A profile that is to be read names the modules, not the bundle that children usually boot from.
+  // Profiles should name source modules, so children skip the boot bundle.
   await using pairs = new RunningPairs(names, profile ? { GREENROOM_BOOT: 'modules' } : {})
   if (profile) {
     for (const measure of measures)

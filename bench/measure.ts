@@ -1,7 +1,7 @@
 import type { Command } from './driver.ts'
 import type { PairName } from './pair.ts'
 
-/** What has to hold for the medians of a row; of `ratio` or of greenroom's own `value`; or for the `worst` round. */
+/** A bound on a row's median `ratio`, greenroom's median `value`, or the `worst` round. */
 export interface Target {
   readonly of: 'ratio' | 'value' | 'worst'
   readonly atLeast?: number
@@ -13,7 +13,7 @@ export interface RowPlan {
   readonly id: string
   readonly name: string
   readonly unit: string
-  /** Which number of the reading. */
+  /** The key in the reading. */
   readonly metric: string
   /** The pair in greenroom's column; default `greenroom`. */
   readonly ours?: PairName
@@ -22,11 +22,11 @@ export interface RowPlan {
   readonly targets?: readonly Target[]
 }
 
-/** Something that pairs do, and the rows that it gives. */
+/** One benchmark, and the rows that it produces. */
 export interface Measure {
   readonly id: string
   readonly pairs: readonly PairName[]
-  /** Why it cannot be measured here, when it cannot. */
+  /** Returns a reason to skip the benchmark on this machine, if any. */
   whyNot?(): string | undefined
   command(windowMs: number): Command
   readonly rows: readonly RowPlan[]

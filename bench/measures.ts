@@ -6,7 +6,7 @@ const BYTE_FLOORS = ['libp2p', 'tcp', 'tls'] as const
 const FLOORS = [...BYTE_FLOORS, 'ipc'] as const
 const STOCK = { ours: 'stock' } as const
 
-/** The targets stand beside the rows that they are about; a target is never a reason for the bench to fail. */
+/** All benchmarks. A missed target is reported but does not fail the run. */
 export const MEASURES: readonly Measure[] = [
   {
     id: 'calls-1',
@@ -150,9 +150,9 @@ export const MEASURES: readonly Measure[] = [
 ]
 
 /**
- * The measures that a list of ids names, in the order of the table; `calls` names all whose id begins with it.
+ * Selects measures by id or prefix, in table order: `calls` selects every `calls-*`.
  *
- * @throws Error when one names none
+ * @throws Error if a name matches nothing
  */
 export function chooseMeasures(names: readonly string[] | undefined): readonly Measure[] {
   if (names === undefined) return MEASURES
@@ -166,9 +166,9 @@ export function chooseMeasures(names: readonly string[] | undefined): readonly M
 }
 
 /**
- * A number about the lives of actors.
+ * Defines an actor lifecycle benchmark.
  *
- * @param overFork what has to hold for its ratio over bare processes; missing when these have no such number
+ * @param overFork the target for the ratio to bare processes; omit it if there is no such floor
  */
 function lifetime(
   what: Lifetime,
@@ -187,7 +187,7 @@ function lifetime(
   }
 }
 
-/** How soon all roots of a mesh know of something: the median of the roots, and the last one. */
+/** Defines a benchmark of how soon the median root and the last root learn of an event. */
 function meshEvent(
   what: MeshEvent,
   [name, last]: readonly [string, string],

@@ -5,13 +5,13 @@ import { monotonic, type RootSaid, type RootTask } from './mesh-talk.ts'
 
 const file = fileURLToPath(new URL('./mesh-root.ts', import.meta.url))
 
-/** A root of the measured mesh, as its driver holds it. */
+/** The driver's handle on one root of the measured mesh. */
 export class MeshMember {
   id = ''
   readonly name: string
-  /** Who is up as far as it heard, by peer id: since when. */
+  /** When the root saw each live actor come up, by peer id. */
   readonly up = new Map<string, number>()
-  /** When it heard of an end. */
+  /** When the root saw each actor go down. */
   readonly down = new Map<string, number>()
   arbiter: { readonly id: string; readonly at: number } = { id: '', at: 0 }
   readonly #child: ChildProcess
@@ -44,14 +44,14 @@ export class MeshMember {
     return said
   }
 
-  /** Ends, stops or wakes it; gives the moment before that. */
+  /** Sends a signal and returns the time just before it. */
   signal(signal: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT'): number {
     const at = monotonic()
     this.#child.kill(signal)
     return at
   }
 
-  /** Waits for the end of one that was killed, or ends it in order. */
+  /** Stops the root gracefully if it still runs, and waits for its exit. */
   async end(): Promise<void> {
     if (this.#child.connected) this.#child.disconnect()
     await this.#exited

@@ -1,4 +1,4 @@
-// A root of the mesh that `bench/mesh.ts` measures: it tells what it hears of others, and ends with its private channel.
+// A root driven by `bench/mesh.ts`. It reports membership events and exits when its IPC channel closes.
 import { currentActor, expose, type Nursery, openNursery, run, sleep, watchActors, watchArbiter } from '../index.ts'
 import { monotonic, type RootSaid, type RootTask } from './mesh-talk.ts'
 
@@ -29,7 +29,7 @@ async function serve(nursery: Nursery): Promise<void> {
   nursery.cancel()
 }
 
-/** An actor that the bench kills: its death fails nobody else. */
+/** Runs an actor for the benchmark to kill, in its own nursery so that its death is contained. */
 async function hold(name: string): Promise<void> {
   await openNursery(async (nursery) => {
     const portal = await nursery.startActor(name, { modules: [victim] })
@@ -40,6 +40,6 @@ async function hold(name: string): Promise<void> {
 }
 
 function say(said: RootSaid): void {
-  // the other end may go at any moment
+  // The channel may close at any moment.
   if (process.connected) process.send?.(said, undefined, undefined, () => {})
 }

@@ -3,13 +3,13 @@ export interface RootTask {
   readonly start: string
 }
 
-/** From a root to the bench; times are of the monotonic clock. */
+/** From a root to the benchmark. Times come from {@link monotonic}. */
 export type RootSaid =
   | { readonly type: 'ready'; readonly id: string }
   | { readonly type: 'started'; readonly id: string; readonly pid: number; readonly at: number }
-  /** It heard that an actor is there, or is no more. */
+  /** An actor entered or left the root's registry. */
   | { readonly type: 'up' | 'down'; readonly id: string; readonly at: number }
-  /** Who the arbiter is, as far as it knows; an empty id while there is none. */
+  /** The root's current arbiter, or an empty id if it has none. */
   | { readonly type: 'arbiter'; readonly id: string; readonly at: number }
 
 /** Milliseconds of the machine's monotonic clock, which all its processes share. */

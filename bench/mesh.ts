@@ -1,4 +1,4 @@
-// Many roots of one mesh name, each a process, and how soon each of them learns what happens to the others.
+// Measures how fast membership changes spread through a mesh of many root processes.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,15 +8,14 @@ import { MeshMember } from './mesh-member.ts'
 import { monotonic } from './mesh-talk.ts'
 import { percentile } from './statistics.ts'
 
-/** Processes, unless the environment says otherwise. */
 const ROOTS = Number(process.env['GREENROOM_BENCH_ROOTS'] ?? 16)
-/** Milliseconds for which a mesh that was disturbed is left alone before the next measure. */
+/** Time for the mesh to settle before each measurement. */
 const CALM_MS = 1_000
-/** Milliseconds that all may take to learn something; a reading that took longer is none. */
+/** A measurement fails if an event takes longer than this to reach every root. */
 const PATIENCE_MS = 30_000
-/** The least that is told: some know of an actor before its own parent has said that it is ready. */
+/** The lowest reported time. Some roots see an actor before its parent reports it ready. */
 const LEAST_MS = 0.1
-/** Milliseconds between two looks at what was heard; the times themselves come with it. */
+/** The polling interval does not affect results, because events have their own timestamps. */
 const POLL_MS = 10
 
 const members: MeshMember[] = []
@@ -91,7 +90,7 @@ function summary(since: number, times: readonly number[]): Reading {
   return { p50: percentile(ms, 50), worst: Math.max(...ms) }
 }
 
-/** When each of them heard of something; waits until all have. */
+/** Waits until every member has seen an event, and returns their timestamps. */
 async function heard(by: readonly MeshMember[], when: (member: MeshMember) => number | undefined): Promise<number[]> {
   const end = monotonic() + PATIENCE_MS
   for (;;) {
@@ -105,7 +104,7 @@ async function heard(by: readonly MeshMember[], when: (member: MeshMember) => nu
   }
 }
 
-/** Waits until everybody knows everybody, and one arbiter. */
+/** Waits until all roots know each other and agree on the arbiter. */
 async function allKnow(): Promise<void> {
   await heard(members, ({ up }) => (members.every(({ id }) => up.has(id)) ? 0 : undefined))
   await heard(members, (member) => (member.arbiter.id === arbiterId() ? 0 : undefined))

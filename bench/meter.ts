@@ -6,7 +6,7 @@ export class Meter {
   #start = 0
   #ms = 0
 
-  /** @param every how many items pass between two looks at the clock */
+  /** @param every items between clock reads */
   constructor(windowMs: number, every: number) {
     this.#windowMs = windowMs
     this.#every = every
@@ -20,12 +20,11 @@ export class Meter {
     return this.#ms < this.#windowMs
   }
 
-  /** Items that arrived. */
   get items(): number {
     return this.#items
   }
 
-  /** Items a second, without the one that began the window. */
+  /** Items per second, excluding the one that started the window. */
   get rate(): number {
     return ((this.#items - 1) * 1_000) / this.#ms
   }

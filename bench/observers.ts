@@ -1,4 +1,4 @@
-// What observing costs a mesh: three roots with ten actors below them, on one machine; its hosts alone, then looked at.
+// Measures the cost of observers on three roots with ten actors, by comparing CPU use with and without them.
 //
 //   node bench/observers.ts [seconds of each window]
 import { execFileSync } from 'node:child_process'
@@ -9,13 +9,13 @@ import { fileURLToPath } from 'node:url'
 import { median } from './statistics.ts'
 import { startTroupe } from './troupe.ts'
 
-/** What looks; those that make the actors measure themselves, which goes on for a while, come last. */
+/** `watch` comes last, because actors keep sampling themselves for a while after it ends. */
 const OBSERVERS: Readonly<Record<string, readonly string[]>> = {
   events: ['events', '--follow'],
   logs: ['logs', '--follow'],
   watch: ['watch'],
 }
-/** Milliseconds after which a mesh that has come up is at rest, the collections of memory that follow a start included, and who has begun to look does so at its usual pace. */
+/** Time for a new mesh to go idle, start-up garbage collection included, and for an observer to reach a steady rate. */
 const REST_MS = 45_000
 const SETTLE_MS = 4_000
 
@@ -26,7 +26,7 @@ const wanted = process.argv.slice(3)
 await using troupe = await startTroupe()
 const { directory, env, roots } = troupe
 
-/** Nanoseconds of processor time that a process and all below it have used. */
+/** CPU time of a process and its descendants, in nanoseconds. */
 function processorNs(pid: number): number {
   const tasks = readdirSync(`/proc/${pid}/task`)
   const own = tasks.map((task) => Number(readFileSync(`/proc/${pid}/task/${task}/schedstat`, 'utf8').split(' ')[0]))
@@ -34,7 +34,7 @@ function processorNs(pid: number): number {
   return [...own, ...below.filter((id) => id !== '').map((id) => processorNs(Number(id)))].reduce((a, b) => a + b, 0)
 }
 
-/** Percents of a processor that each host uses. */
+/** Percent of one CPU that each tree uses. */
 async function costs(): Promise<number[]> {
   const before = roots.map(({ pid }) => processorNs(pid!))
   const start = performance.now()
@@ -43,7 +43,7 @@ async function costs(): Promise<number[]> {
   return roots.map(({ pid }, i) => ((processorNs(pid!) - before[i]!) / 1e6 / ms) * 100)
 }
 
-/** Bytes that the sockets of an observer have received and sent, above the encryption's. */
+/** An observer's socket traffic in bytes, encryption overhead included. */
 interface Traffic {
   readonly received: number
   readonly sent: number

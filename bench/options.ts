@@ -24,9 +24,9 @@ npm run bench -- --profile=calls-64             CPU profiles of both ends while 
                                                 a floor's)`
 
 /**
- * What the command line asks for; `undefined` when it asks for help, which is printed then.
+ * Parses the command line. For `--help`, prints the usage and returns `undefined`.
  *
- * @throws Error when it asks for what there is not
+ * @throws Error if an option is invalid
  */
 export function readOptions(args: readonly string[]): Options | undefined {
   const { values } = parseArgs({

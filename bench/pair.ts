@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import type { Command, Reading, Reply } from './driver.ts'
 
-/** What is compared, by name: greenroom, greenroom without its fast path, a mesh of many roots, hosts, and the floors. */
+/** The systems under test: greenroom, greenroom without its fast path, a large mesh, several hosts, and the floors. */
 export const PAIRS = {
   greenroom: { file: './greenroom.ts', env: {} },
   stock: { file: './greenroom.ts', env: { GREENROOM_FAST_PATH: 'off' } },
@@ -17,12 +17,12 @@ export const PAIRS = {
 
 export type PairName = keyof typeof PAIRS
 
-/** Milliseconds until a pair has to have started, and that a command may take beyond its windows. */
+/** Timeout for a pair's start and for each command. */
 const PATIENCE_MS = 60_000
-/** Milliseconds until a pair that was let go has to be gone. */
+/** Time that a disconnected pair has to exit before it is killed. */
 const END_MS = 5_000
 
-/** The two processes of one thing that is measured; this one holds the private channel of the calling end. */
+/** A caller and a callee process under test, controlled through the caller's IPC channel. */
 export class Pair implements AsyncDisposable {
   readonly name: PairName
   readonly #driver: ChildProcess
@@ -34,7 +34,7 @@ export class Pair implements AsyncDisposable {
     this.#exited = once(driver, 'exit')
   }
 
-  /** @param added what the environment of both ends has beside what the pair is known by */
+  /** @param added extra environment variables for both processes */
   static async start(name: PairName, added: Readonly<Record<string, string>> = {}): Promise<Pair> {
     const { file, env } = PAIRS[name]
     const { GREENROOM_MESH: _, ...inherited } = process.env
@@ -53,7 +53,7 @@ export class Pair implements AsyncDisposable {
     return pair
   }
 
-  /** @throws Error when the pair fails at it, ends, or takes too long */
+  /** @throws Error if the measurement fails or times out, or the pair exits */
   async request(command: Command): Promise<Reading> {
     const replied = this.#reply(command.type)
     this.#driver.send(command)

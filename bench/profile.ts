@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import type { Measure } from './measure.ts'
 import type { Pair } from './pair.ts'
 
-/** Functions, and places, that are printed of each profile. */
+/** Rows printed per profile, by function and by package. */
 const TOP = 20
 const TOP_PLACES = 10
 const root = fileURLToPath(new URL('../', import.meta.url))

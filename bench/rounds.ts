@@ -2,12 +2,12 @@ import type { Reading } from './driver.ts'
 import type { Measure } from './measure.ts'
 import type { Pair, PairName } from './pair.ts'
 
-/** What each pair gave, round by round. */
+/** Each pair's readings, by round. */
 export type Readings = ReadonlyMap<PairName, readonly Reading[]>
 
 /**
- * Runs one measure: a round that warms up and does not count, then the rounds that do. Pairs take turns in each, and
- * who begins changes from round to round, so that a machine that slows down slows all of them.
+ * Runs a warm-up round and then the counted rounds. Pairs take turns in rotating order, so that changes in machine load
+ * affect them equally.
  */
 export async function playRounds(
   measure: Measure,

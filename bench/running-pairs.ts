@@ -1,7 +1,7 @@
 import type { Measure } from './measure.ts'
 import { Pair, type PairName } from './pair.ts'
 
-/** Pairs run from the first measure that needs them to the last one: a mesh that idles beside others costs those time. */
+/** Runs each pair only from its first measure to its last, because an idle mesh would slow the other measures. */
 export class RunningPairs implements AsyncDisposable {
   readonly #names: readonly PairName[]
   readonly #env: Readonly<Record<string, string>>

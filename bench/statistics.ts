@@ -1,16 +1,15 @@
-/** The value below which `percent` of all lie, by nearest rank. */
+/** Returns a percentile, by the nearest-rank method. */
 export function percentile(values: readonly number[], percent: number): number {
   const sorted = values.toSorted((a, b) => a - b)
   const rank = Math.ceil((percent / 100) * sorted.length)
   return sorted[Math.max(0, rank - 1)] ?? Number.NaN
 }
 
-/** What several rounds gave. */
 export interface Summary {
   readonly median: number
   readonly min: number
   readonly max: number
-  /** Half of the distance between the quartiles. */
+  /** Half the interquartile range. */
   readonly spread: number
 }
 

@@ -17,7 +17,7 @@ export interface Row {
 
 const COLUMNS = ['greenroom', 'libp2p', 'tcp', 'tls', 'ipc'] as const
 
-/** The rows of one measure, without those about a pair that had no part. */
+/** Builds a measure's rows, omitting those whose pair did not run. */
 export function rowsOf(measure: Measure, readings: Readings): Row[] {
   return measure.rows
     .filter(({ ours }) => ours === undefined || readings.has(ours))
@@ -42,19 +42,18 @@ function rowOf(plan: RowPlan, readings: Readings): Row {
   return { id, name, unit, cells, ratio, targets: judged }
 }
 
-/** The machine, as far as it decides the numbers. */
+/** Describes the runtime, hardware and load. */
 export function describeMachine(): string {
   const model = cpus()[0]?.model ?? 'unknown'
   const load = loadavg()[0]!.toFixed(1)
   return `Node ${process.version}, ${process.platform} ${process.arch}, ${availableParallelism()} × ${model}, load ${load}`
 }
 
-/** The head of the table. */
 export function head(): string {
   return line(['measure', 'unit', ...COLUMNS, 'ratio', 'target'])
 }
 
-/** A row as it is printed: medians, half of the distance between the quartiles in percent, and the verdicts. */
+/** Formats a row: medians, spread in percent, and whether the targets were met. */
 export function printed({ name, unit, cells, ratio, targets }: Row): string {
   const verdicts = targets.map(({ target, met }) => `${target} ${met ? 'met' : 'NOT met'}`)
   const numbers = COLUMNS.map((column) => cell(cells[column]))

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 
-/** Of each root its name and those of its actors. */
+/** Each root's name, followed by its actors' names. */
 const TREES = [
   ['theatre', 'frank', 'gretchen', 'hamlet'],
   ['opera', 'tenor', 'soprano', 'chorus', 'bass'],
@@ -15,9 +15,9 @@ export const TROUPE: readonly string[] = TREES.flat()
 
 /** A mesh of three roots with ten actors, each a process of its own, on this machine. */
 export interface Troupe extends AsyncDisposable {
-  /** Its runtime and state directory, which ends with it. */
+  /** The runtime and state directory, removed on disposal. */
   readonly directory: string
-  /** For whoever looks into it. */
+  /** The environment that commands need to find the mesh. */
   readonly env: NodeJS.ProcessEnv
   readonly roots: readonly ChildProcess[]
 }

@@ -1,8 +1,7 @@
-// Adds to package-lock.json the optional packages of other platforms that npm left out, to be run after `npm install`
-// has changed it: `npm run lock`.
+// Adds other platforms' optional packages to package-lock.json. Run `npm run lock` after `npm install` changes it.
 //
-// npm drops an optional package that the registry in use does not serve, as a partial mirror may not for platforms
-// it has no use for, and `npm ci` then refuses the lockfile everywhere, because it is not complete.
+// npm omits optional packages that the registry does not serve, as happens with a partial mirror. `npm ci` then rejects
+// the incomplete lockfile on every platform.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './run-command.ts'
@@ -20,7 +19,7 @@ interface Entry {
 const systems = ['aix', 'android', 'darwin', 'freebsd', 'linux', 'netbsd', 'openbsd', 'openharmony', 'sunos', 'win32']
 const processors = ['arm', 'arm64', 'ia32', 'loong64', 'ppc64', 'riscv64', 's390x', 'x64']
 
-/** An exact version: only such a one says without the registry which package is meant. */
+/** Only an exact version can be resolved without the registry. */
 const exactVersion = /^\d+\.\d+\.\d+(-[\w.]+)?$/
 
 const file = join(root, 'package-lock.json')
@@ -39,7 +38,7 @@ for (const [path, entry] of Object.entries(lock.packages)) {
     const top = `node_modules/${name}`
     const place = lock.packages[top] === undefined ? top : `${path}/${top}`
     const { os, cpu, libc } = platform
-    // the keys in npm's own order, so that npm has nothing to rewrite
+    // Keys are in npm's order, so that npm does not rewrite the file.
     lock.packages[place] = { version, cpu, ...(entry.dev && { dev: true }), ...(libc && { libc }), optional: true, os }
     added.push(`${name}@${version}`)
   }
@@ -51,7 +50,7 @@ const sorted = others.toSorted(([a], [b]) => a.localeCompare(b, 'en'))
 writeFileSync(file, `${JSON.stringify({ ...lock, packages: Object.fromEntries([own, ...sorted]) }, null, 2)}\n`)
 console.log(added.length === 0 ? 'package-lock.json is complete' : `added to package-lock.json:\n${added.join('\n')}`)
 
-/** Where a package at `path` finds `name`, as Node looks for it: in its own folder, then in each one above. */
+/** Resolves `name` from the package at `path`, as Node does. */
 function find(path: string, name: string): string | undefined {
   for (let folder = path; ; folder = folder.slice(0, folder.lastIndexOf('/node_modules/'))) {
     const place = `${folder}/node_modules/${name}`
@@ -62,7 +61,7 @@ function find(path: string, name: string): string | undefined {
   return lock.packages[top] === undefined ? undefined : top
 }
 
-/** The platform that the name of a package with a binary ends in, like `binding-linux-arm64-musl`. */
+/** Parses the platform from a binary package's name, such as `binding-linux-arm64-musl`. */
 function platformOf(name: string): { os: string[]; cpu: string[]; libc?: string[] } | undefined {
   const words = name.slice(name.indexOf('/') + 1).split('-')
   const os = systems.find((system) => words.includes(system))

@@ -1,4 +1,4 @@
-// Records what stands in the README, from the real thing: `node scripts/record.ts` writes docs/recordings/*.svg.
+// Records the demos in a terminal: `node scripts/record.ts` writes docs/recordings/*.svg.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { drawRecording } from './recording/draw-recording.ts'

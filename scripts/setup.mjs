@@ -23,14 +23,14 @@ let running
 
 /** A Node binary is over 50 MB; the package that failed to place it leaves nothing or a stub. Bytes. */
 const smallestNodeBinary = 1_000_000
-/** An install that holds the lock for longer than this is taken for dead. Milliseconds. */
+/** Milliseconds after which a lock counts as stale. */
 const longestInstall = 15 * 60_000
-/** How often a second setup looks whether the first has finished. Milliseconds. */
+/** Milliseconds between attempts to take the lock. */
 const lockPoll = 200
 
 /**
- * Whether node_modules holds exactly what the lockfile names, told from the copy of the lockfile that npm leaves there
- * as the last step of an install: an install that was broken off leaves none.
+ * Whether node_modules matches the lockfile. Reads the copy that npm writes as the last step of an install, so an
+ * interrupted install does not count.
  */
 function installed() {
   try {
@@ -138,7 +138,7 @@ function takeLock() {
     if (age < longestInstall && (holders.length === 0 ? age < 5_000 : holders.map(Number).some(alive))) return false
     rmSync(lockFile, { force: true })
   } catch {
-    // the holder has just let go
+    // the holder has just released the lock
   }
   return false
 }

@@ -1,3 +1,3 @@
-// A bare process: says that it is there, then what it holds when it idles, and ends when it is let go.
+// A bare process that reports when it is ready, and later its idle memory.
 setTimeout(() => process.send({ bytes: process.memoryUsage.rss() }), Number(process.argv[2]))
 process.send('ready')

@@ -7,8 +7,8 @@ const COMMON_NAME = Buffer.from('550403', 'hex')
 const DAY_MS = 24 * 60 * 60 * 1_000
 
 /**
- * A self-signed certificate for `localhost` with a fresh P-256 key, good for a day: Node makes keys and signatures, but
- * no certificates (RFC 5280), so their few fields are put together here and nothing secret is kept anywhere.
+ * Creates a one-day self-signed certificate for `localhost` with a fresh P-256 key. Node cannot create certificates
+ * (RFC 5280), and building one here avoids storing a private key.
  */
 export function makeCertificate(): { key: string; cert: string } {
   const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })

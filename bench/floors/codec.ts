@@ -1,6 +1,6 @@
 import { Packr, Unpackr } from 'msgpackr'
 
-// The options of rpc/codec/codec.ts, written anew: a floor that imported greenroom's codec would rise and fall with it.
+// Repeats the options of rpc/codec/codec.ts, so that changes to greenroom's codec do not move the floor.
 const packr = new Packr({ moreTypes: true, useToJSON: false })
 const unpackr = new Unpackr({ structuredClone: false, mapsAsObjects: false, copyBuffers: true })
 

@@ -1,5 +1,5 @@
-// The floor of a host that comes: a process that starts, dials one libp2p node at its address, echoes once, and tells when that was
-// answered. Without an address it is the node.
+// The floor for joining a mesh: starts, dials a libp2p node, and reports when one echo has returned. Without an address
+// it runs as the server.
 import type { Libp2p } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
 import { tcp } from '@libp2p/tcp'

@@ -1,14 +1,13 @@
-// The floor of calls between hosts: an echo over a bare TCP connection. Without an address it is the one that answers, at a port of
-// its own; with addresses it calls whichever it is told to, one round trip after the other.
+// The floor for calls between hosts: sequential echoes over bare TCP. With the argument `answer` it is the server.
+// Otherwise it is a client that takes tasks over IPC.
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { roundTrips } from '../load.ts'
 import { percentile } from '../statistics.ts'
 
-/** Bytes of a call of greenroom with the bench's argument, as it travels. */
+/** Wire size of a greenroom call with the benchmark's argument. */
 const BYTES = 192
 
-/** Whom to call, and for how long. */
 export interface EchoTask {
   readonly address: string
   readonly port: number

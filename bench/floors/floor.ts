@@ -7,22 +7,22 @@ import { FloorSubject, servePeer } from './peer.ts'
 
 /** The two ends of a connection. */
 export interface Transport<Address> {
-  /** The answering end; gives what the other process needs to connect. */
+  /** Starts the server and returns its address. */
   listen(onLink: (link: Link) => void): Promise<Address>
   connect(address: Address, peer: ChildProcess): Promise<Connected>
 }
 
 interface Connected {
   readonly calls: Link
-  /** For streams; the same link where there can be only one. */
+  /** The link for streams. Equals `calls` if the transport has only one. */
   readonly data: Link
   readonly extras?: Pick<Subject, 'cold' | 'spawn' | 'lifetime'>
   readonly close: () => Promise<void> | void
 }
 
 /**
- * Plays a floor's file: as the calling end it starts the answering one from the same file and obeys the bench. Either
- * ends when the process that started it lets go of it.
+ * Runs a floor, a minimal baseline without greenroom. The client forks the server from the same file and then serves
+ * benchmark commands. Each process exits when its IPC channel closes.
  */
 export async function playFloor<Address>(file: string, transport: Transport<Address>): Promise<void> {
   if (process.argv[2] === 'peer') {

@@ -31,20 +31,20 @@ class IpcLink implements Link {
     const sent = Promise.withResolvers<void>()
     const batch = this.#batch
     this.#batch = []
-    // An error is the end of the other process, which is reported by itself.
+    // A send error means that the other process has exited, which is reported separately.
     const room = this.#end.send(batch, () => sent.resolve())
     this.#drained = room ? undefined : sent
   }
 }
 
-/** Bare Node processes: what actors cost at least. */
+/** The floor for starting actors: bare Node processes. */
 async function lifetime(what: Lifetime): Promise<number> {
   const start = performance.now()
   const answers = Array.from({ length: what === 'many' ? MANY : 1 }, async () => (await spawn(start)).ms)
   return Math.max(...(await Promise.all(answers)))
 }
 
-/** A bare Node process: what spawning costs at least. */
+/** The floor for one spawn: a bare Node process. */
 async function spawn(start = performance.now()): Promise<{ ms: number; mb: number }> {
   const child = fork(fileURLToPath(new URL('answer-once.js', import.meta.url)), [String(IDLE_MS)], { execArgv: [] })
   const exited = once(child, 'exit')

@@ -15,7 +15,7 @@ const PROTOCOL = '/greenroom-bench/floor/1'
 const MAX_STREAMS = 2_560
 const DAY_MS = 24 * 60 * 60 * 1_000
 
-/** libp2p as its packages come, over loopback TCP, with the windows and limits of node/network/host.ts and no services. */
+/** Stock libp2p over loopback TCP, with greenroom's windows and limits and no services. */
 async function startNode(): Promise<Libp2p> {
   return await createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
@@ -54,7 +54,7 @@ async function openLink(node: Libp2p, address: string): Promise<Link> {
   return new FrameLink(streamWire(await node.dialProtocol(multiaddr(address), PROTOCOL)))
 }
 
-/** A process of its own that dials a first node, as an actor has dialled its parent, and then measures a second one. */
+/** Dials each address and times the last. The first dial stands in for an actor's dial to its parent. */
 async function callCold(addresses: readonly string[]): Promise<void> {
   const node = await startNode()
   let ms = 0
@@ -68,7 +68,7 @@ async function callCold(addresses: readonly string[]): Promise<void> {
   process.send?.({ ms, bytes: process.memoryUsage.rss() }, () => process.exit(0))
 }
 
-/** What a new process measured, and how long it was from its start to that, in milliseconds. */
+/** Runs {@link callCold} in a new process. `since` is the milliseconds from fork to result. */
 async function callAnew(addresses: readonly string[]): Promise<{ ms: number; bytes: number; since: number }> {
   const start = performance.now()
   const caller = fork(import.meta.filename, ['cold', ...addresses], { execArgv: [] })

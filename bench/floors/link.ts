@@ -2,16 +2,16 @@ import { decode, encode } from './codec.ts'
 
 const HEADER_BYTES = 4
 
-/** Frames between the two ends of a floor, with no more around them than it takes to tell one from the next. */
+/** Minimal framing between the two processes of a floor. */
 export interface Link {
   onFrame: ((frame: unknown) => void) | undefined
   /** Queues a frame for the end of this microtask. */
   send(frame: unknown): void
-  /** Resolves when there is room for more; gives nothing when there is room now. */
+  /** Resolves when there is room for more, or returns `undefined` if there is room now. */
   drained(): Promise<void> | undefined
 }
 
-/** What a {@link FrameLink} needs of the bytes below it. */
+/** The byte transport under a {@link FrameLink}. */
 export interface ByteWire {
   /** False asks for a pause until `onDrain`. */
   write(bytes: Uint8Array): boolean
@@ -19,7 +19,7 @@ export interface ByteWire {
   onDrain: (() => void) | undefined
 }
 
-/** Frames of msgpack with a four-byte length over bytes; all frames of one microtask leave in one write. */
+/** Length-prefixed msgpack frames. The frames of one microtask share one write. */
 export class FrameLink implements Link {
   onFrame: ((frame: unknown) => void) | undefined
   readonly #wire: ByteWire

@@ -10,10 +10,10 @@ const ITEM = 4
 const END = 5
 const ASK = 6
 
-/** Items that leave in one write. Pieces go alone: V8 would send the same one twice as a piece and a reference to it. */
+/** Items per write. Pieces are sent singly, because V8 would serialise a repeated buffer as a reference. */
 const BURST = { items: 256, pieces: 1 } as const
 
-/** The answering end of a floor. */
+/** The server side of a floor. */
 export function servePeer(link: Link): void {
   let pulled = false
   const pull = async (kind: Kind): Promise<void> => {
@@ -22,7 +22,7 @@ export function servePeer(link: Link): void {
     pulled = true
     while (pulled) {
       for (let i = 0; i < BURST[kind]; i++) link.send([ITEM, kind === 'items' ? count++ : piece])
-      // After the write of this burst, which is a microtask as well, it is known whether there is room.
+      // Backpressure is known only after the flush, which runs in a microtask.
       await Promise.resolve()
       await (link.drained() ?? turn())
     }
@@ -37,7 +37,7 @@ export function servePeer(link: Link): void {
   }
 }
 
-/** The calling end of a floor. Calls and streams have links of their own where the transport can have several. */
+/** The client side of a floor. Calls and streams use separate links if the transport allows. */
 export class FloorSubject implements Subject {
   readonly #calls: Link
   readonly #data: Link

@@ -7,7 +7,7 @@ export function socketWire(socket: Socket): ByteWire {
   socket.setNoDelay(true)
   socket.on('data', (bytes: Uint8Array) => wire.onData?.(bytes))
   socket.on('drain', () => wire.onDrain?.())
-  // The end of the process says what there is to say.
+  // The peer's exit is reported separately.
   socket.on('error', () => socket.destroy())
   return wire
 }

@@ -6,7 +6,7 @@ import { playFloor } from './floor.ts'
 import { FrameLink } from './link.ts'
 import { socketWire } from './socket-wire.ts'
 
-/** TLS 1.3 as Node has it: the encrypted floor whose ciphers and records are native code. */
+/** Node's TLS 1.3: an encrypted floor with native ciphers and record handling. */
 await playFloor<{ port: number; cert: string }>(import.meta.filename, {
   listen: async (onLink) => {
     const { key, cert } = makeCertificate()

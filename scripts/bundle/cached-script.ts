@@ -1,24 +1,24 @@
-// Stands at the head of the module that runs the library, in the bundle that children boot from.
+// Prepended to the boot bundle's module that runs the library script.
 
-// An import would ask the module for everything that it exports, and `node:fs` loads its streams and promises for that.
+// An import would evaluate every export, which makes `node:fs` load its streams and promises.
 const { accessSync, constants, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } =
   process.getBuiltinModule('node:fs')
 const { getCompileCacheDir } = process.getBuiltinModule('node:module')
 const { pathToFileURL } = process.getBuiltinModule('node:url')
 const { Script } = process.getBuiltinModule('node:vm')
 
-/** Processes that write the cache of a script, each with what the one before it has compiled, and what it has itself. */
+/** How many processes extend the cache in turn. Each adds the functions that it compiled. */
 const GENERATIONS = 3
-/** Milliseconds after which the first process writes what there is, in case that others start before it has ended. */
+/** The first process writes an early cache after this delay, for processes that start before it exits. */
 const WRITE_AFTER_MS = 2_000
-/** Tells the threads of a process that V8's flags are others there: it refuses each cache, and each that they would make. */
+/** Tells worker threads that V8's flags were changed, so any cache that they read or write would be rejected. */
 const CHANGED_FLAGS = 'greenroom: changed flags'
 
 /**
- * Gives what a script evaluates to; whatever it compiled in earlier processes is not compiled again.
+ * Evaluates a script, reusing the code that earlier processes compiled.
  *
- * @param file beside this one
- * @param hash of its text: V8 itself looks at its length alone
+ * @param file the script's name, in this folder
+ * @param hash a hash of the source, because V8 checks only its length
  */
 export function runCached(file: string, hash: string): unknown {
   const url = new URL(`./${file}`, import.meta.url)
@@ -40,17 +40,17 @@ export function runCached(file: string, hash: string): unknown {
     const { getEnvironmentData, isMainThread, setEnvironmentData } = process.getBuiltinModule('node:worker_threads')
     if (!isMainThread && getEnvironmentData(CHANGED_FLAGS) === true) return script.runInThisContext()
     if (isRefused) remove(cache)
-    // A root has threads that are actors, and is seldom ended by itself: its flags stay as they are.
+    // A root keeps its flags, because it may run thread actors and seldom exits by itself.
     const changesFlags = role === 'child' && isMainThread
     const keepBytecode = (keep: boolean): void => {
       if (changesFlags) process.getBuiltinModule('node:v8').setFlagsFromString(`--${keep ? 'no-' : ''}flush-bytecode`)
     }
     if (changesFlags) setEnvironmentData(CHANGED_FLAGS, true)
-    // else what ran at the start would no longer be compiled at the end
+    // Otherwise V8 would flush the start-up bytecode before the cache is written.
     keepBytecode(true)
     const write = (next: number): void => {
       if ((read(cache)?.at(-1) ?? 0) > generation || !canWrite(folder)) return
-      // V8 refuses a cache that was made under other flags
+      // V8 rejects a cache that was made with other flags.
       keepBytecode(false)
       replace(cache, Buffer.concat([script.createCachedData(), Buffer.of(next)]))
       keepBytecode(true)
@@ -58,14 +58,14 @@ export function runCached(file: string, hash: string): unknown {
     if (isNew) setTimeout(write, WRITE_AFTER_MS, generation).unref()
     process.once('exit', (code) => {
       if (code === 0) write(generation + 1)
-      // it has hardly begun, perhaps: better than nothing, and none of those that add to it
+      // A failed process may have run little code, so its cache does not count as a generation.
       else if (isNew) write(0)
     })
   }
   return script.runInThisContext()
 }
 
-/** Each runs other functions of the library. */
+/** Each role runs different functions and has its own cache. */
 function roleOf(program: string): 'child' | 'command' | 'program' {
   if (program.endsWith('boot.mjs')) return 'child'
   return /[\\/](greenroom|cli[\\/]index\.[jt]s)$/.test(program) ? 'command' : 'program'
@@ -79,7 +79,7 @@ function read(file: URL): Buffer | undefined {
   }
 }
 
-/** In a container that is read-only nobody makes what cannot be kept. */
+/** Avoids building a cache on a read-only file system. */
 function canWrite(folder: URL): boolean {
   try {
     mkdirSync(folder, { recursive: true })
@@ -94,11 +94,11 @@ function remove(file: URL): void {
   try {
     rmSync(file, { force: true })
   } catch {
-    // it stays, and is refused again
+    // The stale cache stays and is rejected again.
   }
 }
 
-/** Whole or not at all, as others read it meanwhile; without a cache all is compiled as it is needed. */
+/** Writes atomically, because other processes may be reading. A failure only costs compile time. */
 function replace(file: URL, content: Buffer): void {
   const aside = new URL(`${file.href}.${process.pid}-${Math.random().toString(36).slice(2)}`)
   try {

@@ -1,11 +1,11 @@
-// Imported first by what starts from the bundle: has Node keep what it compiles.
+// Enables Node's compile cache. The bundle's entry points import this first.
 
-// as in cached-script.ts, an import would cost more than it gives
+// As in cached-script.ts, an import would slow start-up.
 const { enableCompileCache } = process.getBuiltinModule('node:module')
 const { fileURLToPath } = process.getBuiltinModule('node:url')
 
 const { directory } = enableCompileCache(fileURLToPath(new URL('./compile-cache', import.meta.url)))
-// a package that somebody else has installed: each user has a cache of their own
+// The package folder is not writable, so use a per-user cache.
 if (directory === undefined) {
   const { homedir } = process.getBuiltinModule('node:os')
   const { join } = process.getBuiltinModule('node:path')

@@ -12,18 +12,18 @@ type Import = Extract<Statement, { type: 'ImportDeclaration' }>
 /** Files of the bundle: the library's code, and the module that runs it. */
 const SCRIPT = 'library.js'
 const MODULE = 'library.mjs'
-/** What the script is given by the module that runs it. */
+/** The parameters that the module passes to the script. */
 const GIVEN = ['$meta', '$import', '$builtin', '$modules'] as const
-/** Letters from which on Node keeps a text outside of V8's heap, which a shorter one of nearly a megabyte would fill. */
+/** Node stores strings of at least this length outside V8's heap. The script is padded to it to keep the heap small. */
 const OUTSIDE_LENGTH = 0xfb_ee9
-/** What gives each of the other chunks that which it imports from the library. */
+/** The function that returns a chunk's imports from the library. */
 const PART = '$part'
 
 /**
- * Makes a script of the chunk that holds the library, and a small module that runs it and exports what it gives.
+ * Turns the library chunk into a script, plus a small module that runs it and exports its values.
  *
- * Node's compile cache keeps a module as it was compiled, before it ran: each function that runs later is compiled anew in each
- * process, which was a third of a start. A script's cache can be written after its functions have run, with all of them in it.
+ * Node caches a module before it runs, so every process recompiles its lazily compiled functions. That takes a third of
+ * start-up. A script's cache can be written after those functions have run.
  */
 export function libraryScript(): Plugin {
   return {
@@ -42,7 +42,7 @@ export function libraryScript(): Plugin {
         chunk.code = takingPart(chunk.code, parts.push(names) - 1)
       }
       const { script, module, changing } = scriptOf(toAscii(library.code), parts)
-      // a module cannot pass on what a script changes later
+      // Imports become copies, so a chunk would miss later assignments to an exported `let`.
       for (const [name, fileName] of passedOn)
         if (changing.has(name)) throw new Error(`${fileName} imports '${changing.get(name)}', which changes`)
       library.code = module
@@ -59,11 +59,11 @@ function toAscii(code: string): string {
 interface LibraryScript {
   readonly script: string
   readonly module: string
-  /** Variables that are exported and change, by the names that they are exported by. */
+  /** Exported `let` variables, keyed by export name. */
   readonly changing: ReadonlyMap<string, string>
 }
 
-/** @param parts what each of the other chunks imports */
+/** @param parts the names that each other chunk imports */
 function scriptOf(code: string, parts: readonly (readonly string[])[]): LibraryScript {
   const { body } = parseAst(code)
   const edits = [...linesOf(body), ...editsIn(body)]
@@ -85,11 +85,11 @@ function scriptOf(code: string, parts: readonly (readonly string[])[]): LibraryS
       for (const { id } of statement.declarations) if (id.type === 'Identifier') lets.add(id.name)
     }
   }
-  // One object with all that is exported, of which a start uses a tenth, took two milliseconds of each.
+  // Exports are built per chunk on demand. One object with all of them costs 2 ms per start, which uses only a tenth.
   const takers = parts.map((names) => `()=>[${names.map((name) => exported.get(name)).join()}]`)
   const result = `const $parts=[${takers.join()}];return part=>$parts[part]()`
   const script = `(function(${GIVEN.join()}){'use strict';const ${given.join()};${edited(code, edits)}\n${result}})`
-  // compiled once, so that what cannot be a script is found here
+  // Compile now, so that syntax errors fail the build.
   void new Script(script, { filename: SCRIPT })
   return {
     script,
@@ -104,12 +104,12 @@ interface Edit {
   readonly text: string
 }
 
-/** Each on a line of its own: Node prints the one that an error comes from, and that was a quarter of a megabyte long. */
+/** Puts each node on its own line. Node prints an error's source line, which could otherwise be 250 KB long. */
 function linesOf(nodes: readonly { readonly start: number }[]): Edit[] {
   return nodes.map(({ start }) => ({ start, end: start, text: '\n' }))
 }
 
-/** What only a module may say is given to the script. */
+/** Replaces `import.meta` and `import()` with the script's parameters. */
 function editsIn(tree: unknown): Edit[] {
   if (typeof tree !== 'object' || tree === null) return []
   if (Array.isArray(tree)) return tree.flatMap(editsIn)
@@ -117,7 +117,7 @@ function editsIn(tree: unknown): Edit[] {
   if (node.type === 'ImportDeclaration') return []
   if (node.type === 'MetaProperty' && (tree as { meta: { name: string } }).meta.name === 'import')
     return [{ start: node.start, end: node.end, text: '$meta' }]
-  // of a block, or of a class
+  // The body of a block or class.
   const { body } = tree as { body?: unknown }
   const inside = [...(Array.isArray(body) ? linesOf(body) : []), ...Object.values(tree).flatMap(editsIn)]
   return node.type === 'ImportExpression'
@@ -149,7 +149,7 @@ function declarationsOf({ specifiers }: Import, source: string, builtin: boolean
   return parts.length === 0 ? whole : [...whole, `{${parts.join()}}=${source}`]
 }
 
-/** The chunk, which is given its part of what the library exports. */
+/** Rewrites a chunk's library import as a call to `$part`. */
 function takingPart(code: string, part: number): string {
   const edits: Edit[] = []
   for (const statement of parseAst(code).body) {
@@ -176,7 +176,7 @@ function nameOf(name: { readonly type: string }): string {
     : (name as unknown as { name: string }).name
 }
 
-/** The module that runs the script, and gives each chunk its part. */
+/** Generates the module that runs the script and exports `$part`. */
 function moduleFor(script: string, modules: readonly string[]): string {
   const hash = createHash('sha256').update(script).digest('hex').slice(0, 16)
   const head = runtimeCode('cached-script.ts')

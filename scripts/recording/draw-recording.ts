@@ -3,10 +3,10 @@ import type { Frame, Recording, Run } from './terminal-recording.ts'
 const CELL_WIDTH = 8.4
 const CELL_HEIGHT = 18
 const MARGIN = 14
-/** Milliseconds that the last screen stays before the recording begins anew. */
+/** Pause on the last frame before the recording loops. */
 const REST_MS = 4_000
 
-/** An SVG that plays a recording for ever, without a script: the screens lie in a strip that is moved from one to the next. */
+/** Renders a looping SVG without scripts. A CSS animation steps through a horizontal strip of frames. */
 export function drawRecording({ columns, rows, frames, length }: Recording, title: string): string {
   const width = columns * CELL_WIDTH + 2 * MARGIN
   const height = rows * CELL_HEIGHT + 2 * MARGIN

@@ -2,18 +2,18 @@ import { spawn } from 'node:child_process'
 import { setTimeout as delay } from 'node:timers/promises'
 import headless from '@xterm/headless'
 
-/** A stretch of one line in one look. */
+/** Adjacent characters with the same style. */
 export interface Run {
   readonly text: string
   readonly column: number
-  /** `#rrggbb`, or nothing for that of the terminal. */
+  /** `#rrggbb`, or `undefined` for the default colour. */
   readonly colour: string | undefined
   readonly isBold: boolean
   readonly isDim: boolean
   readonly isInverse: boolean
 }
 
-/** What stood on the screen from a moment on. */
+/** A snapshot of the screen. */
 export interface Frame {
   /** Milliseconds since the start. */
   readonly at: number
@@ -32,15 +32,15 @@ export interface RecordingOptions {
   readonly command: string
   readonly columns: number
   readonly rows: number
-  /** Milliseconds after which the program is ended, if it has not ended by itself. */
+  /** Milliseconds until the program is sent SIGTERM. */
   readonly limitMs: number
-  /** What is typed, and when, in milliseconds since the start. */
+  /** Keystrokes, timed in milliseconds since the start. */
   readonly keys: readonly { readonly at: number; readonly text: string }[]
 }
 
-/** Milliseconds between two looks at the screen. */
+/** Interval between snapshots. */
 const LOOK_MS = 100
-/** Milliseconds that a program has to end after it was told to. */
+/** Time between SIGTERM and SIGKILL. */
 const END_MS = 10_000
 
 const PALETTE =
@@ -48,7 +48,7 @@ const PALETTE =
     ' ',
   )
 
-/** Runs a command in a pseudo-terminal of `script` (util-linux) and looks at the screen until it ends. */
+/** Runs a command in a pseudo-terminal from `script` (util-linux), and takes snapshots until it exits. */
 export async function recordTerminal(options: RecordingOptions): Promise<Recording> {
   const { command, columns, rows, limitMs, keys } = options
   const terminal = new headless.Terminal({ cols: columns, rows, allowProposedApi: true })
