@@ -223,7 +223,7 @@ export function actorSpec(
   const on = options.on === undefined ? undefined : hostSelection(options.on)
   if (on !== undefined && (options.startMethod ?? 'process') !== 'process')
     throw new InvalidArgument(
-      `an actor on another host is a process there: startMethod '${options.startMethod}' is for this one`,
+      `startMethod '${options.startMethod}' cannot be combined with 'on': an actor on another host is always a process`,
     )
   const { startMethod = on === undefined ? defaultMethod : 'process', stdio = 'inherit', limits = {} } = options
   checkStdio(stdio, startMethod)

@@ -74,7 +74,7 @@ export async function runOnArbiter<T>(
 function serve<T>(module: ExposedModule, options: RunOnArbiterOptions): (office: Office) => Promise<T> {
   if (typeof module !== 'object' || module === null)
     throw new InvalidArgument(
-      `runOnArbiter takes a function or what expose() gave, got ${inspect(module, { depth: 0 })}`,
+      `runOnArbiter takes a function or a module returned by expose(), got ${inspect(module, { depth: 0 })}`,
     )
   checkModules([module])
   const { name = module.namespace } = options

@@ -47,11 +47,13 @@ function spawnHere(runtime: ActorRuntime, spec: ActorSpec, page: ChildPage, trac
   const { self, options: own, carriers } = runtime
   const { name, startMethod, stdio, limits } = spec
   if (own.depth + 1 > MAX_DEPTH)
-    throw new InvalidArgument(`'${name}' would be ${own.depth + 1} levels below its root, the most is ${MAX_DEPTH}`)
+    throw new InvalidArgument(
+      `'${name}' would be ${own.depth + 1} levels below its root, but the limit is ${MAX_DEPTH}`,
+    )
   // The child processes of a terminated thread could not be reaped.
   if (own.isThread && startMethod !== 'thread')
     throw new InvalidArgument(
-      `'${name}' would be a process below a thread: use startMethod 'thread', or start ${self.name} as a process`,
+      `'${name}' cannot be a process, because its parent is a thread: use startMethod 'thread', or start ${self.name} as a process`,
     )
   const process = new ActorProcess(
     (events) => carriers.start(startMethod, { name, stdio, limits }, events),
@@ -119,7 +121,7 @@ function requestFrom({ options: own }: ActorRuntime, spec: ActorSpec): BootReque
 function known(module: ExposedModule | string): ExposedModule {
   if (typeof module !== 'string') return module
   throw new InvalidArgument(
-    `module '${module}' is named by package and path, which is for actors on other hosts ('on'): give what expose() gave`,
+    `module '${module}' is a string, which works only with the 'on' option: pass the module returned by expose()`,
   )
 }
 

@@ -42,7 +42,10 @@ export class Family {
     this.#scope.throwIfCancelled()
     if (!this.#open) throw new InvalidArgument('this nursery has ended: start children inside its block')
     if (this.#children.size >= MAX_CHILDREN)
-      throw new LimitExceeded('MAX_CHILDREN', `a nursery waits for ${MAX_CHILDREN} ends of its children already`)
+      throw new LimitExceeded(
+        'MAX_CHILDREN',
+        `this nursery is full (${MAX_CHILDREN} slots: one per task, three per actor): wait for some children to end`,
+      )
   }
 
   /** Waits for `child`. If it rejects, the nursery fails. */

@@ -88,7 +88,7 @@ export class Observation {
    */
   observe(wish: Wish, below: boolean): ObservedQueue {
     if (this.observers >= MAX_OBSERVERS)
-      throw new LimitExceeded('MAX_OBSERVERS', `${MAX_OBSERVERS} observers of this actor are there already`)
+      throw new LimitExceeded('MAX_OBSERVERS', `this actor already has ${MAX_OBSERVERS} observers: close one first`)
     const queue = new ObservedQueue(() => {
       this.#sinks.delete(sink)
       this.#update()

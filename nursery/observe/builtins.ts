@@ -46,7 +46,8 @@ export function serveBuiltins(runtime: ActorRuntime): void {
     })
   }
   const perform = (peer: string, id: unknown, kind: FunctionKind, as: unknown, args: unknown[]): unknown => {
-    if (typeof id !== 'string' || id.length > MAX_FUNCTION_ID) throw new InvalidArgument('a call names its function')
+    if (typeof id !== 'string' || id.length > MAX_FUNCTION_ID)
+      throw new InvalidArgument('the function id is missing or too long')
     note('call', actantOf(discovery, peer, as), { what: id })
     return rpc.perform(peer, id, kind, args)
   }
@@ -131,13 +132,13 @@ async function* observe(
 function readRequest(request: unknown): ObserveRequest {
   const { events, level, below, recent, discovery = false, actors } = (request ?? {}) as Record<string, unknown>
   if (typeof events !== 'boolean' || typeof below !== 'boolean')
-    throw new InvalidArgument('an observer says whether it wants events, and from the actors below')
+    throw new InvalidArgument('an observe request needs the boolean fields events and below')
   checkLogLevel(level as LogLevel)
   if (!(Number.isInteger(recent) && (recent as number) >= 0 && (recent as number) <= MAX_RECALLED_ITEMS))
-    throw new InvalidArgument(`an observer asks for 0 to ${MAX_RECALLED_ITEMS} items of what was before`)
+    throw new InvalidArgument(`recent must be an integer from 0 to ${MAX_RECALLED_ITEMS}`)
   const isList = Array.isArray(actors) && actors.length <= MAX_NAMED_ACTORS
   if (actors !== undefined && actors !== null && !(isList && actors.every((one) => typeof one === 'string')))
-    throw new InvalidArgument(`an observer names ${MAX_NAMED_ACTORS} actors at most`)
+    throw new InvalidArgument(`actors must be a list of at most ${MAX_NAMED_ACTORS} names or peer ids`)
   return {
     events,
     level: level as LogLevel,

@@ -176,7 +176,7 @@ export class VantageObserver implements MeshObserver {
       if (!isSilence(error)) throw refusalIn(error)
       throw new GreenroomError(
         'NOT_ENDED',
-        `${member.name} does not answer, and no other actor sees its process: end that process on its machine`,
+        `${member.name} does not answer, and a root has no parent to kill it: kill the process on its machine`,
         { cause: error },
       )
     }
@@ -192,12 +192,13 @@ export class VantageObserver implements MeshObserver {
 
   async #endByParent(member: MemberSnapshot, force: boolean, reason: string | undefined): Promise<void> {
     const parent = (await this.#vantage.members()).find(({ id }) => id === member.parent)
-    if (parent === undefined) throw new GreenroomError('NOT_ENDED', `who started ${member.name} is no member any more`)
+    if (parent === undefined)
+      throw new GreenroomError('NOT_ENDED', `cannot stop ${member.name}: its parent has left the mesh`)
     try {
       await this.#act(parent, 'endChild', member.id, force, reason)
     } catch (error) {
       if (!isSilence(error)) throw refusalIn(error)
-      const message = `${member.name} is not ended: ${parent.name}, which started it, does not answer`
+      const message = `cannot stop ${member.name}: its parent ${parent.name} does not answer`
       throw new GreenroomError('NOT_ENDED', message, { cause: error })
     }
   }

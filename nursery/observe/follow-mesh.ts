@@ -114,7 +114,7 @@ class Following {
         yield* give(items)
       }
     } finally {
-      this.#scope.cancel('what was followed is left')
+      this.#scope.cancel('the observer stopped following')
       await Promise.allSettled([...this.#pumps.values(), this.#gatePump])
       this.#scope.close()
     }
@@ -193,7 +193,7 @@ class Following {
           } else for (const item of batch) this.#onNews(gate, item)
           if (!follow) return
         }
-        throw new ActorDied(gate, 'it tells nothing any more')
+        throw new ActorDied(gate, 'its event stream ended')
       } catch (error) {
         if (this.#scope.cancelled) return
         try {
@@ -247,7 +247,7 @@ class Following {
           first = false
           said = ''
         }
-        throw new ActorDied(root, 'it tells nothing any more')
+        throw new ActorDied(root, 'its event stream ended')
       } catch (error) {
         this.#recall(root.id, [])
         if (this.#scope.cancelled || !this.#live.has(root.id)) return

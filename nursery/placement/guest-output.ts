@@ -33,7 +33,7 @@ export class GuestOutput {
     if (way === undefined) return this.#resume()
     for (const [fd, bytes] of this.#held.splice(0)) way.send(fd, bytes)
     if (this.#lostBytes > 0)
-      way.send(2, Buffer.from(`\n${this.#lostBytes} bytes of output were lost while its owner was out of reach\n`))
+      way.send(2, Buffer.from(`\n${this.#lostBytes} bytes of output were lost while the owner was unreachable\n`))
     this.#heldBytes = 0
     this.#lostBytes = 0
   }

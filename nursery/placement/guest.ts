@@ -98,7 +98,7 @@ export class Guest {
       },
     )
     page.spawned(this.#process)
-    log.info(`starts '${name}' for ${owner.name} (…${this.owner.slice(-8)}), process ${this.#process.pid ?? 'none'}`)
+    log.info(`starting '${name}' for ${owner.name} (…${this.owner.slice(-8)}), process ${this.#process.pid ?? 'none'}`)
     this.#stream = stream
     this.#send([ACCEPTED, this.#process.pid ?? 0])
     this.#goBy(stream)
@@ -160,7 +160,7 @@ export class Guest {
     if (this.#exited) return
     const { runtime, order } = this.#options
     if (!this.#told.some(({ type }) => type === 'givenUp')) {
-      log.warn(`ends '${order.name}', which it runs for ${order.owner.name}: ${why}`)
+      log.warn(`stopping '${order.name}', hosted for ${order.owner.name}: ${why}`)
       this.#tell({ type: 'givenUp', why })
     }
     void this.#process.end(new Cancelled(runtime.actor.name, why), Math.min(order.graceMs, maxGraceMs))
@@ -260,7 +260,7 @@ export class Guest {
     const { beatMs, lostAfterMs, owner } = this.#options.order
     const now = this.#elapsed
     if (now - this.#answered > lostAfterMs)
-      this.giveUp(`its owner ${owner.name} was not heard for ${lostAfterMs} ms (${SILENCE_CAUSES})`)
+      this.giveUp(`its owner ${owner.name} did not answer for ${lostAfterMs} ms (${SILENCE_CAUSES})`)
     else this.#send([BEAT, now])
     if (now - this.#answered > 1.5 * beatMs) this.#askOwnersRoot(now - beatMs).catch(() => {})
   }

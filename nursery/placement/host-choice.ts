@@ -29,7 +29,7 @@ export function hostSelection(on: HostChoice | readonly HostChoice[]): HostSelec
   if (!Array.isArray(on)) return selectionFrom(on as HostChoice, 'on')
   const list: readonly HostChoice[] = on
   if (list.length === 0 || list.length > MAX_HOST_CHOICES)
-    throw new InvalidArgument(`on is a list of 1 to ${MAX_HOST_CHOICES} hosts, got ${list.length}`)
+    throw new InvalidArgument(`on must be a list of 1 to ${MAX_HOST_CHOICES} hosts, got ${list.length}`)
   const selections = list.map((choice, index) => selectionFrom(choice, `on[${index}]`))
   return {
     matches: (record) => selections.some(({ matches }) => matches(record)),
@@ -55,7 +55,7 @@ function selectionFrom(choice: HostChoice, path: string): HostSelection {
       return { matches: ({ peerId }) => peerId === id, words: `a host with the peer id …${id.slice(-8)}` }
   }
   throw new InvalidArgument(
-    `${path} is the name of a host peer, { id }, { where } or a list of those, got ${inspect(choice, { depth: 0 })}`,
+    `${path} must be the name of a host peer, { id }, { where } or a list of those, got ${inspect(choice, { depth: 0 })}`,
   )
 }
 

@@ -108,7 +108,7 @@ export class HostLink {
   end(by: string, why: string, isNormal: boolean): void {
     if (this.#end !== undefined || this.#state === 'over') return
     this.#end = [END, by, why, isNormal]
-    if (this.#state === 'dialling') this.#dialling.abort(new Error('it was given up'))
+    if (this.#state === 'dialling') this.#dialling.abort(new Error('the placement was abandoned'))
     else this.#send(this.#end)
   }
 
@@ -122,8 +122,8 @@ export class HostLink {
     try {
       const wire = await this.#open()
       if (this.#end !== undefined) {
-        wire.abort(new Error('it was given up'))
-        throw new Error('it was given up')
+        wire.abort(new Error('the placement was abandoned'))
+        throw new Error('the placement was abandoned')
       }
       this.#attach(wire)
       this.#state = 'asked'
@@ -178,7 +178,7 @@ export class HostLink {
       case REFUSED:
         if (this.#state === 'asked') this.#refuse(frame.code, frame.why)
         else
-          this.#lose(`its host ${this.#options.host.name} knows nothing of it any more`, ORPHAN_GRACE_MS + LATE_END_MS)
+          this.#lose(`its host ${this.#options.host.name} no longer has a record of it`, ORPHAN_GRACE_MS + LATE_END_MS)
         return
       case BEAT:
         this.#send([BEAT_BACK, frame.beat])
@@ -208,7 +208,7 @@ export class HostLink {
     const silentMs = now - this.#heardAt
     if (silentMs > times.lostAfterMs)
       this.#lose(
-        `nothing was heard of its host ${host.name} for ${times.lostAfterMs} ms (${SILENCE_CAUSES})`,
+        `nothing was received from its host ${host.name} for ${times.lostAfterMs} ms (${SILENCE_CAUSES})`,
         lostEndMs,
       )
     else if (silentMs > times.lostAfterMs / 2 && !this.#probing) void outsideScopes(async () => await this.#probe())
@@ -232,7 +232,7 @@ export class HostLink {
     for (let pause = FIRST_PAUSE_MS; this.#state !== 'over'; pause = Math.min(2 * pause, times.beatMs)) {
       try {
         const wire = await this.#open()
-        if (this.#isOver) return wire.abort(new Error('it was given up'))
+        if (this.#isOver) return wire.abort(new Error('the placement was abandoned'))
         this.#reconnecting = false
         this.#attach(wire)
         this.#send([RESUME, placement, this.#heard])
@@ -280,11 +280,12 @@ export class HostLink {
     this.#wake?.()
     this.#stream?.close()
     this.#stream = undefined
-    this.#dialling.abort(new Error('it is over'))
+    this.#dialling.abort(new Error('the placement has ended'))
   }
 }
 
 function whyUnreachable(error: unknown): string {
-  if (error instanceof Error && error.name === 'UnsupportedProtocolError') return 'it starts no actors for others'
+  if (error instanceof Error && error.name === 'UnsupportedProtocolError')
+    return 'it does not host actors (allowSpawn is off)'
   return `it cannot be reached (${describeError(error).slice(0, 200)})`
 }

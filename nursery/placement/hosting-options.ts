@@ -34,11 +34,11 @@ const HOSTING_OPTIONS: OptionTypes<HostingOptions> = {
 export function hostingSettings(options: boolean | HostingOptions | undefined): Required<HostingOptions> | undefined {
   if (options === undefined || options === false) return undefined
   if (options !== true && (typeof options !== 'object' || options === null))
-    throw new InvalidArgument(`allowSpawn is true, false or an object of options, got ${inspect(options)}`)
+    throw new InvalidArgument(`allowSpawn must be true, false or an object of options, got ${inspect(options)}`)
   const given = options === true ? {} : readOptions('allowSpawn', options, HOSTING_OPTIONS, 'allowSpawn.')
   const { directory = '.', maxActors = MAX_PLACED_ACTORS } = given
   const { maxActorsPerPeer = Math.min(maxActors, MAX_PLACED_ACTORS_PER_PEER) } = given
   if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() !== true)
-    throw new InvalidArgument(`allowSpawn.directory is no directory: ${inspect(directory)}`)
+    throw new InvalidArgument(`allowSpawn.directory is not a directory: ${inspect(directory)}`)
   return { directory: resolve(directory), maxActors, maxActorsPerPeer }
 }

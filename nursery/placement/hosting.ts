@@ -48,7 +48,7 @@ export async function openHosting(runtime: ActorRuntime, settings: Required<Host
 /** A way to this very process: libp2p does not dial its own node. */
 export async function wireToOwnHosting(runtime: ActorRuntime): Promise<Wire> {
   const hosting = hostings.get(runtime)
-  if (hosting === undefined) throw new Error('this actor starts none for others')
+  if (hosting === undefined) throw new Error('this root does not host actors (allowSpawn is off)')
   const [near, far] = memoryWires()
   hosting.accept(far, runtime.self.id)
   return near
@@ -84,7 +84,8 @@ class Hosting {
     scope.onCancel((reason) => {
       unlisten()
       for (const guest of this.#guests.values()) {
-        if (this.#running.has(guest)) guest.giveUp(`its host leaves (${reason.by}: ${reason.why})`, HOST_STOP_GRACE_MS)
+        if (this.#running.has(guest))
+          guest.giveUp(`its host is leaving (${reason.by}: ${reason.why})`, HOST_STOP_GRACE_MS)
         else guest.forget()
       }
     })
@@ -93,7 +94,7 @@ class Hosting {
 
   accept(wire: Wire, peer: string): void {
     if (this.#silent >= MAX_SILENT_SPAWNS)
-      return wire.abort(new Error('too many streams have not said what they are for'))
+      return wire.abort(new Error('too many spawn streams have not sent a request'))
     let guest: Guest | undefined
     let said = false
     this.#silent += 1
@@ -115,7 +116,7 @@ class Hosting {
         guest?.left(stream)
       },
     })
-    const abort = (): void => stream.abort(new Error('it was not said what is to be started'))
+    const abort = (): void => stream.abort(new Error('no spawn request arrived in time'))
     const timer = new LoopTimer(SPAWN_WAIT_MS, abort, wire.isPeerAlive)
   }
 
@@ -129,7 +130,7 @@ class Hosting {
       }
     }
     // Whoever ends what is not there has its wish.
-    if (frame.type !== END) refuse(stream, 'unknown', 'nothing of that number runs here for you')
+    if (frame.type !== END) refuse(stream, 'unknown', 'this host has no such placement for this owner')
     return undefined
   }
 
@@ -137,13 +138,12 @@ class Hosting {
     const { maxActors, maxActorsPerPeer, directory } = this.#settings
     const { scope, actor } = this.#runtime
     const refuseHere = (code: RefusalCode, why: string): undefined => refuse(stream, code, why)
-    if (scope.cancelled) return refuseHere('leaving', 'it leaves the mesh')
-    if (this.#guests.has(placement)) return refuseHere('invalid', 'this number of a placement is taken')
-    if (this.#running.size >= maxActors)
-      return refuseHere('full', `it runs ${maxActors} actors for others already (maxActors)`)
+    if (scope.cancelled) return refuseHere('leaving', 'it is leaving the mesh')
+    if (this.#guests.has(placement)) return refuseHere('invalid', 'this placement id is already in use')
+    if (this.#running.size >= maxActors) return refuseHere('full', `it already hosts ${maxActors} actors (maxActors)`)
     const ofPeer = [...this.#running].filter(({ owner }) => owner === peer).length
     if (ofPeer >= maxActorsPerPeer)
-      return refuseHere('full', `it runs ${ofPeer} actors for you already (maxActorsPerPeer)`)
+      return refuseHere('full', `it already hosts ${ofPeer} actors for this owner (maxActorsPerPeer)`)
     let code: RefusalCode = 'invalid'
     try {
       const order = checkOrder(wire)

@@ -14,7 +14,9 @@ export function moduleName(module: ExposedModule | string): ModuleName {
   if (typeof module === 'string') return { name: checkModuleName(module), namespace: undefined }
   const { url, namespace } = module
   if (!url.startsWith('file:'))
-    throw new InvalidArgument(`module '${namespace}' is no file (${url}): other hosts find modules by package and path`)
+    throw new InvalidArgument(
+      `module '${namespace}' is not a file (${url}): other hosts find modules by package and path`,
+    )
   const { name, path } = packagePath(url)
   return { name: checkModuleName(`${name ?? '.'}/${path}`), namespace }
 }
@@ -24,7 +26,7 @@ export function checkModuleName(name: unknown): string {
   const isName = typeof name === 'string' && name !== '' && name.length <= MAX_MODULE_NAME
   if (!isName || /^[/\\]|:|\\|\0/.test(name) || /(^|\/)\.\.(\/|$)/.test(name))
     throw new InvalidArgument(
-      `a module on another host is named by package and path, as in 'some-package/worker.js', or as './worker.js' below the host's directory, in at most ${MAX_MODULE_NAME} characters; got ${inspect(name, { maxStringLength: 64 })}`,
+      `a module on another host must be named by package and path, as in 'some-package/worker.js', or as './worker.js' below the host's directory, in at most ${MAX_MODULE_NAME} characters; got ${inspect(name, { maxStringLength: 64 })}`,
     )
   return name
 }
@@ -33,7 +35,7 @@ export function checkModuleName(name: unknown): string {
 export function moduleNames(modules: readonly (ExposedModule | string)[]): ModuleName[] {
   if (modules.length > MAX_PLACED_MODULES)
     throw new InvalidArgument(
-      `an actor on another host is given ${MAX_PLACED_MODULES} modules at most, got ${modules.length}`,
+      `an actor on another host can have at most ${MAX_PLACED_MODULES} modules, got ${modules.length}`,
     )
   return modules.map(moduleName)
 }

@@ -98,7 +98,7 @@ export class PlacedCarrier implements Carrier, Ladder {
   }
 
   listen(): void {
-    throw new Error('an actor on another host keeps its owner')
+    throw new Error('an actor on another host cannot change its owner')
   }
 
   end({ by, why }: Cancelled): void {
@@ -134,7 +134,7 @@ export class PlacedCarrier implements Carrier, Ladder {
       tried.push(`${showActor({ name: host.name, id: host.peerId })}: ${attempt.failed}`)
       if (attempt.final) break
     }
-    const why = tried.length === 0 ? noHost(registry, on) : `no host has taken it: ${tried.join('; ')}`
+    const why = tried.length === 0 ? noHost(registry, on) : `no host accepted it: ${tried.join('; ')}`
     this.#events.onLost?.(why)
     this.#exit('it was not started', null)
   }
@@ -176,7 +176,7 @@ export class PlacedCarrier implements Carrier, Ladder {
         onTold: (event) => {
           if (event.type === 'exited') forget()
           if (event.type === 'givenUp' && mayMove()) {
-            hostsEnd = `it ends it: ${event.why}`
+            hostsEnd = `it stopped the actor: ${event.why}`
             return
           }
           if (event.type === 'exited' && hostsEnd !== undefined && mayMove())
@@ -212,7 +212,7 @@ export class PlacedCarrier implements Carrier, Ladder {
         this.#events.onStep?.(event.step, `${event.why} (on ${host})`)
         return
       case 'givenUp':
-        this.#events.onLost?.(`its host ${host} ends it: ${event.why}`)
+        this.#events.onLost?.(`its host ${host} is stopping it: ${event.why}`)
         return
       case 'exited':
         this.#exit(`${event.how} (on ${host})`, event.code)
@@ -229,7 +229,8 @@ export class PlacedCarrier implements Carrier, Ladder {
   /** Registers the actor's tree key, so that it and its owner exchange error stacks. */
   #meet(name: string, id: string): void {
     const { runtime, spec } = this.#options
-    if (name !== spec.name || id === runtime.self.id) throw new ProtocolError('it is another actor than was asked for')
+    if (name !== spec.name || id === runtime.self.id)
+      throw new ProtocolError('the host started a different actor from the one requested')
     const { treeKey } = this.#order!
     this.#peer = { id, treeKey }
     runtime.rpc.relate(id, treeKey)
@@ -277,7 +278,10 @@ export class PlacedCarrier implements Carrier, Ladder {
     }
     const bytes = encode(order).byteLength
     if (bytes > MAX_FRAME_BYTES - ORDER_ROOM)
-      throw new LimitExceeded('MAX_FRAME_BYTES', `with ${bytes} bytes it is too large for a spawn on another host`)
+      throw new LimitExceeded(
+        'MAX_FRAME_BYTES',
+        `${bytes} bytes is too large for a spawn on another host: pass large data in a call instead`,
+      )
     return order
   }
 }

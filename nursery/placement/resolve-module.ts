@@ -18,7 +18,7 @@ export function resolveModule(name: string, directory: string): string {
   const places = name.startsWith('./') ? [join(directory, name)] : placesOf(name, directory)
   const file = places.find(isFile) ?? (name.startsWith('./') ? undefined : resolvedByNode(name, directory))
   if (file !== undefined) return pathToFileURL(file).href
-  throw new InvalidArgument(`module '${name}' is not there: looked for ${places.join(', ')}`)
+  throw new InvalidArgument(`module '${name}' was not found: looked for ${places.join(', ')}`)
 }
 
 function placesOf(name: string, directory: string): string[] {

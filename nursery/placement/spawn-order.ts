@@ -29,9 +29,9 @@ export function checkOrder(wire: unknown): SpawnOrder {
   checkActorName(owner.name as string)
   checkLogLevel(logLevel as SpawnOrder['logLevel'])
   const checkedLimits = option.nested<SpawnOrder['limits']>(LIMIT_OPTIONS)(limits, 'limits')
-  if ((checkedLimits.nice ?? 0) < 0) throw new InvalidArgument('limits.nice is at least 0 on another host')
+  if ((checkedLimits.nice ?? 0) < 0) throw new InvalidArgument('limits.nice must be at least 0 on another host')
   if (!(treeKey instanceof Uint8Array && treeKey.byteLength === TREE_KEY_BYTES))
-    throw new InvalidArgument(`treeKey has ${TREE_KEY_BYTES} bytes`)
+    throw new InvalidArgument(`treeKey must have ${TREE_KEY_BYTES} bytes`)
   const beatMs = ms('beatMs', order.beatMs, MIN_BEAT_MS, MAX_LOST_AFTER_MS)
   return {
     owner: {
@@ -67,17 +67,17 @@ function moduleIn(wire: unknown): ModuleName {
 
 function object<T>(what: string, value: unknown): T {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as T
-  throw new InvalidArgument(`${what} is an object, got ${showGiven(value)}`)
+  throw new InvalidArgument(`${what} must be an object, got ${showGiven(value)}`)
 }
 
 function list(what: string, value: unknown, most: number): readonly unknown[] {
   if (Array.isArray(value) && value.length <= most) return value
-  throw new InvalidArgument(`${what} is a list of at most ${most}`)
+  throw new InvalidArgument(`${what} must be a list of at most ${most}`)
 }
 
 function text(what: string, value: unknown): string {
   if (typeof value === 'string' && value.length <= MAX_TEXT) return value
-  throw new InvalidArgument(`${what} is a string of at most ${MAX_TEXT} characters, got ${showGiven(value)}`)
+  throw new InvalidArgument(`${what} must be a string of at most ${MAX_TEXT} characters, got ${showGiven(value)}`)
 }
 
 /** Maximum characters of an address, namespace or trace context. */
@@ -85,5 +85,5 @@ const MAX_TEXT = 512
 
 function ms(what: string, value: unknown, least: number, most: number): number {
   if (typeof value === 'number' && value >= least && value <= most) return value
-  throw new InvalidArgument(`${what} is ${least} to ${most} milliseconds, got ${showGiven(value)}`)
+  throw new InvalidArgument(`${what} must be ${least} to ${most} milliseconds, got ${showGiven(value)}`)
 }

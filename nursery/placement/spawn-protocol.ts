@@ -155,7 +155,7 @@ function told(value: unknown): Told {
     case 'ready': {
       const { name, id, addresses } = object(event['target'])
       if (!Array.isArray(addresses) || addresses.length > MAX_PLACED_ADDRESSES)
-        throw new ProtocolError('an actor has no list of addresses, or too long a one')
+        throw new ProtocolError('the address list of an actor is missing or too long')
       return { type, target: { name: words(name), id: words(id), addresses: addresses.map(words) } }
     }
     case 'bootFailed': {
@@ -178,12 +178,12 @@ function told(value: unknown): Told {
       if (code === null || typeof code === 'number') return { type, how: words(event['how']), code }
     }
   }
-  throw new ProtocolError('what a host told of an actor has the wrong shape')
+  throw new ProtocolError('a TOLD frame has the wrong shape')
 }
 
 function asked(value: unknown): Asked {
   const { type, request } = object(value)
-  if (!QUESTIONS.includes(String(type))) throw new ProtocolError('this is nothing that an owner asks')
+  if (!QUESTIONS.includes(String(type))) throw new ProtocolError('a PASS frame has an unknown request type')
   if (request !== undefined) count(request)
   return value as Asked
 }
@@ -193,7 +193,7 @@ function answered(value: unknown): Answered {
   if (type === 'heard' && (what === 'observe' || what === 'logLevel')) return value as Answered
   if (type === 'described' && typeof object(tree)['pid'] === 'number' && count(request) >= 0) return value as Answered
   if (!Array.isArray(items) || (type !== 'observed' && type !== 'recalled'))
-    throw new ProtocolError('this is nothing that an owner is answered')
+    throw new ProtocolError('a PASSED frame has the wrong shape')
   for (const item of items) object(item)
   if (type === 'recalled') count(request)
   return value as Answered
@@ -206,20 +206,20 @@ function fields(frame: unknown): readonly unknown[] {
 
 function object(value: unknown): Readonly<Record<string, unknown>> {
   if (typeof value === 'object' && value !== null) return value as Record<string, unknown>
-  throw new ProtocolError('a frame has something else where an object belongs')
+  throw new ProtocolError('a frame field must be an object')
 }
 
 function count(value: unknown): number {
   if (Number.isSafeInteger(value) && (value as number) >= 0) return value as number
-  throw new ProtocolError('a frame has something else where a number belongs')
+  throw new ProtocolError('a frame field must be a non-negative integer')
 }
 
 function placementId(value: unknown): string {
   if (typeof value === 'string' && value.length === PLACEMENT_ID_LENGTH) return value
-  throw new ProtocolError('a placement has no number')
+  throw new ProtocolError('a placement id is missing or invalid')
 }
 
 function words(value: unknown): string {
   if (typeof value === 'string') return value.slice(0, MAX_WORDS)
-  throw new ProtocolError('a frame has something else where words belong')
+  throw new ProtocolError('a frame field must be a string')
 }

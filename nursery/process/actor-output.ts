@@ -21,7 +21,7 @@ export const OUTPUT_REST_MS = 250
 export function checkStdio(stdio: ActorStdio, method: StartMethod): void {
   if (method === 'warm' && stdio !== 'inherit')
     throw new InvalidArgument(
-      `stdio '${stdio}' is set when a process starts, a warm one has started: use startMethod 'process'`,
+      `stdio '${stdio}' cannot be applied to a warm process, which is already running: use startMethod 'process'`,
     )
 }
 

@@ -227,7 +227,7 @@ export class ActorProcess implements Describable, Observable {
 
   async #ask(timeoutMs: number, question: (request: number) => ParentMessage): Promise<unknown> {
     if (this.#questions.size >= MAX_DESCRIPTIONS)
-      throw new LimitExceeded('MAX_DESCRIPTIONS', `it has not answered the last ${MAX_DESCRIPTIONS} questions`)
+      throw new LimitExceeded('MAX_DESCRIPTIONS', `it has not answered the last ${MAX_DESCRIPTIONS} requests`)
     const request = ++this.#lastRequest
     const answer = Promise.withResolvers<unknown>()
     // Keep the entry after a timeout, so that the limit counts every unanswered request.
@@ -320,7 +320,7 @@ export class ActorProcess implements Describable, Observable {
   /** The child is already cleaning up. Start the grace period in case it hangs. */
   #crash(thrown: unknown): void {
     if (this.#death !== undefined) return
-    this.#death = new ActorDied(this.#ref(), `${describeError(thrown)} (nobody caught it)`, { cause: thrown })
+    this.#death = new ActorDied(this.#ref(), `${describeError(thrown)} (uncaught)`, { cause: thrown })
     this.#crashed.resolve(this.#death)
     this.#ladder.descend()
   }

@@ -28,7 +28,7 @@ export function childEntry(): string {
   if (existsSync(file)) return file
   throw new GreenroomError(
     'NO_CHILD_ENTRY',
-    `${file} is missing, which actors boot from: leave greenroom out of the bundle of this program ('external')`,
+    `actors boot from ${file}, which is missing: mark greenroom as 'external' in your bundler`,
   )
 }
 

@@ -36,7 +36,9 @@ export const LIMIT_SIGNALS = { memoryMb: 'SIGABRT', cpuSeconds: 'SIGXCPU' } as c
 export function checkLimits(limits: ActorLimits, method: StartMethod): void {
   const { memoryMb, cpuSeconds, nice } = limits
   if (method === 'warm' && (memoryMb ?? cpuSeconds ?? nice) !== undefined)
-    throw new InvalidArgument("limits are set when a process starts, a warm one has started: use startMethod 'process'")
+    throw new InvalidArgument(
+      "limits cannot be applied to a warm process, which is already running: use startMethod 'process'",
+    )
   if (method === 'thread' && (cpuSeconds ?? nice) !== undefined)
     throw new InvalidArgument("a thread has no cpuSeconds or nice of its own: use startMethod 'process'")
 }
@@ -48,9 +50,10 @@ export function overLimit(
   code?: number | null,
 ): string | undefined {
   const { memoryMb, cpuSeconds } = limits
-  if (memoryMb !== undefined && signal === LIMIT_SIGNALS.memoryMb) return `it went over its ${memoryMb} MiB of memory`
+  if (memoryMb !== undefined && signal === LIMIT_SIGNALS.memoryMb)
+    return `it exceeded its limit of ${memoryMb} MiB of memory`
   if (cpuSeconds !== undefined && signal === LIMIT_SIGNALS.cpuSeconds)
-    return `it went over its ${cpuSeconds} s of processor time`
+    return `it exceeded its limit of ${cpuSeconds} s of CPU time`
   if (!hasSignals && code === 1 && (memoryMb ?? cpuSeconds) !== undefined)
     return 'its process exited with code 1, perhaps for exceeding its memory or CPU limit'
   return undefined

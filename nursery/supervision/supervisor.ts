@@ -201,7 +201,7 @@ export class Supervisor {
       if (this.#reason !== undefined) return
       if (slot.state === 'up') {
         await slot.child.stop(reason).catch((error: unknown) => {
-          log.warn(`${slot.child.name} failed while it was ended for a restart: ${describeError(error)}`)
+          log.warn(`${slot.child.name} failed while stopping for a restart: ${describeError(error)}`)
         })
         if (slot.restart !== 'temporary') slot.child.page.restart(reason.why, delayMs)
       }

@@ -48,7 +48,7 @@ describe('what nobody catches', () => {
       }),
     )
     expect(error).toBeInstanceOf(ActorDied)
-    expect((error as ActorDied).message).toContain(`${words} (nobody caught it)`)
+    expect((error as ActorDied).message).toContain(`${words} (uncaught)`)
   })
 
   test('in a one-shot that has done its task and stays for a sibling fails the nursery as well', async () => {

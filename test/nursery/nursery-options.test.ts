@@ -74,7 +74,7 @@ describe('an actor', () => {
   test('is not started below the deepest level', () => {
     const runtime = { self: { name: 'deep', id: '' }, options: { depth: MAX_DEPTH } } as ActorRuntime
     expect(() => spawnActor(runtime, actorSpec('a', {}, settings, 'process'), new ChildPage('actor', 'a'))).toThrow(
-      `'a' would be ${MAX_DEPTH + 1} levels below its root, the most is ${MAX_DEPTH}`,
+      `'a' would be ${MAX_DEPTH + 1} levels below its root, but the limit is ${MAX_DEPTH}`,
     )
   })
 })

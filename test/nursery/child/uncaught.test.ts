@@ -104,7 +104,7 @@ test('its callers hear of the death, and what its tasks answer to the cancel is 
       const [cut, value, raised] = await settled
       expect(cut).toMatchObject({ status: 'rejected', reason: { code: 'ACTOR_DIED' } })
       const { reason: death } = cut as PromiseRejectedResult
-      expect((death as ActorDied).message).toContain('nobody catches this (nobody caught it)')
+      expect((death as ActorDied).message).toContain('nobody catches this (uncaught)')
       expect(value).toEqual({ status: 'fulfilled', value: 'in spite of all' })
       const { reason } = raised as PromiseRejectedResult
       expect(reason).toBeInstanceOf(RemoteActorError)

@@ -125,7 +125,7 @@ test('an actor that never answers is not asked without end', async () => {
       await Promise.all(Array.from({ length: MAX_DESCRIPTIONS }, () => describeTree({ timeoutMs: 50 })))
       const asked = performance.now()
       expect(childOf(await describeTree({ timeoutMs: 60_000 }), 'deaf')?.silent).toContain(
-        `${MAX_DESCRIPTIONS} questions`,
+        `${MAX_DESCRIPTIONS} requests`,
       )
       expect(performance.now() - asked).toBeLessThan(deadline(1_000))
       nursery.cancel()
@@ -211,7 +211,7 @@ test('what cannot be described or shown is refused by name', async () => {
   await expect(describeTree()).rejects.toMatchObject({ code: 'NO_ACTOR' })
   expect(await failureOf(describeTree({ timeoutMs: 0 }))).toBeInstanceOf(InvalidArgument)
   expect(await failureOf(describeTree({ timeoutMs: Number.NaN }))).toBeInstanceOf(InvalidArgument)
-  expect(() => showTree(undefined as never)).toThrow('showTree takes what describeTree gives, got undefined')
+  expect(() => showTree(undefined as never)).toThrow('showTree takes the result of describeTree(), got undefined')
 })
 
 test('the text of a tree has one line for each entry, however its names are written', () => {

@@ -84,7 +84,7 @@ describe('a module on another host', () => {
 
   test('is named by package and path in it', () => {
     expect(moduleName(placed)).toEqual({ name: 'greenroom/test/nursery/fixtures/placed.ts', namespace: 'placed' })
-    expect(() => moduleName({ url: 'data:text/javascript,', namespace: 'x' })).toThrow('is no file')
+    expect(() => moduleName({ url: 'data:text/javascript,', namespace: 'x' })).toThrow('is not a file')
   })
 
   test.each([

@@ -88,16 +88,16 @@ describe('a member that asks a host ill', () => {
       [{ modules: [{ name: 'file:///etc/hosts' }] }, 'by package and path'],
       [{ modules: [{ name: 'nobody/there.js' }] }, 'looked for'],
       [{ modules: Array.from({ length: 65 }, () => ({ name: 'a/b' })) }, 'at most 64'],
-      [{ statespace: 7 }, 'statespace is an object'],
+      [{ statespace: 7 }, 'statespace must be an object'],
       [{ logLevel: 'loud' }, 'log level'],
       [{ graceMs: -1 }, 'graceMs'],
-      [{ limits: { nice: -5 } }, 'limits.nice is at least 0'],
+      [{ limits: { nice: -5 } }, 'limits.nice must be at least 0'],
       [{ limits: { memoryMb: 1 } }, 'limits.memoryMb'],
       [{ treeKey: new Uint8Array(1) }, 'treeKey'],
       [{ stacks: 'all' }, 'stacks'],
       [{ beatMs: 1 }, 'beatMs'],
       [{ lostAfterMs: 1e9 }, 'lostAfterMs'],
-      [{ owner: null }, 'owner is an object'],
+      [{ owner: null }, 'owner must be an object'],
     ]
     for (const [part, why] of bad) {
       const { frames, stream } = await open()
@@ -153,7 +153,7 @@ describe('a member that asks a host ill', () => {
     const pid = frames.find((frame) => frame[0] === ACCEPTED)?.[1] as number
     expect(isAlive(pid)).toBe(true)
     await eventually('it is told', () =>
-      frames.some((frame) => frame[0] === TOLD && /was not heard for 1000 ms/.test(JSON.stringify(frame[2]))),
+      frames.some((frame) => frame[0] === TOLD && /did not answer for 1000 ms/.test(JSON.stringify(frame[2]))),
     )
     await eventually('it is gone', () => !isAlive(pid))
     expect(frames.filter((frame) => frame[0] === BEAT).length).toBeGreaterThan(2)

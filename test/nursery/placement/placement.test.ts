@@ -193,7 +193,7 @@ describe('an actor on another host', () => {
       [async (portal) => await portal.run(exit, 7), /exited with code 7 \(on alpha\)/, undefined],
       [
         async (portal) => await portal.run(crash),
-        /Overbooked: nobody catches this \(nobody caught it\)/,
+        /Overbooked: nobody catches this \(uncaught\)/,
         expect.any(Overbooked),
       ],
       [
@@ -262,11 +262,13 @@ describe('a host', () => {
       expect(await refused({ on: 'closed' })).toMatch(/no host named 'closed' among .*: open \(\w+\) \[disk\]/)
       expect(await refused({ on: { where: { tags: ['gpu'] } } })).toMatch(/no host where .*gpu.* open/)
       // oxlint-disable-next-line typescript/no-explicit-any
-      await expect(nursery.startActor('walter', { on: 7 as any })).rejects.toThrow('on is the name of a host peer')
+      await expect(nursery.startActor('walter', { on: 7 as any })).rejects.toThrow('on must be the name of a host peer')
       await expect(nursery.startActor('walter', { on: 'open', startMethod: 'thread' })).rejects.toThrow(
-        'a process there',
+        'on another host is always a process',
       )
-      await expect(nursery.startActor('walter', { modules: ['./a.js'] })).rejects.toThrow('give what expose() gave')
+      await expect(nursery.startActor('walter', { modules: ['./a.js'] })).rejects.toThrow(
+        'pass the module returned by expose()',
+      )
       nursery.cancel()
     })
   })
@@ -282,7 +284,7 @@ describe('a host', () => {
       }
       const error = await failureOf(nursery.startActor('walter', { modules: ['nobody/there.js'], on: 'alpha' }))
       expect((error as Error).message).toMatch(
-        /alpha.*module 'nobody\/there.js' is not there: looked for .*fixtures\/node_modules\/nobody\/there\.js/,
+        /alpha.*module 'nobody\/there.js' was not found: looked for .*fixtures\/node_modules\/nobody\/there\.js/,
       )
       for (const name of ['../escape.js', '/etc/passwd', 'file:///etc/passwd', 'a/../../b.js'])
         await expect(nursery.startActor('walter', { modules: [name], on: 'alpha' })).rejects.toThrow(
@@ -298,7 +300,7 @@ describe('a host', () => {
     await openNursery(async (nursery) => {
       await nursery.startActor('first', { modules, on: 'small' })
       await expect(nursery.startActor('second', { modules, on: small })).rejects.toThrow(
-        'runs 1 actors for you already',
+        'already hosts 1 actors for this owner',
       )
       nursery.cancel()
     })
@@ -326,7 +328,7 @@ describe('a host', () => {
       expect(isAlive(before.pid)).toBe(false)
       await eventually('it is restarted', () => nursery.report.children[0]?.restartCount === 1)
       expect((await within('a call', portal.run(whereAmI), 10_000)).parent).toBe(second.pid)
-      expect(nursery.report.children[0]?.restarts[0]?.why).toContain('ends it: its host leaves')
+      expect(nursery.report.children[0]?.restarts[0]?.why).toContain('is stopping it: its host is leaving')
       nursery.cancel()
     }, swift)
   })
@@ -432,7 +434,7 @@ describe('a connection between owner and host that is lost', () => {
       }),
     )) as ActorDied
     expect(error).toBeInstanceOf(ActorDied)
-    expect(error.message).toContain(`nothing was heard of its host alpha for ${lostAfterMs} ms`)
+    expect(error.message).toContain(`nothing was received from its host alpha for ${lostAfterMs} ms`)
     expect(isAlive(pid)).toBe(false)
     expect(performance.now() - begun).toBeLessThan(deadline(lostAfterMs + lostEndMs(1_000) + 2_000))
   })
@@ -448,7 +450,7 @@ describe('a connection between owner and host that is lost', () => {
         await sleep(600_000)
       }),
     )
-    expect((error as Error).message).toContain('nothing was heard')
+    expect((error as Error).message).toContain('nothing was received')
     process.kill(alpha.pid, 'SIGCONT')
     await eventuallyGone(pid, 4_000)
   })
@@ -497,7 +499,7 @@ describe('an owner', () => {
     const { owner, pid } = await startOwner()
     process.kill(owner.pid, 'SIGSTOP')
     await eventuallyGone(pid, lostAfterMs + 3_000)
-    await alpha.waitForLine(/was not heard for 3800 ms|counts as dead/)
+    await alpha.waitForLine(/did not answer for 3800 ms|counts as dead/)
     process.kill(owner.pid, 'SIGCONT')
     await owner.waitForLine(/ActorDied/)
     await owner.waitForExit()

@@ -372,7 +372,7 @@ describe('an actor that is a thread', () => {
       openNursery(async (nursery) => await (await nursery.startActor('above', { modules })).run(startProcessBelow)),
     )
     expect((error as Error).cause).toBeInstanceOf(InvalidArgument)
-    expect((error as Error).message).toContain("'below' would be a process below a thread")
+    expect((error as Error).message).toContain("'below' cannot be a process, because its parent is a thread")
   })
 
   test('is ended by force when it is deaf, and so are the threads that it started', async () => {
@@ -433,7 +433,9 @@ describe('limits', () => {
         }),
       )
       expect(error).toBeInstanceOf(ActorDied)
-      expect((error as Error).message).toMatch(new RegExp(`hoarder .* it went over its ${memoryMb} MiB of memory`))
+      expect((error as Error).message).toMatch(
+        new RegExp(`hoarder .* it exceeded its limit of ${memoryMb} MiB of memory`),
+      )
     },
   )
 
@@ -446,7 +448,7 @@ describe('limits', () => {
       }),
     )
     expect(error).toBeInstanceOf(ActorDied)
-    expect((error as Error).message).toMatch(/busy .* it went over its 1 s of processor time/)
+    expect((error as Error).message).toMatch(/busy .* it exceeded its limit of 1 s of CPU time/)
   })
 
   test('a limit of memory is none of the actors below', async () => {
@@ -562,8 +564,8 @@ describe('misuse is refused by name', () => {
   const refused: [string, ActorOptions, RegExp][] = [
     ['an unknown method', { startMethod: 'fiber' as never }, /startMethod 'fiber'.*process, warm, thread/],
     ['an unknown stdio', { stdio: 'pipe' as never }, /stdio 'pipe'.*inherit, prefix, log/],
-    ['stdio of a warm process', { startMethod: 'warm', stdio: 'log' }, /a warm one has started/],
-    ['limits of a warm process', { startMethod: 'warm', limits: { nice: 1 } }, /a warm one has started/],
+    ['stdio of a warm process', { startMethod: 'warm', stdio: 'log' }, /cannot be applied to a warm process/],
+    ['limits of a warm process', { startMethod: 'warm', limits: { nice: 1 } }, /cannot be applied to a warm process/],
     ['processor time of a thread', { startMethod: 'thread', limits: { cpuSeconds: 1 } }, /thread has no cpuSeconds/],
     ['too little memory', { limits: { memoryMb: MIN_MEMORY_MB - 1 } }, /memoryMb is at least 64/],
     ['no memory', { limits: { memoryMb: Number.NaN } }, /memoryMb is at least 64/],

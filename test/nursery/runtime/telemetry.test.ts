@@ -156,7 +156,7 @@ test('a restart is one more spawn, and one that fails says why', async () => {
 test('what cannot be preloaded is told at once: of no URL, too many, and one that throws', async () => {
   expect(await failureOf(joinMesh({ preload: ['./otel.ts'] }))).toMatchObject({
     code: 'INVALID_ARGUMENT',
-    message: expect.stringContaining("preload[0] is an absolute URL, as import.meta.resolve('./otel.ts') gives it"),
+    message: expect.stringContaining("preload[0] must be an absolute URL, such as import.meta.resolve('./otel.ts')"),
   })
   expect(await failureOf(joinMesh({ preload: Array(17).fill(sdk) }))).toBeInstanceOf(InvalidArgument)
   expect(await failureOf(joinMesh({ preload: [broken] }))).not.toBeInstanceOf(GreenroomError)
