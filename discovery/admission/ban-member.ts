@@ -9,27 +9,27 @@ import { currentDiscovery } from '../shell/discovery.ts'
 import { currentLedger, type Telling } from './ledger-keeper.ts'
 import { publicKeyIn } from '../records/signing.ts'
 
-/** Characters that the end of a peer id has at least when it stands for it. */
+/** Minimum length of a peer id suffix. */
 const MIN_ID_CHARACTERS = 4
 
 export interface BanOptions {
-  /** For whoever reads the list of bans, at most 256 characters. */
+  /** The reason, shown in the list of bans; at most 256 characters. */
   readonly why?: string
 }
 
 const BAN_OPTIONS: OptionTypes<BanOptions> = { why: option.string(MAX_BAN_REASON) }
 
 /**
- * Keeps a root, and the actors below it, out of a named mesh: every root closes its connections to it, takes it out of the
- * registry and lets it in no more under that peer id, until {@link unbanMember}. Kept over restarts; at most 1,024.
+ * Bans a root and its descendants from a named mesh. Every root disconnects it, removes it from the registry and
+ * refuses its peer id until {@link unbanMember}. Bans survive restarts; a mesh holds at most 1,024.
  *
- * It still knows the secret of the mesh, and could come back under another identity: {@link rotateSecret} afterwards is the full
- * cut.
+ * The member still knows the mesh secret and could return under another identity. Call {@link rotateSecret} afterwards
+ * to prevent that.
  *
- * @param member its name, when no other root has that, or its peer id, known or not, or the end of that, 4 characters at least.
- * Who is not here now is known by them for 30 days
+ * @param member a unique root name, any peer id, or at least the last 4 characters of a known one. Absent members stay
+ *   known for 30 days
  * @throws InvalidArgument when it is this actor's own root, or not a root
- * @throws GreenroomError `UNKNOWN_MEMBER`, `TOO_MANY_BANS`, `NO_LEDGER` when this process is no root of a named mesh
+ * @throws GreenroomError `UNKNOWN_MEMBER`, `TOO_MANY_BANS`, or `NO_LEDGER` outside a root of a named mesh
  * @example
  * ```ts
  * await banMember('stolen-laptop', { why: 'stolen on Monday' })
@@ -49,11 +49,10 @@ export async function banMember(
 }
 
 /**
- * Lets a banned root back in. It comes by itself, within the pauses in which it tries; when the secret of the mesh has changed
- * meanwhile, it needs a new invitation.
+ * Lifts a ban. The root rejoins at its next retry, but needs a new invitation if the secret was rotated meanwhile.
  *
- * @param member its name, when nobody else of that name is banned, or its peer id, or the end of that
- * @throws GreenroomError `UNKNOWN_MEMBER` when it is not banned, `NO_LEDGER` when this process is no root of a named mesh
+ * @param member a name that is unique among banned members, a peer id, or a peer id suffix
+ * @throws GreenroomError `UNKNOWN_MEMBER` when it is not banned, `NO_LEDGER` outside a root of a named mesh
  */
 export async function unbanMember(member: string): Promise<Telling & { readonly member: BannedMember }> {
   const keeper = currentLedger()
@@ -63,9 +62,9 @@ export async function unbanMember(member: string): Promise<Telling & { readonly 
 }
 
 /**
- * Who is banned from the mesh, as this root knows; who was banned last comes last.
+ * Returns the banned members known to this root, oldest ban first.
  *
- * @throws GreenroomError `NO_LEDGER` when this process is no root of a named mesh
+ * @throws GreenroomError `NO_LEDGER` outside a root of a named mesh
  */
 export function bannedMembers(): BannedMember[] {
   return currentLedger().ledger.banned.map(bannedMemberOf)
@@ -81,13 +80,13 @@ function rootOf(member: string, seen: readonly ActorRef[]): ActorRef {
   if (known !== undefined) return { id: member, name: known.name }
   if (isPeerId(member)) return seen.find(({ id }) => id === member) ?? { id: member, name: '' }
   const here = [...registry.roots()].map(({ peerId: id, name }) => ({ id, name }))
-  // who is here stands before those of the same name that were
+  // A live root takes precedence over former members of the same name.
   if (here.some(({ name }) => sameName(name, String(member)))) return only(member, here, 'root')
   const ids = new Set(here.map(({ id }) => id))
   return only(member, [...here, ...seen.filter(({ id }) => !ids.has(id))], 'root')
 }
 
-/** By its id or name, else by the end of its id. */
+/** Finds exactly one member by id or name, or else by id suffix. */
 function only(member: string, all: readonly ActorRef[], what: string): ActorRef {
   const named = filterByName(all, String(member), ({ id, name }) => (id === member ? id : name))
   const isEnd = named.length === 0 && typeof member === 'string' && member.length >= MIN_ID_CHARACTERS

@@ -1,13 +1,13 @@
 import type { Ban } from '../records/ban.ts'
 
-/** A member that is kept out of the mesh. */
+/** A member that is banned from the mesh. */
 export interface BannedMember {
   readonly id: string
-  /** As it was called when it was banned; empty when that was not known. */
+  /** Its name when it was banned; empty if unknown. */
   readonly name: string
-  /** Milliseconds since 1970 by the clock of whoever banned it. */
+  /** Milliseconds since the epoch, by the clock of `by`. */
   readonly at: number
-  /** Who banned it. */
+  /** The root that banned it. */
   readonly by: { readonly id: string; readonly name: string }
   readonly why: string
 }

@@ -11,7 +11,7 @@ import { isMeshName } from '../rendezvous/mesh-paths.ts'
 
 /** Addresses that one invitation holds. */
 export const MAX_INVITATION_ADDRESSES = 16
-/** Milliseconds that an invitation may be good for: a year. */
+/** The longest expiry: one year. */
 export const MAX_INVITATION_MS = 366 * 24 * 60 * 60 * 1_000
 /** Times that a counted invitation may be used. */
 export const MAX_INVITATION_USES = 10_000
@@ -21,11 +21,11 @@ const KEY_BYTES = 32
 const ID_BYTES = 16
 const MAC_BYTES = 32
 
-/** What the door lets a visitor in for. */
+/** The part of an invitation that a joiner presents at the join endpoint. */
 export interface Grant {
   readonly mesh: string
   readonly id: string
-  /** Milliseconds since the epoch by the clock of the machine that asked for it; undefined for ever. */
+  /** Milliseconds since the epoch, by the issuer's clock; undefined if it never expires. */
   readonly expires: number | undefined
   /** How many actors may use it; undefined for any number. */
   readonly uses: number | undefined
@@ -33,15 +33,15 @@ export interface Grant {
   readonly mac: Uint8Array
 }
 
-/** All that a stranger needs to join a mesh. */
+/** Everything that a new machine needs to join a mesh. */
 export interface Invitation extends Grant {
-  /** What the door's handshake asks for. */
+  /** The key for the join endpoint's handshake. */
   readonly doorKey: Uint8Array
-  /** Where roots of the machine that made it listen; multiaddrs with peer ids. */
+  /** Multiaddrs, with peer ids, of the issuing machine's roots. */
   readonly addresses: readonly string[]
 }
 
-/** The key of the doors of a mesh, from which its secret cannot be had (HKDF, RFC 5869). */
+/** Derives the join endpoint's key, which does not reveal the secret (HKDF, RFC 5869). */
 export function doorKeyOf(secret: Uint8Array): Uint8Array {
   return derive(secret, 'greenroom/door-key/1')
 }
@@ -62,7 +62,7 @@ export function isGenuine(secret: Uint8Array, grant: Grant): boolean {
   return timingSafeEqual(macOf(secret, grant), grant.mac)
 }
 
-/** One copyable line. */
+/** Encodes an invitation as one line of text. */
 export function encodeInvitation({ mesh, id, expires, uses, mac, doorKey, addresses }: Invitation): string {
   const body = encode([VERSION, mesh, id, expires ?? null, uses ?? null, mac, doorKey, [...addresses]])
   return invitationLine(body)
@@ -90,12 +90,11 @@ export function readInvitation(text: string): Invitation {
   return { ...readGrant([mesh, id, expires, uses, mac]), doorKey: new Uint8Array(doorKey), addresses }
 }
 
-/** What a visitor shows at the door. */
 export function encodeGrant({ mesh, id, expires, uses, mac }: Grant): Uint8Array {
   return encode([mesh, id, expires ?? null, uses ?? null, mac])
 }
 
-/** @throws GreenroomError `BAD_INVITATION` when a value is no grant */
+/** @throws GreenroomError `BAD_INVITATION` when the value is not a valid grant */
 export function readGrant(value: unknown): Grant {
   if (!Array.isArray(value)) throw bad('it holds something else')
   const [mesh, id, expires, uses, mac] = value as unknown[]

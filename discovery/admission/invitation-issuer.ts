@@ -7,14 +7,14 @@ import type { OptionTypes } from '../../node/input/read-options.ts'
 import { type Grant, isGenuine, MAX_INVITATION_MS, MAX_INVITATION_USES, newGrant } from './invitation-format.ts'
 import { codeOf, isDenied, namesIn, openPrivateDirectory, syncDirectory } from '../rendezvous/private-files.ts'
 
-/** Counted invitations of one mesh that this machine keeps count of at a time. */
+/** Maximum open invitations with a use limit, per mesh and machine. */
 export const MAX_COUNTED_INVITATIONS = 256
 
-/** How long and how often an invitation is good. */
+/** The expiry and use limit of an invitation. */
 export interface InvitationLimits {
-  /** Milliseconds from now, one second to 366 days; default for ever. */
+  /** Milliseconds from now, one second to 366 days; default no expiry. */
   readonly expiresInMs?: number | undefined
-  /** Actors that it lets in, 1 to 10,000; default any number. A counted one is good at the machine that made it alone. */
+  /** How many actors may join with it, 1 to 10,000; default unlimited. If set, only the issuing machine accepts it. */
   readonly uses?: number | undefined
 }
 
@@ -23,16 +23,15 @@ export const INVITATION_LIMITS: OptionTypes<InvitationLimits> = {
   uses: option.integer(1, MAX_INVITATION_USES),
 }
 
-/** Why the door stays shut, in words for whoever holds the invitation. */
+/** The reason for a refusal, as shown to the joiner. */
 export type Refusal = string
 
 /**
- * The invitations of a mesh, as one machine makes and honours them.
+ * Issues and checks a mesh's invitations on one machine.
  *
- * Whoever has the mesh secret can tell a genuine one by its MAC (HMAC, RFC 2104), so nothing is kept of those that are
- * not counted. Of a counted one there is a directory with a file for each use, which its maker creates exclusively:
- * several roots of a machine never let in more than it says. The directory is kept in the state directory, which survives a
- * reboot, and in the runtime directory, where the first release counts.
+ * Any member can verify an invitation by its HMAC (RFC 2104), so only those with a use limit need storage. Each has a
+ * directory with one exclusively created file per use, so several roots cannot exceed the limit together. It is kept in
+ * the state directory, which survives a reboot, and in the runtime directory, where the first release counts.
  */
 export class Invitations {
   readonly #mesh: string
@@ -40,8 +39,8 @@ export class Invitations {
   readonly #directories: readonly string[]
 
   /**
-   * @param secret the newest of the mesh
-   * @param folders of the mesh, private to this user
+   * @param secret returns the newest mesh secret
+   * @param folders the mesh's private folders
    */
   constructor(mesh: string, secret: () => Uint8Array, ...folders: string[]) {
     this.#mesh = mesh
@@ -59,7 +58,7 @@ export class Invitations {
     return grant
   }
 
-  /** Lets a peer in, who may come again by the same use; gives why not when it does not. */
+  /** Checks a grant and counts one use per peer. Returns the reason if it is refused. */
   async admit(grant: Grant, peer: string): Promise<Refusal | undefined> {
     if (grant.mesh !== this.#mesh || !isGenuine(this.#secret(), grant))
       return 'it is not one of this mesh, or from before the secret of the mesh was changed: ask for a new one'
@@ -151,7 +150,7 @@ async function createInAll(directories: readonly string[], name: string): Promis
   return true
 }
 
-/** Gives whether the file was not there before. */
+/** Returns false if the file already exists. */
 async function createNew(file: string): Promise<boolean> {
   try {
     const handle = await open(file, constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY, 0o600)

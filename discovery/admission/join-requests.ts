@@ -14,14 +14,14 @@ const SECRET_BYTES = 32
 const MAX_REFUSAL_CHARACTERS = 1_024
 const RENEW = 'renew'
 
-/** What a visitor with a good invitation is told. */
+/** The response to a valid invitation. */
 export interface Welcome extends LedgerNews {
   readonly secret: Uint8Array
 }
 
 /**
- * The door of a mesh: tells its secret to whoever comes with a good invitation, and to members that were away when it
- * changed, who come with a former one.
+ * Handles requests at the join endpoint. It sends the mesh secret to joiners with a valid invitation, and to members
+ * that missed a rotation and have a former secret.
  */
 export function gatehouse(ledger: Ledger, invitations: Invitations): Door {
   const log = areaLog('discovery')
@@ -53,9 +53,9 @@ export function gatehouse(ledger: Ledger, invitations: Invitations): Door {
 }
 
 /**
- * Shows an invitation at the door of a mesh; gives the mesh's secret.
+ * Exchanges an invitation for the mesh secret.
  *
- * @throws GreenroomError `INVITATION_REFUSED` when the mesh does not take it, `MESH_UNREACHABLE` when nobody answered
+ * @throws GreenroomError `INVITATION_REFUSED`, or `MESH_UNREACHABLE` when no root answers
  */
 export async function redeem(invitation: Invitation, identity: Identity, signal?: AbortSignal): Promise<Welcome> {
   const { mesh, addresses, doorKey } = invitation
@@ -77,9 +77,10 @@ export async function redeem(invitation: Invitation, identity: Identity, signal?
 }
 
 /**
- * Asks a root at its door for the newest secret, by each that this one has had.
+ * Asks a root's join endpoint for the newest secret, trying each recent secret as the key.
  *
- * @throws GreenroomError `RENEWAL_REFUSED` when it does not tell it, `NO_LATER_SECRET` when it seems to have none, `DOORS_SHUT` when it opens to none of them, `NOBODY_THERE` when it does not answer
+ * @throws GreenroomError `RENEWAL_REFUSED` when it refuses, `NO_LATER_SECRET` when it seems to have no newer secret,
+ *   `DOORS_SHUT` when it accepts none of the keys, `NOBODY_THERE` when it does not answer
  */
 export async function renew({
   peer,
@@ -108,11 +109,11 @@ export async function renew({
     const read = readAnswer(answer, mesh)
     if (typeof read !== 'string') return read
     const message = `${peer.slice(-8)} of mesh '${mesh}' does not tell it: ${read}`
-    // whoever opens to a former secret alone has that one still, or another one that was made at the same time
+    // A root that accepts only a former secret is behind, or has a concurrent rotation.
     throw new GreenroomError(secret === ledger.newest ? 'RENEWAL_REFUSED' : 'NO_LATER_SECRET', message)
   }
   const cause = new AggregateError(failures)
-  // a root that ended during a handshake seemed to have another secret
+  // A root that exited during a handshake only appeared to have another secret.
   if (!isSecretRefused(cause))
     throw new GreenroomError('NOBODY_THERE', `${peer.slice(-8)} does not answer at its door`, { cause })
   throw new GreenroomError(
@@ -122,12 +123,12 @@ export async function renew({
   )
 }
 
-/** What to do about a secret that was changed, for people. */
+/** Advice for a user whose machine missed a rotation. */
 export function newInvitationAdvice(mesh: string): string {
   return `ask a member for a new invitation ('greenroom invite --mesh ${mesh}' there) and join by it here ('greenroom join <invitation>')`
 }
 
-/** What the door told; a text says why it did not. */
+/** Parses the join endpoint's response. A string is the reason for a refusal. */
 function readAnswer(answer: Uint8Array, mesh: string): Welcome | string {
   const value = decode(answer)
   const [outcome, told, news] = Array.isArray(value) ? (value as unknown[]) : []

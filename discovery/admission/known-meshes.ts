@@ -5,7 +5,6 @@ import { isFounder, readMembership } from '../rendezvous/membership.ts'
 import { isMeshName, meshPaths, meshStateDirectory } from '../rendezvous/mesh-paths.ts'
 import { readEntry, rendezvousLimits } from '../rendezvous/rendezvous-entry.ts'
 
-/** Meshes that are told of. */
 const MAX_KNOWN_MESHES = 1_000
 
 /** A mesh that this user's programs on this machine can be in. */
@@ -20,8 +19,8 @@ export interface KnownMesh {
 }
 
 /**
- * The meshes that this user has founded or joined on this machine, or that programs run of here; by name, at most 1,000. Nothing is
- * made and nobody is asked.
+ * Lists the meshes that this user has founded, joined or is running on this machine, sorted by name; at most 1,000. It
+ * only reads local files.
  *
  * @example
  * ```ts
@@ -64,7 +63,7 @@ async function isAlive(path: string, file: string): Promise<boolean> {
   }
 }
 
-/** What is in a directory; nothing when there is none, or it cannot be read. */
+/** The names in a directory; none if it is missing or unreadable. */
 async function namesIn(directory: string): Promise<string[]> {
   return await readdir(directory).catch(() => [])
 }

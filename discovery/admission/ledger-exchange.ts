@@ -18,26 +18,24 @@ import {
 } from './ledger-messages.ts'
 import { compareRotations, FutureRotation } from './rotation.ts'
 
-/** What two roots compare their ledgers by. */
 export const LEDGER_PROTOCOL = '/greenroom/ledger/1'
-/** Bytes of one message of it. */
+/** Maximum size of one message. */
 export const MAX_LEDGER_BYTES: number = 1024 * 1024
-/** Milliseconds that one comparison may take. */
 export const EXCHANGE_TIMEOUT_MS = 5_000
-/** Comparisons that others have asked for at a time; more are turned away. */
+/** Maximum concurrent inbound exchanges. */
 export const MAX_EXCHANGES = 64
 
 type Frames = ReturnType<typeof lpStream>
 
-/** What a root hears of others' ledgers. */
+/** Receives the results of ledger exchanges. */
 export interface LedgerListener {
-  /** What another one told, to be merged before it returns. */
+  /** Must merge the peer's update before it returns. */
   onNews(news: LedgerNews, from: Teller): void
-  /** Another one has a later secret, and did not tell it. */
+  /** The peer has a newer secret but did not send it. */
   onWithheld(rotation: NonNullable<LedgerSummary['rotation']>, from: Teller): void
 }
 
-/** Compares the ledger of this root with those of others, and tells each side what it lacks and may know. */
+/** Syncs ledgers between roots. Each side receives the entries that it lacks and is allowed to know. */
 export class LedgerExchange {
   readonly #host: Host
   readonly #ledger: Ledger
@@ -65,7 +63,7 @@ export class LedgerExchange {
     })
   }
 
-  /** Compares with a root that is connected; gives whether both have the same now, as far as they may. Never rejects. */
+  /** Syncs with a connected root and returns whether that succeeded. Never rejects. */
   async compareWith(peer: string): Promise<boolean> {
     if (!this.#host.isConnected(peer)) return false
     const signal = this.#signal()
@@ -80,7 +78,7 @@ export class LedgerExchange {
         const news = this.#newsFor(theirs, from)
         this.#hear(answer[1], theirs, from)
         await frames.write(encode(packNews(news)).slice(), { signal })
-        // it has merged that when it closes its side
+        // The peer confirms once it has merged the update.
         await frames.read({ signal })
       })
       return true
@@ -137,7 +135,7 @@ export class LedgerExchange {
       this.#listener.onWithheld(theirs.rotation, from)
   }
 
-  /** Taken at one moment, before anything of the other side is merged. */
+  /** Call this before merging the peer's update. */
   #newsFor(theirs: LedgerSummary, to: Teller): LedgerNews {
     const { rotation, words } = this.#ledger
     const isNews =

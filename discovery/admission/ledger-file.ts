@@ -6,7 +6,6 @@ import { type FormerSecret, Ledger, type LedgerContent, MAX_FORMER_SECRETS, type
 import { readPrivateFile, replacePrivateFile } from '../rendezvous/private-files.ts'
 import { MAX_ROSTER, openRotation, type SignedRotation } from './rotation.ts'
 
-/** Bytes of the file of a ledger. */
 export const MAX_LEDGER_FILE_BYTES: number = 12 * 1024 * 1024
 const VERSION = 1
 
@@ -25,7 +24,7 @@ export async function readLedger(path: string, mesh: string): Promise<Ledger | u
   }
 }
 
-/** Writes a ledger down, with what another program of this machine has added to it meanwhile; gives whether that was news. */
+/** Merges changes saved by other local programs, then saves the ledger. Returns whether there were any. */
 export async function keepLedger(path: string, ledger: Ledger): Promise<boolean> {
   const there = await readLedger(path, ledger.mesh).catch((error: unknown) => {
     areaLog('discovery').warn(`a ledger is written anew: ${describeError(error)}`)
@@ -42,7 +41,7 @@ export function mergeLedger(ledger: Ledger, there: Ledger): boolean {
   for (const word of there.words) if (ledger.mergeBan(word)) news = true
   if (there.rotation !== undefined) {
     const { rotation } = there
-    // what is in a private directory of this user is as good as what was heard by itself
+    // A file in this user's private directory is trusted.
     const merged = ledger.mergeRotation(rotation, { id: rotation.rotation.by.id, hasNewest: true }, Date.now(), true)
     if (merged === 'taken' || ledger.follow(there, Date.now())) news = true
   }
@@ -88,7 +87,7 @@ function readFormer(value: unknown): FormerSecret {
   return { secret: bytesIn(secret), replacedAt: numberIn(replacedAt), until: numberIn(until) }
 }
 
-/** One number is what earlier versions wrote down: when it was seen last. */
+/** Earlier versions stored only the time last seen. */
 function readSighting(value: unknown): Sighting {
   if (typeof value === 'number') return { since: numberIn(value), last: numberIn(value) }
   const { since, last, name } = fieldsOf(value)

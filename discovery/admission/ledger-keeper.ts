@@ -18,47 +18,47 @@ import { proves } from '../records/secret-proof.ts'
 import type { ActorRecord } from '../records/record.ts'
 import { FutureRotation, type Rotation } from './rotation.ts'
 
-/** Comparisons that one root begins at the same time, when there is news. */
+/** Maximum concurrent outbound exchanges. */
 export const MAX_TELLING = 16
-/** Milliseconds until a root that found a door shut asks at another one: the first pause, and the longest. */
+/** Initial and maximum backoff after a failed request for the newest secret. */
 export const RENEW_PAUSE_MS = 1_000
 export const MAX_RENEW_PAUSE_MS = 60_000
-/** Milliseconds that a root waits to be told a change of the secret that a neighbour may not tell it, before it says so. */
+/** How long a root waits for a withheld secret from other neighbours before it logs a warning. */
 export const TOLD_WITHIN_MS = 5_000
-/** Milliseconds in which several things to write down are written together. */
+/** Changes are batched for this long before they are saved. */
 const KEEP_MS = 250
 
 export interface LedgerKeeperOptions {
   readonly host: Host
   readonly identity: Identity
   readonly self: Target
-  /** The actor's. */
+  /** The actor's scope. */
   readonly scope: CancelScope
   readonly secrets: MeshSecrets
   readonly discovery: Discovery
   readonly files: MeshFiles
-  /** Hears whenever it changes who may connect; the actors below have to be told. */
+  /** Called when secrets or bans change, so that children can be updated. */
   readonly onChange: (access: Access) => void
 }
 
-/** Who may connect. */
+/** The secrets and bans that decide which peers may connect. */
 export interface Access {
   readonly secrets: readonly TimedSecret[]
   /** Peer ids. */
   readonly banned: readonly string[]
 }
 
-/** Who was told of something at once; others hear of it from them. */
+/** The neighbours that a change was sent to. They pass it on to the other roots. */
 export interface Telling {
-  /** Names of the connected roots that have it now. */
+  /** Names of the connected roots that confirmed the change. */
   readonly told: readonly string[]
-  /** Names of those that did not answer in time. */
+  /** Names of the connected roots that did not answer in time. */
   readonly untold: readonly string[]
 }
 
 const keepers = new PerActor<LedgerKeeper>()
 
-/** @throws GreenroomError `NO_LEDGER` when this process is no root of a named mesh */
+/** @throws GreenroomError `NO_LEDGER` outside a root of a named mesh */
 export function currentLedger(): LedgerKeeper {
   const { current } = keepers
   if (current !== undefined) return current
@@ -68,7 +68,7 @@ export function currentLedger(): LedgerKeeper {
   )
 }
 
-/** What a root does with its ledger: it acts by it, keeps it on disk, and sees to it that all roots have the same. */
+/** Enforces a root's ledger, saves it and syncs it with other roots. */
 export class LedgerKeeper {
   readonly ledger: Ledger
   readonly #options: LedgerKeeperOptions
@@ -128,7 +128,7 @@ export class LedgerKeeper {
     return { ...(await this.#tellNeighbours()), epoch: rotation.epoch, until: now + overlapMs }
   }
 
-  /** Bans a member, or takes that back. */
+  /** Bans or unbans a member. */
   async setBan(peer: string, name: string, banned: boolean, why: string): Promise<Telling & { readonly ban: Ban }> {
     const { identity, self } = this.#options
     const by = { id: self.id, name: self.name }
@@ -162,12 +162,12 @@ export class LedgerKeeper {
     } else if (event.type === 'linkUp' && this.#isNeighbour(event.peerId)) this.#meet(event.peerId)
   }
 
-  /** Of two that meet one asks. */
+  /** The lower peer id starts the exchange. */
   #meet(peer: string): void {
     if (this.#options.self.id < peer) void this.#exchange.compareWith(peer)
   }
 
-  /** Who came with a former secret is no member: neither this change of it nor the next one is told to it. */
+  /** A root that joined with a former secret is not a member, and receives neither this rotation nor the next. */
   #isMember({ peerId, parent, proof }: ActorRecord): boolean {
     return parent === undefined && proves(proof, this.ledger.newest, peerId)
   }
@@ -200,7 +200,7 @@ export class LedgerKeeper {
     this.#onMerged(fresh, merged === 'taken')
   }
 
-  /** Others may tell what one neighbour may not; who is told by nobody is to hear what that means. */
+  /** One neighbour withheld a newer secret. Warns unless another sends it soon. */
   #awaitSecret(rotation: Pick<Rotation, 'epoch' | 'at' | 'by'>): void {
     if (rotation.epoch <= this.#missedEpoch) return
     this.#missedEpoch = rotation.epoch
@@ -234,7 +234,7 @@ export class LedgerKeeper {
     discovery.report({ type: banned ? 'banned' : 'unbanned', ban })
   }
 
-  /** Acts by what the ledger says now, here and below. */
+  /** Applies the ledger's secrets and bans to this root and its children. */
   #apply(): void {
     const { secrets, discovery, onChange } = this.#options
     const banned = this.ledger.banned.map(({ peer }) => peer)
@@ -264,7 +264,7 @@ export class LedgerKeeper {
     return { told: told.sort(), untold: untold.sort() }
   }
 
-  /** Anti-entropy: what was missed when it was told is found within some rounds. */
+  /** Anti-entropy: periodic exchanges repair missed updates. */
   #planRound(): void {
     const pause = this.#options.discovery.state.profile.sync * (0.5 + Math.random())
     this.#round = setTimeout(() => {
@@ -276,14 +276,14 @@ export class LedgerKeeper {
     this.#round.unref()
   }
 
-  /** Somebody of the mesh has another secret: perhaps this one was away when it changed. */
+  /** Asks for the newest secret after a failed handshake, in case this root missed a rotation. */
   async #renew(peer: string, addrs: readonly string[]): Promise<void> {
     if (this.#renewing || performance.now() < this.#renewAt || this.#closing.signal.aborted) return
     this.#renewing = true
     try {
       const { identity } = this.#options
       const signal = this.#closing.signal
-      // this machine may have joined again meanwhile, by a new invitation
+      // This machine may have rejoined with a new invitation.
       const { newest } = this.ledger
       await this.#keep()
       if (this.ledger.newest !== newest) return this.#options.discovery.hint([{ peerId: peer, addrs, eager: true }])
@@ -306,7 +306,7 @@ export class LedgerKeeper {
     }
   }
 
-  /** A shut door says the same each time, and is that of another mesh, or of a root that ends, where others are connected. */
+  /** `DOORS_SHUT` warns once, and only without neighbours. Otherwise the peer is exiting or in another mesh. */
   #levelOf(error: unknown): 'warn' | 'debug' {
     const code = error instanceof GreenroomError ? error.code : undefined
     if (code === 'RENEWAL_REFUSED' || error instanceof FutureRotation) return 'warn'
@@ -319,13 +319,13 @@ export class LedgerKeeper {
     this.#keeping ??= setTimeout(() => void this.#keep(), KEEP_MS)
   }
 
-  /** One after the other; what cannot be written is told, and the mesh goes on. */
+  /** Saves the ledger, one write at a time. A failure is only logged. */
   async #keep(): Promise<void> {
     clearTimeout(this.#keeping)
     this.#keeping = undefined
     const write = async (): Promise<void> => {
       try {
-        // another program of this machine, which reports it itself
+        // Another local program made a change, and reports it itself.
         if (await this.#options.files.keep()) {
           this.#apply()
           void this.#tellNeighbours()

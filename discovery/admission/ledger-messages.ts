@@ -7,14 +7,14 @@ import { openRotation, type Rotation, type SignedRotation } from './rotation.ts'
 
 const LAYOUT = 1
 
-/** What tells two ledgers apart. */
+/** Enough of a ledger to detect a difference. */
 export interface LedgerSummary {
   readonly rotation: Pick<Rotation, 'epoch' | 'at' | 'by'> | undefined
-  /** SHA-256 of all words about bans. */
+  /** SHA-256 over all ban entries. */
   readonly bans: Uint8Array
 }
 
-/** What one ledger tells another one. */
+/** The entries that one root sends to another. */
 export interface LedgerNews {
   readonly rotation: SignedRotation | undefined
   readonly bans: readonly SignedBan[]

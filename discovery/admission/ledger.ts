@@ -16,19 +16,19 @@ import {
   signRotation,
 } from './rotation.ts'
 
-/** Former secrets that still open the door to members that were away. */
+/** Former secrets that the join endpoint still accepts from members that missed a rotation. */
 export const MAX_FORMER_SECRETS = 3
-/** Milliseconds that they do so: a member that was away for longer needs a new invitation. */
+/** How long it accepts them. After that, an absent member needs a new invitation. */
 export const RENEW_MS: number = 7 * 24 * 3_600_000
-/** Members that are remembered after they were seen last, in milliseconds. */
+/** How long a member is remembered after it was last seen. */
 export const KNOWN_MEMBER_MS: number = 30 * 24 * 3_600_000
 
 /** A secret that was replaced. */
 export interface FormerSecret {
   readonly secret: Uint8Array
-  /** When this machine heard of that: milliseconds since the epoch. */
+  /** When this machine learnt of the rotation, in milliseconds since the epoch. */
   readonly replacedAt: number
-  /** Until when it opens connections. */
+  /** When it stops being valid for new connections. */
   readonly until: number
 }
 
@@ -36,21 +36,21 @@ export interface FormerSecret {
 export interface Sighting {
   readonly since: number
   readonly last: number
-  /** As it was called the last time; earlier versions did not write it down. */
+  /** Its last known name. Earlier versions did not store it. */
   readonly name?: string
 }
 
-/** What is written down of a ledger. */
+/** The stored form of a ledger. */
 export interface LedgerContent {
   readonly secret: Uint8Array
   readonly former: readonly FormerSecret[]
   readonly rotation: SignedRotation | undefined
   readonly bans: readonly SignedBan[]
-  /** By peer id; who was seen longest ago first. */
+  /** By peer id, least recently seen first. */
   readonly known: ReadonlyMap<string, Sighting>
 }
 
-/** Somebody who tells something, or is to be told. */
+/** The other side of a ledger exchange. */
 export interface Teller {
   readonly id: string
   /** Whether its connection was made with the newest secret. */
@@ -58,12 +58,11 @@ export interface Teller {
 }
 
 /**
- * Who may be in a mesh: its secret and how that has changed, who is banned, who has been seen. One of each root, without
- * clock and I/O.
+ * A root's record of the mesh's secrets, bans and known members. It has no clock and does no I/O.
  *
- * Bans are a last-writer-wins map with signed entries, so that they may be merged in any order. The secret goes by the
- * highest change of it, which is told to those alone whom whoever changed it had seen before, its roster, or whoever
- * tells it: so nobody gets it who comes later with a former secret and another identity.
+ * Bans are a last-writer-wins map of signed entries, so they merge in any order. The highest rotation sets the secret.
+ * It is sent only to peers that its author (the roster) or its sender had seen before the rotation. So a peer cannot
+ * obtain it with a former secret and a new identity.
  */
 export class Ledger {
   readonly mesh: string
@@ -102,28 +101,28 @@ export class Ledger {
     return this.#rotation
   }
 
-  /** Those that open connections, the newest first. */
+  /** The secrets for connections, newest first. */
   get secrets(): TimedSecret[] {
     return [{ secret: this.#secret, until: undefined }, ...this.#former.map(({ secret, until }) => ({ secret, until }))]
   }
 
-  /** Those that open the door, the newest first. */
+  /** The secrets that the join endpoint accepts, newest first. */
   doorSecrets(now: number): Uint8Array[] {
     const former = this.#former.filter(({ replacedAt }) => now < replacedAt + RENEW_MS)
     return [this.#secret, ...former.map(({ secret }) => secret)]
   }
 
-  /** Every word about every peer. */
+  /** All ban entries, including lifted bans. */
   get words(): SignedBan[] {
     return [...this.#bans.values()]
   }
 
-  /** Who was seen within the last {@link KNOWN_MEMBER_MS}, the last one first; without a name when that is not known. */
+  /** Roots seen within {@link KNOWN_MEMBER_MS}, most recent first. Unknown names are empty. */
   get seen(): ActorRef[] {
     return [...this.#known].map(([id, { name = '' }]) => ({ id, name })).toReversed()
   }
 
-  /** Who is banned, the last one last. */
+  /** Active bans, oldest first. */
   get banned(): Ban[] {
     return this.words.map(({ ban }) => ban).filter(({ banned }) => banned)
   }
@@ -133,7 +132,7 @@ export class Ledger {
     return ban?.banned === true ? ban : undefined
   }
 
-  /** Keeps in mind that a root is of this mesh: it has shown that it knows the newest secret. Gives whether that is worth writing down. */
+  /** Records a root that has proved that it knows the newest secret. Returns whether the ledger should be saved. */
   see(peer: string, now: number, called?: string): boolean {
     const before = this.#known.get(peer)
     const name = called ?? before?.name
@@ -165,7 +164,7 @@ export class Ledger {
     )
   }
 
-  /** Gives whether it is news. */
+  /** Returns whether the ledger changed. */
   mergeBan(signed: SignedBan): boolean {
     const { peer } = signed.ban
     const before = this.#bans.get(peer)
@@ -173,7 +172,7 @@ export class Ledger {
     if (before === undefined && this.#bans.size >= MAX_BANS && !this.#makeRoom()) return false
     this.#bans.delete(peer)
     this.#bans.set(peer, signed)
-    // who is let back in is as new as anybody else
+    // An unbanned member counts as a newcomer.
     this.#known.delete(peer)
     return true
   }
@@ -209,15 +208,15 @@ export class Ledger {
   }
 
   /**
-   * Takes a change of the secret over from somebody.
+   * Merges a rotation received from a peer.
    *
-   * `from` has to be a member as far as this one can tell: it knows the newest secret, or it was there when that was made.
-   * The change has to be of the secret that is the newest here, or of one that came after that, told by who knows that
-   * one; of those that this one has missed it cannot see who made them, and whoever knows its newest secret could change
-   * that at once. One that was made elsewhere at the same time, in the place of an earlier one, has to be by somebody who
-   * was there then.
+   * The sender must know the newest secret or be on its roster. The rotation must do one of the following:
+   * - Replace the newest secret.
+   * - Descend from it, and come from a peer that knows it. The missed rotations cannot be verified, but such a peer
+   *   could rotate the secret anyway.
+   * - Replace a former secret (a concurrent rotation), and have an author on the roster.
    *
-   * @param chosen this actor went to `from` of its own accord, to ask for it: it may have missed several changes
+   * @param chosen this actor asked `from` for the rotation, and may have missed several
    */
   mergeRotation(signed: SignedRotation, from: Teller, now: number, chosen = false): 'taken' | 'known' | 'refused' {
     const { rotation } = signed
@@ -237,25 +236,25 @@ export class Ledger {
     return 'taken'
   }
 
-  /** Whether somebody may be told the newest secret. */
+  /** Whether a peer may receive the newest secret. */
   mayKnow({ id, hasNewest }: Teller): boolean {
     return this.banOf(id) === undefined && (hasNewest || this.#roster.has(id) || this.#sawBefore(id))
   }
 
-  /** Whether the secret was changed elsewhere, and this one has not been told. */
+  /** Whether a rotation is newer than this ledger's. */
   isBehind(rotation: Pick<Rotation, 'epoch' | 'at' | 'by'> | undefined): boolean {
     const head = this.#rotation?.rotation
     return rotation !== undefined && (head === undefined || compareRotations(rotation, head) > 0)
   }
 
-  /** Whether a secret is the newest here or was so once. */
+  /** Whether a secret is the current one or an earlier one. */
   hasHad(secret: Uint8Array): boolean {
     const id = secretIdOf(secret)
     const had = [this.#secret, ...this.#former.map((former) => former.secret)].map(secretIdOf)
     return had.includes(id) || this.#rotation?.rotation.ancestors.includes(id) === true
   }
 
-  /** Takes over the secret of a later ledger of this user that had the one of this ledger once. Gives whether it is news. */
+  /** Adopts the secret of a local ledger that descends from this one. Returns whether it changed. */
   follow(later: Ledger, now: number): boolean {
     const signed = later.rotation
     if (signed === undefined || !this.isBehind(signed.rotation) || !later.hasHad(this.#secret)) return false
@@ -264,8 +263,8 @@ export class Ledger {
   }
 
   /**
-   * Whether somebody was seen here before the secret was changed, whoever changed it having seen it or not. By the clock
-   * of this machine, and where that of the one that changed it is ahead, before this one heard of the change.
+   * Whether this root saw a peer before the last rotation. The author's clock may be ahead, so the sighting must also
+   * precede the rotation's arrival here.
    */
   #sawBefore(id: string): boolean {
     const changedAt = this.#rotation?.rotation.at
@@ -290,12 +289,12 @@ export class Ledger {
     this.#secret = secret
     this.#rotation = signed
     this.#roster = new Set(roster)
-    // who came since may have had the former secret alone; it is seen again when it shows this one
+    // A peer first seen after the rotation may know only the old secret. It is added again once it proves the new one.
     for (const [peer, { since }] of this.#known)
       if (since >= Math.min(signed.rotation.at, now) && !this.#roster.has(peer)) this.#known.delete(peer)
   }
 
-  /** The oldest word that somebody may come back is the least needed. */
+  /** Evicts the oldest lifted ban. */
   #makeRoom(): boolean {
     for (const [peer, { ban }] of this.#bans) {
       if (ban.banned) continue

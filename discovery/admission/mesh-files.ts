@@ -33,7 +33,7 @@ import { belongsTo, nameInUse, readRuntimeLedger, readStoredMesh, type StoredMes
 /** Milliseconds after which the list of running programs of another boot or host is removed. */
 const STALE_RUNNING_MS = 24 * 3_600_000
 
-/** What this machine keeps of a named mesh. */
+/** The local files of a named mesh. */
 export interface MeshFiles {
   readonly rendezvous: Rendezvous
   readonly ledger: Ledger

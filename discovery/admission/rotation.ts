@@ -33,17 +33,17 @@ export interface Rotation {
   readonly secret: Uint8Array
   /** Ids of the secrets before it, the last one first. */
   readonly ancestors: readonly string[]
-  /** Peer ids of the roots that may be told. */
+  /** Peer ids of the roots that may receive the new secret. */
   readonly roster: readonly string[]
 }
 
-/** A rotation as it travels, inside connections to those who may know the secret. */
+/** A rotation with its signed bytes. It contains the secret, so only authorised peers may receive it. */
 export interface SignedRotation {
   readonly rotation: Rotation
   readonly bytes: Uint8Array
   /** Ed25519, of `rotation.by.id`. */
   readonly signature: Uint8Array
-  /** Shows that whoever made it knew the secret before it: HMAC-SHA256. */
+  /** HMAC-SHA256 that proves that the author knew the previous secret. */
   readonly mac: Uint8Array
 }
 
@@ -57,12 +57,12 @@ export class FutureRotation extends GreenroomError {
   }
 }
 
-/** Tells one secret from another, and nothing about it. */
+/** A fingerprint that does not reveal the secret. */
 export function secretIdOf(secret: Uint8Array): string {
   return Buffer.from(deriveFrom(secret, 'greenroom/secret-id/1').subarray(0, 16)).toString('hex')
 }
 
-/** @param parent the secret before it */
+/** @param parent the previous secret */
 export function signRotation(
   rotation: Rotation,
   mesh: string,
@@ -75,7 +75,7 @@ export function signRotation(
   return { rotation, bytes, signature: signBytes(bytes, privateKey), mac: macOf(parent, bytes) }
 }
 
-/** Reads a rotation that came from somewhere else. @throws GreenroomError `BAD_ROTATION` */
+/** Decodes and verifies a rotation. @throws GreenroomError `BAD_ROTATION` */
 export function openRotation(
   bytes: Uint8Array,
   signature: Uint8Array,
@@ -102,12 +102,12 @@ export function openRotation(
   return { rotation, bytes, signature, mac }
 }
 
-/** Whether whoever made a rotation knew that secret, and replaced it. */
+/** Whether a rotation directly replaces this secret, and its author knew the secret. */
 export function replaces({ rotation, bytes, mac }: SignedRotation, parent: Uint8Array): boolean {
   return rotation.ancestors[0] === secretIdOf(parent) && timingSafeEqual(macOf(parent, bytes), mac)
 }
 
-/** Above 0 when the first one stands over the second one: the same order everywhere. */
+/** A total order. Positive when the first rotation supersedes the second. */
 export function compareRotations(a: Pick<Rotation, 'epoch' | 'at' | 'by'>, b: typeof a): number {
   return a.epoch - b.epoch || a.at - b.at || (a.by.id < b.by.id ? -1 : Number(a.by.id > b.by.id))
 }

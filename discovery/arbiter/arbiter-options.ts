@@ -7,17 +7,19 @@ import { readOptions, type OptionTypes, showGiven } from '../../node/input/read-
 import { splitList } from '../../node/input/unquote.ts'
 import { MAX_ELECTORS } from '../core/state/quorum.ts'
 
-/** Who elects the arbiter of a mesh. */
+/** How a mesh elects its arbiter. */
 export interface ArbiterOptions {
   /**
-   * The electors: the names of at most 15 roots, or how many there are, 1 to 15; a majority of them has to agree. With a
-   * number, the electors are the roots that meet first: no more than that many may be started before they have met.
-   * All roots of a mesh declare the same. Default `GREENROOM_QUORUM`, a number or names separated by commas, in a named
-   * mesh, else elastic: the five oldest roots that are alive.
+   * The electors, of which a majority must agree: up to 15 root names, or a count from 1 to 15. With a count, the first
+   * roots to meet become the electors, so start no more than that until they have met. Every root needs the same
+   * setting.
+   *
+   * In a named mesh the default is `GREENROOM_QUORUM` (a count or comma-separated names). Without either, the five
+   * oldest live roots vote.
    */
   readonly quorum?: readonly string[] | number
   /**
-   * Directory in which an elector keeps its votes over its processes: on a disk of its own that survives restarts.
+   * The directory in which an elector stores its votes. It must be on the elector's own disk and survive restarts.
    * Default `$XDG_STATE_HOME`, else `~/.local/state`.
    */
   readonly stateDir?: string
@@ -28,12 +30,12 @@ export const ARBITER_OPTIONS: OptionTypes<ArbiterOptions> = {
   stateDir: option.checkedBy(checkStateDir),
 }
 
-/** @throws InvalidArgument naming what cannot be used */
+/** Returns the declared quorum, if any. @throws InvalidArgument naming the invalid option */
 export function checkArbiterOptions(
   options: ArbiterOptions,
   mesh: string | undefined,
 ): readonly string[] | number | undefined {
-  // what is set for all programs of a machine is not meant for a private mesh
+  // A machine-wide environment variable must not affect private meshes.
   const { quorum = mesh === undefined ? undefined : fromEnvironment() } = readOptions(
     'arbiter',
     options,

@@ -10,18 +10,16 @@ import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
 /** The elected arbiter and the term it was elected in. */
 export interface Arbiter {
   readonly portal: Portal
-  /**
-   * Grows with every election; a resource that remembers the highest one it has seen is fenced against old arbiters.
-   */
+  /** Increases with every election. A resource can fence off old arbiters by rejecting lower terms. */
   readonly term: number
   /**
-   * Whether it says that it sees less than half of the mesh as it was before: another part may have an arbiter of its
-   * own. Never with declared electors.
+   * Whether the arbiter sees fewer than half of the roots that it saw before, so another partition may have its own
+   * arbiter. Always false with declared electors.
    */
   readonly provisional: boolean
 }
 
-/** What {@link watchArbiter} gives: `actor` is missing while the mesh has no arbiter. */
+/** An item of {@link watchArbiter}. `actor` is undefined while the mesh has no arbiter. */
 export interface ArbiterChange {
   readonly term: number
   readonly provisional: boolean
@@ -29,11 +27,11 @@ export interface ArbiterChange {
 }
 
 /**
- * The elected arbiter of the mesh as far as this actor knows; waits while there is none, as on the side of a cut mesh that
- * has no majority of the declared electors. Also on the arbiter itself. A cancel point.
+ * Returns the mesh's elected arbiter, which may be this actor. Waits while there is none, for example in a partition
+ * without a majority of the declared electors. A cancel point.
  *
- * @throws Cancelled when the scope is cancelled: put it into `failAfter`
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @throws Cancelled when the scope is cancelled; use `failAfter` for a timeout
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * const { portal, term } = await getArbiter()
@@ -62,10 +60,10 @@ export async function getArbiter(): Promise<Arbiter> {
 }
 
 /**
- * Watches who the arbiter is: first who it is now, then every change. A cancel point.
+ * Yields the current arbiter, then every change. A cancel point.
  *
  * @throws LimitExceeded when the consumer lags more than 10,000 changes behind
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * for await (const { term, actor } of watchArbiter()) console.log(term, actor?.name ?? 'nobody')

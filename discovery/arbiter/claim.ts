@@ -42,13 +42,13 @@ const CLAIM_OPTIONS: OptionTypes<ClaimOptions> = { wait: option.boolean }
 /** A name that this actor holds. */
 export interface Claim extends AsyncDisposable {
   readonly name: string
-  /** Goes with every effect on an outside resource, which refuses lower ones. */
+  /** Send this with every write to an external resource, which should reject lower tokens. */
   readonly token: FencingToken
-  /** Whether the name is this actor's at this very moment, by its own clock. */
+  /** Whether this actor holds the name right now, by its own clock. */
   readonly held: boolean
-  /** Aborts with {@link FencedOut} when the name is lost or given up. */
+  /** Aborts with {@link FencedOut} when the name is lost or released. */
   readonly signal: AbortSignal
-  /** @throws FencedOut when the name is not this actor's any more: call it before each effect */
+  /** Call this before each side effect. @throws FencedOut when this actor no longer holds the name */
   check(): void
   /**
    * Runs a function in a scope that is cancelled when the name is lost.
@@ -56,27 +56,28 @@ export interface Claim extends AsyncDisposable {
    * @throws FencedOut when the name was lost before the function ended
    */
   run<T>(body: () => T | Promise<T>): Promise<T>
-  /** Gives the name up, at once; later calls change nothing. */
+  /** Releases the name at once. Safe to call twice. */
   release(): Promise<void>
 }
 
 let lastId = 0
 
 /**
- * Claims a name that at most one live actor of the mesh holds, waiting while another one does. A cancel point.
+ * Acquires a mesh-wide lock on a name, waiting while another actor holds it. A cancel point.
  *
- * The arbiter grants it, whoever has waited longest first, and the holder renews it by itself. It is given up by
- * `release()`, when the `await using` block ends, when the actor has ended, and when no arbiter has answered for a lease
- * (4.5 s in profile `loopback`, 9 s in `lan`, 30 s in `wan`): the holder stops to believe before anybody else is granted the
- * name. A new arbiter grants free names only after that time and its own lease (6, 12 and 40 s); who holds one keeps it.
- * Without a quorum configured, two parts of a cut mesh may each grant one name: when they meet, the claim with the
- * lower token is lost.
+ * The arbiter grants claims in order of waiting time, and the holder renews its lease automatically. A claim ends with
+ * `release()`, its `await using` block or its actor. It also ends when no arbiter has answered for a lease (4.5 s in
+ * profile `loopback`, 9 s in `lan`, 30 s in `wan`), always before the name is granted again.
  *
- * @param name 1 to 256 bytes; has nothing to do with the names of actors
+ * Holders keep their names when the arbiter changes. A new arbiter grants free names only after a grace period (6, 12
+ * and 40 s). Without a declared quorum, both sides of a partition may grant the same name. When it heals, the claim
+ * with the lower token is lost.
+ *
+ * @param name 1 to 256 bytes; unrelated to actor names
  * @throws NameTaken with `wait: false`, when another claim holds the name
- * @throws LimitExceeded with more than 64 claims of an actor, 10,000 of the mesh, 1,000 waiting for one name
- * @throws Cancelled when the scope is cancelled: put it into `failAfter`
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @throws LimitExceeded above 64 claims per actor, 10,000 per mesh or 1,000 waiting for one name
+ * @throws Cancelled when the scope is cancelled; use `failAfter` for a timeout
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * await using counter = await claim('counter')
@@ -216,7 +217,7 @@ class HeldName implements Claim {
     if (this.#lost.signal.aborted) return
     this.#unlisten()
     this.#lost.abort(reason)
-    // one that is lost in the moment in which it is granted was never held
+    // If the claim is still pending, `claim()` rejects.
     this.#granted.reject(reason)
   }
 
@@ -226,7 +227,6 @@ class HeldName implements Claim {
   }
 }
 
-/** @throws InvalidArgument when a name is no string, empty, or longer than {@link MAX_CLAIM_NAME_BYTES} */
 function checkClaimName(name: string): void {
   if (typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= MAX_CLAIM_NAME_BYTES) return
   const shown = inspect(name, { depth: 0 }).slice(0, 64)

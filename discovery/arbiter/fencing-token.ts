@@ -2,19 +2,17 @@ import type { Fence } from '../core/state/fence.ts'
 import type { Token } from '../core/state/token.ts'
 
 /**
- * What an outside resource tells an older holder from a newer one by: later holders have higher tokens. The resource
- * keeps the highest token that it has seen and refuses whatever comes with a lower one (Kleppmann, "How to do
- * distributed locking", 2016).
+ * Lets an external resource detect a stale holder. Later holders have higher tokens, so the resource stores the highest
+ * token that it has seen and rejects lower ones (Kleppmann, "How to do distributed locking", 2016).
  */
 export interface FencingToken {
   /** The term of the arbiter that granted it. */
   readonly term: number
-  /** The how-manieth grant of that arbiter it was; 0 for the arbiter's own office. */
+  /** The sequence number of the grant in that term; 0 for the arbiter's own token. */
   readonly serial: number
   /**
-   * The whole token as text, at most 256 characters: of two tokens the lower one has the lower text, compared by code
-   * unit (`<` in JavaScript, a binary collation in a database). No two grants have the same, also of two arbiters that
-   * were elected in one term in two parts of a cut mesh.
+   * The token as a sortable string of at most 256 characters. Compare by code unit: `<` in JavaScript, a binary
+   * collation in a database. It is unique even if two partitions elected arbiters in the same term.
    */
   readonly order: string
 }
@@ -38,7 +36,7 @@ export function fencingToken(fence: Fence | Token): FencingToken {
   return { term, serial, order: `${fixed(term)}.${fixed(inc)}.${peerId}.${fixed(serial)}` }
 }
 
-/** A whole number as text of one length, so that texts compare as the numbers do. */
+/** Pads to a fixed width, so that strings sort in numeric order. */
 function fixed(number: number): string {
   return number.toString(16).padStart(14, '0')
 }

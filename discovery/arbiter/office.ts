@@ -8,25 +8,25 @@ import type { Token } from '../core/state/token.ts'
 import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
 import { fencingToken, type FencingToken } from './fencing-token.ts'
 
-/** The arbiter's office while this root holds it. */
+/** This root's term as arbiter. */
 export interface Office {
   readonly term: number
-  /** Goes with every effect on an outside resource, which refuses lower ones. */
+  /** Send this with every write to an external resource, which should reject lower tokens. */
   readonly token: FencingToken
   /**
-   * Aborts with {@link FencedOut} when the office is lost, at the latest a sixth of a lease before that runs out (250 ms
-   * of 1,500 in profile `loopback`, 500 of 3,000 in `lan`, 1,667 of 10,000 in `wan`).
+   * Aborts with {@link FencedOut} when leadership is lost, at the latest a sixth of a lease before the lease expires
+   * (250 ms in profile `loopback`, 500 in `lan`, 1,667 in `wan`).
    */
   readonly signal: AbortSignal
-  /** @throws FencedOut when this root does not hold the office any more: call it before each effect */
+  /** Call this before each side effect. @throws FencedOut when this root is no longer the arbiter */
   check(): void
 }
 
-/** Share of a lease that is left to whoever has to stop. */
+/** The fraction of a lease reserved for the arbiter's work to stop. */
 const STOPPING = 1 / 6
 
 /**
- * Waits until this root is the arbiter, and whoever was before has stopped. A cancel point.
+ * Waits until this root is the arbiter and the previous arbiter has stopped. A cancel point.
  *
  * @throws InvalidArgument in an actor that has a parent
  */
@@ -52,7 +52,7 @@ export async function enterOffice(): Promise<HeldOffice> {
   }
 }
 
-/** An office that was entered; whoever has done its work leaves it. */
+/** Tracks the arbiter's lease. The caller must call `leave()` when its work is done. */
 export class HeldOffice implements Office {
   readonly term: number
   readonly token: FencingToken
@@ -86,7 +86,7 @@ export class HeldOffice implements Office {
     this.#lost.abort(new FencedOut(undefined, 'was left: the work that it was entered for is done'))
   }
 
-  /** Beats make the lease longer without a word: the end is looked at anew when it would have come. */
+  /** Heartbeats extend the lease without an event, so it is checked again when it would have expired. */
   #look(): void {
     if (this.#lost.signal.aborted) return
     const left = until(this.#discovery, this.#token) - this.#discovery.now()
@@ -100,14 +100,14 @@ export class HeldOffice implements Office {
   }
 }
 
-/** Until when work as arbiter of a token may go on, by the lease as it is now; -Infinity when the office is lost. */
+/** The time until which work under this token may continue; -Infinity when leadership is lost. */
 function until({ state }: Discovery, token: Token): number {
   const { reign } = state.election
   if (reign === undefined || compareTokens(reign.token, token) !== 0) return -Infinity
   return reign.leaseUntil - state.profile.lease * STOPPING
 }
 
-/** The books of this root's own office, when it holds it. */
+/** The grant table of the current term, if this root is the arbiter. */
 function booksOf({ state }: Discovery): Books | undefined {
   const { reign } = state.election
   const { office } = state.claims
@@ -122,13 +122,13 @@ function onArbiter(discovery: Discovery, listener: () => void): () => void {
   })
 }
 
-/** The next change of the arbiter, or that so many milliseconds have passed. */
+/** Waits until the arbiter changes or `ms` have passed. */
 async function nextChange(discovery: Discovery, ms: number): Promise<void> {
   const change = Promise.withResolvers<void>()
   const unlisten = onArbiter(discovery, change.resolve)
   const unlink = currentScope().onCancel(change.reject)
   const { lease } = discovery.state.profile
-  // a lease that is nearly over is made longer by a beat, of which no event tells
+  // Poll when the lease is nearly over: a heartbeat extends it without an event.
   const timer = ms === Infinity ? undefined : setTimeout(change.resolve, ms > 0 ? ms : lease * STOPPING)
   try {
     await untilCancelled(discovery.life, change.promise)

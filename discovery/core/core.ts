@@ -25,12 +25,11 @@ import { applyChanges, declareDead } from './swim/verdict.ts'
 import { onPreVote, onVote } from './election/voter.ts'
 
 /**
- * Feeds a core one input and gives what is to be done about it. Changes `state`; the same state, time, random numbers
- * and input always give the same result.
+ * Applies one input to `state` and returns the effects to perform. It is deterministic: the same state, time, random
+ * numbers and input always produce the same result.
  *
- * `now` is in milliseconds of a clock that never goes back and does not stand still while the process is stopped
- * (`performance.now()`); `rng` gives numbers in [0, 1).
- *
+ * @param now milliseconds on a monotonic clock that keeps running while the process is stopped
+ * @param rng returns numbers in [0, 1)
  * @throws TypeError when the first input is not `start`, or a later one is
  * @example
  * ```ts
@@ -58,7 +57,7 @@ function start(
   { own, expectPeers = false, votes, resumed = false, answer }: Extract<Input, { type: 'start' }>,
 ): void {
   const { state, now } = turn
-  // an earlier process of this peer id may have promised a vote or acknowledged a beat, which nobody here remembers
+  // An earlier process with this peer id may have made a promise that is still in force.
   if (resumed) state.election.awakeAt = now + state.profile.lease
   state.claims.life = own.record.inc
   onOwn(turn, own)
@@ -160,7 +159,7 @@ function onMessage(turn: Turn, from: string, via: 'stream' | 'gossip', message: 
     if (isNew) sync.onChildKnown(turn, from)
     return
   }
-  // everything else is a conversation between neighbours
+  // All other messages are valid only on a neighbour's stream.
   if (via === 'gossip' || !turn.state.links.has(from)) return
   switch (message.type) {
     case 'sync':
@@ -232,7 +231,7 @@ function onOwn(turn: Turn, own: Known): void {
   if (own.record.status === 'left') sayGoodbye(turn, own)
 }
 
-/** A parent vouches for its children: it sees their end at once. */
+/** A parent sees its child's exit directly, so no suspicion is needed. */
 function onChildExited(turn: Turn, peerId: string): void {
   const { state } = turn
   state.exited.add(peerId)
@@ -247,12 +246,12 @@ function onChildExited(turn: Turn, peerId: string): void {
   if (known !== undefined) declareDead(turn, known.record)
 }
 
-/** The dead do not answer, but neither does whoever is behind a cut: roots are verified, and a parent vouches for the rest. */
+/** An unreachable root may be dead or partitioned, so it is verified by a dial. */
 function onLookupFailed(turn: Turn, peerId: string): void {
   const { state } = turn
   const record = state.registry.get(peerId)
   const own = ownRecord(state)
-  // a neighbour is alive, whatever kept a call from it
+  // A linked peer is alive, whatever made the call fail.
   if (record === undefined || state.links.has(peerId) || peerId === own.peerId) return
   // Only its parent declares a child dead.
   if (record.parent === undefined && own.parent === undefined) links.verify(turn, record)
@@ -266,10 +265,10 @@ function leave(turn: Turn): void {
   requestNext(turn, 'left')
 }
 
-/** What one change may change elsewhere is looked at once, at the end. */
+/** Updates derived state once, at the end of a step. */
 function settle(turn: Turn): void {
   election.reviewRival(turn)
-  // an election that was won or given up at once changes the standing once more
+  // Winning or abandoning an election requires another review.
   for (let round = 0; turn.review && round < 4; round++) {
     turn.review = false
     links.reviewLinks(turn)

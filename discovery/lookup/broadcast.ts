@@ -17,12 +17,12 @@ import { checkGroup } from '../records/metadata.ts'
 import { type Part, partsOf, recipientsOf } from './recipients.ts'
 import { FIND_OPTIONS, inGroup, type Selection, selectionOf, type Where } from './selection.ts'
 
-/** Whom a broadcast is for, all that is given together; at least one of name, group and condition. */
+/** The recipients of a broadcast. Give at least one of `name`, `group` and `where`; an actor must match all given. */
 export interface BroadcastTo {
   readonly name?: string
   readonly group?: string
   readonly where?: Where
-  /** Milliseconds for each actor, 1 to 2^31-1; one that takes longer is `rejected`, the others are not kept waiting. */
+  /** Timeout per actor in milliseconds, 1 to 2^31-1; default none. An actor that takes longer is `rejected`. */
   readonly timeout?: number
 }
 
@@ -33,13 +33,13 @@ const BROADCAST_OPTIONS: OptionTypes<BroadcastTo> = {
   timeout: option.integer(1, MAX_TIMEOUT_MS),
 }
 
-/** What became of a broadcast in one actor. */
+/** One actor's result of a broadcast. */
 export type BroadcastOutcome<T> = { readonly actor: ActorRef } & (
   | { readonly status: 'fulfilled'; readonly value: T }
   | { readonly status: 'rejected'; readonly reason: unknown }
 )
 
-/** For functions that give one value; `never` for those that stream. */
+/** `never` for streaming functions, so that the compiler rejects them. */
 type GivesValue<F extends AnyFunction> = [ReturnType<F>] extends [never]
   ? unknown
   : ReturnType<F> extends AsyncIterable<unknown>
@@ -47,24 +47,22 @@ type GivesValue<F extends AnyFunction> = [ReturnType<F>] extends [never]
     : unknown
 
 /**
- * Calls an exposed function in all actors of a name, of a group, or that conditions select; this actor, if it is one of
- * them, included. A cancel point.
+ * Calls an exposed function in every actor that matches a name, group or condition, including this actor. A cancel
+ * point.
  *
- * The call goes once to each host: when several of the actors are below one root, that root gets one message for all of
- * them, calls them, and sends their outcomes back together. Each actor decides by its own allow-list. Who is called is
- * decided when the broadcast begins.
+ * Recipients are chosen when the broadcast starts. Recipients in the same remote tree share one message to their root,
+ * which calls them and returns their outcomes together. Each actor applies its own allow-list. The scope's cancellation
+ * and deadline apply to every call.
  *
- * A cancel or deadline of the scope reaches every call, as it does a single one.
- *
- * @param to a name, or whom it is for; 10,000 actors at most
- * @param fn a function that gives one value, not a stream; none of its arguments may stream
- * @returns one outcome for each actor, the oldest actor first; it does not throw because some, or all, have failed. The
- * `reason` is what a call of that actor alone would have thrown
- * @throws NotExposed when the function was not exposed here
- * @throws LimitExceeded when more actors are selected, or too much was sent before
- * @throws InvalidArgument with the path to what cannot be used or cannot travel; nothing is sent then
- * @throws Cancelled when the scope is cancelled; the calls have ended by then, or their bound is over
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @param to an actor name or a selection; at most 10,000 actors
+ * @param fn a function that returns one value; neither its result nor its arguments may be streams
+ * @returns one outcome per actor, oldest first. Failed calls do not throw: `reason` is the error that a direct call
+ *   would have thrown
+ * @throws NotExposed when the function is not exposed in this process
+ * @throws LimitExceeded when too many actors match, or too much data is already queued
+ * @throws InvalidArgument naming the argument that is invalid or cannot be serialised; nothing is sent
+ * @throws Cancelled when the scope is cancelled, after the calls have ended or the wait for them has timed out
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * const outcomes = await broadcast({ group: 'caches', timeout: 2_000 }, forget, 'users/7')
@@ -94,7 +92,7 @@ export async function broadcast<F extends AnyFunction>(
   await (tracing === undefined
     ? callAll()
     : traced(broadcastSpan(tracing, functionId, discovery, records.length), callAll))
-  // what the calls say of the cancel of their caller is no outcome
+  // The caller's own cancellation is thrown, not reported as outcomes.
   currentScope().throwIfCancelled()
   return records.map(
     ({ name, peerId }) =>
@@ -128,7 +126,7 @@ async function perform(
   const ids = actors.map(({ peerId }) => peerId)
   const { timeoutMs } = call
   try {
-    // the root keeps the time of each call; a root that does not answer must not keep anybody waiting
+    // The root enforces each call's timeout. This one covers a root that does not answer.
     const limitMs = timeoutMs > 0 ? Math.min(MAX_TIMEOUT_MS, timeoutMs + DEADLINE_SKEW_MS) : 0
     const all = await atMost(limitMs, async () => await rpc.relay(targetOf(root), ids, call))
     for (const [index, outcome] of all.entries()) outcomes.set(ids[index]!, outcome)

@@ -1,24 +1,23 @@
 import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { LimitExceeded } from '../../node/errors/errors.ts'
 
-/** Changes that may wait for a watcher; one that lags further behind is told so. */
+/** Maximum changes queued for one watcher. */
 export const MAX_WAITING_CHANGES = 10_000
 
-/** What a source gives to one who watches it. */
+/** A subscription to a source of changes. */
 export interface Subscribed<T> {
-  /** What there is already; comes first, and does not count as waiting. */
+  /** The initial state. It is yielded first and does not count towards the queue limit. */
   readonly present?: readonly T[]
   readonly unsubscribe: () => void
 }
 
 /**
- * Iterates over what a source pushes; a cancel point. Ends only when its consumer leaves, the source fails, or a scope is
- * cancelled: the one that the consumer waits in, or that of the source.
+ * Turns a push source into an async iterator. A cancel point. It ends when the consumer stops, the source fails, or the
+ * consumer's or the source's scope is cancelled.
  *
  * @param life the scope of the source
- * @param subscribe called at the first `next()`; what it pushes or fails with comes after what is present
- * @throws LimitExceeded when the consumer lags more than {@link MAX_WAITING_CHANGES} changes behind: nothing is
- * skipped silently
+ * @param subscribe called at the first `next()`
+ * @throws LimitExceeded when the consumer lags more than {@link MAX_WAITING_CHANGES} changes behind
  */
 export function changesOf<T>(
   life: CancelScope,
@@ -63,7 +62,7 @@ export function changesOf<T>(
   }
   const changes = iterate()
   const leave = changes.return.bind(changes)
-  // A generator hears of `return()` when it yields next: one that waits for a change has to be woken.
+  // `return()` queues behind a pending `next()`, so wake a generator that is waiting.
   changes.return = async (value) => {
     left = true
     wake?.()

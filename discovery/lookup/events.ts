@@ -6,25 +6,22 @@ import type { CoreState } from '../core/state/state.ts'
 import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
 import type { Observation } from '../shell/observation.ts'
 
-/**
- * Something that has changed in the mesh, as this actor learnt of it; plain data. The name in an `ActorRef` is empty when
- * the record of that peer is not known.
- */
+/** A change in the mesh as seen by this actor; plain data. An `ActorRef` has an empty name if its record is unknown. */
 export type DiscoveryEvent = {
-  /** When this actor learnt of it: milliseconds since 1970. */
+  /** When this actor saw the change, in milliseconds since the epoch. */
   readonly at: number
 } & (
   | { readonly type: 'up' | 'updated'; readonly actor: ActorInfo }
   /**
-   * An actor is gone: it said goodbye (`left`), `by` has seen or decided that it is `dead`, an actor above it is gone
-   * (`subtree`), or its peer id began a new life (`restarted`).
+   * An actor is gone: it shut down (`left`), `by` declared it `dead`, an ancestor is gone (`subtree`), or a new process
+   * has its peer id (`restarted`).
    */
   | { readonly type: 'down'; readonly actor: ActorInfo; readonly why: Gone; readonly by: ActorRef | undefined }
-  /** This actor has heard who else is there; `alone` when nobody was. */
+  /** This actor finished its first sync. `alone` means that it found no peer. */
   | { readonly type: 'joined'; readonly alone: boolean }
   /**
-   * There is another arbiter than before, or it says something else of its side; `actor` is missing while there is none.
-   * A `provisional` one sees less than half of what it saw before.
+   * The arbiter or its `provisional` flag changed. `actor` is undefined while there is no arbiter. A provisional
+   * arbiter sees fewer than half of the roots that it saw before.
    */
   | {
       readonly type: 'arbiter'
@@ -33,54 +30,51 @@ export type DiscoveryEvent = {
       readonly self: boolean
       readonly provisional: boolean
     }
-  /** This actor asks for votes to become the arbiter. */
+  /** This actor became a candidate in an election. */
   | { readonly type: 'stands'; readonly term: number }
   /**
-   * Something keeps the votes of declared electors from being counted: `names` count those of another electorate
-   * (`differs`), are too many (`crowded`), are there twice (`doubled`), or are waited for (`incomplete`).
+   * The declared electors cannot vote: `names` have another quorum setting (`differs`), are too many (`crowded`), are
+   * used by two roots (`doubled`), or have not appeared yet (`incomplete`).
    */
   | {
       readonly type: 'electorate'
       readonly problem: 'differs' | 'crowded' | 'doubled' | 'incomplete'
       readonly names: readonly string[]
     }
-  /** `by` gets no answer from a root, or has given it up. */
+  /** `by` suspects that a root is dead. */
   | { readonly type: 'suspected'; readonly peer: ActorRef; readonly by: ActorRef }
-  /** A root that was suspected has shown that it lives. */
+  /** A suspected root proved that it is alive. */
   | { readonly type: 'refuted'; readonly peer: ActorRef }
-  /** Somebody took this actor for dead, which it has refuted. */
+  /** A peer suspected this actor or declared it dead, and this actor refuted it. */
   | { readonly type: 'accused'; readonly by: ActorRef }
-  /** A name that this actor claims is its own, with this fencing token. */
+  /** This actor was granted a claim, with this fencing token. */
   | { readonly type: 'claimed'; readonly name: string; readonly term: number; readonly serial: number }
-  /**
-   * It is no longer: `holder` has a newer token (`fenced`), no arbiter has answered for a lease (`lease`), or this actor
-   * gave it up (`released`).
-   */
+  /** This actor lost a claim: `holder` has a newer token (`fenced`), the `lease` expired, or it was `released`. */
   | {
       readonly type: 'claimLost'
       readonly name: string
       readonly why: 'fenced' | 'lease' | 'released'
       readonly holder: ActorRef | undefined
     }
-  /** The discovery stream to a neighbour is up, or its last one is gone. */
+  /** The first discovery stream to a neighbour opened, or the last one closed. */
   | { readonly type: 'linkUp' | 'linkDown'; readonly peer: ActorRef }
-  /** A peer sent what no actor of this version sends. */
+  /** A peer violated the protocol. */
   | { readonly type: 'breach'; readonly peer: ActorRef; readonly why: string }
-  /** `by` keeps a member out of the mesh, or lets it back in. */
+  /** `by` banned or unbanned a member. */
   | { readonly type: 'banned' | 'unbanned'; readonly peer: ActorRef; readonly by: ActorRef; readonly why: string }
-  /** `by` has changed the secret of the mesh, for the `epoch`th time. */
+  /** `by` rotated the mesh secret. `epoch` counts the rotations. */
   | { readonly type: 'rotated'; readonly epoch: number; readonly by: ActorRef }
-  /** An address to join by was given up. */
+  /** A join address could not be reached and was dropped. */
   | { readonly type: 'seedLost'; readonly peer: ActorRef; readonly outcome: 'refused' | 'failed' }
-  /** Another process lives with this actor's identity. */
+  /** Another process is running with this actor's identity. */
   | { readonly type: 'conflict' }
 )
 
 /**
- * Everything that changes in the mesh as this actor learns of it, from now on. Leaving the loop ends it. A cancel point.
+ * Yields every change in the mesh that this actor sees from now on, until you leave the loop. A cancel point.
  *
  * @throws LimitExceeded when the consumer lags more than 10,000 events behind
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * for await (const event of discovery.events())
@@ -93,9 +87,9 @@ export function events(): AsyncGenerator<DiscoveryEvent, never> {
 }
 
 /**
- * Everything that changes as an actor learns of it; gives the function that unlinks.
+ * Subscribes to public discovery events. Returns an unsubscribe function.
  *
- * @param isWanted spares the words for what is not
+ * @param isWanted filters events before they are converted
  */
 export function onDiscoveryEvent(
   discovery: Discovery,

@@ -9,20 +9,21 @@ import { targetOf } from '../records/actor-info.ts'
 import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
 import { type FindOptions, select, type Selection, selectionOf } from './selection.ts'
 
-/** Milliseconds until a wait tries actors again that are registered and could not be reached. */
+/** Milliseconds before `waitForActor` retries actors that are registered but unreachable. */
 const RETRY_MS = 500
 /** Milliseconds after which a look-up returns a child that is connected but too busy to answer. */
 const BUSY_MS = 1_000
 
 /**
- * The oldest live actor of a name, of those that `where` selects, or `undefined`. A name never matches an id.
+ * Returns a portal to the oldest live actor that matches a name and `where`, or `undefined`. A name never matches a
+ * peer id.
  *
- * Connects before it answers: an actor that cannot be reached is skipped. A child that is busy computing is returned
- * after a second, and calls to it wait.
+ * It connects first and skips unreachable actors. A child that is busy computing is returned after a second, and calls
+ * to it wait.
  *
  * @param nameOrOptions a name as given to `run`, `joinMesh`, `startActor` or `runInActor`; or only `{ where }`
- * @throws InvalidArgument with the path to what cannot be used
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @throws InvalidArgument naming the invalid argument
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * const portal = await findActor('gretchen', { where: { tags: ['zone=eu'] } })
@@ -38,14 +39,13 @@ export async function findActor(
 }
 
 /**
- * Portals to all live actors of a name, of those that `where` selects, or of the mesh; oldest first. They connect at
- * their first call.
+ * Returns portals to all live actors that match a name and `where`, oldest first; without arguments, to all actors of
+ * the mesh. Each portal connects at its first call.
  *
- * Oldest means: started first by the clock of its own machine, and the lower peer id of two that started in the same
- * millisecond. Everybody who knows the same actors sees the same order.
+ * Age is the start time by the actor's own clock, with ties broken by peer id, so every member sees the same order.
  *
- * @throws InvalidArgument with the path to what cannot be used
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @throws InvalidArgument naming the invalid argument
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * for (const portal of findActors({ where: { tags: ['gpu'] } })) console.log(await portal.run(hi))
@@ -58,14 +58,14 @@ export function findActors(nameOrOptions?: string | FindOptions, options?: FindO
 }
 
 /**
- * Waits until an actor of a name, of those that `where` selects, is up anywhere in the mesh; the oldest when there are
- * several. A cancel point.
+ * Waits until an actor that matches a name and `where` is up anywhere in the mesh, and returns a portal to the oldest
+ * match. A cancel point.
  *
- * Bounded by the scope it runs in: put it into `failAfter`.
+ * It has no timeout of its own: wrap it in `failAfter`.
  *
- * @throws InvalidArgument with the path to what cannot be used
+ * @throws InvalidArgument naming the invalid argument
  * @throws Cancelled when the scope is cancelled
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * await using portal = await failAfter(5_000, () => waitForActor('gretchen'))
@@ -89,7 +89,7 @@ export async function waitForActor(nameOrOptions: string | FindOptions, options?
   }
 }
 
-/** Ends without a portal when there is a reason to look again. */
+/** Returns undefined when the look-up should be repeated. */
 async function lookUpOrWait(
   discovery: Discovery,
   scope: CancelScope,
@@ -97,7 +97,7 @@ async function lookUpOrWait(
 ): Promise<Portal | undefined> {
   if (scope.cancelled) await scope.checkpoint()
   const change = Promise.withResolvers<void>()
-  // Listens before it looks, so that no actor comes up in between.
+  // Subscribe before the look-up, so that an actor that appears in between is not missed.
   const unlisten = discovery.onEvent((event) => {
     if (event.type !== 'up' && event.type !== 'updated') return
     try {
@@ -124,11 +124,11 @@ async function lookUpOrWait(
 
 interface LookUp {
   readonly portal?: Portal
-  /** Whether actors are registered, still, that were not reached. */
+  /** Whether matching actors are still registered but could not be reached. */
   readonly unreachable: boolean
 }
 
-/** Tries each actor once: one that is a neighbour stays registered although it cannot be called at the moment. */
+/** Tries each actor only once, because an unreachable neighbour stays registered. */
 async function lookUp(discovery: Discovery, selection: Selection): Promise<LookUp> {
   const tried = new Set<string>()
   for (;;) {
@@ -148,7 +148,7 @@ function selectSomeone(nameOrOptions: string | FindOptions, options: FindOptions
   return selectionOf(nameOrOptions, options)
 }
 
-/** Whether it can be called; no longer waited for when it leaves the registry. */
+/** Whether the actor can be called. Stops waiting if it leaves the registry. */
 async function isReachable(discovery: Discovery, target: Target): Promise<boolean> {
   const verdict = Promise.withResolvers<boolean>()
   // A silent root is left to the failure detector.

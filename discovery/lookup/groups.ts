@@ -4,23 +4,22 @@ import { currentDiscovery } from '../shell/discovery.ts'
 import { type FindOptions, inGroup, select, selectionOf } from './selection.ts'
 import { type ActorChange, watchSelection } from './watch.ts'
 
-/** That this actor is in a group; ends with the actor. `using` and `await using` leave it. */
+/** This actor's membership of a group. It ends with the actor, or with a `using` or `await using` block. */
 export interface Membership extends Disposable {
   readonly group: string
-  /** Ends it; the actor stays in the group while another membership lasts. Later calls do nothing. */
+  /** Ends this membership. The actor stays in the group while it has another one. Safe to call twice. */
   leave(): void
 }
 
 /**
- * Makes this actor a member of a group: a name that many actors share beside their own names, seen by the whole mesh.
+ * Adds this actor to a group: a mesh-wide name that many actors share.
  *
- * A group begins with its first member and ends with its last one. Here it is known at once, elsewhere in the time that
- * a new actor takes to be seen.
+ * A group exists while it has members. The change is visible here at once, and spreads as fast as news of a new actor.
  *
- * @param group 1 to 128 bytes; an actor is in 16 groups at most
- * @throws LimitExceeded when it is in as many groups already
- * @throws InvalidArgument when it is no name of a group, or does not fit into the actor's record
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @param group 1 to 128 bytes
+ * @throws LimitExceeded when the actor is already in 16 groups
+ * @throws InvalidArgument when the name is invalid or does not fit into the actor's record
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * using membership = join('caches')
@@ -33,10 +32,10 @@ export function join(group: string): Membership {
 }
 
 /**
- * Portals to the live members of a group, oldest first; they connect at their first call.
+ * Returns portals to the live members of a group, oldest first. Each portal connects at its first call.
  *
- * @throws InvalidArgument with the path to what cannot be used
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @throws InvalidArgument naming the invalid argument
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * const [oldest] = members('caches', { where: { tags: ['zone=eu'] } })
@@ -49,12 +48,12 @@ export function members(group: string, options?: FindOptions): Portal[] {
 }
 
 /**
- * Watches a group as `watchActors` does: first its members, oldest first, then who comes (`up`), goes (`down`) and
- * changes (`updated`). A cancel point.
+ * Yields a group's current members, oldest first, then each member that joins (`up`), leaves (`down`) or changes
+ * (`updated`). A cancel point.
  *
  * @throws LimitExceeded when the consumer lags more than 10,000 changes behind
- * @throws InvalidArgument with the path to what cannot be used
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @throws InvalidArgument naming the invalid argument
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * for await (const { type, actor } of watchMembers('caches')) console.log(type, actor.name)

@@ -8,13 +8,13 @@ import { readSnapshot } from './read-snapshot.ts'
 import { type DiscoverySnapshot, SNAPSHOT_MEMBERS, SNAPSHOT_OPTIONS, type SnapshotOptions } from './snapshot.ts'
 
 /**
- * What this actor knows of its mesh: members, who suspects whom, arbiter, neighbours, counters.
+ * Returns this actor's view of the mesh: members, suspicions, arbiter, neighbours and counters.
  *
- * A page of 1,000 members of 10,000 takes some milliseconds. A mesh that changes meanwhile gives pages of different
- * moments: each actor that was there all the time is in exactly one of them.
+ * Members are paged. A page of 1,000 out of 10,000 takes a few milliseconds. If the mesh changes between pages, each
+ * actor that was present throughout appears in exactly one page.
  *
- * @throws InvalidArgument when an option cannot be used
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @throws InvalidArgument when an option is invalid
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * const { members, arbiter } = discovery.snapshot()
@@ -26,7 +26,7 @@ function snapshot(options: SnapshotOptions = {}): DiscoverySnapshot {
   return lookAt(currentDiscovery(), options)
 }
 
-/** What an actor knows of its mesh. @throws InvalidArgument when an option cannot be used */
+/** Takes a snapshot of the given actor's view. @throws InvalidArgument when an option is invalid */
 export function lookAt(current: Discovery, options: SnapshotOptions): DiscoverySnapshot {
   const { limit = SNAPSHOT_MEMBERS, after } = readOptions('discovery.snapshot', options, SNAPSHOT_OPTIONS)
   const { state, mesh, self, refusals, traffic, reigns } = current
@@ -50,5 +50,5 @@ function readCursor(after: string | undefined): Seniority | undefined {
   return { inc: Number(inc), peerId }
 }
 
-/** The discovery layer of this actor, to look at. */
+/** Read-only access to this actor's discovery state and events. */
 export const discovery = { snapshot, events } as const

@@ -3,7 +3,7 @@ import type { ActorRecord } from '../records/record.ts'
 import { FIND_OPTIONS, type FindOptions, selectionOf } from './selection.ts'
 import type { MemberSnapshot } from './snapshot.ts'
 
-/** Those that are selected. @throws InvalidArgument with the path to what cannot be used */
+/** Filters a snapshot's members by `where`. @throws InvalidArgument naming the invalid option */
 export function selectMembers(members: readonly MemberSnapshot[], options: FindOptions): MemberSnapshot[] {
   const { where } = readOptions('a look-up', options, FIND_OPTIONS)
   if (where === undefined) return [...members]

@@ -24,18 +24,17 @@ import {
 export interface SnapshotRequest {
   readonly mesh: string
   readonly self: ActorRef
-  /** Of the core's clock. */
+  /** On the core's clock. */
   readonly now: number
   /** Milliseconds since 1970. */
   readonly at: number
   readonly limit: number
   readonly after: Seniority | undefined
   readonly reigns?: readonly ReignSnapshot[]
-  /** What was counted outside of the core. */
+  /** Counters kept outside the core. */
   readonly counters?: Readonly<Record<string, number>>
 }
 
-/** Reads a core's state. */
 export function readSnapshot(state: CoreState, request: SnapshotRequest): DiscoverySnapshot {
   const { mesh, self, now, at, limit, after } = request
   const { registry, links, dials, lost, liveness } = state
@@ -165,7 +164,7 @@ function claimsOf({ claims }: CoreState, refOf: RefOf): ClaimSnapshot[] {
   }))
 }
 
-/** The oldest that come after one, without putting all of a large mesh in order. */
+/** Returns the oldest actors after a cursor, without sorting the whole mesh. */
 function oldest(
   actors: Iterable<ActorRecord>,
   limit: number,

@@ -2,10 +2,10 @@ import type { Discovery } from '../shell/discovery.ts'
 import { type DiscoveryEvent, onDiscoveryEvent } from './events.ts'
 import type { Observation } from '../shell/observation.ts'
 
-/** What a root remembers of what it has learnt of its mesh: the latest of it. */
+/** Number of recent mesh events that a root keeps. */
 export const MAX_KEPT_NEWS = 128
 
-/** What concerns the mesh as a whole: of actors below a root, who has started them remembers more. */
+/** Mesh-wide events only. Events of child actors are kept by their parents, in more detail. */
 const NEWS: ReadonlySet<Observation['type']> = new Set<Observation['type']>([
   'up',
   'down',
@@ -21,7 +21,7 @@ const NEWS: ReadonlySet<Observation['type']> = new Set<Observation['type']>([
   'conflict',
 ])
 
-/** Remembers, for as long as the actor lives, which roots came and went, who ruled and who was suspected, for who asks later. */
+/** Keeps the latest events about roots, elections and suspicions for observers that connect later. */
 export function keepNews(discovery: Discovery): { recent(): readonly DiscoveryEvent[] } {
   const kept: DiscoveryEvent[] = []
   onDiscoveryEvent(

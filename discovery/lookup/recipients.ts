@@ -4,17 +4,17 @@ import type { Registry } from '../core/registry/registry.ts'
 import type { ActorRecord } from '../records/record.ts'
 import { select, type Selection } from './selection.ts'
 
-/** Actors that one broadcast reaches. */
+/** Maximum recipients of one broadcast. */
 export const MAX_BROADCAST_ACTORS = 10_000
 
-/** Those that one message is for. */
+/** The recipients of one message. */
 export interface Part {
-  /** Who passes it on; missing when it goes to the only actor of the part itself. */
+  /** The root that relays the call; absent for a direct call to a single actor. */
   readonly root?: ActorRecord
   readonly actors: readonly ActorRecord[]
 }
 
-/** Whom a broadcast is for, oldest first. @throws LimitExceeded when they are too many */
+/** The recipients of a broadcast, oldest first. @throws LimitExceeded when there are too many */
 export function recipientsOf(registry: Registry, selection: Selection): readonly ActorRecord[] {
   const records = select(registry, selection)
   if (records.length <= MAX_BROADCAST_ACTORS) return records
@@ -22,8 +22,8 @@ export function recipientsOf(registry: Registry, selection: Selection): readonly
 }
 
 /**
- * The messages of a broadcast: one for all actors of a tree, to its root. Those of the caller's own tree are on its own
- * host, and the only one of a tree needs nobody to pass anything on: they are called directly.
+ * Groups recipients into one message per tree, sent to its root. Actors in the caller's own tree, and a tree's only
+ * recipient, are called directly because relaying would save nothing.
  */
 export function partsOf(registry: Registry, ownRoot: string, records: readonly ActorRecord[]): Part[] {
   const parts: Part[] = []

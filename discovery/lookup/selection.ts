@@ -11,31 +11,31 @@ import { compareAge } from '../core/registry/version.ts'
 import { checkGroup, checkTags, MAX_GROUPS } from '../records/metadata.ts'
 import { type ActorRecord, recordLimits } from '../records/record.ts'
 
-/** What an actor has to be; all that is given has to hold. */
+/** Conditions on an actor. All given conditions must hold. */
 export interface Conditions {
-  /** It has all of these, at most 32. */
+  /** Tags that the actor must all have; at most 32. */
   readonly tags?: readonly string[]
-  /** It is a member of all of these groups, at most 16. */
+  /** Groups that the actor must all be in; at most 16. */
   readonly groups?: readonly string[]
-  /** It serves all of these, as `expose` gave them or by namespace, at most 64. */
+  /** Modules that the actor must all serve, as results of `expose` or as namespaces; at most 64. */
   readonly modules?: readonly (ExposedModule | string)[]
-  /** Its program's version is this very text. */
+  /** The exact version of the actor's program. */
   readonly version?: string
-  /** The top of its tree: a peer id, or whatever has one, such as a portal. */
+  /** The actor's root: a peer id, or an object with an `id`, such as a portal. */
   readonly root?: string | { readonly id: string }
-  /** Who started it, likewise. */
+  /** The actor's parent, in the same form as `root`. */
   readonly parent?: string | { readonly id: string }
 }
 
 /**
- * Which actors are meant: conditions, or a function that says so of each. Such a function is called for every actor
- * that is looked at and at every change, so it should be quick and depend on nothing but the actor.
+ * Selects actors by conditions or by a predicate. A predicate runs for every candidate and at every change, so it
+ * should be fast and depend only on its argument.
  */
 export type Where = Conditions | ((actor: ActorInfo) => boolean)
 
-/** How look-ups and watchers select. */
+/** Options of look-ups and watchers. */
 export interface FindOptions {
-  /** Default: all. */
+  /** Default: all actors. */
   readonly where?: Where
 }
 
@@ -43,22 +43,22 @@ export const FIND_OPTIONS: OptionTypes<FindOptions> = {
   where: option.checkedBy((where: Where) => typeof where === 'function' || read(where)),
 }
 
-/** Actors by name, conditions or both. */
+/** A validated filter by name, conditions or both. */
 export interface Selection {
   readonly name: string | undefined
-  /** A group that every one of them is in. */
+  /** A group that every match is in, used as an index. */
   readonly group: string | undefined
   readonly matches: (record: ActorRecord) => boolean
-  /** As in `an actor named 'gretchen'`. */
+  /** For messages, such as `an actor named 'gretchen'`. */
   readonly words: string
 }
 
 const everything: Where = {}
 
 /**
- * Reads what a look-up was given: a name, options, both or nothing.
+ * Parses the arguments of a look-up: a name, options, both or neither.
  *
- * @throws InvalidArgument with the path to what cannot be used
+ * @throws InvalidArgument naming the invalid argument
  */
 export function selectionOf(nameOrOptions: string | FindOptions | undefined, options?: FindOptions): Selection {
   const byName = typeof nameOrOptions !== 'object' || nameOrOptions === null
@@ -77,14 +77,14 @@ export function selectionOf(nameOrOptions: string | FindOptions | undefined, opt
   return { name, group, matches, words: `${words} where ${shown.slice(0, 128)}` }
 }
 
-/** Those of a selection that are in a group. @throws InvalidArgument when it is no name of a group */
+/** Narrows a selection to a group. @throws InvalidArgument when the group name is invalid */
 export function inGroup(selection: Selection, group: string): Selection {
   checkGroup(group)
   const matches = (record: ActorRecord): boolean => includesName(record.meta.groups, group) && selection.matches(record)
   return { ...selection, group, matches }
 }
 
-/** The actors that are selected and can be called, oldest first. */
+/** The matching actors that are up, oldest first. */
 export function select(registry: Registry, { name, group, matches }: Selection): ActorRecord[] {
   if (name !== undefined) return registry.find(name).filter(matches)
   if (group !== undefined) return registry.members(group).filter(matches)

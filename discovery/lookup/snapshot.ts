@@ -4,17 +4,17 @@ import type { ProfileName } from '../records/profile.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { ReignSnapshot } from '../shell/leadership-history.ts'
 
-/** Members of one page of a snapshot, unless told otherwise. */
+/** Default number of members in a page. */
 export const SNAPSHOT_MEMBERS = 1_000
-/** Members of one page of a snapshot, and entries of each of its other lists, at most. */
+/** Maximum members in a page, and maximum entries in each other list. */
 export const MAX_SNAPSHOT_ENTRIES = 10_000
-/** Ended actors that a snapshot tells of. */
+/** Maximum ended actors in a snapshot. */
 export const SNAPSHOT_ENDED = 100
 
 export interface SnapshotOptions {
-  /** Members to tell of, 0 to 10,000; default 1,000. */
+  /** Page size, 0 to 10,000 members; default 1,000. */
   readonly limit?: number
-  /** Those that come after a former page: its `next`. */
+  /** The `next` cursor of the previous page. */
   readonly after?: string
 }
 
@@ -24,11 +24,11 @@ export const SNAPSHOT_OPTIONS: OptionTypes<SnapshotOptions> = {
 }
 
 /**
- * What one actor knows of its mesh at one moment. Plain data that travels and can be kept as JSON: what is not there is
- * null, and fields are added, never taken away. Times are in milliseconds.
+ * One actor's view of its mesh at one moment, as JSON-compatible data. Absent values are null and times are in
+ * milliseconds. Later versions may add fields but never remove any.
  */
 export interface DiscoverySnapshot {
-  /** When this was read: since 1970. */
+  /** When the snapshot was taken, since the epoch. */
   readonly at: number
   readonly mesh: string
   readonly profile: ProfileName
@@ -36,123 +36,123 @@ export interface DiscoverySnapshot {
   /** The arbiter as far as this actor knows. */
   readonly arbiter: ArbiterSnapshot | null
   readonly election: ElectionSnapshot
-  /** Who ruled from when on, as this actor learnt of it since its start, at most 32, the latest last. */
+  /** The last 32 arbiter changes that this actor saw, oldest first. */
   readonly reigns: readonly ReignSnapshot[]
-  /** Stands for all visible actors and their versions: two actors that know the same have the same. */
+  /** A hash of all visible actors and their versions. Actors with the same view have the same digest. */
   readonly digest: string
   readonly counts: {
     /** Live actors that are known, this one included. */
     readonly actors: number
     readonly roots: number
-    /** Records below an actor that is gone, kept in case that it was accused wrongly. */
+    /** Records whose ancestor is gone, kept in case it was wrongly declared dead. */
     readonly hidden: number
-    /** Ends that are remembered, so that old records do not come back. */
+    /** Tombstones, which stop old records from reappearing. */
     readonly ended: number
     readonly suspects: number
     /** Neighbours whose discovery stream is up. */
     readonly links: number
-    /** Actors that should be neighbours and are not. */
+    /** Wanted neighbours that are not connected. */
     readonly dials: number
-    /** Roots that were declared dead and are dialled now and then. */
+    /** Roots that were declared dead and are redialled periodically. */
     readonly lost: number
   }
   /** A page of the live actors, the oldest first. */
   readonly members: readonly MemberSnapshot[]
   /** `after` of the next page; null when this is the last one. */
   readonly next: string | null
-  /** Roots that somebody gets no answer from and that have not refuted that yet, by peer id, at most 10,000. */
+  /** Suspected roots, sorted by peer id; at most 10,000. */
   readonly suspicions: readonly SuspicionSnapshot[]
-  /** The actors that ended last, the latest first, at most 100. */
+  /** The last 100 actors that ended, newest first. */
   readonly ended: readonly EndedSnapshot[]
-  /** The neighbours, by peer id, at most 10,000. */
+  /** Neighbours, sorted by peer id; at most 10,000. */
   readonly links: readonly ActorRef[]
-  /** By peer id, at most 10,000. */
+  /** Pending dials, sorted by peer id; at most 10,000. */
   readonly dials: readonly DialSnapshot[]
   /** Names that this actor claims, in the order of the claims. */
   readonly claims: readonly ClaimSnapshot[]
-  /** What was counted since the actor started, by name: probes, verdicts, refutations, elections, syncs, refusals… */
+  /** Counts since the actor started: probes, verdicts, refutations, elections, syncs, refused messages and more. */
   readonly counters: Readonly<Record<string, number>>
 }
 
-/** The actor that a snapshot is of. */
+/** The actor that took the snapshot. */
 export interface SelfSnapshot extends ActorRef {
   readonly root: string
   /** Peer id of the actor that started it; null for a root. */
   readonly parent: string | null
   readonly incarnation: number
-  /** Whether it has heard who else is there. */
+  /** Whether its first sync is complete. */
   readonly joined: boolean
   readonly leaving: boolean
-  /** How much longer than usual it waits for others because it does not trust itself: 1 when it is well, at most 8. */
+  /** Multiplier of its probe timeouts (Lifeguard's local health): 1 when healthy, at most 8. */
   readonly stretch: number
-  /** The share of its last probes that was answered, 0 to 1. */
+  /** The fraction of its recent probes that were answered, 0 to 1. */
   readonly heard: number
 }
 
 export interface ArbiterSnapshot extends ActorRef {
   readonly term: number
   readonly incarnation: number
-  /** Whether it is the actor that the snapshot is of. */
+  /** Whether the arbiter took this snapshot. */
   readonly self: boolean
-  /** It says that it sees less than half of what it saw before. */
+  /** Whether the arbiter sees fewer than half of the roots that it saw before. */
   readonly provisional: boolean
 }
 
 export interface ElectionSnapshot {
   /** `elastic`: the oldest live roots elect; `quorum`: declared electors do. */
   readonly mode: 'elastic' | 'quorum'
-  /** The highest term that was heard of. */
+  /** The highest term seen. */
   readonly term: number
-  /** Who elects: peer ids of roots, or names of declared electors; nobody until those have agreed with each other. */
+  /** The voters: peer ids of roots, or names of declared electors. Empty until declared electors have agreed. */
   readonly committee: readonly string[]
-  /** What the actor that the snapshot is of does in it. */
+  /** The role of the actor that took the snapshot. */
   readonly role: 'arbiter' | 'candidate' | 'elector' | 'none'
 }
 
-/** A live actor as another one knows it. */
+/** A live actor in a snapshot. */
 export interface MemberSnapshot extends ActorRef {
-  /** `leaving` answers calls and is not found any more; a `suspect` may be dead. */
+  /** A `leaving` actor answers calls, but look-ups skip it. A `suspect` may be dead. */
   readonly status: 'up' | 'leaving' | 'suspect'
   readonly root: string
   readonly parent: string | null
-  /** When it booted, since 1970 by its machine's clock: the age that orders actors. */
+  /** Boot time since the epoch, by its own clock. Actors are ordered by it. */
   readonly incarnation: number
-  /** How often it refuted that it is dead, in this incarnation. */
+  /** How many suspicions it has refuted in this incarnation. */
   readonly refutations: number
-  /** How often what it says of itself has changed. */
+  /** How many times its record has changed. */
   readonly changes: number
   readonly addresses: readonly string[]
   readonly modules: readonly string[]
   readonly tags: readonly string[]
   readonly groups: readonly string[]
   readonly version: string | null
-  /** Whether it is a neighbour of the actor that the snapshot is of. */
+  /** Whether it is a neighbour of the actor that took the snapshot. */
   readonly linked: boolean
 }
 
 export interface SuspicionSnapshot {
   readonly accused: ActorRef
-  /** Who says so, at most 4. */
+  /** The accusers; at most 4. */
   readonly by: readonly ActorRef[]
-  /** For how long it is suspected here. */
+  /** How long it has been suspected. */
   readonly forMs: number
-  /** When it is declared dead, unless it refutes that. */
+  /** Time until it is declared dead, unless it refutes the suspicion. */
   readonly inMs: number
 }
 
 export interface EndedSnapshot {
   readonly id: string
   readonly incarnation: number
-  /** It said goodbye, or somebody has seen or decided that it is dead. */
+  /** Whether it shut down or was declared dead. */
   readonly how: 'left' | 'dead'
-  /** Who said so first. */
+  /** The actor that first reported it. */
   readonly by: ActorRef
   readonly agoMs: number
 }
 
-/** An actor that should be a neighbour and is not. */
+/** A wanted neighbour that is not connected. */
 export interface DialSnapshot extends ActorRef {
-  /** Until it is dialled again; 0 while that is under way. */
+  /** Time until the next dial; 0 while one is in progress. */
   readonly inMs: number
   readonly refusals: number
   readonly failures: number
@@ -162,6 +162,6 @@ export interface ClaimSnapshot {
   readonly name: string
   /** The fencing token's term and serial number when it is held. */
   readonly held: { readonly term: number; readonly serial: number } | null
-  /** Who holds it instead, when that is known. */
+  /** The other actor that holds the name, if known. */
   readonly holder: ActorRef | null
 }

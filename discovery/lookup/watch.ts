@@ -6,25 +6,25 @@ import { currentDiscovery } from '../shell/discovery.ts'
 import type { ActorRecord } from '../records/record.ts'
 import { type FindOptions, type Selection, selectionOf } from './selection.ts'
 
-/** What {@link watchActors} gives. */
+/** An item of {@link watchActors}. */
 export interface ActorChange {
-  /** With `where`, `up` also means that an actor is selected from now on, and `down` that it is no longer. */
+  /** With `where`, `up` and `down` also mean that an actor started or stopped matching. */
   readonly type: 'up' | 'updated' | 'down'
   readonly actor: ActorInfo
   /**
-   * Of `down`: it said goodbye, somebody saw it end, an actor above it is gone, or its peer id began a new life; missing
-   * when it lives and is no longer selected.
+   * The reason for `down`: the actor shut down (`left`), was declared `dead`, lost an ancestor (`subtree`) or
+   * `restarted`. Absent when it is alive but no longer matches.
    */
   readonly why?: Gone
 }
 
 /**
- * Watches the actors of the mesh, those of one name, or those that `where` selects: first those that are up, oldest
- * first, then every change. Leaving the loop ends it. A cancel point.
+ * Yields the live actors that match a name and `where`, oldest first, then every change until you leave the loop.
+ * Without arguments it watches the whole mesh. A cancel point.
  *
- * @throws LimitExceeded when the consumer lags more than 10,000 changes behind; those up at first do not count
- * @throws InvalidArgument with the path to what cannot be used
- * @throws GreenroomError `NO_ACTOR` when this process is no actor
+ * @throws LimitExceeded when the consumer lags more than 10,000 changes behind, not counting the initial actors
+ * @throws InvalidArgument naming the invalid argument
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
  * for await (const { type, actor } of watchActors({ where: { tags: ['gpu'] } })) console.log(type, actor.name)
@@ -37,7 +37,7 @@ export function watchActors(
   return watchSelection(selectionOf(nameOrOptions, options))
 }
 
-/** First those that are selected and up, oldest first, then every change of that. */
+/** Yields the current matches, oldest first, then every change. */
 export function watchSelection({ matches }: Selection): AsyncGenerator<ActorChange, never> {
   const discovery = currentDiscovery()
   return changesOf(discovery.life, (push, fail) => {
@@ -70,7 +70,7 @@ export function watchSelection({ matches }: Selection): AsyncGenerator<ActorChan
   })
 }
 
-/** One that is leaving cannot be found any more. */
+/** Look-ups skip actors that are leaving. */
 function isUp({ status }: ActorRecord): boolean {
   return status === 'up'
 }

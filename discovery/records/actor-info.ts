@@ -11,15 +11,15 @@ export interface ActorInfo extends ActorRef {
   readonly tags: readonly string[]
   /** Groups that it is a member of, at most 16, sorted. */
   readonly groups: readonly string[]
-  /** Of the program that it runs, when that was said. */
+  /** The version of its program, if set. */
   readonly version: string | undefined
   /** Peer id of the actor that started it; a root has none. */
   readonly parent: string | undefined
-  /** Peer id of the top actor of its tree. */
+  /** Peer id of the root of its tree. */
   readonly root: string
 }
 
-/** What users see of a record. */
+/** The public view of a record. */
 export function infoOf(record: ActorRecord): ActorInfo {
   const { name, peerId, addrs, modules, parent, root, meta } = record
   const { tags = [], groups = [], version } = meta

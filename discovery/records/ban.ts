@@ -3,34 +3,34 @@ import { decode, encode } from '../../rpc/codec/codec.ts'
 import { isSignedBy, publicKeyIn, SIGNATURE_BYTES, signBytes } from './signing.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 
-/** Members that are banned from one mesh at a time, and bans that were taken back and are remembered. */
+/** Maximum ban entries per mesh, including lifted bans. */
 export const MAX_BANS = 1_024
 /** Characters of the reason of a ban. */
 export const MAX_BAN_REASON = 256
-/** Bytes of a ban as it travels. */
+/** Maximum size of an encoded ban. */
 export const MAX_BAN_BYTES = 2_048
 const MAX_NAME_BYTES = 256
 const LAYOUT = 1
 const DOMAIN = 'greenroom/ban'
 
-/** A member that is kept out of a mesh, or the word that it may come back. */
+/** A ledger entry that bans or unbans a member. */
 export interface Ban {
   /** Its peer id. */
   readonly peer: string
-  /** As it was called when it was banned; empty when that was not known. */
+  /** Its name at the time; empty if unknown. */
   readonly name: string
-  /** False when the ban was taken back. */
+  /** False when the ban was lifted. */
   readonly banned: boolean
-  /** Counts the words about one peer: a higher one stands over a lower one. */
+  /** Sequence number per peer. The highest wins. */
   readonly serial: number
-  /** Milliseconds since 1970 by the clock of whoever said so. */
+  /** Milliseconds since the epoch, by the issuer's clock. */
   readonly at: number
-  /** Who said so. */
+  /** The issuer. */
   readonly by: { readonly id: string; readonly name: string }
   readonly why: string
 }
 
-/** A ban as it travels: the bytes that were signed, untouched by whoever relays them. */
+/** A ban with its signed bytes, which are relayed unchanged. */
 export interface SignedBan {
   readonly ban: Ban
   readonly bytes: Uint8Array
@@ -47,7 +47,7 @@ export function signBan(ban: Ban, mesh: string, { privateKey }: Identity): Signe
   return { ban, bytes, signature: signBytes(bytes, privateKey) }
 }
 
-/** Reads a ban that came from somewhere else. @throws GreenroomError `BAD_BAN` */
+/** Decodes and verifies a ban. @throws GreenroomError `BAD_BAN` */
 export function openBan(bytes: Uint8Array, signature: Uint8Array, mesh: string): SignedBan {
   if (bytes.byteLength > MAX_BAN_BYTES || signature.byteLength !== SIGNATURE_BYTES) throw bad('its size is wrong')
   const value = decode(bytes)
@@ -62,7 +62,7 @@ export function openBan(bytes: Uint8Array, signature: Uint8Array, mesh: string):
   return { ban: { peer, name, banned, serial, at, by: { id, name: byName }, why }, bytes, signature }
 }
 
-/** Above 0 when the first one stands over the second one: the same order everywhere. */
+/** A total order. Positive when the first entry supersedes the second. */
 export function compareBans({ ban: a }: SignedBan, { ban: b }: SignedBan): number {
   return a.serial - b.serial || Number(a.banned) - Number(b.banned) || a.at - b.at || compareTexts(a.by.id, b.by.id)
 }

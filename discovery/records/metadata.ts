@@ -1,22 +1,19 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { type OptionTypes, showGiven } from '../../node/input/read-options.ts'
 
-/** What an actor says of itself beside its name and modules; part of its signed record. */
+/** The tags, groups and version in an actor's signed record. */
 export interface Metadata {
-  /** Words to be selected by, sorted, each once. */
+  /** Sorted and unique. */
   readonly tags?: readonly string[]
-  /** Names of the groups that it is a member of, sorted, each once. */
+  /** Sorted and unique. */
   readonly groups?: readonly string[]
-  /** Of the program that it runs. */
+  /** The version of its program. */
   readonly version?: string
 }
 
-/** What can be said of an actor when it is started. */
+/** Metadata that an actor starts with. */
 export interface MetadataOptions {
-  /**
-   * Words that look-ups select by, at most 32 of 1 to 128 bytes: what a machine has, where it stands, what it is for.
-   * A pair is written as one word, `zone=eu`. Default none.
-   */
+  /** Labels that look-ups can select by, such as `gpu` or `zone=eu`. At most 32, of 1 to 128 bytes; default none. */
   readonly tags?: readonly string[]
   /** Groups that the actor is a member of as long as it lives, at most 16 of 1 to 128 bytes; default none. */
   readonly groups?: readonly string[]
@@ -42,9 +39,9 @@ export const METADATA_OPTIONS: OptionTypes<Required<MetadataOptions>> = {
 }
 
 /**
- * Checks what was said of an actor and puts it in order; what was left out stays so.
+ * Validates metadata and sorts its lists.
  *
- * @throws InvalidArgument with the path to what cannot be used
+ * @throws InvalidArgument naming the invalid argument
  */
 export function checkMetadata({ tags, groups, version }: MetadataOptions): Metadata {
   return {
@@ -54,12 +51,12 @@ export function checkMetadata({ tags, groups, version }: MetadataOptions): Metad
   }
 }
 
-/** @throws InvalidArgument with the path to what cannot be used */
+/** @throws InvalidArgument naming the invalid tag */
 export function checkTags(tags: readonly string[], path = 'tags'): readonly string[] {
   return METADATA_OPTIONS.tags(tags, path)
 }
 
-/** @throws InvalidArgument when it is no name of a group */
+/** @throws InvalidArgument when the group name is invalid */
 export function checkGroup(group: string, path = 'group'): string {
   return checkWord(path, group, MAX_GROUP_BYTES)
 }

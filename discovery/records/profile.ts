@@ -1,48 +1,47 @@
-/** What kind of network lies between the roots of a mesh. */
+/** The network type between a mesh's roots. It sets the probe, suspicion and lease timeouts. */
 export type ProfileName = 'loopback' | 'lan' | 'wan'
 
-/** Times of the discovery layer, all in milliseconds. */
+/** Discovery's intervals and timeouts, in milliseconds. */
 export interface Profile {
   readonly name: ProfileName
-  /** How long changes are gathered before they are published together. */
+  /** How long changes are batched before they are published. */
   readonly batch: number
-  /** Pause between two comparisons of digests with a random neighbour. */
+  /** Anti-entropy interval: digests are compared with a random neighbour. */
   readonly sync: number
-  /** Pause between two attempts of a joining actor to get its first sync. */
+  /** Interval between attempts at the first sync. */
   readonly joinRetry: number
-  /** How long a root that knows of others waits for its first sync before it goes on alone. */
+  /** How long a root with seeds waits for its first sync before it continues alone. */
   readonly joinWait: number
-  /** Pause between two probes of one root, how long its answer may take, and that of neighbours who ask it then. */
+  /** Probe interval per root, and the timeouts of direct and indirect probes. */
   readonly probe: { readonly interval: number; readonly timeout: number; readonly indirect: number }
-  /** How long a suspected root has to refute: `max` with one accuser, `min` with all that count. */
+  /** Suspicion timeout: `max` with one accuser, `min` with all confirmations. */
   readonly suspicion: { readonly min: number; readonly max: number }
-  /** How long a link that nobody needs any more is kept. */
+  /** How long an unneeded link is kept. */
   readonly linger: number
-  /** Within this time a closed root is redialled a few times; only refusals to the end are a verdict. */
+  /** A disconnected root is redialled a few times in this period, and declared dead if it refuses every dial. */
   readonly grace: number
-  /** Bound of one dial. */
   readonly dialTimeout: number
   /** How long the higher peer id of a pair waits for the lower one to dial. */
   readonly dialFallback: number
-  /** First and longest pause between dials that fail; doubled in between. */
+  /** Bounds of the exponential backoff between failed dials. */
   readonly dialBackoff: { readonly min: number; readonly max: number }
-  /** Pause between two beats of the arbiter. */
+  /** The arbiter's heartbeat interval. */
   readonly beat: number
-  /** How long an arbiter rules from the sending of a beat that a majority acknowledged. */
+  /** The arbiter's lease, counted from sending a heartbeat that a majority acknowledged. */
   readonly lease: number
-  /** How long an actor holds its claims from the sending of a renewal that an arbiter answered. */
+  /** The lease of claims, counted from sending a renewal that an arbiter answered. */
   readonly claimLease: number
-  /** Pause between two renewals of an actor's claims. */
+  /** Interval between renewals of an actor's claims. */
   readonly claimRenew: number
   /** Head start of each older committee member in an election. */
   readonly rankDelay: number
   /** How long a candidate waits for votes. */
   readonly ballot: number
-  /** How long the end of an actor is remembered, so that its old record does not bring it back. */
+  /** How long a tombstone is kept to stop an old record from reappearing. */
   readonly tombstoneTtl: number
-  /** How long records below a dead parent are kept, in case that the parent was accused wrongly. */
+  /** How long records below a dead parent are kept, in case it was wrongly declared dead. */
   readonly hiddenTtl: number
-  /** Pause between two dials of a root that was declared dead, so that a healed partition finds itself again. */
+  /** Interval between redials of dead roots, which reconnect a healed partition. */
   readonly lostRetry: number
   /** How long the addresses of a dead root are kept. */
   readonly lostTtl: number

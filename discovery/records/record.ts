@@ -6,19 +6,15 @@ import { PROOF_BYTES } from './secret-proof.ts'
 import { show } from './preview-value.ts'
 import { isSignedBy, publicKeyIn, signBytes, SIGNATURE_BYTES } from './signing.ts'
 
-/**
- * What an actor says about its own life: `leaving` still answers calls but is no longer found, `left` is the last
- * word.
- */
+/** A `leaving` actor still answers calls, but look-ups skip it. `left` is final. */
 export type ActorStatus = 'up' | 'leaving' | 'left'
 
 /**
- * What the mesh knows of one actor. Only its owner can make or change it, since it is signed by the key inside
- * `peerId`.
+ * An actor's registry entry. It is signed with the key in `peerId`, so only that actor can change it.
  *
- * `(inc, rev, seq)` is its version: `inc` is fixed at boot, `rev` is raised to refute an accusation, `seq` when the
- * content changed. The `inc` of a child is never lower than its parent's, so that a parent started again retires its
- * old children.
+ * Its version is `(inc, rev, seq)`: `inc` is the incarnation, set at boot; `rev` increases to refute an accusation;
+ * `seq` increases when the content changes. A child's `inc` is never below its parent's, so restarting a parent hides
+ * its old children.
  */
 export interface ActorRecord {
   readonly mesh: string
@@ -26,7 +22,7 @@ export interface ActorRecord {
   readonly name: string
   /** Peer id of the actor that started this one; a root has none. */
   readonly parent?: string
-  /** Peer id of the top actor of the tree; a root names itself. */
+  /** Peer id of the tree's root; a root names itself. */
   readonly root: string
   readonly inc: number
   readonly rev: number
@@ -37,11 +33,11 @@ export interface ActorRecord {
   /** Names of the modules whose functions can be called. */
   readonly modules: readonly string[]
   readonly meta: Metadata
-  /** Of a root: shows that it knows the newest secret of the mesh, see `proofOf`. */
+  /** Roots only: proof that it knows the newest mesh secret. See `proofOf`. */
   readonly proof?: Uint8Array
 }
 
-/** A record as it travels: the bytes that were signed, untouched by whoever relays them. */
+/** A record's signed bytes, which are relayed unchanged. */
 export interface SignedRecord {
   readonly bytes: Uint8Array
   /** Ed25519, 64 bytes. */
@@ -69,13 +65,13 @@ export class BadRecord extends GreenroomError {
   }
 }
 
-// The tag keeps a signature over a record from ever being taken for one over something else, or over a later layout.
+// Domain separation: a record's signature is not valid for another kind of message or another layout.
 const domain = 'greenroom/record'
 const layout = 1
-// Records have no references, and a peer that sends some could make a small record that is huge to walk.
+// References are disabled, because they would let a small record expand into a huge structure.
 const codec = new Packr({ useRecords: false, mapsAsObjects: false, structuredClone: false })
 
-/** Whether an actor is the top of its tree: only roots are watched over the network and vote. */
+/** Whether an actor is the root of its tree. Only roots are probed and vote. */
 export function isRoot(actor: { readonly peerId: string; readonly root: string }): boolean {
   return actor.root === actor.peerId
 }
@@ -115,7 +111,7 @@ function encodeRecord(record: ActorRecord): Uint8Array {
   return bytes
 }
 
-/** Bytes of a record that are left to a longer status and to the numbers of its version as they grow. */
+/** Bytes reserved for a longer status and larger version numbers. */
 const growth = 48
 
 /** @throws BadRecord when a record would not fit into its bound at some later version */
@@ -124,11 +120,9 @@ export function checkRoom(record: ActorRecord): void {
 }
 
 /**
- * Reads a record that came from somewhere else and checks its signature, its mesh and every field.
+ * Decodes a received record and verifies its signature, mesh and fields.
  *
- * `known` spares the signature check (some 0.1 ms) of bytes that were already checked: it gives the signed record
- * that is known to be by a peer id.
- *
+ * @param known returns a peer's already verified record; identical bytes skip the signature check (about 0.1 ms)
  * @throws BadRecord with the field and the reason
  */
 export function openRecord(
@@ -167,7 +161,7 @@ function decodeRecord(bytes: Uint8Array): ActorRecord {
   return whole
 }
 
-/** Entries that a later version may add are left out: what was signed travels on as it is. */
+/** Ignores entries from later versions. They are still relayed, as part of the signed bytes. */
 function readMeta(entries: unknown): Metadata & Pick<ActorRecord, 'proof'> {
   if (!Array.isArray(entries)) throw new BadRecord('meta is no list of entries')
   if (entries.length > recordLimits.metaEntries)
@@ -180,7 +174,7 @@ function readMeta(entries: unknown): Metadata & Pick<ActorRecord, 'proof'> {
     const [key, value] = entry as [string, unknown]
     if (seen.has(key)) throw new BadRecord(`meta has ${show(key)} twice`)
     seen.add(key)
-    // checked with the others of the record's fields
+    // `checkRecord` validates these.
     if (key === 'tags' || key === 'groups') meta[key] = value as readonly string[]
     else if (key === 'version') meta.version = value as string
     else if (key === 'proof') meta.proof = value as Uint8Array

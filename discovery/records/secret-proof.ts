@@ -4,7 +4,7 @@ import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
 /** Bytes of a {@link proofOf proof}. */
 export const PROOF_BYTES = 16
 
-/** Shows in the record of a root, to all who know that secret as well, that its owner knows it: good for one peer id. */
+/** Proves to other holders of the secret that this peer id knows it too. */
 export function proofOf(secret: Uint8Array, peerId: string): Uint8Array {
   const key = deriveFrom(secret, 'greenroom/members/1')
   return new Uint8Array(createHmac('sha256', key).update(peerId).digest().subarray(0, PROOF_BYTES))

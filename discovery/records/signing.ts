@@ -2,12 +2,11 @@ import { createPrivateKey, createPublicKey, sign, verify } from 'node:crypto'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 
-/** Bytes of a signature. */
 export const SIGNATURE_BYTES = 64
 
-/** Ed25519 at once: libp2p's own sign may answer with a promise. */
+/** Signs synchronously; libp2p's `sign` may return a promise. */
 export function signBytes(bytes: Uint8Array, { raw, publicKey }: Ed25519PrivateKey): Uint8Array {
-  // a libp2p private key is the 32-byte seed followed by the public key
+  // A libp2p private key is the 32-byte seed followed by the public key.
   const key = createPrivateKey({
     key: { kty: 'OKP', crv: 'Ed25519', d: base64url(raw.subarray(0, 32)), x: base64url(publicKey.raw) },
     format: 'jwk',
@@ -15,7 +14,7 @@ export function signBytes(bytes: Uint8Array, { raw, publicKey }: Ed25519PrivateK
   return new Uint8Array(sign(null, bytes, key))
 }
 
-/** Whether the owner of a peer id has signed these bytes. @throws Error when it is no Ed25519 peer id */
+/** Verifies a signature. @throws Error when the peer id is not Ed25519 */
 export function isSignedBy(peerId: string, bytes: Uint8Array, signature: Uint8Array): boolean {
   const key = createPublicKey({
     key: { kty: 'OKP', crv: 'Ed25519', x: base64url(publicKeyIn(peerId)) },
@@ -24,11 +23,11 @@ export function isSignedBy(peerId: string, bytes: Uint8Array, signature: Uint8Ar
   return verify(null, bytes, key, signature)
 }
 
-/** Peer ids whose keys are remembered: every record names its root and its parent as well. */
+/** Size of the key cache. Many records name the same root and parent. */
 const MAX_KNOWN_KEYS = 256
 const knownKeys = new Map<string, Uint8Array>()
 
-/** The key inside a peer id. @throws Error when it is no Ed25519 peer id in its usual spelling */
+/** The public key in a peer id. @throws Error when it is not a canonical Ed25519 peer id */
 export function publicKeyIn(text: string): Uint8Array {
   let key = knownKeys.get(text)
   if (key !== undefined) return key
@@ -41,7 +40,7 @@ export function publicKeyIn(text: string): Uint8Array {
 
 function readKey(text: string): Uint8Array {
   const peerId = peerIdFromString(text)
-  // one key must not have two names: only the usual spelling counts
+  // Accept only the canonical form, so that one key cannot have two ids.
   if (peerId.type !== 'Ed25519' || peerId.toString() !== text) throw new Error('it is no Ed25519 peer id')
   return peerId.publicKey.raw
 }

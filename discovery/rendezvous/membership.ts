@@ -13,7 +13,6 @@ import {
 } from './private-files.ts'
 import { secretIdOf } from '../admission/rotation.ts'
 
-/** Bytes of the file of one membership. */
 export const MAX_MEMBERSHIP_BYTES = 64 * 1024
 const FOUNDED = 'founded:'
 
@@ -22,7 +21,7 @@ export interface Membership {
   readonly secret: Uint8Array
   /** The id of the invitation that it joined by, or else `founded:` and the id of its first secret. */
   readonly invitation: string
-  /** Where roots of the mesh were said to be. */
+  /** Seed addresses of the mesh's roots. */
   readonly addresses: readonly string[]
 }
 

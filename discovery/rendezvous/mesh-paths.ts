@@ -27,7 +27,7 @@ export interface MeshPaths {
   readonly running: string
 }
 
-/** Whether a mesh may have that name, which is also that of a directory. */
+/** Mesh names are restricted because they are used as directory names. */
 export function isMeshName(name: string): boolean {
   return typeof name === 'string' && /^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$/.test(name)
 }

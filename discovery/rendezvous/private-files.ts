@@ -12,7 +12,7 @@ const RENAME_ATTEMPTS = 100
 const RENAME_PAUSE_MS = 20
 
 /**
- * Makes a directory that only this user can enter, or checks that the one which is there is such; gives its path.
+ * Creates a directory that only this user can access, or checks an existing one. Returns its path.
  *
  * @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE`
  */
@@ -91,16 +91,13 @@ export async function readPrivateFile(path: string, mostBytes: number): Promise<
   }
 }
 
-/**
- * Reads a private file, or makes it with the bytes of `make`. Of several processes that do this at once one wins, and
- * all get its bytes.
- */
+/** Reads a private file, or creates it from `make`. If processes race, all get the winner's bytes. */
 export async function keepOnce(path: string, make: () => Uint8Array, mostBytes: number): Promise<Uint8Array> {
   const kept = await readPrivateFile(path, mostBytes)
   if (kept !== undefined) return kept
   const temporary = await writeBeside(path, make())
   try {
-    // unlike a rename, a link never replaces what another process has put there
+    // Unlike a rename, a link never replaces another process's file.
     await link(temporary, path)
   } catch (error) {
     if (codeOf(error) !== 'EEXIST') throw error
@@ -113,7 +110,7 @@ export async function keepOnce(path: string, make: () => Uint8Array, mostBytes: 
   return stored
 }
 
-/** Puts a private file in the place of another one, or of none: whoever reads it meanwhile gets one of them, whole. */
+/** Creates or replaces a private file atomically. */
 export async function replacePrivateFile(path: string, data: string | Uint8Array): Promise<void> {
   const temporary = await writeBeside(path, data)
   try {
@@ -166,20 +163,18 @@ export async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-/**
- * A name for a file that is being written; it tells whose it is, so that others can remove what a dead program left.
- */
+/** A temporary file name that identifies this process, so that leftovers of dead processes can be removed. */
 export function temporaryName(): string {
   return `.${process.pid}-${ownStartTime() ?? ''}-${randomBytes(6).toString('hex')}`
 }
 
-/** Removes those of the named files that programs left half written when they died. */
+/** Removes the temporary files of dead processes. */
 export async function clearTemporaryFiles(directory: string, names: readonly string[]): Promise<void> {
   for (const name of names) {
     const [, pid, startedAt] = /^\.(\d{1,10})-(\d*)-[0-9a-f]+$/.exec(name) ?? []
     if (pid === undefined || startedAt === undefined) continue
     if (isRunning(Number(pid), startedAt === '' ? null : startedAt)) continue
-    // another program may have removed it just now
+    // Another program may have removed it just now.
     await unlink(join(directory, name)).catch(() => {})
   }
 }
@@ -189,7 +184,7 @@ export function codeOf(error: unknown): string | undefined {
   return isError(error) ? (error as NodeJS.ErrnoException).code : undefined
 }
 
-/** Whether an error, or its cause, says that a place is read-only, forbidden or missing. */
+/** Whether an error, or its cause, says that a path is read-only, forbidden or missing. */
 export function isDenied(error: unknown): boolean {
   const code = codeOf(error instanceof GreenroomError ? error.cause : error)
   return ['EACCES', 'EPERM', 'EROFS', 'ENOENT'].includes(code ?? '')

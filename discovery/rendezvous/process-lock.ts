@@ -3,24 +3,23 @@ import { dirname, join } from 'node:path'
 import { isSameProcess, ownStartTime } from '../../node/system/platform.ts'
 import { codeOf, readPrivateFile, temporaryName } from './private-files.ts'
 
-/** Bytes of a lock file. */
 const MAX_LOCK_BYTES = 256
-/** How often a lock that is left by a dead process is taken away before somebody else must be at it. */
+/** Attempts to take over a stale lock before assuming that another process is competing for it. */
 const MAX_ATTEMPTS = 10
 
-/** A file that says which process of this machine something belongs to. */
+/** A lock file that names the owning process. */
 export interface ProcessLock {
-  /** Whether it still says so. */
+  /** Whether the file still names this process. */
   isHeld(): Promise<boolean>
   release(): Promise<void>
 }
 
-/** Those of this process, by path: what a lost one left behind is told apart from what is in use here. */
+/** Paths that this process has locked, to distinguish them from its own leftover files. */
 const held = new Set<string>()
 
 /**
- * Locks a path for this process; gives the pid of the one that has it instead, if it runs. A lock whose process is
- * gone is taken over. The processes have to see each other's pids: one machine, one pid namespace.
+ * Locks a path, or returns the pid of the running process that holds it. A stale lock is taken over. All processes must
+ * be in one pid namespace.
  */
 export async function lockForProcess(path: string): Promise<ProcessLock | number> {
   const text = JSON.stringify({ pid: process.pid, startedAt: ownStartTime() })
@@ -34,7 +33,7 @@ export async function lockForProcess(path: string): Promise<ProcessLock | number
   try {
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       try {
-        // unlike a rename, a link never replaces what another process has put there
+        // Unlike a rename, a link never replaces another process's file.
         await link(temporary, path)
         held.add(path)
         return { isHeld: async () => (await read(path)) === text, release: async () => await release(path, text) }

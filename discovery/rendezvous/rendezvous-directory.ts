@@ -28,7 +28,7 @@ export class RendezvousDirectory {
   readonly roots: string
   /** Own entries by peer id, as they were announced. */
   readonly #own = new Map<string, string>()
-  /** By peer id: the text in which an entry was last given out. */
+  /** The last text read for each peer id. */
   readonly #seen = new Map<string, string>()
   /** The last write under way; never rejects. */
   #writing: Promise<void> = Promise.resolve()
@@ -99,7 +99,7 @@ export class RendezvousDirectory {
     })
   }
 
-  /** Writes happen one after another: what is written again and what is taken away must not cross. */
+  /** Serialises writes, so that a restore cannot race with a removal. */
   async #inTurn(write: () => Promise<void>): Promise<void> {
     const turn = this.#writing.then(write)
     this.#writing = turn.catch(() => {})
@@ -119,7 +119,7 @@ export class RendezvousDirectory {
     return join(this.roots, `${peerId}.json`)
   }
 
-  /** Written aside and put in place as a whole: nobody ever reads half an entry. */
+  /** Writes an entry atomically. */
   async #write(peerId: string, text: string, replace: boolean): Promise<void> {
     const temporary = join(this.roots, temporaryName())
     const handle = await open(temporary, 'wx', 0o600)
@@ -136,7 +136,7 @@ export class RendezvousDirectory {
     }
   }
 
-  /** Puts a new entry in the place of none, or of one whose program is gone. */
+  /** Creates an entry, replacing only one whose process is gone. */
   async #place(temporary: string, peerId: string): Promise<void> {
     for (let attempt = 0; attempt < 10; attempt++) {
       try {
@@ -159,7 +159,7 @@ export class RendezvousDirectory {
     throw new GreenroomError('RENDEZVOUS_UNUSABLE', `${this.#file(peerId)} is replaced again and again by others`)
   }
 
-  /** The text of an entry; undefined when there is none. What cannot be an entry comes as an empty text. */
+  /** An entry's text: undefined if the file is missing, empty if it is unreadable or too large. */
   async #read(peerId: string): Promise<string | undefined> {
     try {
       const handle = await open(this.#file(peerId), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
@@ -174,10 +174,10 @@ export class RendezvousDirectory {
     }
   }
 
-  /** Removes an entry, unless it has become another since it was read. */
+  /** Removes an entry unless it changed since it was read. */
   async #remove(peerId: string, text: string): Promise<void> {
     if ((await this.#read(peerId)) !== text) return
-    // a directory of that name is not ours to delete
+    // A directory of that name is left alone.
     await unlink(this.#file(peerId)).catch(ignore)
     this.#seen.delete(peerId)
   }

@@ -1,4 +1,3 @@
-/** Bounds of the rendezvous. */
 export const rendezvousLimits = {
   /** Bytes of one root's file; larger ones are removed unread. */
   entryBytes: 16 * 1024,
@@ -7,11 +6,11 @@ export const rendezvousLimits = {
   nameBytes: 256,
   /** Bytes of a kept identity key. */
   keyBytes: 1024,
-  /** Files that are looked at in one reading. */
+  /** Maximum files read in one scan. */
   entries: 1024,
 } as const
 
-/** Where a root says that it can be reached. */
+/** A root's name and addresses. */
 export interface Announcement {
   readonly peerId: string
   /** Multiaddrs, best first; at most 16. */
@@ -22,16 +21,13 @@ export interface Announcement {
 /** A running root of this mesh on this machine. */
 export interface Entry extends Announcement {
   readonly pid: number
-  /**
-   * When the process started, as its system counts, so that another process with the same pid is told apart; null
-   * where the system does not say.
-   */
+  /** The process's start time in the system's format, to detect pid reuse; null if unavailable. */
   readonly startedAt: string | null
 }
 
 const peerIdText = /^[A-Za-z0-9]{1,128}$/
 
-/** Reads the text of an entry's file; undefined when it is no entry of that peer id. */
+/** Parses an entry file. Returns undefined if it is invalid or for another peer id. */
 export function readEntry(text: string, peerId: string): Entry | undefined {
   let value: unknown
   try {

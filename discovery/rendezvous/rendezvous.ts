@@ -53,7 +53,7 @@ export class Rendezvous {
     }
   }
 
-  /** The other running roots. Removes entries of programs that are gone, and files that are no entries. */
+  /** The other running roots. Removes stale and invalid entries. */
   async entries(): Promise<Entry[]> {
     const found = new Map<string, Entry>()
     for (const directory of this.#all)

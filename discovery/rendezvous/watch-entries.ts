@@ -1,8 +1,8 @@
 import { watch } from 'node:fs'
 
 /**
- * Reads a directory now, whenever the file system tells of a change, and at least every `rescan` milliseconds, one
- * reading at a time; gives the function that stops it. Keeps no process alive by itself.
+ * Reads a directory now, at each file event and every `rescan` milliseconds, one read at a time. Returns a stop
+ * function. Does not keep the process alive.
  */
 export function watchEntries<Entries>(
   directory: string,
@@ -21,7 +21,7 @@ export function watchEntries<Entries>(
     reading = true
     const isRescan = isRescanDue
     isRescanDue = false
-    // what cannot be read now is read the next time
+    // A failed read is retried at the next rescan.
     const entries = await read(isRescan).catch(() => undefined)
     reading = false
     if (entries !== undefined && !stopped) deliver(entries)
@@ -33,7 +33,7 @@ export function watchEntries<Entries>(
     watcher?.close()
     try {
       watcher = watch(directory, { persistent: false }, wake)
-      // for instance the limit on inotify watches: the rescan is enough
+      // For example the inotify limit. Rescans still find changes.
       watcher.on('error', () => watcher?.close())
     } catch {
       watcher = undefined

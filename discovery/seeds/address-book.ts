@@ -7,14 +7,13 @@ import type { Observation } from '../shell/observation.ts'
 import { readPrivateFile, replacePrivateFile } from '../rendezvous/private-files.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 
-/** Roots on other machines whose addresses are written down. */
+/** Maximum remote roots whose addresses are saved. */
 export const MAX_KEPT_ROOTS = 16
-/** Bytes of the file of them. */
 export const MAX_ADDRESS_BOOK_BYTES = 128 * 1024
-/** Milliseconds from a change until it is written down, with all others of that time. */
+/** Changes are batched for this long before they are saved. */
 const KEEP_ADDRESSES_MS = 1_000
 
-/** Where a root was last. */
+/** A root's last known addresses. */
 interface KeptRoot {
   readonly peerId: string
   readonly addrs: readonly string[]
@@ -23,13 +22,13 @@ interface KeptRoot {
 export interface AddressBookOptions {
   readonly path: string
   readonly discovery: Pick<Discovery, 'hint' | 'onEvent' | 'state' | 'self'>
-  /** Whose roots find each other without it. */
+  /** Lists the local roots, which need not be saved. */
   readonly rendezvous: Pick<Rendezvous, 'entries'>
 }
 
 /**
- * Keeps where roots on other machines are, and looks for them there after a restart: whoever has invited this machine may be gone
- * by then. As the snapshots of HashiCorp's Serf.
+ * Saves the addresses of remote roots and uses them as seeds after a restart, when the inviting root may be gone.
+ * HashiCorp Serf's snapshots do the same.
  */
 export class AddressBook {
   readonly #options: AddressBookOptions
@@ -77,7 +76,7 @@ export class AddressBook {
     })
   }
 
-  /** Those that are there now, then those that were; of each machine the root that has run the longest, then others. */
+  /** Saves, in order of priority: each machine's oldest root, other live roots, previously saved roots. */
   async #write(): Promise<void> {
     const { path, discovery, rendezvous } = this.#options
     const here = new Set([discovery.self.id, ...(await rendezvous.entries()).map(({ peerId }) => peerId)])
@@ -97,7 +96,7 @@ export class AddressBook {
   }
 }
 
-/** What cannot be read is written anew: nothing but a shorter way is lost with it. */
+/** The file is only a cache, so an unreadable one counts as empty. */
 async function readRoots(path: string): Promise<KeptRoot[]> {
   try {
     const bytes = await readPrivateFile(path, MAX_ADDRESS_BOOK_BYTES)

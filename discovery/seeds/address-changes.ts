@@ -6,23 +6,23 @@ import type { Discovery } from '../shell/discovery.ts'
 import type { Observation } from '../shell/observation.ts'
 import { recordLimits } from '../records/record.ts'
 
-/** Milliseconds between two looks at the addresses of this machine; one that two looks in a row miss, or that another one replaces, is gone. */
+/** Polling interval of the local addresses. An address is gone when it is replaced, or missing twice in a row. */
 export const ADDRESS_CHECK_MS = 500
 
 export interface AddressChangesOptions {
   readonly host: Pick<Host, 'addresses' | 'ends'>
   readonly discovery: Pick<Discovery, 'state' | 'onEvent'>
-  /** Takes the addresses that this actor has from now on. */
+  /** Receives the actor's new addresses. */
   readonly onChange: (addresses: readonly string[]) => void
   /** For tests; default the system's. */
   readonly interfaces?: () => ReadonlyMap<string, string>
 }
 
 /**
- * Notices that this machine, or that of a peer, has other addresses than before.
+ * Detects address changes of this machine and of peers, and aborts connections on addresses that are gone.
  *
- * Nothing tells a socket that its address is gone: TCP would send into the void for a quarter of an hour. So connections from
- * addresses that are gone are aborted, those of this machine once it has been seen, those of others once they have signed it.
+ * A socket gets no error when its address disappears: TCP would retransmit for 15 minutes. Local changes are found by
+ * polling, and peers' changes in their signed records.
  */
 export class AddressChanges {
   readonly #options: AddressChangesOptions
@@ -32,7 +32,7 @@ export class AddressChanges {
   #missing: ReadonlySet<string> = new Set()
   #told: readonly string[]
 
-  /** @param told the addresses that others have been told */
+  /** @param told the addresses that are currently published */
   constructor(options: AddressChangesOptions, told: readonly string[]) {
     this.#options = options
     this.#told = told
@@ -53,12 +53,12 @@ export class AddressChanges {
     for (const stop of this.#stops) stop()
   }
 
-  /** Looks at the addresses of this machine. */
+  /** Polls the local addresses. */
   check(): void {
     const present = this.#present()
     const missing = [...this.#known].filter((address) => !present.has(address))
     const hasNew = [...present].some((address) => !this.#known.has(address))
-    // one address in place of another is a move; one that is merely missing may come back
+    // A replaced address is gone. One that is only missing may come back.
     const gone = new Set(missing.filter((address) => hasNew || this.#missing.has(address)))
     const doubtful = missing.filter((address) => !gone.has(address))
     this.#known = new Set([...present, ...doubtful])
@@ -86,7 +86,7 @@ export class AddressChanges {
       return
     const left = ipsIn(record.addrs)
     const gone = new Set([...ipsIn(previous.addrs)].filter((ip) => !left.has(ip)))
-    // of a record that is full the last ones may merely have found no room
+    // A full record may have omitted addresses that still work.
     if (record.addrs.length < recordLimits.addrs) this.#options.host.ends.abortAt(record.peerId, gone)
     if (this.#told.some((address) => relayOf(address) === record.peerId)) this.#tell()
   }
@@ -97,15 +97,12 @@ export class AddressChanges {
   }
 }
 
-/** The peer id of the relay in an address that leads through one. */
+/** The relay's peer id in a relayed address. */
 function relayOf(address: string): string | undefined {
   return /\/p2p\/([^/]+)\/p2p-circuit/.exec(address)?.[1]
 }
 
-/**
- * Replaces the addresses of relays in those of an actor by the ones that the relays have now: what a relay said of itself when a
- * place at it was reserved would stand for hours.
- */
+/** Rewrites relayed addresses with the relays' current addresses. A reservation would keep stale ones for hours. */
 export function followRelays(
   addresses: readonly string[],
   addressesOf: (peer: string) => readonly string[] | undefined,

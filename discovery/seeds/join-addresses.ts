@@ -4,16 +4,16 @@ import { showGiven } from '../../node/input/read-options.ts'
 import type { PeerHint } from '../core/state/input.ts'
 import { coreLimits } from '../core/registry/limits.ts'
 
-/** Addresses to join by that one root may be given. */
+/** Maximum join addresses with a peer id. */
 export const MAX_JOIN_ADDRESSES: number = coreLimits.seeds
-/** Names and addresses without peer ids among them. */
+/** Maximum join addresses without a peer id. */
 export const MAX_JOIN_PLACES = 16
 const MAX_ADDRESS_CHARACTERS = 512
 
 /**
- * Reads addresses to join by: multiaddrs that end in the peer id of a root, as `currentActor().addresses` shows them.
+ * Parses multiaddrs that end in a root's peer id, like those of `currentActor().addresses`.
  *
- * @throws InvalidArgument naming the first one that cannot be used
+ * @throws InvalidArgument naming the first invalid address
  */
 export function readJoinAddresses(addresses: readonly string[], path = 'join'): PeerHint[] {
   if (!Array.isArray(addresses) || addresses.length > MAX_JOIN_ADDRESSES)
@@ -24,17 +24,18 @@ export function readJoinAddresses(addresses: readonly string[], path = 'join'): 
   return [...byPeer].map(([peerId, addrs]) => ({ peerId, addrs, eager: true }))
 }
 
-/** What a root is given to join by. */
+/** A root's parsed join addresses. */
 export interface JoinPlaces {
   readonly hints: PeerHint[]
-  /** Addresses and names that roots are looked for at, again and again, whoever they are. */
+  /** Addresses without peer ids, which are resolved and dialled periodically. */
   readonly places: string[]
 }
 
 /**
- * Reads addresses to join by, with and without peer ids: `/dns4/mesh.internal/tcp/4001` is every root that the name leads to.
+ * Parses join addresses with and without peer ids. `/dns4/mesh.internal/tcp/4001` means every root that the name
+ * resolves to.
  *
- * @throws InvalidArgument naming the first one that cannot be used
+ * @throws InvalidArgument naming the first invalid address
  */
 export function readJoinPlaces(addresses: readonly string[], path = 'join'): JoinPlaces {
   if (!Array.isArray(addresses)) return { hints: readJoinAddresses(addresses), places: [] }

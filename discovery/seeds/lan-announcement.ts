@@ -2,22 +2,21 @@ import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
 import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 
-/** Bytes of what one announcement holds, whatever it says: the rest is padding, so that its size tells nothing. */
+/** Announcements are padded to this size, so that their length reveals nothing. */
 export const LAN_ANNOUNCEMENT_BYTES = 1_024
 const NONCE_BYTES = 12
 const TAG_BYTES = 16
 const CIPHER = 'aes-256-gcm'
 const PURPOSE = 'greenroom/lan/1'
 
-/** Where a root is, as it tells others of its network. */
 export interface LanAnnouncement {
   readonly peerId: string
   readonly addrs: readonly string[]
 }
 
 /**
- * Seals an announcement: who lacks the secret learns nothing of it, not even whether two of them are of one mesh. The last
- * addresses are left out when there is no room for all.
+ * Encrypts an announcement. Without the secret, two announcements cannot even be linked to one mesh. Trailing addresses
+ * that do not fit are omitted.
  */
 export function sealAnnouncement({ peerId, addrs }: LanAnnouncement, secret: Uint8Array): Buffer {
   const plain = Buffer.alloc(LAN_ANNOUNCEMENT_BYTES)
@@ -33,7 +32,7 @@ export function sealAnnouncement({ peerId, addrs }: LanAnnouncement, secret: Uin
   return Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()])
 }
 
-/** Opens an announcement; undefined when it is of another mesh, or none. */
+/** Decrypts an announcement. Returns undefined if it is invalid or from another mesh. */
 export function openAnnouncement(sealed: Uint8Array, secret: Uint8Array): LanAnnouncement | undefined {
   if (sealed.length !== NONCE_BYTES + LAN_ANNOUNCEMENT_BYTES + TAG_BYTES) return undefined
   try {

@@ -12,11 +12,11 @@ import { leadsOutside } from '../../node/network/nat/relay.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import { openAnnouncement, sealAnnouncement, type LanAnnouncement } from './lan-announcement.ts'
 
-/** Milliseconds between two announcements on the local network, with jitter of half of that. */
+/** Interval between announcements, with 50% jitter. */
 export const LAN_ANNOUNCE_MS = 10_000
-/** Announcements of the local network that are opened in a second; more are passed over. */
+/** Maximum announcements decrypted per second. The rest are ignored. */
 export const MAX_LAN_READS = 64
-/** The service of multicast DNS; a libp2p node that looks for others asks for it as well. */
+/** The mDNS service name, which other libp2p nodes use too. */
 const SERVICE = '_p2p._udp.local'
 /** Bytes of one string of a TXT record (RFC 1035). */
 const TXT_BYTES = 255
@@ -31,8 +31,8 @@ export interface LanWatchOptions {
 }
 
 /**
- * Finds roots of the mesh on the local network by multicast DNS, and is found by them. What is announced is sealed with the secret
- * of the mesh, under a name that is another one each time: outsiders see that a machine announces something.
+ * Discovers roots on the local network by multicast DNS. Announcements are encrypted with the mesh secret and have a
+ * new random name each time, so outsiders see only that a machine announces something.
  */
 export class LanWatch {
   readonly #options: LanWatchOptions
@@ -51,7 +51,7 @@ export class LanWatch {
     this.#options = options
     this.#mdns = mdns
     this.#mdns.on('response', (packet) => this.#hear(packet))
-    // without a network nobody is announced to; it is tried again
+    // Expected while the network is down. The next announcement retries.
     this.#mdns.on('warning', (error) => this.#log.debug(`multicast DNS: ${describeError(error)}`))
     this.#mdns.on('error', (error) =>
       this.#log.warn(`nobody is found on the local network, multicast DNS does not work: ${describeError(error)}`),
@@ -60,14 +60,14 @@ export class LanWatch {
   }
 
   static async open(options: LanWatchOptions): Promise<LanWatch> {
-    // few look around, and whatever is imported at the top is loaded by every actor
+    // Loaded lazily, because few actors use it.
     const { default: multicastDns } = await import('multicast-dns')
     const socket = createSocket({ type: 'udp4', reuseAddr: true })
     const mdns = multicastDns({ socket, ...(options.port === undefined ? {} : { port: options.port }) })
     return new LanWatch(options, mdns, socket)
   }
 
-  /** Tells the local network anew where this root is. */
+  /** Announces changed addresses at once. */
   moved(): void {
     if (this.#timer !== undefined) this.#announce()
   }
@@ -131,7 +131,7 @@ export class LanWatch {
     const { discovery, host } = this.#options
     const { registry, links, profile } = discovery.state
     if (peerId === host.peerId || links.has(peerId)) return
-    // a root that is known is dialled where it was; now it may be elsewhere
+    // The core would dial a known root at its recorded addresses, which may be stale.
     if (registry.get(peerId) !== undefined && !host.isConnected(peerId)) {
       const signal = AbortSignal.any([loopTimeout(profile.dialTimeout), this.#closing.signal])
       await host.connect(peerId, addrs, signal).catch((error: unknown) => {

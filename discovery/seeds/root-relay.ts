@@ -4,11 +4,10 @@ import type { RelayPlaces } from '../../node/network/nat/relay-reservations.ts'
 import type { Discovery } from '../shell/discovery.ts'
 
 /**
- * Keeps a place for an actor where its root is reached by others: at the root itself, or at the relay that the root has now. Gives
- * the function that ends that.
+ * Keeps a relay reservation for a child, at its root or at the root's current relay. Returns a stop function.
  *
- * @param root its peer id
- * @param relay where the actor listens since it started; undefined when nowhere
+ * @param root the root's peer id
+ * @param relay the relay address that the child started with, if any
  */
 export function followRootRelay(
   host: Host,

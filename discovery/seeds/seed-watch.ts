@@ -6,12 +6,12 @@ import { areaLog } from '../../node/actor/log.ts'
 import { loopTimeout } from '../../node/scopes/loop-timer.ts'
 import type { Discovery } from '../shell/discovery.ts'
 
-/** Addresses of one name that are dialled; a service with more is joined by some of its roots. */
+/** Maximum addresses dialled per DNS name. */
 export const MAX_PLACE_ADDRESSES = 64
-/** Dials of them at the same time. */
+/** Concurrent dials. */
 const DIALS = 4
 
-/** Gives the addresses of a name: 0 for those of both families. */
+/** Resolves a DNS name. Family 0 means both IPv4 and IPv6. */
 type Resolve = (name: string, family: 0 | 4 | 6) => Promise<readonly { address: string; family: number }[]>
 
 export interface PlaceWatchOptions {
@@ -24,16 +24,16 @@ export interface PlaceWatchOptions {
 }
 
 /**
- * Looks for roots at names and addresses, again and again with jitter, whoever they are: the addresses behind a name change, and
- * a headless service has one for each of its instances. Whoever finishes a handshake there knows the secret of the mesh.
+ * Periodically resolves and dials seeds that have no peer id. DNS results change, and a headless service has one
+ * address per instance. Any peer that completes the handshake knows the mesh secret.
  */
 export class PlaceWatch {
-  /** Resolves when all places have been looked at once; never rejects. */
+  /** Resolves after the first round; never rejects. */
   readonly first: Promise<void>
   readonly #options: PlaceWatchOptions
   readonly #closing = new AbortController()
   readonly #log = areaLog('discovery')
-  /** By address: who was there last. */
+  /** The peer id last found at each address. */
   readonly #met = new Map<string, string>()
   #timer: NodeJS.Timeout | undefined
 
@@ -61,7 +61,7 @@ export class PlaceWatch {
     this.#timer.unref()
   }
 
-  /** Whether a root of the mesh is there, or this one itself. */
+  /** Whether the address belongs to this root or a registered one. */
   #isKnown(address: string): boolean {
     const peer = this.#met.get(address)
     if (peer === this.#options.host.peerId) return true
@@ -77,7 +77,7 @@ export class PlaceWatch {
       this.#met.set(address, peerId)
       if (peerId !== host.peerId) discovery.hint([{ peerId, addrs: [address], eager: true }])
     } catch (error) {
-      // libp2p does not connect a host with itself
+      // libp2p does not connect a host with itself.
       if (error instanceof Error && /dial self/i.test(error.message)) this.#met.set(address, host.peerId)
       else this.#log.debug(`nobody of the mesh was met at ${address}: ${describeError(error)}`)
     }

@@ -3,10 +3,10 @@ import type { AddressChanges } from './address-changes.ts'
 import type { Discovery } from '../shell/discovery.ts'
 
 /**
- * Notices changes of addresses as soon as an actor listens, or is connected, beyond its machine: most never do, and load nothing
- * of it. Gives the function that ends that.
+ * Loads and starts `AddressChanges` once the actor listens or connects beyond its machine. Most never do. Returns a
+ * stop function.
  *
- * @param told the addresses that others have been told
+ * @param told the addresses that are currently published
  */
 export function watchAddresses(
   host: Host,

@@ -2,8 +2,8 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { Discovery } from './discovery.ts'
 
 /**
- * Calls back when an actor has been gone from the registry for some milliseconds, counted from now for one that is gone
- * already, and has not come back meanwhile; never for one that was not there. Gives the function that unlinks.
+ * Calls back once an actor has been continuously absent from the registry for `ms`, counted from now at the earliest.
+ * Never fires for an unknown actor. Returns a function that cancels the timeout.
  */
 export function onGivenUp(discovery: Discovery, peerId: string, ms: number, giveUp: () => void): () => void {
   let timer: LoopTimer | undefined
@@ -23,7 +23,7 @@ export function onGivenUp(discovery: Discovery, peerId: string, ms: number, give
   }
 }
 
-/** Whether an actor was in the registry and is not: it has ended, is called dead, or stands below somebody who is. */
+/** Whether a known actor, or one of its ancestors, has left or been declared dead. */
 function hasGone({ state: { registry } }: Discovery, peerId: string): boolean {
   if (registry.get(peerId) !== undefined) return false
   return registry.tombstone(peerId) !== undefined || registry.kept(peerId) !== undefined

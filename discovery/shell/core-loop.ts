@@ -6,10 +6,10 @@ import { ShellClock } from './shell-clock.ts'
 
 type TimerEffect = Extract<Effect, { readonly type: 'setTimer' | 'clearTimer' }>
 
-/** What a core asks for, beside its timers. */
+/** The effects that the loop does not handle itself. */
 export type OutwardEffect = Exclude<Effect, TimerEffect>
 
-/** Lets a core live: gives it one input after another, at the time of its clock, and its timers when they are due. */
+/** Drives a core: feeds it inputs one at a time and runs its timers. */
 export class CoreLoop {
   readonly #state: CoreState
   readonly #perform: (effect: OutwardEffect) => void
@@ -21,7 +21,7 @@ export class CoreLoop {
   #busy = false
   #closed = false
 
-  /** @param onTimer hears by how many milliseconds each timer is late */
+  /** @param onTimer receives each timer's lateness in milliseconds */
   constructor(state: CoreState, perform: (effect: OutwardEffect) => void, onTimer?: (lateMs: number) => void) {
     this.#onTimer = onTimer
     this.#state = state
@@ -37,20 +37,19 @@ export class CoreLoop {
     return this.#clock.now()
   }
 
-  /** Others may connect as soon as an actor listens: what they say waits until the core has had its first input. */
+  /** Feeds the `start` input ahead of any inputs from peers that connected early. */
   begin(input: Input): void {
     this.#started = true
     this.#inputs.unshift(input)
     this.#drain()
   }
 
-  /** What an effect feeds back waits until the effects before it are carried out. */
+  /** An input caused by an effect is queued until the current step's effects are done. */
   feed(input: Input): void {
     this.#inputs.push(input)
     if (this.#started && !this.#busy) this.#drain()
   }
 
-  /** Nothing is given to the core any more. */
   close(): void {
     this.#closed = true
     for (const timer of this.#timers.values()) clearTimeout(timer)

@@ -2,7 +2,7 @@ import { isWrongPeer } from '../../node/network/security/wrong-peer.ts'
 import type { DialOutcome } from '../core/state/input.ts'
 import { isError } from '../../node/errors/is-error.ts'
 
-/** What a failed dial says: `refused`, unlike a timeout, is a certain no, since nobody listens there or somebody else does. */
+/** Classifies a failed dial. `refused` is definite, unlike a timeout: the port is closed or has another peer. */
 export function outcomeOf(error: unknown): Exclude<DialOutcome, 'reached'> {
   return isRefusal(error) ? 'refused' : 'failed'
 }
@@ -14,7 +14,7 @@ function isRefusal(error: unknown): boolean {
   return code === 'ECONNREFUSED' || isWrongPeer(error) || isRefusal(error.cause)
 }
 
-/** Whether somebody answered who may have another secret: libp2p keeps of such an error its message alone. */
+/** Whether the handshake failed, perhaps over a different secret. libp2p keeps only the original error's message. */
 export function isSecretRefused(error: unknown): boolean {
   if (error instanceof AggregateError && error.errors.some(isSecretRefused)) return true
   if (!isError(error) || isWrongPeer(error)) return false

@@ -22,18 +22,18 @@ export interface DiscoveryOptions {
   readonly host: Host
   readonly identity: Identity
   readonly rpc: Rpc
-  /** The actor's. */
+  /** The actor's scope. */
   readonly scope: CancelScope
   readonly self: Target
-  /** Peer id of the tree's top actor: this one's own for a root. */
+  /** Peer id of the tree's root. */
   readonly root: string
   readonly mesh: string
   readonly parent?: Target | undefined
   /** Incarnation of the parent: a child's is never lower. */
   readonly parentInc?: number | undefined
-  /** The stream to the parent, if it was opened meanwhile. */
+  /** The stream to the parent, if already opened. */
   readonly early?: EarlyStream | undefined
-  /** What the parent has answered beforehand, if it has. */
+  /** The parent's registry, if it was sent at spawn. */
   readonly answer?: AnswerAhead | undefined
   readonly modules: readonly string[]
   readonly metadata: OwnMetadata
@@ -43,11 +43,11 @@ export interface DiscoveryOptions {
   readonly rendezvous?: Rendezvous | undefined
   /** The declared electorate: names of electors, or how many; default elastic. */
   readonly quorum?: readonly string[] | number | undefined
-  /** A root's own, in a declared electorate. */
+  /** This root's vote file, in a declared electorate. */
   readonly votes?: VoteFile | undefined
-  /** Called before anything happens. */
+  /** Called before discovery starts. */
   readonly onCreated?: (discovery: Discovery) => void
-  /** Roots elsewhere that were named beforehand; this actor itself may be among them. */
+  /** Seed roots, which may include this actor. */
   readonly join?: readonly PeerHint[] | undefined
 }
 
@@ -56,65 +56,63 @@ export interface Discovery {
   readonly self: Target
   readonly rpc: Rpc
   readonly mesh: string
-  /** Peer id of the top actor of this tree. */
+  /** Peer id of the tree's root. */
   readonly root: string
-  /** The actor's. */
+  /** The actor's scope. */
   readonly scope: CancelScope
   /**
-   * Ends after the actor has cleaned up, which may look for others: what waits for them ends with it, also in a scope that is
-   * older than the actor.
+   * Cancelled after the actor's clean-up, which may still do look-ups. It ends all waits on discovery, including waits
+   * in scopes that outlive the actor.
    */
   readonly life: CancelScope
   /** Incarnation of this actor. */
   readonly inc: number
-  /** The core's state, to read from. */
+  /** The core's state. Do not modify it. */
   readonly state: CoreState
-  /** What others sent and this actor refused, counted. */
+  /** Counts of refused messages. */
   readonly refusals: Refusals
-  /** What has gone over gossip and over the streams to neighbours. */
   readonly traffic: DiscoveryTraffic
-  /** Who has ruled, as far as this actor knows. */
+  /** Recent arbiter changes. */
   readonly reigns: Reigns
-  /** What this actor says of itself. */
   readonly metadata: OwnMetadata
-  /** The clock that the core lives by, in milliseconds: ask the core with no other one. */
+  /** The core's clock in milliseconds. Compare the core's times only with this. */
   now(): number
-  /** Resolves when the registry of a parent, or of another root, was taken over, or nobody else is there. */
+  /** Resolves after the first sync, or when there is no peer to sync with. */
   joined(): Promise<void>
-  /** Hears everything that happens; gives the function that unlinks. */
+  /** Subscribes to all events. Returns an unsubscribe function. */
   onEvent(listener: (event: Observation) => void): () => void
   /** A look-up's dial failed: a root is dialled again to verify it. A child is left to its parent. */
   lookupFailed(peerId: string): void
   /** Whether there is a connection to a peer, or one that only waits for the peer's handshake. */
   hasRoute(peerId: string): boolean
-  /** These peers are banned, and nobody else any more: they and what is below them are gone. */
+  /** Replaces the set of banned peers, and removes them and their descendants. */
   ban(peerIds: readonly string[]): void
-  /** Lets the listeners hear of something that others of this layer have seen. */
+  /** Emits an event from outside the core. */
   report(event: Observation): void
   /** Addresses of roots that may not be known yet. */
   hint(peers: readonly PeerHint[]): void
-  /** This actor is reached at other addresses from now on, the best first: says so in its record and in the rendezvous. */
+  /** Publishes new addresses, best first, in this actor's record and in the rendezvous. */
   moved(addresses: readonly string[]): Promise<void>
-  /** This actor knows another secret from now on, and says so in its record. */
+  /** Re-signs this actor's record with a proof of the new secret. */
   secretChanged(): void
-  /** Answers what a child will ask first; undefined when that is too much for one message. */
+  /** The registry for a new child; undefined if it does not fit into one message. */
   answerAhead(): AnswerAhead | undefined
-  /** Resolves when an actor below this one is in the registry, or after a moment in which it was not heard of. */
+  /** Resolves when a descendant is in the registry, or after a short timeout. */
   met(peerId: string): Promise<void>
-  /** This process's child is gone: nobody else knows as early. */
+  /** Reports that a child of this process has exited. */
   childEnded(peerId: string): void
-  /** Begins to want a name, with a new id; events tell what becomes of it. */
+  /** Requests a claim under a new id. The outcome arrives as events. */
   claim(id: number, name: string): void
-  /** Gives a claim up. */
+  /** Releases a claim. */
   unclaim(id: number): void
-  /** Says goodbye. */
+  /** Announces that this actor has left. */
   leave(): void
   close(): Promise<void>
 }
 
 const discoveries = new PerActor<Discovery>()
 
-/** @throws GreenroomError `NO_ACTOR` when this process is no actor */
+/** @throws GreenroomError `NO_ACTOR` when no actor is running in this process */
 export function currentDiscovery(): Discovery {
   const { current } = discoveries
   if (current === undefined)
@@ -125,7 +123,7 @@ export function currentDiscovery(): Discovery {
   return current
 }
 
-/** Makes it that of the actor of its scope; gives the function that takes it back. */
+/** Registers the discovery of an actor. Returns a function that unregisters it. */
 export function makeCurrent(discovery: Discovery): () => void {
   return discoveries.set(discovery, discovery.scope)
 }

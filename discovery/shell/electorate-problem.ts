@@ -1,6 +1,6 @@
 import type { ElectorateProblem } from '../core/state/effect.ts'
 
-/** Says what keeps votes of a declared electorate from being counted, and what to do. */
+/** The log message for an electorate problem. */
 export function describeElectorate(problem: ElectorateProblem, names: readonly string[]): string {
   const who = names.map((name) => `'${name}'`).join(', ')
   switch (problem) {

@@ -14,7 +14,7 @@ export interface ConsequencesOptions {
   readonly rendezvous?: Rendezvous | undefined
 }
 
-/** What an actor does outside the core about what the core tells. */
+/** Reacts to the core's events: logs them and cleans up connections and rendezvous entries. */
 export class Consequences {
   readonly #state: CoreState
   readonly #options: ConsequencesOptions
@@ -27,7 +27,6 @@ export class Consequences {
     this.#options = options
   }
 
-  /** Resolves when the core has told that it has joined. */
   async joined(): Promise<void> {
     await this.#joined.promise
   }
@@ -42,7 +41,7 @@ export class Consequences {
     this.#log.trace(describe(event))
   }
 
-  /** Ends the connection to a peer unless that still answers. */
+  /** Aborts the connection to a peer if it is unresponsive. */
   abortDeaf(peerId: string): void {
     const { host, profile } = this.#options
     if (host.isConnected(peerId)) void host.abortDeaf(peerId, profile.dialTimeout)
@@ -52,7 +51,7 @@ export class Consequences {
     if (why === 'dead') this.#forget(peerId)
     // Older builds declare a child dead when their look-up of it times out. Only its parent knows.
     if (why === 'dead' && parent !== undefined && this.#state.registry.tombstone(peerId)?.by !== parent) return
-    // calls to the dead end with their connection, and who comes back is reached over a new one
+    // This fails pending calls. A peer that returns gets a new connection.
     if (why === 'dead' || why === 'subtree') this.abortDeaf(peerId)
   }
 

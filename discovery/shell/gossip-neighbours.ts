@@ -1,11 +1,11 @@
 import type { Host } from '../../node/network/host.ts'
 import type { Registry } from '../core/registry/registry.ts'
 
-/** Makes the neighbours of a root known to gossip, which roots alone speak. */
+/** Registers neighbours with gossipsub once they are known to be roots. Only roots gossip. */
 export class Introductions {
   readonly #host: Host
   readonly #registry: Registry
-  /** Their records, which say whether they are roots, may not be here yet. */
+  /** Neighbours whose records have not arrived yet. */
   readonly #waiting = new Set<string>()
 
   constructor(host: Host, registry: Registry) {
@@ -13,13 +13,13 @@ export class Introductions {
     this.#registry = registry
   }
 
-  /** There is a new connection, or a new stream, to that neighbour. */
+  /** Call when a connection or stream to the neighbour opens. */
   expect(peerId: string): void {
     this.#waiting.add(peerId)
     this.look(peerId)
   }
 
-  /** Its record may have come. */
+  /** Call when the neighbour's record may have arrived. */
   look(peerId: string): void {
     if (!this.#waiting.has(peerId)) return
     const known = this.#registry.kept(peerId)

@@ -3,38 +3,38 @@ import { areaLog } from '../../node/actor/log.ts'
 import { readMessage, type Message } from '../core/state/messages.ts'
 import type { ActorRecord, SignedRecord } from '../records/record.ts'
 
-/** Discovery messages of one peer within a second, over a longer time; more are left out. */
+/** Sustained rate limit per peer. Excess messages are dropped. */
 export const MESSAGES_PER_SECOND = 1_000
-/** Messages of one peer that may come at once: a process that was stopped for a minute gets what it missed. */
+/** Burst limit per peer: enough for the backlog of a process that was stopped for a minute. */
 export const MESSAGES_AT_ONCE = 4_000
-/** Messages of one peer left out for their number that make one strike. */
+/** This many rate-limited messages count as one protocol violation. */
 export const EXCESS_PER_STRIKE = 256
-/** Bytes of one peer's messages that may wait until their signatures are checked; more are left out. */
+/** Bytes per peer that may wait for signature checks. Excess messages are dropped. */
 export const MAX_UNREAD_BYTES = 8 * 1024 * 1024
-/** Milliseconds of one turn of the event loop for checking the signatures in discovery messages, of all peers together. */
+/** Time budget for signature checks per event loop turn, shared by all peers. */
 export const READING_MS = 4
-/** Peers whose messages are counted at a time. */
+/** Maximum peers tracked by the rate limiter. */
 const MAX_WATCHED_PEERS = 8_192
 
-/** How a message came; by gossip, `from` is the neighbour that passed it on. */
+/** How a message arrived. For gossip, `from` is the neighbour that forwarded it. */
 export type Via = 'stream' | 'gossip'
 
-/** What became of a message: it was `left out` for want of room, which is nobody's fault. */
+/** `left out` means dropped because of a limit, without blaming the sender. */
 export type Verdict = 'taken' | 'refused' | 'left out'
 
-/** What was refused since the actor started. */
+/** Counts since the actor started. */
 export interface Refusals {
-  /** Messages that were none, or that carried a bad record. */
+  /** Malformed messages, and messages with an invalid record. */
   refusedMessages: number
-  /** Messages above the number or the bytes that one peer may send. */
+  /** Messages over a peer's rate or byte limit. */
   excessMessages: number
 }
 
 export interface IntakeOptions {
-  /** Verifies a record that a neighbour has told, or passed on. @throws BadRecord */
+  /** Verifies a record received from a neighbour. @throws BadRecord */
   readonly open: (signed: SignedRecord, from: string, via: Via) => ActorRecord
   readonly onMessage: (from: string, via: Via, message: Message) => void
-  /** What a peer sent is nothing that an actor of this version sends. */
+  /** Reports a protocol violation. */
   readonly onBreach: (peer: string, error: ProtocolError) => void
 }
 
@@ -47,7 +47,7 @@ interface Unread {
 }
 
 interface Sender {
-  /** Where the messages so far end when they come at their highest rate: milliseconds of `performance.now()`. */
+  /** The `performance.now()` time at which this peer's leaky bucket is empty. */
   paidUntil: number
   excess: number
   unread: Unread[]
@@ -55,17 +55,17 @@ interface Sender {
 }
 
 /**
- * Reads the messages of discovery, as many as each peer may send, and without holding up the event loop: to check a
- * signature takes a tenth of a millisecond, and a page may bring hundreds.
+ * Rate-limits and parses discovery messages in time slices. A signature check takes 0.1 ms and a page may need
+ * hundreds, which would block the event loop.
  *
- * What is bad is refused as a whole and counts as a breach of who sent it. That is the right one for gossip too: nobody
- * passes on what it would refuse.
+ * An invalid message is refused whole and counts as a protocol violation by its sender. This holds for gossip too,
+ * because peers validate messages before forwarding them.
  */
 export class Intake {
   readonly refusals: Refusals = { refusedMessages: 0, excessMessages: 0 }
   readonly #options: IntakeOptions
   readonly #senders = new Map<string, Sender>()
-  /** Those with messages that wait, who are next first. */
+  /** Senders with queued messages, in round-robin order. */
   readonly #waiting = new Set<Sender>()
   readonly #log = areaLog('discovery')
   #turn: NodeJS.Immediate | undefined
@@ -76,13 +76,13 @@ export class Intake {
     this.#options = options
   }
 
-  /** Takes a decoded message of some bytes; the verdict comes at once unless there are many signatures to check. */
+  /** Handles a decoded message. Returns a promise only if its signature checks must be deferred. */
   take(from: string, via: Via, value: unknown, bytes: number): Verdict | Promise<Verdict> {
     if (this.#closed) return 'left out'
     const sender = this.#senderOf(from)
     if (!this.#mayCome(from, via, sender)) return 'left out'
     const reading = readMessage(value, (signed) => this.#options.open(signed, from, via))
-    // what carries no records needs no turn of its own: an answer to a probe must not wait behind a page
+    // Messages without records skip the queue, so that a probe's ack never waits behind a page.
     if (!carriesFacts(value)) return this.#read({ from, via, bytes, reading, done: ignore }, Infinity) ?? 'left out'
     if (sender.unread.length === 0) {
       const unread: Unread = { from, via, bytes, reading, done: ignore }
@@ -108,7 +108,7 @@ export class Intake {
     this.#senders.clear()
   }
 
-  /** Gives the end of this turn's time for reading. */
+  /** Returns the deadline of the current time slice. */
   #beginTurn(): number {
     if (this.#turn === undefined) {
       this.#readUntil = performance.now() + READING_MS
@@ -132,13 +132,13 @@ export class Intake {
           unread.done(verdict)
         }
       }
-      // behind the others, so that everybody has a turn
+      // Requeue at the back, for fairness.
       if (sender.unread.length > 0) this.#waiting.add(sender)
       if (performance.now() >= until || this.#closed) return
     }
   }
 
-  /** Goes on reading; gives nothing when there is more to read after `until`. */
+  /** Continues parsing. Returns undefined if not finished by `until`. */
   #read({ from, via, reading }: Unread, until: number): Verdict | undefined {
     let message: Message
     try {
@@ -157,7 +157,7 @@ export class Intake {
     return 'taken'
   }
 
-  /** Counts what a peer should not have sent. */
+  /** Counts, logs and reports an invalid message. */
   refuse(from: string, via: Via, error: unknown): Verdict {
     this.refusals.refusedMessages++
     const what = via === 'gossip' ? 'gossip' : 'a message'
@@ -173,7 +173,7 @@ export class Intake {
     if (sender.paidUntil - now <= MESSAGES_AT_ONCE * cost) return true
     sender.paidUntil -= cost
     this.refusals.excessMessages++
-    // gossip is from everybody, whoever passes it on
+    // A forwarder is not to blame for the rate of gossip.
     if (via === 'stream' && ++sender.excess % EXCESS_PER_STRIKE === 0)
       this.#options.onBreach(
         from,
@@ -184,7 +184,7 @@ export class Intake {
 
   #senderOf(peer: string): Sender {
     const sender = this.#senders.get(peer) ?? { paidUntil: 0, excess: 0, unread: [], unreadBytes: 0 }
-    // set anew, so that the map is in the order of the last messages
+    // Reinsert to keep the map in LRU order.
     this.#senders.delete(peer)
     this.#senders.set(peer, sender)
     const [first] = this.#senders.keys()

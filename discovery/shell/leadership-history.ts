@@ -1,20 +1,20 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 
-/** Changes of the arbiter that an actor remembers; the oldest gives way. */
+/** Number of recent arbiter changes that an actor keeps. */
 export const MAX_KEPT_REIGNS = 32
 
-/** Who ruled from when on, as one actor learnt of it; plain data. */
+/** A change of arbiter as seen by one actor; plain data. */
 export interface ReignSnapshot {
-  /** When this actor learnt of it: milliseconds since 1970. */
+  /** When this actor saw the change, in milliseconds since the epoch. */
   readonly since: number
   readonly term: number
-  /** Null while nobody ruled. */
+  /** Null while there was no arbiter. */
   readonly arbiter: ActorRef | null
-  /** It said that it saw less than half of what it saw before. */
+  /** Whether the arbiter saw fewer than half of the roots that it saw before. */
   readonly provisional: boolean
 }
 
-/** The arbiters that an actor has known, the latest last. */
+/** Recent arbiter changes, oldest first. */
 export class Reigns {
   readonly #kept: ReignSnapshot[] = []
 

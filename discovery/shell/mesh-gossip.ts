@@ -6,10 +6,10 @@ import { encodeMessage, type Message } from '../core/state/messages.ts'
 import type { Intake, Verdict } from './inbox.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
 
-/** What gossip is told of a message: only what is accepted is passed on, and only a breach is held against its sender. */
+/** Gossipsub forwards only accepted messages, and penalises only rejected ones. */
 const verdicts = { taken: 'accept', refused: 'reject', 'left out': 'ignore' } as Record<Verdict, never>
 
-/** The topic of a mesh: what is published there reaches all roots. */
+/** A mesh's gossipsub topic, which reaches all roots. */
 export class MeshGossip {
   readonly #gossip: GossipSub
   readonly #topic: string
@@ -18,7 +18,7 @@ export class MeshGossip {
   readonly #onSubscription: (event: GossipSubEvents['subscription-change']) => void
   readonly #log = areaLog('discovery')
 
-  /** @param onSubscribed a neighbour is now known to hear what is published */
+  /** @param onSubscribed called when a neighbour subscribes to the topic */
   constructor(
     gossip: GossipSub,
     mesh: string,
@@ -36,7 +36,7 @@ export class MeshGossip {
     }
   }
 
-  /** The validator is the only reader: a message that it rejects goes no further, in this process and in the mesh. */
+  /** Messages are handled in the validator, so a rejected message is neither applied nor forwarded. */
   subscribe(): void {
     this.#gossip.topicValidators.set(this.#topic, (peer, { data }) => {
       const from = peer.toString()
@@ -68,7 +68,7 @@ export class MeshGossip {
   close(): void {
     this.#gossip.removeEventListener('subscription-change', this.#onSubscription)
     this.#gossip.topicValidators.delete(this.#topic)
-    // the node may have gone before
+    // The node may have stopped already.
     if (this.#gossip.getTopics().includes(this.#topic)) this.#gossip.unsubscribe(this.#topic)
   }
 }

@@ -9,14 +9,14 @@ import type { DiscoveryTraffic } from './traffic.ts'
 
 /** Carries the version: a peer that speaks another one is refused by libp2p's protocol negotiation. */
 export const DISCOVERY_PROTOCOL = '/greenroom/discovery/1'
-/** The same over a stream that was opened early: who opened it is no neighbour before it has said something. */
+/** The same protocol for a stream opened in advance. Its opener becomes a neighbour with its first message. */
 export const EARLY_PROTOCOL = '/greenroom/discovery-early/1'
 
-/** Streams of one neighbour: one that each side opened, and as many again while a lost one is made anew. */
+/** Maximum streams per neighbour: one opened by each side, and a replacement for each. */
 export const MAX_NEIGHBOUR_STREAMS = 4
 
 export interface NeighbourEvents {
-  /** A peer that is about to be an actor below this one has opened its stream. */
+  /** A future child has opened its stream. */
   onEarly(peer: string): void
   onConnected(peer: string): void
   /** A further stream is up, perhaps over another connection. */
@@ -24,21 +24,21 @@ export interface NeighbourEvents {
   onDisconnected(peer: string): void
   /** `bytes` is the size of the message on the wire. */
   onMessage(peer: string, message: unknown, bytes: number): void
-  /** What the peer sent is no frame. */
+  /** The peer sent an invalid frame. */
   onBreach(peer: string, error: ProtocolError): void
 }
 
-/** A stream to a neighbour that was opened before there was anybody to talk over it. */
+/** A stream to the parent, opened before discovery has started. */
 export interface EarlyStream {
   readonly peer: string
   /** Undefined when it could not be opened. */
   readonly stream: Promise<Stream | undefined>
 }
 
-/** Milliseconds for a stream over a connection that is better than the one before. */
+/** Timeout for opening a stream on a better connection. */
 const MOVE_MS = 5_000
 
-/** Opens a stream to the parent, which is silent on it until this actor speaks. Waits while the parent is busy. */
+/** Opens a stream to the parent, which sends nothing until this actor does. Waits while the parent is busy. */
 export function openEarly(host: Host, peer: string, addresses: readonly string[]): EarlyStream {
   // This process does not outlive its parent.
   host.liveness.assumeAlive(peer)
@@ -60,8 +60,8 @@ async function openStream(
 /**
  * The long-lived streams to neighbours.
  *
- * When both ends open one at a time there are two: the link lives as long as one of them does, and sends go over the
- * one that was heard last, since the other one may lead to where the neighbour no longer is.
+ * If both sides open a stream at once, the link lasts as long as either does. Messages go on the stream that received
+ * last, because the other may lead to an old address.
  */
 export class Neighbours {
   readonly #host: Host
@@ -80,7 +80,7 @@ export class Neighbours {
     this.#events = events
   }
 
-  /** Takes the streams that others open. */
+  /** Accepts inbound streams. */
   async listen(): Promise<void> {
     await this.#host.handle(DISCOVERY_PROTOCOL, (stream, peer) => this.#add(stream, peer))
     await this.#host.handle(EARLY_PROTOCOL, (stream, peer) => {
@@ -92,7 +92,7 @@ export class Neighbours {
     )
   }
 
-  /** Connects and opens a stream unless there is one. @throws Error when nobody, or somebody else, answers */
+  /** Connects and opens a stream unless there is one. @throws Error when the dial fails */
   async open(peer: string, addresses: readonly string[], withinMs: number): Promise<void> {
     if (this.#streams.has(peer)) return
     let opening = this.#opening.get(peer)
@@ -103,7 +103,7 @@ export class Neighbours {
     await opening
   }
 
-  /** Dropped when there is no stream: the core hears of that as a disconnect. */
+  /** Drops the message if there is no stream. The core is notified of the disconnect. */
   send(peer: string, message: unknown): void {
     const streams = this.#streams.get(peer) ?? []
     for (const stream of streams instanceof Set && streams.size > 1 ? [...streams].toReversed() : streams) {
@@ -112,7 +112,7 @@ export class Neighbours {
         this.#traffic.neighbourSentBytes += stream.send(message)
         this.#traffic.neighbourSent += 1
       } catch (error) {
-        // A neighbour that does not read is no neighbour; the link is dialled anew.
+        // The neighbour is not reading. Aborting causes a redial.
         stream.abort(error as Error)
       }
       return
@@ -136,25 +136,25 @@ export class Neighbours {
     this.#add(isOpen ? early : await withLoopTimeout(withinMs, open), peer)
   }
 
-  /** Lets what was opened here go over to the connection that is the best one now. */
+  /** Moves outbound streams to the best current connection. */
   async #move(peer: string): Promise<void> {
     await this.#opening.get(peer)?.catch(() => {})
     const streams = this.#streams.get(peer) ?? new Set()
     const former = [...streams].filter((stream) => this.#openedHere.has(stream))
     if (former.length === 0) return
-    // without a better way it stays where it is
+    // On failure, keep the old streams.
     const opened = await openStream(this.#host, peer, [], loopTimeout(MOVE_MS)).catch(() => undefined)
     if (opened === undefined) return
     if (!former.some((stream) => streams.has(stream))) return opened.abort(new Error('it is no neighbour any more'))
     if (this.#add(opened, peer).closed) return
     for (const stream of former) {
       streams.delete(stream)
-      // the peer ends its side when it hears of that: what it has sent before still arrives
+      // Half-close, so that messages in flight still arrive before the peer closes its side.
       stream.closeWriting()
     }
   }
 
-  /** @param isEarly whether the peer is a neighbour from its first message on */
+  /** @param isEarly if true, the peer becomes a neighbour only with its first message */
   #add(libp2pStream: Stream, peer: string, isEarly = false): FrameStream {
     let streams: Set<FrameStream> | undefined
     const wire = libp2pWire(libp2pStream, {
@@ -168,7 +168,7 @@ export class Neighbours {
         this.#traffic.neighbourReceivedBytes += bytes
         if (streams !== undefined && streams.size > 1 && streams.delete(stream)) streams.add(stream)
         this.#events.onMessage(peer, frame, bytes)
-        // after it has said who it is: a child need not be asked
+        // Link after the first message, so the core already knows that this is a child and starts no sync.
         if (!stream.closed) streams ??= this.#join(stream, peer)
       },
       onClose: () => {
@@ -182,14 +182,14 @@ export class Neighbours {
     return stream
   }
 
-  /** Of more streams than one peer may have the last one ends. */
+  /** Aborts the stream if the peer is at its limit. */
   #hasRoom(stream: FrameStream, peer: string): boolean {
     const { size } = this.#streams.get(peer) ?? new Set()
     if (size >= MAX_NEIGHBOUR_STREAMS) stream.abort(new Error(`${size} streams of one neighbour are open`))
     return !stream.closed
   }
 
-  /** Gives the streams of the peer, which this one is now among. */
+  /** Adds the stream to the peer's set and returns the set. */
   #join(stream: FrameStream, peer: string): Set<FrameStream> {
     const streams = this.#streams.get(peer) ?? new Set()
     streams.add(stream)

@@ -1,18 +1,17 @@
 import type { Ban } from '../records/ban.ts'
 import type { Event } from '../core/state/effect.ts'
 
-/** What the shell sees that the core is not told in these words. */
+/** Events that originate outside the core. */
 type ShellEvent =
-  /** The discovery stream to a neighbour is up, or its last one is gone. */
+  /** The first discovery stream to a neighbour opened, or the last one closed. */
   | { readonly type: 'linkUp' | 'linkDown'; readonly peerId: string }
-  /** A peer broke a protocol, of discovery or of calls. */
+  /** A peer violated the discovery or RPC protocol. */
   | { readonly type: 'breach'; readonly peerId: string; readonly why: string }
-  /** A root that was dialled has none of the secrets of this actor, or is none of the mesh. */
+  /** A dialled root shares no secret with this actor, or is in another mesh. */
   | { readonly type: 'strange'; readonly peerId: string; readonly addrs: readonly string[] }
-  /** A member was banned, or the ban was taken back. */
   | { readonly type: 'banned' | 'unbanned'; readonly ban: Ban }
   /** The secret of the mesh has changed. */
   | { readonly type: 'rotated'; readonly epoch: number; readonly by: { readonly id: string; readonly name: string } }
 
-/** Everything that can be heard of in the discovery layer. */
+/** Any internal event of the discovery layer. */
 export type Observation = Event | ShellEvent

@@ -1,9 +1,9 @@
 import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { checkGroup, checkTags, MAX_GROUPS, type Metadata } from '../records/metadata.ts'
 
-/** What this actor says of itself, as it changes while the actor runs. */
+/** This actor's current tags, groups and version. */
 export class OwnMetadata {
-  /** Groups by name, with how many memberships keep the actor in each. */
+  /** Reference count per group. */
   readonly #memberships = new Map<string, number>()
   #value: Metadata
   #check: (next: Metadata) => void = () => {}
@@ -19,17 +19,17 @@ export class OwnMetadata {
   }
 
   /**
-   * Links it to the record that it is part of.
+   * Connects the metadata to the actor's record.
    *
-   * @param check throws when the record would be too large; nothing changes then
-   * @param changed called when the record has to be signed anew
+   * @param check throws if the record would be too large, which cancels the change
+   * @param changed called when the record must be re-signed
    */
   link(check: (next: Metadata) => void, changed: () => void): void {
     this.#check = check
     this.#changed = changed
   }
 
-  /** @throws InvalidArgument with the path to what cannot be used */
+  /** @throws InvalidArgument naming the invalid tag */
   setTags(tags: readonly string[]): void {
     const checked = checkTags(tags)
     const now = this.#value.tags ?? []
@@ -37,7 +37,7 @@ export class OwnMetadata {
     this.#change({ ...this.#value, tags: checked })
   }
 
-  /** Joins a group; gives the function that leaves it, which acts once. @throws LimitExceeded above `MAX_GROUPS` groups */
+  /** Joins a group and returns an idempotent leave function. @throws LimitExceeded above `MAX_GROUPS` groups */
   join(group: string): () => void {
     checkGroup(group)
     const others = this.#memberships.get(group) ?? 0

@@ -16,11 +16,11 @@ export interface OwnRecordOptions {
   readonly parent?: Target | undefined
   readonly modules: readonly string[]
   readonly metadata: OwnMetadata
-  /** The newest secret of a mesh that keeps a ledger; a root shows in its record that it knows it. */
+  /** The newest mesh secret, for the proof in a root's record. */
   readonly secret?: (() => Uint8Array) | undefined
 }
 
-/** Makes this actor's record, with what it says of itself at the moment, and signs it. */
+/** Builds and signs this actor's record. */
 export class OwnRecord {
   readonly #options: OwnRecordOptions
   readonly #onChange: () => void
@@ -35,7 +35,7 @@ export class OwnRecord {
     options.metadata.link((next) => checkRoom(this.#make(version, 'up', next)), onChange)
   }
 
-  /** It is reached at other addresses from now on; gives whether that is news. @throws InvalidArgument without any */
+  /** Sets the addresses and returns whether they changed. @throws InvalidArgument when the list is empty */
   move(addresses: readonly string[]): boolean {
     const next = told(addresses)
     if (next.length === 0) throw new InvalidArgument('addresses are empty: an actor is reached at one address at least')

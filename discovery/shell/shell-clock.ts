@@ -1,12 +1,12 @@
-/** How far the wall clock has to run ahead in one go to count as a sleep of the machine, in milliseconds. */
+/** The smallest forward jump of the wall clock that counts as a suspend. */
 export const MIN_SLEEP_MS = 1_000
 
 /**
- * The clock that a core lives by: milliseconds that never go back and go on while the machine sleeps.
+ * A monotonic clock in milliseconds that includes time spent suspended.
  *
- * A process that is stopped sees time pass on `performance.now()`, but a machine that sleeps, or a virtual one that is
- * paused, stops that clock with it; an arbiter would wake up in office. The wall clock tells: when it has run ahead, that
- * much has passed. Setting the wall clock forward looks the same, and costs an election at worst.
+ * `performance.now()` stops while a machine sleeps or a VM is paused, so an arbiter would wake up with an unexpired
+ * lease. Forward jumps of the wall clock are therefore added. Setting the clock forward looks the same, and at worst
+ * causes an election.
  */
 export class ShellClock {
   readonly #steady: () => number
@@ -25,7 +25,7 @@ export class ShellClock {
     const ahead = this.#wall() - steady
     const jump = ahead - this.#ahead
     if (jump >= MIN_SLEEP_MS) this.#slept += jump
-    // slow differences are corrections of the wall clock
+    // Small differences are clock corrections.
     this.#ahead = ahead
     return steady + this.#slept
   }

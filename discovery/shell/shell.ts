@@ -41,10 +41,10 @@ export async function startDiscovery(options: DiscoveryOptions): Promise<Discove
   return shell
 }
 
-/** Milliseconds for which an actor that has moved tells each new neighbour of its addresses. */
+/** For this long after an address change, each new link makes the actor republish its record. */
 export const RETELL_MS = 60_000
 
-/** Carries out with libp2p, files and the rendezvous what the core of one actor asks for, and tells it what came of it. */
+/** Performs the core's effects with libp2p, files and the rendezvous, and feeds the results back. */
 class Shell implements Discovery {
   readonly self: Target
   readonly rpc: Rpc
@@ -60,9 +60,9 @@ class Shell implements Discovery {
   readonly #core: CoreLoop
   readonly #consequences: Consequences
   readonly #neighbours: Neighbours
-  /** Of a root. */
+  /** Roots only. */
   readonly #gossip: MeshGossip | undefined
-  /** Of a root. */
+  /** Roots only. */
   readonly #introductions: Introductions | undefined
   readonly #record: OwnRecord
   readonly #listeners = new Set<(event: Observation) => void>()
@@ -92,7 +92,7 @@ class Shell implements Discovery {
     this.metadata = options.metadata
     this.#record = new OwnRecord(options, () => this.#feed({ type: 'changed' }))
     this.#intake = new Intake({
-      // a parent has checked what it passes on, and could do worse to its child than to lie about others
+      // Skip signature checks on records from the parent: it has verified them, and a child must trust it anyway.
       open: (signed, from) =>
         openRecord(
           signed,
@@ -166,7 +166,7 @@ class Shell implements Discovery {
       const others = entries.filter((entry) => entry.peerId !== host.peerId)
       this.#feed({ type: 'peers', peers: others.map(({ peerId, addrs }) => ({ peerId, addrs })) })
     })
-    // they may have been down, or cut off, when this actor started: the core passes over those that it knows
+    // Seeds may have been unreachable at start-up. The core ignores seeds that it already knows.
     if (join.length > 0) this.#rejoin = setInterval(() => this.#feed({ type: 'peers', peers: join }), profile.lostRetry)
   }
 
@@ -201,7 +201,7 @@ class Shell implements Discovery {
 
   ban(peerIds: readonly string[]): void {
     const banned = new Set(peerIds)
-    // by the records that are about to go
+    // Collect descendants before the ban hides their records.
     const below = [...this.state.registry.actors()].filter(({ root }) => banned.has(root)).map(({ peerId }) => peerId)
     this.#feed({ type: 'banned', peerIds })
     this.#options.host.ban(new Set([...peerIds, ...below].filter((peerId) => peerId !== this.self.id)))
@@ -261,7 +261,7 @@ class Shell implements Discovery {
 
   async close(): Promise<void> {
     if (this.#closed) return
-    // clean-up that came before this still had the names
+    // Claims are released only now, so that the actor's clean-up still held them.
     if (this.#core.started) this.#feed({ type: 'unclaim' })
     this.#closed = true
     this.life.cancel(this.scope.reason ?? `${this.self.name} has ended`)
@@ -277,7 +277,7 @@ class Shell implements Discovery {
     await this.#options.votes?.close()
   }
 
-  /** Writes first and reads then: of two programs that start at the same moment, one at least sees the other. */
+  /** Announces before reading, so that of two programs that start together at least one sees the other. */
   async #meet(parent: Target | undefined, rendezvous: Rendezvous | undefined): Promise<PeerHint[]> {
     if (parent !== undefined) return [{ peerId: parent.id, addrs: parent.addresses, eager: true }]
     const { join = [] } = this.#options
@@ -288,7 +288,7 @@ class Shell implements Discovery {
     return [...entries.map(({ peerId, addrs }) => ({ peerId, addrs })), ...join].filter(({ peerId }) => peerId !== id)
   }
 
-  /** Who moved had no links when it said so: those who hear of it end what leads to its former place. */
+  /** An actor has no links right after an address change. Republishing makes peers drop their stale connections. */
   #retell(): void {
     this.#retelling ??= setTimeout(() => {
       this.#retelling = undefined

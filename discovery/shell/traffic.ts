@@ -1,6 +1,6 @@
 /** Messages and bytes of discovery, since the actor started. */
 export interface DiscoveryTraffic {
-  /** By gossip, whoever it came from first; bytes are those of the messages, without what gossip itself adds. */
+  /** Gossip from any origin. Bytes exclude gossipsub's overhead. */
   gossipReceived: number
   gossipReceivedBytes: number
   gossipSent: number

@@ -13,35 +13,34 @@ import {
 } from '../rendezvous/private-files.ts'
 import { lockForProcess, type ProcessLock } from '../rendezvous/process-lock.ts'
 
-/** Bytes of a vote file. */
 export const MAX_VOTE_FILE_BYTES = 64 * 1024
 
 /** Where the votes of an elector are kept. */
 export interface VoteFileOptions {
   readonly mesh: string
-  /** The elector's name: the file is its, whatever its peer id. */
+  /** The elector's name. The file belongs to the name, not to a peer id. */
   readonly name: string
   /** Default `$XDG_STATE_HOME`, else `~/.local/state`. */
   readonly stateDir?: string | undefined
 }
 
-/** The memory of an elector over all its processes, locked for this one. */
+/** An elector's durable votes, locked for this process. */
 export interface VoteFile {
   readonly path: string
-  /** What was in it when it was opened; undefined for a new one. */
+  /** The content at opening; undefined for a new file. */
   readonly votes: KeptVotes | undefined
-  /** Resolves when the votes would survive a crash of the machine. One at a time. */
+  /** Resolves once the votes are flushed to disk. Writes are serialised. */
   write(votes: KeptVotes): Promise<void>
   /** Waits for a write under way and unlocks it. */
   close(): Promise<void>
 }
 
 /**
- * Opens, or begins, the vote file of an elector:
- * `<state directory>/greenroom-<uid>/<mesh>/votes/<hash of its name>.json`, mode 0600 in directories of mode 0700.
+ * Opens and locks `<state directory>/greenroom-<uid>/<mesh>/votes/<hash of the name>.json`, with mode 0600 in
+ * directories of mode 0700.
  *
- * @throws GreenroomError `VOTES_IN_USE` while another process is that elector, `VOTES_CORRUPT` when the file is not as
- * it was written, `VOTES_UNUSABLE` when it cannot be read or locked
+ * @throws GreenroomError `VOTES_IN_USE` when another process has the lock, `VOTES_CORRUPT` when the file is damaged,
+ *   `VOTES_UNUSABLE` when it cannot be read or locked
  */
 export async function openVoteFile({ mesh, name, stateDir = stateDirectory() }: VoteFileOptions): Promise<VoteFile> {
   const hash = createHash('sha256').update(name).digest('hex')
@@ -100,11 +99,11 @@ class LockedVoteFile implements VoteFile {
     await this.#lock.release()
   }
 
-  /** Whoever reads it after a crash finds the old text or the new one, whole. */
+  /** Replaces the file atomically. */
   async #replace(text: string): Promise<void> {
     await this.#checkLock()
     await replacePrivateFile(this.path, text)
-    // a vote that another process of this elector could contradict is not given
+    // If the lock was lost during the write, another process could contradict this vote.
     await this.#checkLock()
   }
 

@@ -9,7 +9,7 @@ import type { Turn } from '../state/state.ts'
 import type { Message } from '../state/messages.ts'
 import { majority } from '../state/token.ts'
 
-/** Asks the committee for its votes: first whether it would give them. */
+/** Starts a candidacy with a PreVote round. */
 export function ask(turn: Turn, committee: readonly string[]): void {
   const { state, now } = turn
   const candidacy = newCandidacy(turn, committee)
@@ -20,14 +20,14 @@ export function ask(turn: Turn, committee: readonly string[]): void {
   count(turn, candidacy)
 }
 
-/** Stands without asking first, because the arbiter handed its office over (Raft's TimeoutNow). */
+/** Starts a candidacy without a PreVote, after a handover (Raft's TimeoutNow). */
 export function standAtOnce(turn: Turn, committee: readonly string[]): void {
   const candidacy = newCandidacy(turn, committee)
   disarm(turn, 'election')
   stand(turn, candidacy)
 }
 
-/** Goes on when a majority is reached, or cannot be reached any more. */
+/** Advances on a majority, and withdraws when a majority is impossible. */
 export function count(turn: Turn, candidacy: Candidacy): void {
   const { committee, granted, refused, phase } = candidacy
   const needed = majority(committee.length)
@@ -40,7 +40,7 @@ export function count(turn: Turn, candidacy: Candidacy): void {
   }
 }
 
-/** Asks for the votes of a term, once the own one is kept where it has to be. */
+/** Requests votes. A declared elector must have persisted its own vote first. */
 export function requestVotes(turn: Turn, candidacy: Candidacy): void {
   const { state, now } = turn
   const { election } = state
@@ -55,27 +55,27 @@ export function requestVotes(turn: Turn, candidacy: Candidacy): void {
   candidacy.granted.add(ownSeat(state))
   election.promise = { to: peerId, term, until: now + state.profile.lease }
   const { ballot, lease } = state.profile
-  // others write their votes down before they give them
+  // Declared electors need time to persist their votes.
   arm(turn, 'ballot', now + (state.elector === undefined ? ballot : Math.max(ballot, lease / 2)))
   const claim = election.claim ?? null
   sendToOthers(turn, committee, { type: 'vote', term, inc, claim, ...electorateOfVotes(state) })
   count(turn, candidacy)
 }
 
-/** Gives a candidacy up; who voted is free to vote in a later term at once. */
+/** Abandons a candidacy and releases its voters. */
 export function withdraw(turn: Turn, { phase, term, granted }: Candidacy): void {
   const { state } = turn
   const { election } = state
   const { peerId } = ownRecord(state)
   election.candidacy = undefined
   disarm(turn, 'ballot')
-  // an arbiter that stood again still rules by what its voters promised
+  // An arbiter that ran again still depends on its voters' promises.
   if (phase === 'asking' || election.reign !== undefined) return
   if (election.promise?.to === peerId) election.promise = undefined
   for (const seat of granted) sendTo(turn, seat, { type: 'release', term })
 }
 
-/** Tries again, later than those who have not tried yet. */
+/** Schedules a retry after the members that have not tried yet. */
 export function retry(turn: Turn): void {
   const { state, now, rng } = turn
   const rank = Math.max(0, committeeOf(state).indexOf(ownSeat(state)))
@@ -83,13 +83,13 @@ export function retry(turn: Turn): void {
   arm(turn, 'election', now + state.profile.rankDelay * (2 + rank + rng() * 4))
 }
 
-/** Sends a message to whoever holds a seat, unless that is this root itself. */
+/** Sends a message to a seat's holder, unless that is this root. */
 export function sendTo(turn: Turn, seat: string, message: Message): void {
   const to = holderOf(turn.state, seat)
   if (to !== undefined && to !== ownRecord(turn.state).peerId) send(turn, to, message)
 }
 
-/** Whether this root has promised another arbiter not to vote; one that rules itself may stand again. */
+/** Whether a promise forbids this root's candidacy. The arbiter itself may run again. */
 function isBound(turn: Turn): boolean {
   const { state } = turn
   return state.election.reign === undefined && promised(turn, ownRecord(state).peerId)
@@ -123,7 +123,7 @@ function stand(turn: Turn, candidacy: Candidacy): void {
     (election.voted !== undefined && term <= election.voted.term) ||
     isBound(turn)
   ) {
-    // a vote for another is on its way to the disk, or was given since, or a late beat was acknowledged
+    // Since the PreVote, this root has voted for another candidate or acknowledged a late heartbeat.
     withdraw(turn, candidacy)
     retry(turn)
     return

@@ -28,12 +28,12 @@ import { compareTokens } from '../state/token.ts'
 export { adopt, arbiterOf, reviewRival } from './follow-leader.ts'
 
 /*
- * Raft's election (Ongaro 2014) without its log: terms, one vote a term, PreVote, and a lease. The electorate is the
- * committee of the oldest live roots as a candidate sees it when it begins, so that two parts of a cut mesh may each have
- * an arbiter (elastic), or the declared electors, of whom only one part can have a majority (quorum).
+ * Raft's leader election (Ongaro 2014) without the log: terms, one vote per term, PreVote and a lease. The leader is
+ * the arbiter. In elastic mode the voters are the oldest live roots that a candidate sees when it starts, so each side
+ * of a partition may elect an arbiter. In quorum mode they are the declared electors, so only one side can.
  */
 
-/** Looks at the election again, after roots, links or the own standing have changed. */
+/** Reviews the election after roots, links or this actor's role changed. */
 export function reviewElection(turn: Turn): void {
   const { state } = turn
   const { election } = state
@@ -62,7 +62,7 @@ export function reviewElection(turn: Turn): void {
   else schedule(turn)
 }
 
-/** The turn of this actor in the order of candidates has come, unless a promise still binds it. */
+/** Raft's election timeout: starts a candidacy unless a promise forbids it. */
 export function onElectionTimer(turn: Turn): void {
   const { state } = turn
   const { candidacy, reign } = state.election
@@ -95,7 +95,7 @@ export function onBallot(turn: Turn, from: string, message: Ballot): void {
   adopt(turn, message.claim)
   const { candidacy, reign } = election
   if (message.type === 'voted' && message.granted && (candidacy ?? reign?.token)?.term !== message.term) {
-    // a vote that came too late binds its voter for nothing
+    // Release a voter whose vote came too late.
     send(turn, from, { type: 'release', term: message.term })
   }
   if (candidacy === undefined || candidacy.term !== message.term) return
@@ -110,7 +110,7 @@ export function onBallot(turn: Turn, from: string, message: Ballot): void {
   count(turn, candidacy)
 }
 
-/** Acknowledges the arbiter's beat, which promises it this vote for a lease. */
+/** Acknowledges a heartbeat, promising not to vote for another candidate for one lease. */
 export function onBeat(turn: Turn, from: string, { token, beat, ...side }: Beat): void {
   const { state, now } = turn
   const { election } = state
@@ -119,7 +119,7 @@ export function onBeat(turn: Turn, from: string, { token, beat, ...side }: Beat)
   const { claim } = election
   if (claim === undefined || compareTokens(claim.token, token) !== 0 || claim.electorate !== side.electorate) return
   if (!claim.held) {
-    // heard of its end before: whoever still beats must hear of it too
+    // This term is known to be over, so notify the sender.
     send(turn, from, { type: 'facts', facts: [], claim })
     return
   }
@@ -129,17 +129,16 @@ export function onBeat(turn: Turn, from: string, { token, beat, ...side }: Beat)
   send(turn, from, { type: 'beaten', token, beat })
 }
 
-/** Counts the acknowledgement of a beat. */
 export function onBeaten(turn: Turn, from: string, { token, beat }: Beaten): void {
   const { reign } = turn.state.election
   if (reign === undefined || compareTokens(reign.token, token) !== 0) return
   onAcknowledged(turn, reign, from, beat)
 }
 
-/** A candidate or an arbiter gives back what was promised to it. */
+/** A candidate or arbiter releases this root from its promise. */
 export function onRelease(turn: Turn, from: string, { term }: Release): void {
   const { election } = turn.state
-  // one that was overtaken on its way must not undo a later promise
+  // A delayed release must not cancel a newer promise.
   if (election.promise?.to === from && election.promise.term <= term) {
     election.promise = undefined
     turn.review = true
@@ -150,7 +149,7 @@ export function onRelease(turn: Turn, from: string, { term }: Release): void {
   }
 }
 
-/** Follows an arbiter that leaves: stands at once, since nobody else will be asked to. */
+/** Starts a candidacy at once, as the leaving arbiter's only chosen successor. */
 export function onHandover(turn: Turn, from: string, { token, electorate }: Handover): void {
   const { state } = turn
   const { election } = state
@@ -164,7 +163,6 @@ export function onHandover(turn: Turn, from: string, { token, electorate }: Hand
   standAtOnce(turn, committee)
 }
 
-/** Sends the next beat. */
 export function onBeatTimer(turn: Turn): void {
   const { reign } = turn.state.election
   if (reign === undefined) return
@@ -172,13 +170,13 @@ export function onBeatTimer(turn: Turn): void {
   beatNow(turn, reign)
 }
 
-/** Steps down when the lease has run out: before anything else is done, so that a pause cannot be overlooked. */
+/** Steps down if the lease has expired. Runs before every input, so a process pause cannot be missed. */
 export function checkLease(turn: Turn): void {
   const { reign } = turn.state.election
   if (reign !== undefined && turn.now >= reign.leaseUntil) stepDown(turn)
 }
 
-/** The lease is looked at before every input; the timer only sees to it that there is one. */
+/** The timer only ensures that `checkLease` runs. */
 export function onLeaseTimer(turn: Turn): void {
   const { reign } = turn.state.election
   if (reign !== undefined) arm(turn, 'lease', reign.leaseUntil)
@@ -189,7 +187,7 @@ export function isArbiter({ election }: CoreState, now: number): boolean {
   return election.reign !== undefined && now < election.reign.leaseUntil
 }
 
-/** Emits the arbiter when it is another than before, or says something else of its side. */
+/** Emits an event when the arbiter or its `provisional` flag changed. */
 export function reviewArbiter(turn: Turn): void {
   const { state } = turn
   const token = arbiterOf(state)
@@ -203,12 +201,12 @@ export function reviewArbiter(turn: Turn): void {
   emit(turn, { type: 'arbiter', token, self, provisional })
 }
 
-/** Who finds out at the moment whether it was cut off, from a mesh that has one. */
+/** Whether this root is still checking if it was cut off from a mesh that has an arbiter. */
 function mayHaveArbiter({ sample, elector }: CoreState): boolean {
   return sample !== undefined && elector === undefined
 }
 
-/** Each older member gets a head start, so that mostly one stands at a time. */
+/** Older members get a head start, so there is usually one candidate at a time. */
 function schedule(turn: Turn): void {
   const { state, now, rng } = turn
   const { election, profile } = state
@@ -223,12 +221,11 @@ function schedule(turn: Turn): void {
     return
   }
   const at = Math.max(now, bound) + profile.rankDelay * (rank + rng())
-  // one that is set earlier is left: when it fires too early it is set again, and a busy mesh cannot put it off for
-  // ever
+  // Never postpone the timer, or a busy mesh could delay it for ever. If it fires early it is set again.
   if (due === undefined || due > at) arm(turn, 'election', at)
 }
 
-/** Whether a declared electorate counts, as far as this root knows. */
+/** Returns whether the declared electorate is settled. */
 function reviewElector(turn: Turn, elector: Elector, quorum: Quorum): boolean {
   const { state } = turn
   const { name, peerId } = ownRecord(state)

@@ -10,19 +10,20 @@ import type { CoreState, Turn } from '../state/state.ts'
 import { compareTexts } from '../registry/version.ts'
 
 /*
- * An elector without a vote file may be a new one, or one that lost its disk and with it the memory of its votes. It
- * cannot tell, so it neither votes nor stands until every other elector of the roll has told it, in this very life,
- * the highest term that it knows: whoever it may have voted for is among them, or lost as much, and has that term or
- * a higher one. From then on it votes in higher terms alone. So at most one vote a term and elector is counted while
- * less than a majority lost their disks at once, and a new electorate has to be complete once before it can elect
- * (as with `bootstrap_expect` of HashiCorp's Consul). A majority is not enough to ask: the candidate that got the
- * lost vote might be missing in it (Michael et al., "Recovering Shared Objects Without Stable Storage", DISC 2017).
+ * Bootstraps a declared electorate. The roll is the list of the electors' names.
  *
- * Where only a size is declared, the electors are those that meet first. Each agrees to one list of names, on disk, and
- * the list counts when all on it have agreed to it; so no two lists that share an elector ever count.
+ * An elector without a vote file cannot tell whether it is new or lost its disk. It neither votes nor runs until every
+ * other elector has sent it its highest term, and then votes only in higher terms. Any candidate that it voted for is
+ * among them and knows that term, unless it lost its disk too. So each elector casts at most one vote per term while
+ * fewer than a majority lose their disks at once. Asking only a majority could miss that candidate (Michael et al.,
+ * "Recovering Shared Objects Without Stable Storage", DISC 2017). A new electorate must therefore be complete once
+ * before it can elect, as with Consul's `bootstrap_expect`.
+ *
+ * If only a size is declared, the first roots to meet become the electors. Each persists one roll, which is settled
+ * when all its members have agreed. So two settled rolls never share an elector.
  */
 
-/** Takes in what an earlier process of this elector kept. */
+/** Restores the votes that an earlier process of this elector stored. */
 export function recallVotes(turn: Turn, elector: Elector, quorum: Quorum, votes: KeptVotes | undefined): void {
   const { state, now } = turn
   elector.awakeAt = now + state.profile.lease
@@ -39,7 +40,7 @@ export function recallVotes(turn: Turn, elector: Elector, quorum: Quorum, votes:
   state.election.voted = { term, candidate: candidate?.peerId ?? '', inc: candidate?.inc ?? 0 }
 }
 
-/** Goes on towards an electorate that counts. */
+/** Takes the next step towards a settled roll. */
 export function reviewRoll(turn: Turn, elector: Elector, quorum: Quorum): void {
   const { state } = turn
   if (elector.settled || elector.keeping !== undefined) return
@@ -57,8 +58,8 @@ export function reviewRoll(turn: Turn, elector: Elector, quorum: Quorum): void {
 }
 
 /**
- * Begins a round: asks everybody again who has not said what is needed. With a declared size, those that were heard
- * since the last one may agree: not sooner, so that too many who start together are seen to be too many.
+ * Starts a roll call round. With a declared size, a roll is proposed only between rounds, so that a surplus of roots
+ * that start together is detected.
  */
 export function callRoll(turn: Turn, elector: Elector): void {
   const { state, now } = turn
@@ -70,7 +71,7 @@ export function callRoll(turn: Turn, elector: Elector): void {
   arm(turn, 'election', now + state.profile.beat)
 }
 
-/** Asks those that were not asked in this round; gives the names of those that are missing. */
+/** Sends this round's remaining roll calls. Returns the names of the electors that have not agreed. */
 function ask(turn: Turn, elector: Elector): readonly string[] {
   const { state } = turn
   const { name, inc } = ownRecord(state)
@@ -85,7 +86,7 @@ function ask(turn: Turn, elector: Elector): readonly string[] {
   return missing
 }
 
-/** Says what this root knows of the electorate, and takes note of what the other one says. */
+/** Records the sender's roll entry and replies with this root's. */
 export function onRollCall(turn: Turn, from: string, { inc, electorate, ...entry }: RollCall): void {
   const { state } = turn
   const { elector } = state
@@ -99,14 +100,13 @@ export function onRollCall(turn: Turn, from: string, { inc, electorate, ...entry
   send(turn, from, { ...answer, ...entryOf(state, elector) })
 }
 
-/** Takes in the answer to an own roll call. */
 export function onRoll(turn: Turn, from: string, { inc, electorate, ...entry }: Roll): void {
   const { state } = turn
   if (!isOurs(turn, from, electorate, electorateOfClaims(state).electorate)) return
   if (inc === ownRecord(state).inc) note(turn, from, entry)
 }
 
-/** Only what is heard on a connection of this life counts: whoever says it does so after this life began. */
+/** Records a roll entry. It came over this incarnation's connection, so it is newer than any lost vote. */
 function note(turn: Turn, from: string, { roll, settled, term }: RollEntry): void {
   const { elector, registry } = turn.state
   const record = registry.get(from)
@@ -131,10 +131,10 @@ function rootLinks({ links, registry }: CoreState): string[] {
   })
 }
 
-/** Tells once what keeps the electorate from counting. */
+/** Reports an electorate problem once. */
 export function tell(turn: Turn, elector: Elector, problem: ElectorateProblem, names: readonly string[]): void {
   const { state, now } = turn
-  // at first everybody waits for everybody
+  // An incomplete electorate is normal at start-up.
   if (problem === 'incomplete' && now < elector.awakeAt - state.profile.lease + state.profile.joinWait) return
   const told = `${problem} ${names.join(' ')}`
   if (elector.told === told) return
@@ -142,7 +142,7 @@ export function tell(turn: Turn, elector: Elector, problem: ElectorateProblem, n
   emit(turn, { type: 'electorate', problem, names })
 }
 
-/** With a declared size: the list that others have, one that counts first. */
+/** With a declared size: adopts another elector's roll, preferring a settled one. */
 function joinRoll(turn: Turn, elector: Elector, { size }: Quorum): readonly string[] | undefined {
   const { name } = ownRecord(turn.state)
   const heard = [...elector.heard]
@@ -154,7 +154,7 @@ function joinRoll(turn: Turn, elector: Elector, { size }: Quorum): readonly stri
   return undefined
 }
 
-/** With a declared size, and no list yet: all that are there, when they are as many as were declared. */
+/** With a declared size and no roll: proposes the roots present, if their number matches. */
 function gather(turn: Turn, elector: Elector): void {
   const { name } = ownRecord(turn.state)
   const size = turn.state.quorum?.size
@@ -166,8 +166,8 @@ function gather(turn: Turn, elector: Elector): void {
 }
 
 /**
- * A list that one on it will never agree to cannot count any more: who had agreed to it is free to agree to another.
- * Lists that are at odds while none of them counts are more electors than were declared, which only people can mend.
+ * Abandons a roll if one of its members has settled on another. Conflicting unsettled rolls mean more electors than
+ * declared, which an operator must resolve.
  */
 function reconsider(turn: Turn, elector: Elector): void {
   const { roll } = elector

@@ -10,12 +10,12 @@ import { compareClaims, compareTokens } from '../state/token.ts'
 import type { Claim, Token } from '../state/token.ts'
 
 /**
- * Takes in a claim: a higher one is accepted, whoever rules below it steps down, and a lower one never is.
+ * Accepts a higher leader claim, stepping down if necessary, and ignores a lower one.
  *
- * When parts of a mesh meet again, the heavier part's arbiter answers a higher claim of a lighter one by standing at a
- * term above it; so that its followers do not change sides twice, they wait a lease for that.
+ * When a partition heals, the larger side's arbiter answers the smaller side's higher claim by running in a still
+ * higher term. Its followers wait one lease for that, so they do not switch twice.
  *
- * `from` is the neighbour on whose stream it came; an arbiter that does not know better yet is told.
+ * @param from the neighbour that sent the claim; a stale arbiter is sent the newer one
  */
 export function adopt(turn: Turn, claim: Claim | null, from?: string): void {
   if (claim === null) return
@@ -35,7 +35,7 @@ export function adopt(turn: Turn, claim: Claim | null, from?: string): void {
   }
   if (order <= 0) return
   if (previous !== undefined && previous.held && claim.held && compareTokens(token, previous.token) === 0) {
-    // the same arbiter says more of its side
+    // The same arbiter has updated its standing.
     if (election.reign !== undefined) return
     election.claim = claim
     tellClaim(turn, 'children')
@@ -45,7 +45,7 @@ export function adopt(turn: Turn, claim: Claim | null, from?: string): void {
   follow(turn, claim)
 }
 
-/** The arbiter that this actor knows of, if it holds office and lives. */
+/** The known arbiter, if it is alive and has not resigned. */
 export function arbiterOf({ election, registry }: CoreState): Token | null {
   const { claim } = election
   if (claim?.held !== true) return null
@@ -56,7 +56,7 @@ function follow(turn: Turn, claim: Claim): void {
   const { state, now } = turn
   const { election } = state
   const { token } = claim
-  // an office of an earlier life of this peer id, of which nothing is left
+  // A claim with this peer id is from an earlier incarnation, and void.
   const mine = token.peerId === ownRecord(state).peerId
   const held = claim.held && !mine
   election.claim = { ...claim, held }
@@ -67,7 +67,7 @@ function follow(turn: Turn, claim: Claim): void {
   const { reign, candidacy } = election
   if (reign !== undefined) {
     endReign(turn)
-    // who acknowledged is free to follow the other one at once
+    // Release the followers so that they can acknowledge the new arbiter at once.
     release(turn, reign.committee, reign.token.term)
   }
   if (candidacy !== undefined && (candidacy.phase === 'asking' || candidacy.term <= token.term)) {
@@ -75,17 +75,14 @@ function follow(turn: Turn, claim: Claim): void {
   }
   if (held) {
     election.quietUntil = now + state.profile.lease
-    // what was promised to another stands: that one may rule until then
+    // A promise to another arbiter stays in force, because its lease depends on it.
     if (!promised(turn, token.peerId)) {
       election.promise = { to: token.peerId, term: token.term, until: now + state.profile.lease }
     }
   } else if (election.promise?.to === token.peerId) election.promise = undefined
 }
 
-/**
- * Whether a higher claim of a lighter side, or of one that has given up, is not followed yet. The arbiter that rules
- * stands above it itself.
- */
+/** Whether to defer a higher claim that is resigned or from a smaller side, while the current arbiter outbids it. */
 function waits(turn: Turn, previous: Claim, claim: Claim): boolean {
   const { state, now } = turn
   const { election } = state
@@ -103,7 +100,7 @@ function waits(turn: Turn, previous: Claim, claim: Claim): boolean {
   return now < (election.rival?.until ?? now)
 }
 
-/** Follows the lighter side's arbiter after all when the own one did not stand against it in time, or is gone. */
+/** Follows the deferred claim if the current arbiter is gone or did not outbid it in time. */
 export function reviewRival(turn: Turn): void {
   const { state, now } = turn
   const { rival, claim } = state.election
@@ -112,7 +109,7 @@ export function reviewRival(turn: Turn): void {
   if (claim === undefined || compareClaims(rival.claim, claim) > 0) follow(turn, rival.claim)
 }
 
-/** In a declared electorate nobody but its electors can rule. */
+/** In a declared electorate only electors may lead. */
 function mayRule({ registry, elector }: CoreState, { peerId }: Token): boolean {
   const record = registry.get(peerId)
   if (elector?.roll === undefined || record === undefined) return true

@@ -7,21 +7,19 @@ import { majority } from '../state/token.ts'
 import type { Token } from '../state/token.ts'
 
 /*
- * What an arbiter does: it beats, and it rules while a majority of its committee acknowledges (Raft's CheckQuorum).
- * Its lease counts from the *sending* of an acknowledged beat, the promises of those who acknowledged from its
- * arrival, so theirs end later than its own whatever the delay.
+ * The arbiter sends heartbeats, and leads while a majority of its committee acknowledges them (Raft's CheckQuorum). Its
+ * lease runs from sending a heartbeat and the followers' promises from receiving it, so the promises always end later.
  *
- * Roots come and go, and the committee with them. A new committee carries the lease only after a majority of it has
- * acknowledged a beat; until then the former one does, for two leases at most, since some of the new members may
- * still be bound to another arbiter. (To credit new members with an acknowledgement instead let two arbiters rule one
- * committee: found by the simulator.) Nor does it carry it as long as one of its members may rule itself, that was called
- * dead and is back.
+ * The committee changes as roots come and go. New members may still be bound to another arbiter, so a new committee
+ * sustains the lease only after its majority has acknowledged. Until then the old one does, for at most two leases.
+ * Without this rule, two arbiters led one committee in simulation. A new committee also waits while it contains a
+ * previous arbiter that was declared dead and may still hold a lease.
  */
 
-/** Share of a lease that an arbiter gives up: clocks may run at rates that differ by this much, a hundredth. */
+/** The fraction by which an arbiter shortens its lease, to allow for clock drift. */
 export const CLOCK_MARGIN = 0.01
 
-/** Begins to rule over the committee that voted; the votes count as acknowledgements from when they were asked for. */
+/** Starts leading. Votes count as acknowledgements from the time that they were requested. */
 export function beginReign(
   turn: Turn,
   token: Token,
@@ -45,7 +43,7 @@ export function beginReign(
   return reign
 }
 
-/** Sends a beat to the committee and sets the next. */
+/** Sends a heartbeat to the committee and schedules the next. */
 export function beatNow(turn: Turn, reign: Reign): void {
   const { state, now } = turn
   reign.beat++
@@ -61,7 +59,6 @@ export function beatNow(turn: Turn, reign: Reign): void {
   arm(turn, 'beat', now + state.profile.beat)
 }
 
-/** Takes note of a member's acknowledgement. */
 export function onAcknowledged(turn: Turn, reign: Reign, from: string, beat: number): void {
   const sentAt = reign.sentAt.get(beat)
   const member = seatOf(turn.state, [...membersOf(reign)], from)
@@ -72,7 +69,7 @@ export function onAcknowledged(turn: Turn, reign: Reign, from: string, beat: num
   measureLease(turn, reign)
 }
 
-/** Goes on with a committee that may have changed. */
+/** Handles a change of committee. */
 export function reviewReign(turn: Turn, reign: Reign, committee: readonly string[]): void {
   if (sameMembers(committee, reign.committee)) {
     reign.coming = undefined
@@ -107,12 +104,12 @@ function confirm(turn: Turn, reign: Reign): void {
   reign.unsettledSince = undefined
 }
 
-/** Whether the arbiter before is back in the committee, after all, and may still rule over it. */
+/** Whether the previous arbiter is back in the committee and its lease may still be valid. */
 function mayRule({ now }: Turn, former: Reign['former'], committee: readonly string[]): boolean {
   return former !== undefined && now < former.until && committee.includes(former.peerId)
 }
 
-/** Until when the arbiter rules: a lease from the last beat that a majority, itself included, acknowledged. */
+/** The lease runs from the last heartbeat that a majority, including the arbiter, acknowledged. */
 function measureLease(turn: Turn, reign: Reign): void {
   const { state, now } = turn
   const { lease } = state.profile
@@ -124,7 +121,7 @@ function measureLease(turn: Turn, reign: Reign): void {
   if (!state.timers.has('lease') && reign.leaseUntil > now) arm(turn, 'lease', reign.leaseUntil)
 }
 
-/** What the arbiter says of itself with every beat. */
+/** The leader claim's fields that every heartbeat carries. */
 function sideOf({ election: { claim } }: CoreState): Pick<Beat, 'electorate' | 'standing'> {
   return {
     ...(claim?.electorate === undefined ? {} : { electorate: claim.electorate }),

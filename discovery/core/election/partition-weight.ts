@@ -5,14 +5,14 @@ import type { CoreState, Turn } from '../state/state.ts'
 import type { Claim, Standing } from '../state/token.ts'
 
 /*
- * A mesh that is cut in two has two elastic arbiters. Each says how much of the mesh it stands for: `weight` decides
- * who stays when the parts meet, `provisional` tells those who would rather wait that this is the smaller part.
+ * A partitioned mesh has one elastic arbiter per side, and each publishes the size of its side. `weight` decides which
+ * stays when the partition heals. `provisional` warns users that they are on the smaller side.
  */
 
-/** Share of its weight by which an arbiter's side has to change before it says so again. */
+/** The relative change in weight at which the arbiter republishes it. */
 const worthTelling = 1 / 8
 
-/** Takes note of a root that came or went: called after each change of the registry. */
+/** Updates the view after each change to a root. */
 export function noteRoot(turn: Turn, change: Change): void {
   const { state, now } = turn
   const { view } = state.election
@@ -30,13 +30,13 @@ function weigh(turn: Turn): number {
   return Math.min(least, leastBefore)
 }
 
-/** What an arbiter that begins to rule says of its side; nothing when its electorate is declared. */
+/** A new arbiter's standing; none in a declared electorate. */
 export function firstStanding(turn: Turn): { standing?: Standing } {
   if (turn.state.quorum !== undefined) return {}
   return { standing: { rev: 0, weight: weigh(turn), provisional: isProvisional(turn) } }
 }
 
-/** Says anew what the own side is when that has changed. */
+/** Republishes the arbiter's standing if it changed. */
 export function reviewStanding(turn: Turn, mayWeigh: boolean): void {
   const { state } = turn
   const { claim } = state.election
@@ -49,21 +49,21 @@ export function reviewStanding(turn: Turn, mayWeigh: boolean): void {
   tellClaim(turn, 'mesh')
 }
 
-/** Whether the arbiter that is followed stands for more roots than another. */
+/** Whether our arbiter's side has more roots than theirs. */
 export function outweighs(ours: Claim, theirs: Claim): boolean {
   return ours.standing !== undefined && theirs.standing !== undefined && ours.standing.weight > theirs.standing.weight
 }
 
-/** Whether less than half of the last view that stood is left. */
+/** Whether fewer than half of the last stable view's roots remain. */
 function isProvisional({ state, now }: Turn): boolean {
   const { view } = state.election
   const visible = state.registry.rootCount
-  // what was lost that long ago is not expected back: this is the mesh now
+  // Roots lost this long ago are not expected back.
   if (now - view.lostAt >= state.profile.tombstoneTtl) view.stable = visible
   return 2 * visible < view.stable
 }
 
-/** The least of the present window of two leases and the one before: what grows counts later, what shrinks at once. */
+/** Tracks the minimum over two windows of two leases each, so growth counts late and shrinkage at once. */
 function slide({ state, now }: Turn): void {
   const { view } = state.election
   const span = 2 * state.profile.lease
@@ -76,7 +76,7 @@ function slide({ state, now }: Turn): void {
   view.least = Math.min(view.least, visible)
 }
 
-/** Whether the arbiter that this actor knows of says that it stands for the smaller part. */
+/** Whether the known arbiter reports that it is on the smaller side. */
 export function saysProvisional({ election }: CoreState): boolean {
   return election.claim?.held === true && election.claim.standing?.provisional === true
 }

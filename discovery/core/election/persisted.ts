@@ -4,7 +4,7 @@ import { arm, disarm } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 import { answer, giveVote } from './voter.ts'
 
-/** Does what had to wait until it would not be forgotten. */
+/** Performs the action that was waiting for the write. */
 export function onPersisted(turn: Turn, id: number): void {
   const { state } = turn
   const { elector, election } = state
@@ -25,7 +25,7 @@ export function onPersisted(turn: Turn, id: number): void {
       elector.heard.clear()
       election.term = Math.max(election.term, votes.term)
       election.voted = { term: votes.term, candidate: '', inc: 0 }
-      // in a mesh that never had an arbiter nothing can have been promised
+      // There are no promises in a mesh that never had an arbiter.
       if (votes.term === 0) elector.awakeAt = -Infinity
       disarm(turn, 'election')
       return
@@ -37,7 +37,7 @@ export function onPersisted(turn: Turn, id: number): void {
   }
 }
 
-/** What cannot be kept is not said. */
+/** A vote that could not be persisted is never sent. */
 export function onPersistFailed(turn: Turn, id: number): void {
   const { state, now } = turn
   const { elector, election } = state

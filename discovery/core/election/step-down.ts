@@ -5,7 +5,7 @@ import { flush, tellClaim } from '../state/outbox.ts'
 import { disarm, ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 
-/** Gives the office up by own will or for want of a majority. */
+/** Resigns, voluntarily or after losing the majority. */
 export function stepDown(turn: Turn): void {
   const { state } = turn
   const { election } = state
@@ -19,12 +19,12 @@ export function stepDown(turn: Turn): void {
   flush(turn)
 }
 
-/** Sets everybody free who promised this actor anything in a term. */
+/** Releases seats from their promises for a term. */
 export function release(turn: Turn, seats: readonly string[], term: number): void {
   for (const seat of seats) sendTo(turn, seat, { type: 'release', term })
 }
 
-/** Ends the own office; who is told is up to the caller. */
+/** Clears the leader state without notifying peers. */
 export function endReign(turn: Turn): void {
   const { election } = turn.state
   election.reign = undefined
@@ -34,7 +34,7 @@ export function endReign(turn: Turn): void {
   disarm(turn, 'lease')
 }
 
-/** Who acknowledged the latest beat is the most likely to be there, and up to date. */
+/** The member that acknowledged the latest heartbeat is the most likely to be alive and up to date. */
 function successorOf(
   { state }: Turn,
   { committee, acked, token }: Reign,

@@ -1,19 +1,19 @@
 import type { Turn } from '../state/state.ts'
 
 /*
- * Terms come from others, and nobody can prove one. A word may raise the own term by `termJump` within a lease; what
- * is above is not believed, but opens the next lease's window by as much, so that who comes late to a mesh of many
- * elections catches up. A term of 2^50 would have to be claimed for 2^30 leases, more than 50 years, before it counts.
+ * Terms from peers cannot be verified, so they may raise the local term by at most `termJump` per lease. A higher term
+ * is rejected but raises the next lease's ceiling, so a late joiner catches up. Reaching a term of 2^50 would take 2^30
+ * leases, more than 50 years.
  */
 
-/** Takes in a term that somebody named; false when it is not to be believed now. */
+/** Raises the term to a peer's. Returns false if it is implausibly high. */
 export function raiseTerm(turn: Turn, term: number): boolean {
   if (!believable(turn, term)) return false
   turn.state.election.term = Math.max(turn.state.election.term, term)
   return true
 }
 
-/** Whether a term that somebody names may be one; counts those that may not. */
+/** Whether a peer's term is within the ceiling. Counts those that are not. */
 export function believable({ state, now }: Turn, term: number): boolean {
   const { election, profile, limits, counters } = state
   const { ceiling } = election

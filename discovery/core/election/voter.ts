@@ -15,7 +15,7 @@ export function onPreVote(turn: Turn, from: string, { term, inc, electorate }: P
   answer(turn, from, 'prevoted', term, granted)
 }
 
-/** Votes, or refuses to. In a declared electorate the vote is kept before it is given. */
+/** Grants or refuses a vote. A declared elector persists the vote before sending it. */
 export function onVote(turn: Turn, from: string, { term, inc, electorate, claim: theirs }: Vote): void {
   const { state, now } = turn
   const { election, elector } = state
@@ -41,7 +41,7 @@ export function onVote(turn: Turn, from: string, { term, inc, electorate, claim:
   else keepVote(turn, elector, term, { peerId: from, inc }, { do: 'vote', to: from, term })
 }
 
-/** Gives a vote that is kept now, unless a later one has made it void. */
+/** Sends a persisted vote, unless it was superseded during the write. */
 export function giveVote(turn: Turn, to: string, term: number): void {
   const { state, now } = turn
   const { voted, claim, promise } = state.election
@@ -61,7 +61,6 @@ function mayVote(turn: Turn, candidate: string, inc: number): boolean {
   return !promised(turn, candidate)
 }
 
-/** Says no to a candidate, or yes. */
 export function answer(turn: Turn, to: string, type: Ballot['type'], term: number, granted: boolean): void {
   const { term: seen, claim } = turn.state.election
   send(turn, to, { type, term, granted, seen, ...electorateOfVotes(turn.state), claim: claim ?? null })

@@ -1,9 +1,6 @@
 import type { Turn } from '../state/state.ts'
 
-/**
- * The roots that a root needs a link to because of claims: the arbiter those whose claims it keeps, and the others the
- * arbiter while claims pass by.
- */
+/** The links needed for claims: from the arbiter to roots with claims, and from those roots to the arbiter. */
 export function claimLinks({ state, now }: Turn): string[] {
   const { claims, election, registry, profile, arbiter } = state
   if (election.reign === undefined) {

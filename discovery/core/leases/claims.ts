@@ -8,20 +8,19 @@ import { arm, disarm, emit, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 
 /*
- * The names that an actor claims. It tells the arbiter, by way of its parents, all that it wants and holds, at every
- * change and once a while; a later telling replaces all earlier ones, so losses, repetitions and reordering do no
- * harm. What it holds it believes to hold for a lease from the *sending* of the last telling that an arbiter
- * answered. Each actor on the way remembers where the claims came from: answers go back by the same way, and a parent
- * whose child has exited says so in its name.
+ * The claimant's side of claims. At every change and periodically, an actor sends the arbiter a renewal that lists all
+ * names that it wants or holds. Each renewal replaces earlier ones, so loss, duplication and reordering are harmless.
+ * The lease runs from sending the last renewal that an arbiter answered.
+ *
+ * Renewals go up the tree and replies return along the same route. A parent releases the claims of an exited child.
  */
 
-/** Begins to want a name. */
 export function onClaim(turn: Turn, id: number, name: string): void {
   turn.state.claims.own.set(id, { id, name, since: turn.now, fence: undefined, holder: undefined })
   tellClaims(turn)
 }
 
-/** Gives names up, or wants them no more; all of them when none are named. */
+/** Releases held or waiting claims; all of them if `ids` is undefined. */
 export function onUnclaim(turn: Turn, ids: readonly number[] | undefined): void {
   const { own } = turn.state.claims
   let fewer = false
@@ -34,14 +33,14 @@ export function onUnclaim(turn: Turn, ids: readonly number[] | undefined): void 
   if (fewer) tellClaims(turn)
 }
 
-/** Stops to believe when the lease has run out: before anything else is done, so that a pause cannot be overlooked. */
+/** Drops held claims if their lease has expired. Runs before every input, so a process pause cannot be missed. */
 export function checkClaims(turn: Turn): void {
   const { claims } = turn.state
   if (claims.own.size === 0 || turn.now < claimsUntil(turn.state)) return
   for (const claim of claims.own.values()) if (claim.fence !== undefined) lose(turn, claim, 'lease', null)
 }
 
-/** Until when what this actor holds is its own. */
+/** When the lease of this actor's claims expires. */
 export function claimsUntil({ claims, profile }: CoreState): number {
   return claims.ackedAt + profile.claimLease
 }
@@ -51,7 +50,7 @@ export function holds(state: CoreState, id: number, now: number): boolean {
   return state.claims.own.get(id)?.fence !== undefined && now < claimsUntil(state)
 }
 
-/** Tells the arbiter again, so that the lease goes on; or finds that it has run out. */
+/** Sends a renewal if one is due. */
 export function onClaimsTimer(turn: Turn): void {
   const { claims, profile } = turn.state
   const due = (claims.sentAt.get(claims.round) ?? -Infinity) + profile.claimRenew
@@ -60,17 +59,17 @@ export function onClaimsTimer(turn: Turn): void {
   else armRenewal(turn, due)
 }
 
-/** Looks at the office again, and tells a new arbiter what this actor holds. */
+/** Reviews the grant table, and sends this actor's claims to a new arbiter. */
 export function reviewClaims(turn: Turn, newArbiter: boolean): void {
   const { own } = turn.state.claims
   reviewOffice(turn)
   if (!newArbiter) return
-  // whoever made them tells the new one as well
+  // Their senders will renew with the new arbiter too.
   turn.state.claims.undelivered.clear()
   if (own.size > 0) tellClaims(turn)
 }
 
-/** Passes claims on towards the arbiter, or takes them as the arbiter. */
+/** Forwards a renewal towards the arbiter, or handles it as the arbiter. */
 export function onClaims(turn: Turn, from: string, message: Claims): void {
   const { state } = turn
   const { claims, limits } = state
@@ -79,7 +78,7 @@ export function onClaims(turn: Turn, from: string, message: Claims): void {
     return
   }
   const key = lifeKey(message.actor, message.life)
-  // set anew, so that the first ones of the map are those of which nothing was heard for longest
+  // Reinsert to keep the map in LRU order.
   claims.routes.delete(key)
   claims.routes.set(key, { actor: message.actor, life: message.life, via: from })
   if (claims.routes.size > limits.claimRoutes) {
@@ -92,7 +91,7 @@ export function onClaims(turn: Turn, from: string, message: Claims): void {
   pass(turn, from, message, !fromRoot)
 }
 
-/** Takes the arbiter's answer, or passes it on towards whom it is for. */
+/** Applies the arbiter's reply, or forwards it to the claimant. */
 export function onGranted(turn: Turn, message: Granted): void {
   const { claims } = turn.state
   if (message.actor !== ownRecord(turn.state).peerId) {
@@ -102,7 +101,7 @@ export function onGranted(turn: Turn, message: Granted): void {
   }
   const sentAt = claims.sentAt.get(message.round)
   if (message.life !== claims.life || sentAt === undefined) return
-  // too old to hold anything by it
+  // The lease from this reply has already expired.
   if (turn.now >= sentAt + turn.state.profile.claimLease) return
   if (sentAt >= claims.ackedAt) {
     claims.ackedAt = sentAt
@@ -115,7 +114,7 @@ export function onGranted(turn: Turn, message: Granted): void {
   armLease(turn)
 }
 
-/** A link is up, to the arbiter perhaps: what waited for it goes out. */
+/** Sends queued renewals if the new link is to the arbiter. */
 export function onClaimLink(turn: Turn, peerId: string): void {
   const { claims, arbiter } = turn.state
   if (claims.undelivered.size === 0 || arbiter?.peerId !== peerId) return
@@ -123,7 +122,7 @@ export function onClaimLink(turn: Turn, peerId: string): void {
   claims.undelivered.clear()
 }
 
-/** A child process is gone for certain: what it held is free. */
+/** Releases the claims of a child that has exited. */
 export function onClaimantExited(turn: Turn, peerId: string): void {
   const { state } = turn
   for (const { actor, life, via } of state.claims.routes.values()) {
@@ -132,17 +131,16 @@ export function onClaimantExited(turn: Turn, peerId: string): void {
   }
 }
 
-/** A root refuses connections where it listened: its process is gone for certain. */
+/** Releases the claims of a root whose port refuses connections, which proves that it has exited. */
 export function onClaimantRefused(turn: Turn, peerId: string): void {
   deliver(turn, onCertainEnd(turn, peerId))
 }
 
-/** The arbiter's timer. */
 export function onOfficeTimer(turn: Turn): void {
   deliver(turn, takeUp(turn))
 }
 
-/** Sends all that this actor wants and holds. */
+/** Sends a renewal with all names that this actor wants or holds. */
 function tellClaims(turn: Turn): void {
   const { state, now } = turn
   const { claims, limits, profile } = state
@@ -161,7 +159,7 @@ function tellClaims(turn: Turn): void {
   pass(turn, peerId, { type: 'claims', actor: peerId, life: claims.life, round: claims.round, wants }, true)
 }
 
-/** `ahead`: this actor is the claimant, or a parent of it, and not the root that was taken for the arbiter. */
+/** @param ahead whether this actor is the claimant or its ancestor, rather than a root mistaken for the arbiter */
 function pass(turn: Turn, from: string, message: Claims, ahead: boolean): void {
   const { state } = turn
   const { parent, peerId } = ownRecord(state)
@@ -174,7 +172,7 @@ function pass(turn: Turn, from: string, message: Claims, ahead: boolean): void {
     const { arbiter } = state
     if (arbiter !== null && arbiter.peerId !== peerId) passTo(turn, arbiter.peerId, message)
   } else {
-    // whoever asks the wrong one does not know better yet
+    // The sender has the wrong arbiter, so send it the current leader claim.
     send(turn, from, { type: 'facts', facts: [], claim: state.election.claim ?? null })
   }
 }
@@ -188,11 +186,11 @@ function passTo(turn: Turn, arbiter: string, message: Claims): void {
   }
   const key = lifeKey(message.actor, message.life)
   if (claims.undelivered.size < limits.claimRoutes || claims.undelivered.has(key)) claims.undelivered.set(key, message)
-  // it has to be dialled first
+  // The review dials the arbiter.
   turn.review = true
 }
 
-/** An actor itself, its root, and its parents in this tree. One that is not known yet may be anybody's. */
+/** Renewals may come from the actor, its root or within this tree. For an unknown actor any sender is accepted. */
 function maySpeakFor({ state: { registry, own } }: Turn, from: string, actor: string): boolean {
   const record = registry.kept(actor)?.record
   if (record === undefined || actor === from || record.root === from) return true
@@ -216,7 +214,7 @@ function take(turn: Turn, claim: OwnClaim, answer: Answer): void {
       emit(turn, { type: 'claimed', id, name, fence: answer.fence })
       return
     case 'waits':
-      // one that was overtaken by the grant says nothing
+      // Ignore a reply that the grant overtook.
       if (claim.fence !== undefined || claim.holder === answer.holder) return
       claim.holder = answer.holder
       emit(turn, { type: 'claimWaits', id, holder: answer.holder })
@@ -235,7 +233,7 @@ function lose(turn: Turn, { id, name }: OwnClaim, why: ClaimLoss, holder: string
   emit(turn, { type: 'claimLost', id, name, why, holder })
 }
 
-/** The next telling is due at a time, or the lease ends sooner. */
+/** Sets the timer for the next renewal or the lease's expiry, whichever is first. */
 function armRenewal(turn: Turn, due: number): void {
   const { state } = turn
   const until = anyHeld(state.claims) ? claimsUntil(state) : Infinity

@@ -9,20 +9,19 @@ import { compareTokens } from '../state/token.ts'
 import type { Token } from '../state/token.ts'
 
 /*
- * How an arbiter grants names. Its books are soft state: holders tell all that they hold in every renewal, so a new
- * arbiter learns it from them. It grants no free name before every lease that an arbiter before it may have renewed
- * has run out (the grace period of NFSv4, RFC 8881 section 8.4.2, over the leases of Gray and Cheriton, SOSP 1989):
- * who held something by then has told, or no longer believes to hold it. So nothing needs to be replicated, and
- * several arbiters in a row cannot grant twice, however many members of their committees die at once.
+ * The arbiter's side of claims. The grant table is soft state, which a new arbiter rebuilds from renewals. It grants no
+ * free name until all leases from earlier arbiters have expired (the grace period of NFSv4, RFC 8881 section 8.4.2,
+ * with the leases of Gray and Cheriton, SOSP 1989). By then every holder has renewed or dropped its claim. So nothing
+ * is replicated, and successive arbiters cannot grant a name twice, however many committee members fail.
  */
 
-/** A message for an actor, to the neighbour, or this actor itself, that leads to it. */
+/** A reply to a claimant. `via` is the next hop, which may be this actor. */
 export interface Reply {
   readonly via: string
   readonly message: Granted
 }
 
-/** Hands the books to the successor, unless they are too large to be worth it, or not all holders have told yet. */
+/** Sends the grants to the successor, unless there are too many or the grace period is still running. */
 export function sendBooks(turn: Turn, { peerId, token }: { readonly peerId: string; readonly token: Token }): void {
   const { claims, limits } = turn.state
   const { office } = claims
@@ -36,7 +35,7 @@ export function sendBooks(turn: Turn, { peerId, token }: { readonly peerId: stri
   if (grants.length <= limits.handedClaims) send(turn, peerId, { type: 'books', token, grants })
 }
 
-/** Keeps the books of a leaving arbiter, in case that this actor is the next one. */
+/** Stores a leaving arbiter's grants, in case this actor succeeds it. */
 export function onBooks(turn: Turn, from: string, books: Books): void {
   const { claims, election } = turn.state
   const { claim } = election
@@ -44,13 +43,13 @@ export function onBooks(turn: Turn, from: string, books: Books): void {
   claims.inherited = books
 }
 
-/** Opens new books when this actor has become arbiter. */
+/** Opens a new grant table when this actor has become the arbiter. */
 export function reviewOffice(turn: Turn): void {
   const { claims, election } = turn.state
   const { office } = claims
   const { reign, claim } = election
   if (reign === undefined) {
-    // after another arbiter the books are worth nothing; without one they may be taken up again
+    // The table can be reused until another arbiter has led.
     if (office === undefined) return
     if (claim !== undefined && compareTokens(claim.token, office.token) > 0) close(turn)
     return
@@ -58,7 +57,7 @@ export function reviewOffice(turn: Turn): void {
   const { token } = reign
   if (office !== undefined && compareTokens(office.token, token) === 0) return
   if (office !== undefined && office.token.peerId === token.peerId && office.token.inc === token.inc) {
-    // nobody can have ruled in between: the books are complete
+    // The terms are consecutive, so the table is still complete.
     if (office.token.term + 1 === token.term) {
       office.token = token
       office.serial = 0
@@ -69,12 +68,12 @@ export function reviewOffice(turn: Turn): void {
   open(turn)
 }
 
-/** Takes what an actor wants and holds, which came from a neighbour or this actor itself; the answers. */
+/** Handles a renewal and returns the replies. */
 export function takeClaims(turn: Turn, via: string, message: Claims): Reply[] {
   const { state, now } = turn
   const { office } = state.claims
   if (office === undefined || state.election.reign === undefined) return []
-  // granted by a later arbiter than this one: not for this one to judge
+  // A newer arbiter granted one of these, so this arbiter is stale.
   if (message.wants.some(({ fence }) => fence !== undefined && compareTokens(fence, office.token) > 0)) return []
   const party = partyOf(turn, office, via, message)
   if (party === undefined || message.round <= party.round) return []
@@ -92,12 +91,12 @@ export function takeClaims(turn: Turn, via: string, message: Claims): Reply[] {
     }
     advance(turn, office, claimant.name, told)
   }
-  // one that is set runs out sooner than what was heard of just now
+  // An existing timer is due before this lease expires.
   if (!state.timers.has('office')) arm(turn, 'office', expiryOf(turn, party))
   return [...told].map((one) => answer(office, one))
 }
 
-/** Grants what waited for the end of the grace period, and gives up for those whose leases have run out. */
+/** Expires leases, and grants the names that waited for the grace period. */
 export function onOfficeTimer(turn: Turn): Reply[] {
   const { state, now } = turn
   const { office } = state.claims
@@ -109,7 +108,7 @@ export function onOfficeTimer(turn: Turn): Reply[] {
   return [...told].map((party) => answer(office, party))
 }
 
-/** All processes of an actor are certainly gone. */
+/** Releases the claims of an actor that has certainly exited. */
 export function onCertainEnd(turn: Turn, actor: string): Reply[] {
   const { office } = turn.state.claims
   if (office === undefined || turn.state.election.reign === undefined) return []
@@ -117,7 +116,7 @@ export function onCertainEnd(turn: Turn, actor: string): Reply[] {
   for (const party of office.parties.values()) {
     if (party.actor !== actor) continue
     for (const claimant of party.claims.values()) drop(turn, office, claimant, told)
-    // what is still on its way from there counts no more
+    // Ignore its renewals that are still in flight.
     party.round = Number.MAX_SAFE_INTEGER
     told.delete(party)
   }
@@ -129,7 +128,7 @@ function open(turn: Turn): void {
   const { reign } = state.election
   if (reign === undefined) return
   const { claimLease, lease } = state.profile
-  // nobody ruled before the first term; else the one before may rule for a lease more, when it was called dead wrongly
+  // The first term has no predecessor. Otherwise one that was wrongly declared dead may lead for another lease.
   const first = reign.token.term === 1 && !state.claims.cautious
   const { inherited } = state.claims
   state.claims.inherited = undefined
@@ -143,7 +142,7 @@ function open(turn: Turn): void {
   if (openAt > now) arm(turn, 'office', openAt)
 }
 
-/** Takes a holder over as if it had been heard of now: its lease ends no later than that. */
+/** Adds an inherited grant as if it were renewed now, which outlasts the holder's own lease. */
 function inherit(turn: Turn, office: Office, { actor, life, id, name, fence }: Grant): void {
   const party = partyOf(turn, office, actor, { actor, life })
   if (party === undefined) return
@@ -187,7 +186,7 @@ function add({ state, now }: Turn, office: Office, party: Party, { id, name, wai
   return claimant
 }
 
-/** A holder tells an arbiter that does not know it what it holds: the higher fence wins. */
+/** Restores a grant from another arbiter. In a conflict the higher fence wins. */
 function assertAgain(turn: Turn, office: Office, claimant: Claimant, fence: Fence, told: Set<Party>): void {
   const entry = office.names.get(keyOf(claimant.name))
   if (entry === undefined) return
@@ -205,7 +204,7 @@ function assertAgain(turn: Turn, office: Office, claimant: Claimant, fence: Fenc
   entry.holder = claimant
 }
 
-/** Grants a free name to whoever has waited longest. */
+/** Grants a free name to the longest waiting claim. */
 function advance({ now }: Turn, office: Office, name: string, told: Set<Party>): void {
   const entry = office.names.get(keyOf(name))
   if (entry === undefined || entry.holder !== undefined) return
@@ -222,7 +221,7 @@ function advance({ now }: Turn, office: Office, name: string, told: Set<Party>):
   told.add(next.party)
 }
 
-/** A claim that is over takes no room; its actor is told until it lists it no more. */
+/** A lost claim no longer counts towards limits. It is reported until its actor stops listing it. */
 function lose(office: Office, claimant: Claimant): void {
   vacate(office, claimant)
   claimant.over = 'lost'
@@ -267,7 +266,7 @@ function answer(office: Office, party: Party): Reply {
   return { via, message: { type: 'granted', actor, life, round, arbiter: office.token, answers } }
 }
 
-/** When a holder that was last heard then believes no more, by this clock and by any that is a little slower. */
+/** When a silent holder's lease has certainly expired, allowing for a slower clock. */
 function expiryOf({ state: { profile } }: Turn, { heardAt }: Party): number {
   return heardAt + profile.claimLease + profile.lease / 3
 }

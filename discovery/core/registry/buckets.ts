@@ -1,15 +1,15 @@
 import type { VersionHash } from './digest.ts'
 import type { Digest } from './fact.ts'
 
-/** Places that peer ids are spread over: a position on the wire is one of these. */
+/** The size of the hash space. Positions on the wire are within it. */
 export const SPAN = 65_536
 
-/** What stands in a bucket: by the hash of a peer id, so that its place is the same in every registry. */
+/** A bucket entry. Its position is a hash of the peer id, so it is the same in every registry. */
 export interface Slot {
   /** 32 bits, the upper 16 of which are its position. */
   readonly place: number
   shown: boolean
-  /** What it adds to the sums of its bucket; 0 while it is not shown. */
+  /** Its contribution to the bucket's sums; 0 while hidden. */
   first: number
   second: number
   next: Slot | undefined
@@ -21,13 +21,13 @@ export interface Difference {
   readonly bits: Uint8Array
 }
 
-/** What stands in some part of the span, up to the position at which it ends. */
+/** The slots in a range of positions that ends at `until`. */
 export interface Stretch {
   readonly until: number
   readonly slots: readonly Slot[]
 }
 
-/** Bits of the smallest and of the largest number of buckets that two registries compare. */
+/** Registries compare `2 ** level` buckets, with the level in this range. */
 export const LEVELS = { least: 4, most: 11 } as const
 
 const smallest = 4
@@ -38,10 +38,10 @@ const load = 8
 const sumBytes = 8
 
 /**
- * Everything that a registry knows, in buckets by the hash of the peer id, each with sums over the versions that show.
+ * A hash table of registry entries, with checksums of the visible versions in each bucket.
  *
- * Two registries compare sums of equal parts of the span and exchange only what stands in those that differ. Parts of
- * any size are compared, whatever either table's own number of buckets: sums do not care for order and can be added.
+ * Two registries compare the sums of equal ranges and exchange only the ranges that differ. Sums are additive, so the
+ * tables need not have the same number of buckets.
  */
 export class Buckets {
   #bits = smallest
@@ -52,12 +52,12 @@ export class Buckets {
   #heads: (Slot | undefined)[] = Array.from({ length: 2 ** smallest })
   #sums = new Int32Array(2 ** (smallest + 1))
 
-  /** Over everything that shows. */
+  /** Covers all visible slots. */
   get digest(): Digest {
     return { count: this.#shown, sums: [this.#first >>> 0, this.#second >>> 0] }
   }
 
-  /** Takes in a slot that does not show yet. */
+  /** Inserts a hidden slot. */
   put(slot: Slot): void {
     if (this.#size >= load * 2 ** this.#bits && this.#bits < largest) this.#double()
     this.#size++
@@ -78,7 +78,7 @@ export class Buckets {
     this.#size--
   }
 
-  /** From now on the slot counts. */
+  /** Adds the slot to the sums. */
   show(slot: Slot, [first, second]: VersionHash): void {
     if (slot.shown) return
     slot.shown = true
@@ -97,7 +97,7 @@ export class Buckets {
     slot.second = 0
   }
 
-  /** The sums of all parts from a position to the end, at a level: those of the first part from the position on. */
+  /** The sums of `2 ** level` equal ranges, counting only positions from `from` on. */
   sums(level: number, from: number): Uint8Array {
     const part = SPAN / 2 ** level
     const first = Math.floor(from / part)
@@ -122,10 +122,7 @@ export class Buckets {
     return bytes
   }
 
-  /**
-   * What stands in the parts that differ, by stretches of the span, each of which is to be told as a whole; gives the
-   * position at which each ends, so that one can stop there and go on later.
-   */
+  /** Yields the differing ranges. Each must be sent whole; a later page can resume at its `until`. */
   *stretches(from: number, until: number, difference: Difference): Generator<Stretch> {
     const width = SPAN / 2 ** Math.max(this.#bits, difference.level)
     for (let start = from; start < until;) {
@@ -183,7 +180,7 @@ export class Buckets {
   }
 }
 
-/** The parts in which two tables' sums from a position on are others; none when they do not fit together. */
+/** The ranges in which two lists of sums differ; none if their lengths differ. */
 export function differenceOf(ours: Uint8Array, theirs: Uint8Array, level: number, from: number): Difference {
   const bits = new Uint8Array(2 ** level / 8)
   const first = Math.floor((from * 2 ** level) / SPAN)
@@ -195,12 +192,11 @@ export function differenceOf(ours: Uint8Array, theirs: Uint8Array, level: number
   return { level, bits }
 }
 
-/** The level at which comparing and telling a difference cost least: 8 bytes a sum, some 400 bytes an actor. */
+/** The level that minimises traffic, at 8 bytes per sum and about 400 bytes per actor. */
 export function levelFor(actors: number): number {
   return Math.min(LEVELS.most, Math.max(LEVELS.least, Math.round(Math.log2(50 * (actors + 1)) / 2)))
 }
 
-/** Whether the part that a position is in differs. */
 function differsAt({ level, bits }: Difference, position: number): boolean {
   const part = Math.floor((position * 2 ** level) / SPAN)
   return ((bits[part >> 3] ?? 0) & (1 << (part & 7))) !== 0

@@ -1,20 +1,21 @@
 import type { ActorRecord } from '../../records/record.ts'
 
-/**
- * Why an actor is gone: it said so, somebody saw it, an actor above it is gone, or the same peer id began a new life.
- */
+/** Why an actor is gone: it shut down, was declared dead, lost an ancestor, or restarted with the same peer id. */
 export type Gone = 'left' | 'dead' | 'subtree' | 'restarted'
 
-/** A change of what the registry shows. */
+/** A change in the set of visible actors. */
 export type Change =
   | { readonly type: 'up'; readonly record: ActorRecord }
   | { readonly type: 'updated'; readonly record: ActorRecord; readonly previous: ActorRecord }
   | { readonly type: 'down'; readonly record: ActorRecord; readonly why: Gone }
 
 /**
- * What became of a fact: `new` was taken, `same` was known, `older` lost against a later one, `accused` is a record
- * whose life was already ended by somebody, `full` did not fit, `incredible` is an accusation of a life that its owner
- * cannot have got to.
+ * - `new`: merged.
+ * - `same`: already known.
+ * - `older`: superseded.
+ * - `accused`: a record that a tombstone covers.
+ * - `full`: the registry has no room.
+ * - `incredible`: an accusation with an implausibly high version.
  */
 type Outcome = 'new' | 'same' | 'older' | 'accused' | 'full' | 'incredible'
 

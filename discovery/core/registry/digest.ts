@@ -1,14 +1,14 @@
-/** The two hashes, of 32 bits with a sign, that one actor's version adds to a digest. */
+/** The two signed 32-bit hashes that one actor's version adds to a digest. */
 export type VersionHash = readonly [number, number]
 
-/** The place of a peer id among all of them: 32 bits with a sign, evenly spread. */
+/** A uniformly distributed, signed 32-bit hash. */
 export function placeOf(peerId: string): number {
   return spread(fnv(peerId))
 }
 
 /**
- * Hashes the version of a record; two independent sums of 32 bits keep chance collisions out of any real mesh. The
- * signature counts as well: an owner that signs two records of one version must not keep two registries apart.
+ * Hashes a record's version. Two 32-bit sums make accidental collisions negligible. The signature is included so that
+ * registries converge even if an actor signs two records with one version.
  */
 export function hashVersion(
   peerId: string,

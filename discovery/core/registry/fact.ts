@@ -6,19 +6,19 @@ export interface Known {
   readonly signed: SignedRecord
 }
 
-/** The word that one life of an actor is over: by its owner (`left`) or by somebody who watched it (`dead`). */
+/** A notice that an actor has ended, from the actor itself (`left`) or from a peer that monitors it (`dead`). */
 export interface End {
   readonly peerId: string
   readonly inc: number
   readonly rev: number
   readonly state: 'dead' | 'left'
-  /** Peer id of who said so first. */
+  /** Peer id of the first reporter. */
   readonly by: string
-  /** Milliseconds since the end became known; ages travel, clocks do not. */
+  /** Milliseconds since the first report. Ages are sent because clocks are not synchronised. */
   readonly age: number
 }
 
-/** The word of one root that it gets no answer from another: not a verdict yet, and its owner may refute it. */
+/** SWIM's suspect message: one root gets no answer from another, which may still refute it. */
 export interface Accusation {
   readonly peerId: string
   readonly inc: number
@@ -29,7 +29,7 @@ export interface Accusation {
   readonly age: number
 }
 
-/** What gossip carries; a registry is made of records and ends. */
+/** The unit of gossip. The registry stores records and ends. */
 export type Fact =
   | { readonly kind: 'record'; readonly known: Known }
   | { readonly kind: 'end'; readonly end: End }
@@ -41,7 +41,7 @@ export function subjectOf(fact: Fact): string {
   return fact.kind === 'end' ? fact.end.peerId : fact.accusation.peerId
 }
 
-/** The peer ids and numbers around a fact on the wire, in bytes, generously. */
+/** An upper estimate of the bytes that encoding adds to a fact. */
 const overhead = 256
 
 /** About how many bytes a fact takes in a message. */
@@ -49,14 +49,13 @@ export function sizeOf(fact: Fact): number {
   return fact.kind === 'record' ? fact.known.signed.bytes.length + overhead : overhead
 }
 
-/** What two registries compare to see whether they hold the same living actors. */
+/** A checksum of a registry's live actors. */
 export interface Digest {
   readonly count: number
   /** Two sums of 32 bits over the hashes of all living actors' versions. */
   readonly sums: readonly [number, number]
 }
 
-/** Whether two digests stand for the same registry. */
 export function sameDigest(a: Digest, b: Digest): boolean {
   return a.count === b.count && a.sums[0] === b.sums[0] && a.sums[1] === b.sums[1]
 }

@@ -5,7 +5,7 @@ import type { Digest, Known } from './fact.ts'
 import { Multimap } from './multimap.ts'
 import { Rounds } from './round-robin.ts'
 
-/** A kept record; `shown` while the actor and everything above it is alive. */
+/** A stored record. It is `shown` while the actor and all its ancestors are alive. */
 export interface Member extends Slot {
   known: Known
   /** When it was last hidden; only read while it is not shown. */
@@ -13,11 +13,11 @@ export interface Member extends Slot {
 }
 
 /**
- * The kept records with what they are found by: peer id, name, group, parent, and the bucket that two registries compare.
- * Which of them show is for the registry to say; those that do not are found by peer id and parent alone.
+ * Stores records, indexed by peer id, name, group, parent and bucket. Hidden records can be found only by peer id and
+ * parent. `Visibility` decides which are hidden.
  */
 export class Members {
-  /** Shared with the ends, which are told together with the records. */
+  /** Shared with the tombstones, which are synced together with the records. */
   readonly buckets = new Buckets()
   readonly #all = new Map<string, Member>()
   readonly #children = new Multimap<Member>()
@@ -36,7 +36,7 @@ export class Members {
     return this.#roots.size
   }
 
-  /** Over all that show. */
+  /** Covers all visible members. */
   get digest(): Digest {
     return this.buckets.digest
   }
@@ -49,7 +49,7 @@ export class Members {
     return this.#all.values()
   }
 
-  /** Those that show and have no parent. */
+  /** The visible roots. */
   roots(): Iterable<Member> {
     return this.#roots.values()
   }
@@ -66,12 +66,12 @@ export class Members {
     return this.#groups.get(group.normalize())
   }
 
-  /** Those that do not show, in the order in which they were hidden. */
+  /** Hidden members, longest hidden first. */
   hidden(): Iterable<Member> {
     return this.#hidden.values()
   }
 
-  /** Some of those that do not show; each has its turn. */
+  /** The next round-robin batch of hidden members. */
   *someHidden(): Generator<Member> {
     for (const [, member] of this.#rounds.next()) yield member
   }
@@ -84,12 +84,12 @@ export class Members {
     return this.buckets.stretches(from, until, difference)
   }
 
-  /** The member as one that may be changed: whoever shares members between registries gives a copy. */
+  /** Returns a mutable member. A subclass that shares members between registries copies it here. */
   own(member: Member): Member {
     return member
   }
 
-  /** Takes in a record of an actor that was not known; it does not show yet. */
+  /** Adds a new actor as hidden. */
   insert(known: Known, now: number): Member {
     const { peerId } = known.record
     const place = placeOf(peerId)
@@ -100,14 +100,14 @@ export class Members {
     return member
   }
 
-  /** Puts another record in the place of one that does not show. */
+  /** Replaces a hidden member's record. */
   exchange(member: Member, known: Known): void {
     this.#detach(member)
     member.known = known
     this.#attach(member)
   }
 
-  /** Puts a record in the place of one that shows, with the same name, groups and parent. */
+  /** Replaces a visible member's record. The name, groups and parent must be unchanged. */
   refresh(member: Member, known: Known): void {
     const { record, signed } = known
     member.known = known
@@ -134,7 +134,7 @@ export class Members {
     if (record.parent === undefined) this.#roots.delete(record.peerId)
   }
 
-  /** Forgets one that does not show. */
+  /** Removes a hidden member. */
   forget(member: Member): void {
     this.#detach(member)
     const { peerId } = member.known.record

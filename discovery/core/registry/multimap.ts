@@ -1,4 +1,4 @@
-/** Values by key, of which mostly one has a key: that one is kept without a set around it. */
+/** A map from keys to sets of values. Most keys have one value, which is stored without a set. */
 export class Multimap<Value extends object> {
   readonly #values = new Map<string, Value | Set<Value>>()
 
@@ -17,7 +17,7 @@ export class Multimap<Value extends object> {
     } else if (before === value) this.#values.delete(key)
   }
 
-  /** The values of a key, in the order in which they came. */
+  /** A key's values in insertion order. */
   get(key: string): Iterable<Value> {
     const values = this.#values.get(key)
     return values === undefined ? nothing : values instanceof Set ? values : [values]

@@ -1,13 +1,13 @@
 import type { ActorRecord } from '../../records/record.ts'
 import { compareAge } from './version.ts'
 
-/** The oldest of many roots, kept in order while roots come and go, without looking at all of them each time. */
+/** Tracks the oldest roots incrementally, without scanning all roots at each change. */
 export class Elders {
   readonly #size: number
-  /** More than are asked for, so that the end of some needs no search. */
+  /** Spare entries are kept so that a few removals need no rescan. */
   readonly #most: number
   #oldest: ActorRecord[] = []
-  /** Whether there are roots that are not among the oldest. */
+  /** Whether any roots are missing from `#oldest`. */
   #more = false
   #first: readonly ActorRecord[] | undefined
 
@@ -39,7 +39,7 @@ export class Elders {
     if (index < this.#size) this.#first = undefined
   }
 
-  /** The oldest, oldest first; `all` gives every root, for when too many of the oldest are gone. */
+  /** The oldest roots, oldest first. `all` is called only when a rescan is needed. */
   first(all: () => Iterable<ActorRecord>): readonly ActorRecord[] {
     if (this.#oldest.length < this.#size && this.#more) {
       this.#oldest = []

@@ -13,7 +13,7 @@ import { compareAge, compareBytes, compareLives, compareVersions } from './versi
 import type { Life } from './version.ts'
 import { Visibility } from './visibility.ts'
 
-/** How long the registry remembers, in milliseconds. */
+/** Retention times in milliseconds. */
 export interface RegistryTimes {
   readonly tombstoneTtl: number
   readonly hiddenTtl: number
@@ -23,14 +23,13 @@ const rank = { dead: 1, left: 2 } as const
 const nothing: readonly never[] = []
 
 /**
- * Every actor that is known, merged from signed records and from words about ends.
+ * All known actors, merged from signed records and end notices.
  *
- * Per peer id the facts are totally ordered: by life `(inc, rev)`, in one life LEFT over DEAD over any record, among
- * records by `seq`; the registry keeps the highest. So merging is commutative, associative and idempotent (a join
- * semilattice, as in Shapiro et al., "Conflict-free Replicated Data Types", 2011). A suspicion would stand between
- * DEAD and the record.
+ * The facts about a peer id are totally ordered: by generation `(inc, rev)`, then `left` over `dead` over any record,
+ * then by `seq`. The registry keeps the highest, so merging is commutative, associative and idempotent (a join
+ * semilattice; Shapiro et al., "Conflict-free Replicated Data Types", 2011).
  *
- * What of it shows is derived: see `Visibility`.
+ * `Visibility` derives which records are visible.
  */
 export class Registry {
   readonly #members: Members
@@ -39,7 +38,7 @@ export class Registry {
   readonly #times: RegistryTimes
   readonly #limits: CoreLimits
 
-  /** `members`: what is known from the beginning; nothing when left out. */
+  /** @param members the initial content; default empty */
   constructor(times: RegistryTimes, limits: CoreLimits = coreLimits, members = new Members()) {
     this.#times = times
     this.#limits = limits
@@ -53,12 +52,12 @@ export class Registry {
     return this.#members.digest
   }
 
-  /** How many records are kept, those that are not visible included. */
+  /** The number of records, including hidden ones. */
   get size(): number {
     return this.#members.size
   }
 
-  /** How many ends are remembered. */
+  /** The number of tombstones. */
   get ended(): number {
     return this.#tombstones.size
   }
@@ -74,12 +73,11 @@ export class Registry {
     return this.#members.get(peerId)?.known
   }
 
-  /** The end kept for a peer id. */
   tombstone(peerId: string): Tombstone | undefined {
     return this.#tombstones.get(peerId)
   }
 
-  /** The ends that are remembered, the latest last. */
+  /** All tombstones, oldest first. */
   ends(): Iterable<Tombstone> {
     return this.#tombstones.values()
   }
@@ -114,7 +112,7 @@ export class Registry {
     return this.#visibility.elders()
   }
 
-  /** Everything to tell another registry: visible actors, parents before their children, then the ends. */
+  /** The whole registry as facts: visible actors, parents before children, then tombstones. */
   *facts(now: number): Generator<Fact> {
     const queue: Member[] = [...this.#members.roots()]
     for (let index = 0; index < queue.length; index++) {
@@ -129,17 +127,17 @@ export class Registry {
     }
   }
 
-  /** Sums over the versions in all parts of the span from a position on; see `Buckets`. */
+  /** See `Buckets.sums`. */
   sums(level: number, from: number): Uint8Array {
     return this.#members.sums(level, from)
   }
 
-  /** In which parts of the span another registry with these sums differs. */
+  /** The ranges in which another registry's sums differ. */
   compare(level: number, from: number, theirs: Uint8Array): Difference {
     return differenceOf(this.#members.sums(level, from), theirs, level, from)
   }
 
-  /** What to tell a registry that differs in some parts, by stretches of the span, and the end of each stretch. */
+  /** Yields the facts of each differing range, with the position at which it ends. */
   *difference(
     from: number,
     until: number,
@@ -156,7 +154,7 @@ export class Registry {
     }
   }
 
-  /** Takes in a verified record. */
+  /** Merges a verified record. */
   mergeRecord(known: Known, now: number): Merge {
     const { record } = known
     if (record.status === 'left') {
@@ -169,7 +167,7 @@ export class Registry {
     }
     const member = this.#members.get(record.peerId)
     if (member !== undefined) {
-      // an owner that signs two records of one version makes no sense, but must not keep two registries apart
+      // Break ties by bytes, so that registries converge even if an actor signs two records with one version.
       const order =
         compareVersions(record, member.known.record) ||
         compareBytes(known.signed.bytes, member.known.signed.bytes) ||
@@ -185,7 +183,6 @@ export class Registry {
     return { outcome: 'new', changes }
   }
 
-  /** Takes in the word that a life is over. */
   mergeEnd(end: End, now: number): Merge {
     if (this.#tombstones.isOver(end.age)) return { outcome: 'older', changes: nothing }
     const tombstone = this.#tombstones.get(end.peerId)
@@ -203,14 +200,14 @@ export class Registry {
     return { outcome: 'new', changes }
   }
 
-  /** Takes back that an actor is dead: what it signed of that life counts again. */
+  /** Removes a `dead` tombstone, so that the actor's record is accepted again. */
   revive(peerId: string): void {
     if (this.#tombstones.get(peerId)?.state === 'dead') this.#tombstones.delete(peerId)
   }
 
   /**
-   * Whether an accusation may name this life. Only its owner can raise a version, so beyond what an honest owner gets to
-   * in any time, the record of that life has to be here: nobody uses up the numbers of another by making up ends.
+   * Whether an accusation's generation is plausible. A very high one needs a matching signed record. Otherwise forged
+   * accusations could exhaust an actor's version numbers.
    */
   isCredible({ peerId, inc, rev }: Life & { readonly peerId: string }): boolean {
     if (inc <= this.#limits.inc && rev <= this.#limits.rev) return true
@@ -218,7 +215,7 @@ export class Registry {
     return record !== undefined && compareLives({ inc, rev }, record) <= 0
   }
 
-  /** Forgets what is past its time, ends and records that stayed hidden, in stretches over a number of calls. */
+  /** Removes one batch of expired tombstones and hidden records. */
   sweep(now: number): void {
     this.#tombstones.sweep(now)
     for (const member of this.#members.someHidden()) {

@@ -1,8 +1,8 @@
-/** Entries looked at in one go, at least; a large map is gone through in this many goes. */
+/** The minimum batch size, and the number of batches that cover a large map. */
 const least = 1_024
 const goes = 32
 
-/** Goes round and round through a map that changes, a stretch at a time, so that no go is long. */
+/** Cycles through a changing map in batches, to keep each step short. */
 export class Rounds<Key, Value> {
   readonly #map: ReadonlyMap<Key, Value>
   #at: Iterator<[Key, Value]> | undefined
@@ -11,7 +11,7 @@ export class Rounds<Key, Value> {
     this.#map = map
   }
 
-  /** The next stretch: everything when there is little. */
+  /** The next batch. A small map is one batch. */
   *next(): Generator<[Key, Value]> {
     const most = Math.max(least, Math.ceil(this.#map.size / goes))
     let restarted = false

@@ -3,7 +3,7 @@ import { placeOf } from './digest.ts'
 import type { End } from './fact.ts'
 import { Rounds } from './round-robin.ts'
 
-/** The memory of an ended life. */
+/** Marks an ended generation of an actor. */
 export interface Tombstone extends Slot {
   readonly peerId: string
   readonly inc: number
@@ -15,8 +15,8 @@ export interface Tombstone extends Slot {
 }
 
 /**
- * Ends that are remembered for a time, in the order of burial. When there are too many, those whose record was never
- * here go first: whoever makes up ends of actors that never were displaces nothing else.
+ * Tombstones in insertion order, with a time to live. When full, those of never-seen actors are evicted first, so
+ * forged notices cannot displace real ones.
  */
 export class Tombstones {
   readonly #all = new Map<string, Tombstone>()
@@ -44,15 +44,15 @@ export class Tombstones {
     return this.#all.values()
   }
 
-  /** Whether an end is so long ago that nobody needs to hear of it. */
+  /** Whether a tombstone of this age has expired. */
   isOver(age: number): boolean {
     return age >= this.#ttl
   }
 
-  /** `witnessed`: the record of that actor was here. */
+  /** @param witnessed whether the registry had the actor's record */
   bury({ peerId, inc, rev, state, by, age }: End, now: number, witnessed: boolean): void {
     const known = witnessed || (this.#all.has(peerId) && !this.#hearsay.has(peerId))
-    // set anew, so that the order of the map is the order of burial and the first one is the oldest
+    // Reinsert to keep the map ordered by age.
     this.delete(peerId)
     const tombstone: Tombstone = {
       place: placeOf(peerId),
@@ -83,13 +83,13 @@ export class Tombstones {
     this.#buckets.take(tombstone)
   }
 
-  /** Forgets some of what is past its time; all of it within a bounded number of calls. */
+  /** Removes one batch of expired tombstones. */
   sweep(now: number): void {
     for (const [peerId, { at }] of this.#rounds.next()) if (this.isOver(now - at)) this.delete(peerId)
   }
 }
 
-/** A tombstone as the fact that it was made of, aged. */
+/** Converts a tombstone to an end notice with its current age. */
 export function endOf({ peerId, inc, rev, state, by, at }: Tombstone, now: number): End {
   return { peerId, inc, rev, state, by, age: Math.max(0, now - at) }
 }

@@ -5,13 +5,13 @@ export interface Version {
   readonly seq: number
 }
 
-/** The part of a version that an accusation names: only its owner can raise it. */
+/** The part of a version that accusations name (SWIM's incarnation number). Only the actor itself raises it. */
 export interface Life {
   readonly inc: number
   readonly rev: number
 }
 
-/** Orders lives of one peer id: negative when `a` is older than `b`, 0 when they are the same. */
+/** Negative when `a` is older than `b`, 0 when they are equal. */
 export function compareLives(a: Life, b: Life): number {
   return a.inc - b.inc || a.rev - b.rev
 }
@@ -26,23 +26,21 @@ export function compareAge(a: Seniority, b: Seniority): number {
   return a.inc - b.inc || compareTexts(a.peerId, b.peerId)
 }
 
-/** What the seniority of an actor is read from. */
 export interface Seniority {
   readonly inc: number
   readonly peerId: string
 }
 
-/** Orders texts by code unit, the same on every machine whatever its locale. */
+/** Orders strings by code unit, independently of the locale. */
 export function compareTexts(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** Whether two lists of texts are the same. */
 export function sameTexts(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((text, index) => text === b[index])
 }
 
-/** Orders bytes, shorter first when one is the start of the other. */
+/** Lexicographic order. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   if (a === b) return 0
   const shared = Math.min(a.length, b.length)

@@ -9,11 +9,10 @@ import { sameTexts } from './version.ts'
 const nothing: readonly never[] = []
 
 /**
- * Which of the kept records show: an actor is *visible* while it and every parent above it is alive, and no parent is
+ * Derives which records are visible. An actor is visible while it and all its ancestors are alive, and no parent is
  * younger than its child.
  *
- * That is derived and never merged, so that the subtree of a wrongly accused root comes back with the root's one
- * refutation.
+ * Visibility is never sent or merged, so one refutation by a wrongly accused root restores its whole subtree.
  */
 export class Visibility {
   readonly #members: Members
@@ -32,7 +31,7 @@ export class Visibility {
     return this.#elders.first(() => this.#rootsUp())
   }
 
-  /** Takes a record in, in the place of an earlier one of the same actor. */
+  /** Inserts or replaces an actor's record. */
   put(known: Known, now: number, changes: Change[]): void {
     const { record } = known
     const before = this.#members.get(record.peerId)
@@ -45,7 +44,7 @@ export class Visibility {
       return
     } else {
       member = this.#members.own(before)
-      // a record that stays hidden must not be kept for ever by being told again and again
+      // Keep `hiddenAt` of a hidden record, or repeated updates would stop it from expiring.
       if (member.shown) this.#hide(member, now)
       this.#members.exchange(member, known)
     }
@@ -59,7 +58,7 @@ export class Visibility {
     this.#settleBelow(record.peerId, now, changes)
   }
 
-  /** What shows goes on showing, under the same name at the same place. */
+  /** Updates a visible record whose index keys are unchanged. */
   #refresh(member: Member, known: Known): void {
     const before = member.known.record
     const { record } = known
@@ -69,7 +68,6 @@ export class Visibility {
     if (record.status === 'up') this.#elders.add(record)
   }
 
-  /** Takes an actor out. */
   remove(found: Member, why: Gone, now: number, changes: Change[]): void {
     const member = this.#members.own(found)
     const { record } = member.known
@@ -81,7 +79,7 @@ export class Visibility {
     this.#settleBelow(record.peerId, now, changes)
   }
 
-  /** Shows or hides what stands below an actor, after the actor itself changed. */
+  /** Updates the visibility of an actor's descendants. */
   #settleBelow(peerId: string, now: number, changes: Change[]): void {
     const queue = [...this.#members.children(peerId)]
     for (let index = 0; index < queue.length; index++) {
@@ -136,7 +134,7 @@ export class Visibility {
   }
 }
 
-/** Whether a record can take the place of another one without a change of any index: `rev`, `seq` or content differ. */
+/** Whether one record can replace the other without changing any index. */
 function isAlike(a: ActorRecord, b: ActorRecord): boolean {
   const groups = [a.meta.groups ?? nothing, b.meta.groups ?? nothing] as const
   return (

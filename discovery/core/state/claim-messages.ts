@@ -6,42 +6,42 @@ import { BadMessage, encodeToken, readNumber, readPeerId, readToken } from './wi
 
 /** One name that an actor wants or holds. */
 export interface Want {
-  /** Tells several claims of one actor apart. */
+  /** Unique within the actor. */
   readonly id: number
   readonly name: string
-  /** What it was granted with; undefined while it waits. */
+  /** Undefined until granted. */
   readonly fence: Fence | undefined
-  /** Milliseconds for which it has waited; ages travel, clocks do not. */
+  /** Milliseconds waited so far. Durations are sent because clocks are not synchronised. */
   readonly waited: number
 }
 
 /**
- * "These are all the names that I want or hold": from an actor by way of its parents to the arbiter. What it no longer
- * lists, it has given up.
+ * A renewal: all names that an actor wants or holds, sent through its parents to the arbiter. Omitted names are
+ * released.
  */
 export interface Claims {
   readonly type: 'claims'
   readonly actor: string
-  /** Incarnation that the actor booted with: another one is another process. */
+  /** The actor's incarnation at boot, which identifies its process. */
   readonly life: number
-  /** Grows with every one of them; a later one replaces all earlier ones. */
+  /** Sequence number. A renewal replaces all earlier ones. */
   readonly round: number
   readonly wants: readonly Want[]
 }
 
-/** What became of one want. */
+/** The arbiter's decision on one claim. */
 export type Answer =
   | { readonly id: number; readonly outcome: 'held'; readonly fence: Fence }
-  /** `holder`: the peer id of who holds the name, or null while the arbiter does not know yet or grants nothing. */
+  /** `holder` is a peer id, or null during the arbiter's grace period. */
   | { readonly id: number; readonly outcome: 'waits'; readonly holder: string | null }
-  /** Somebody with a higher fence holds it. */
+  /** Another actor holds the name with a higher fence. */
   | { readonly id: number; readonly outcome: 'lost'; readonly holder: string | null }
   | { readonly id: number; readonly outcome: 'full'; readonly limit: ClaimLimit }
 
-/** The bound of the arbiter that a claim has met. */
+/** The limit that a claim exceeded. */
 export type ClaimLimit = 'claims' | 'claimLine'
 
-/** The arbiter's answer to the last `claims` of an actor, back by the way on which they came. */
+/** The arbiter's reply to an actor's latest renewal, returned along the same route. */
 export interface Granted {
   readonly type: 'granted'
   readonly actor: string
@@ -51,7 +51,7 @@ export interface Granted {
   readonly answers: readonly Answer[]
 }
 
-/** One name in the books of an arbiter. */
+/** A granted name. */
 export interface Grant {
   readonly actor: string
   readonly life: number
@@ -60,14 +60,13 @@ export interface Grant {
   readonly fence: Fence
 }
 
-/** "I leave, and these are all the names that are held": to the successor, before it is told to stand. */
+/** All grants of a leaving arbiter, sent to its successor before `handover`. */
 export interface Books {
   readonly type: 'books'
   readonly token: Token
   readonly grants: readonly Grant[]
 }
 
-/** The plain value on the wire. */
 export function encodeBooks({ type, token, grants }: Books): unknown {
   return {
     type,
@@ -76,18 +75,17 @@ export function encodeBooks({ type, token, grants }: Books): unknown {
   }
 }
 
-/** Reads what `encodeBooks` gave. @throws BadMessage */
+/** @throws BadMessage */
 export function readBooks(fields: Record<string, unknown>): Books {
   const grants = readList('grants', fields['grants'], coreLimits.handedClaims)
   return { type: 'books', token: readToken(fields['token']), grants: grants.map(readGrant) }
 }
 
-/** The plain value on the wire. */
 export function encodeClaims({ wants, ...rest }: Claims): unknown {
   return { ...rest, wants: wants.map(({ id, name, fence, waited }) => [id, name, encodeFence(fence), waited]) }
 }
 
-/** Reads what `encodeClaims` gave. @throws BadMessage */
+/** @throws BadMessage */
 export function readClaims(fields: Record<string, unknown>): Claims {
   return {
     type: 'claims',
@@ -96,12 +94,11 @@ export function readClaims(fields: Record<string, unknown>): Claims {
   }
 }
 
-/** The plain value on the wire. */
 export function encodeGranted({ arbiter, answers, ...rest }: Granted): unknown {
   return { ...rest, arbiter: encodeToken(arbiter), answers: answers.map(encodeAnswer) }
 }
 
-/** Reads what `encodeGranted` gave. @throws BadMessage */
+/** @throws BadMessage */
 export function readGranted(fields: Record<string, unknown>): Granted {
   return {
     type: 'granted',

@@ -8,37 +8,37 @@ export interface OwnClaim {
   readonly name: string
   readonly since: number
   fence: Fence | undefined
-  /** Who holds it instead, as far as the arbiter said. */
+  /** The other actor that holds the name, according to the arbiter. */
   holder: string | null | undefined
 }
 
-/** What an actor knows of its own claims, and of those that pass by it. */
+/** The state of an actor's own claims and of the claims that it forwards. */
 export interface ClaimState {
   /** Incarnation at boot. */
   life: number
-  /** Of the last `claims` that were sent. */
+  /** The sequence number of the last renewal. */
   round: number
   readonly own: Map<number, OwnClaim>
-  /** By round: when it was sent. */
+  /** Send time by round. */
   readonly sentAt: Map<number, number>
   /** When the latest acknowledged round was sent: a lease counts from here. */
   ackedAt: number
-  /** Who acknowledged it. */
+  /** The arbiter that acknowledged it. */
   ackedBy: Token | undefined
-  /** By actor and life: the neighbour that its claims came from. */
+  /** Return routes by actor and incarnation. */
   readonly routes: Map<string, Route>
-  /** The last claims of each actor that could not be passed on for want of a link to the arbiter. */
+  /** Each actor's latest renewal that is waiting for a link to the arbiter. */
   readonly undelivered: Map<string, Claims>
-  /** When claims were passed on, or would have been, to an arbiter elsewhere. */
+  /** When a renewal was last sent or queued for a remote arbiter. */
   passedAt: number
   office: Office | undefined
-  /** What a leaving arbiter has handed over. */
+  /** The grants that a leaving arbiter handed over. */
   inherited: Books | undefined
-  /** Others were said to be there and did not answer: they may have an arbiter that this actor knows nothing of. */
+  /** Seeds did not answer, so there may be an arbiter that this actor does not know of. */
   cautious: boolean
 }
 
-/** The way back to an actor whose claims passed by. */
+/** The return route to an actor whose renewal was forwarded. */
 interface Route {
   readonly actor: string
   readonly life: number
@@ -53,7 +53,7 @@ export interface Claimant {
   /** When it began to wait, on the arbiter's clock. */
   readonly since: number
   fence: Fence | undefined
-  /** Why it gets nothing any more. */
+  /** Why the claim was lost or refused. */
   over: 'lost' | 'claims' | 'claimLine' | undefined
 }
 
@@ -69,19 +69,19 @@ export interface Party {
   readonly claims: Map<number, Claimant>
 }
 
-/** Who has a name and who waits for it. */
+/** A name's holder and wait queue. */
 export interface Entry {
   holder: Claimant | undefined
-  /** Who has waited longest comes first. */
+  /** Longest waiting first. */
   readonly line: Claimant[]
 }
 
-/** The books of an arbiter. */
+/** The arbiter's table of claims. */
 export interface Office {
   token: Token
-  /** From when on free names are granted. */
+  /** The end of the grace period, after which free names are granted. */
   readonly openAt: number
-  /** From when on whoever ruled before has certainly stopped what it did as an arbiter. */
+  /** The time by which the previous arbiter has certainly stopped acting. */
   readonly clearAt: number
   serial: number
   readonly parties: Map<string, Party>
@@ -107,7 +107,7 @@ export function newClaimState(): ClaimState {
   }
 }
 
-/** One life of an actor, as a key. */
+/** A map key for one incarnation of an actor. */
 export function lifeKey(actor: string, life: number): string {
   return `${actor}/${life}`
 }

@@ -1,34 +1,34 @@
-/** Counters for whoever looks at a core. */
+/** Diagnostic counters, reported in snapshots. */
 export interface Counters {
   refutations: number
   verdicts: number
-  /** Own verdicts that their owners refuted: they were wrong. */
+  /** This actor's death declarations that were refuted. */
   falseVerdicts: number
-  /** Own suspicions, and how many of them their owners refuted. */
+  /** Suspicions that this actor raised, and how many were refuted. */
   suspicions: number
   falseSuspicions: number
-  /** Own probes that were sent, answered directly or over others, and missed. */
+  /** Probes sent, answered (directly or indirectly) and missed. */
   probes: number
   acks: number
   missed: number
-  /** Times at which this process noticed that it had been stopped or too busy. */
+  /** How often this process found that it had been paused or blocked. */
   lags: number
-  /** How often this actor took back that most of its mesh is dead. */
+  /** How often this actor returned from isolation and revived the roots that it had declared dead. */
   returns: number
   syncs: number
   /** Exchanges that were begun because registries differed. */
   pulls: number
-  /** Questions that were put off, because enough was answered lately. */
+  /** Pull requests that were deferred. */
   busy: number
-  /** Accusations of lives that cannot be. */
+  /** Accusations with implausible versions. */
   incredible: number
-  /** Records and ends that were left out: something later was known here. */
+  /** Facts ignored because a newer one was known. */
   outdated: number
   dropped: number
   elections: number
-  /** Terms too far above the own one to be believed. */
+  /** Terms rejected as implausibly high. */
   absurdTerms: number
-  /** Votes, acknowledgements and candidacies of actors that are no electors, or of another electorate. */
+  /** Election messages from non-electors or from another electorate. */
   foreignVotes: number
 }
 

@@ -7,23 +7,20 @@ import type { Fence } from './fence.ts'
 import type { ClaimLimit } from './claim-messages.ts'
 import type { Token } from './token.ts'
 
-/** What the shell is asked to do, in this order. */
+/** An action for the shell. Effects must be performed in order. */
 export type Effect =
   /** Send on the discovery stream to a neighbour; dropped when there is none. */
   | { readonly type: 'send'; readonly to: string; readonly message: Message }
   /** Publish by gossip to all roots. */
   | { readonly type: 'publish'; readonly message: Facts }
-  /**
-   * Close the discovery stream to a neighbour that is none any more; not the connection, over which calls may run, unless
-   * it is `deaf`: nothing comes back over it.
-   */
+  /** Close the discovery stream. The connection stays open for calls, unless it is unresponsive. */
   | { readonly type: 'drop'; readonly peerId: string; readonly deaf: boolean }
-  /** Dial within so many milliseconds and answer with `dialled`; a connection that is up already is `reached`. */
+  /** Dial with a timeout in milliseconds and answer with `dialled`. An existing connection counts as `reached`. */
   | { readonly type: 'dial'; readonly peerId: string; readonly addrs: readonly string[]; readonly within: number }
-  /** Give a `timer` input at this time of the clock that `now` is read from; replaces the timer of the same name. */
+  /** Feed a `timer` input at this time on the core's clock. Replaces the timer of the same name. */
   | { readonly type: 'setTimer'; readonly name: TimerName; readonly at: number }
   | { readonly type: 'clearTimer'; readonly name: TimerName }
-  /** Sign the own record with this version and status and its present content, and answer with `own`. */
+  /** Sign this actor's current record with this version and status, and answer with `own`. */
   | {
       readonly type: 'sign'
       readonly inc: number
@@ -31,43 +28,35 @@ export type Effect =
       readonly seq: number
       readonly status: ActorStatus
     }
-  /**
-   * Write this to disk, replacing what was there, and answer with `persisted` once it would survive a crash of the
-   * machine, or with `persistFailed`. One at a time.
-   */
+  /** Replace the stored votes. Answer with `persisted` once they are flushed, or `persistFailed`. One at a time. */
   | { readonly type: 'persist'; readonly id: number; readonly votes: KeptVotes }
   | { readonly type: 'emit'; readonly event: Event }
 
 /**
- * `differs`: these roots count the votes of another electorate. `crowded`: these are more electors than were declared.
- * `doubled`: two live roots have this elector's name. `incomplete`: a new electorate waits for these (none named: for
- * any).
+ * - `differs`: the named roots have another electorate.
+ * - `crowded`: there are more electors than declared.
+ * - `doubled`: two live roots have this elector's name.
+ * - `incomplete`: a new electorate waits for the named roots, or for any if none are named.
  */
 export type ElectorateProblem = 'differs' | 'crowded' | 'doubled' | 'incomplete'
 
 /** How a claim ended. */
 export type ClaimLoss = 'fenced' | 'lease' | 'released'
 
-/** What the users of the discovery layer learn. */
+/** An event that the core emits. */
 export type Event =
   | Change
-  /** The first sync is complete; `alone` when nobody was there to sync with. */
+  /** The first sync is complete. `alone` means that there was no peer to sync with. */
   | { readonly type: 'joined'; readonly alone: boolean }
-  /**
-   * The arbiter as far as this actor knows, or null while there is none; `self` when it is this actor, `provisional`
-   * when it says that it sees less than half of what it saw before.
-   */
+  /** The arbiter changed; `token` is null while there is none. See `Standing` for `provisional`. */
   | { readonly type: 'arbiter'; readonly token: Token | null; readonly self: boolean; readonly provisional: boolean }
-  /** Something about the declared electorate keeps votes from being counted. */
+  /** The declared electors cannot vote. */
   | { readonly type: 'electorate'; readonly problem: ElectorateProblem; readonly names: readonly string[] }
-  /** A claimed name is this actor's. */
+  /** A claim was granted. */
   | { readonly type: 'claimed'; readonly id: number; readonly name: string; readonly fence: Fence }
-  /** It waits, for a holder or, with null, for an arbiter that knows whether there is one. */
+  /** A claim waits for `holder`, or for the arbiter's grace period if that is null. */
   | { readonly type: 'claimWaits'; readonly id: number; readonly holder: string | null }
-  /**
-   * It is no longer this actor's: another one has a higher fence, no arbiter has answered for a lease, or it gave the
-   * name up itself.
-   */
+  /** A claim was superseded by a higher fence, expired or was released. */
   | {
       readonly type: 'claimLost'
       readonly id: number
@@ -76,17 +65,17 @@ export type Event =
       readonly holder: string | null
     }
   | { readonly type: 'claimRefused'; readonly id: number; readonly limit: ClaimLimit }
-  /** The last word of a leaving actor is on its way: its streams may be closed. */
+  /** The final messages of a leaving actor are sent, so its streams may be closed. */
   | { readonly type: 'left' }
-  /** Somebody gets no answer from a root, or has given it up, and it has not refuted that yet. */
+  /** `by` suspects a root. */
   | { readonly type: 'suspected'; readonly peerId: string; readonly by: string }
-  /** A root that was suspected has shown that it lives. */
+  /** A suspected root proved that it is alive. */
   | { readonly type: 'refuted'; readonly peerId: string }
-  /** This actor asks for votes to become the arbiter. */
+  /** This actor became a candidate. */
   | { readonly type: 'stands'; readonly term: number }
-  /** Somebody called this live actor dead; it has refuted that. */
+  /** This actor refuted an accusation. */
   | { readonly type: 'accused'; readonly by: string }
-  /** Another process lives with this actor's identity and would not yield. */
+  /** Another process keeps using this actor's identity. */
   | { readonly type: 'conflict'; readonly record: ActorRecord | undefined }
-  /** An address to join by was given up. */
+  /** An unreachable seed was dropped. */
   | { readonly type: 'seedLost'; readonly peerId: string; readonly outcome: 'refused' | 'failed' }

@@ -3,22 +3,22 @@ import type { Claim, Standing, Token } from './token.ts'
 import { BadMessage, encodeToken, readFlag, readNumber, readPeerId, readToken } from './wire-fields.ts'
 import { MAX_ELECTORS } from './quorum.ts'
 
-/** "Would you vote for me in this term?" Changes nothing at the voter (Raft's PreVote). */
+/** Raft's PreVote: asks whether a vote would be granted, without changing the voter's state. */
 export interface PreVote {
   readonly type: 'prevote'
   readonly term: number
   readonly inc: number
-  /** Who counts: votes of another electorate are refused. Missing for the elastic one, here and below. */
+  /** Identifies the declared electorate; others are refused. Absent in all messages of an elastic election. */
   readonly electorate?: string
 }
 
-/** "Vote for me in this term." */
+/** Raft's RequestVote. */
 export interface Vote {
   readonly type: 'vote'
   readonly term: number
   readonly inc: number
   readonly electorate?: string
-  /** What the candidate knows of the former arbiter: that it gave up, mostly. */
+  /** The latest leader claim that the candidate knows, usually a resignation. */
   readonly claim: Claim | null
 }
 
@@ -32,7 +32,7 @@ export interface Ballot {
   readonly claim: Claim | null
 }
 
-/** The arbiter's sign of life to its committee. */
+/** The arbiter's heartbeat to its committee. */
 export interface Beat {
   readonly type: 'beat'
   readonly token: Token
@@ -41,27 +41,27 @@ export interface Beat {
   readonly standing?: Standing
 }
 
-/** The acknowledgement of a beat: a promise not to vote for another for the length of a lease. */
+/** Acknowledges a heartbeat, and promises not to vote for another candidate for one lease. */
 export interface Beaten {
   readonly type: 'beaten'
   readonly token: Token
   readonly beat: number
 }
 
-/** "What you promised me for this term no longer binds you." */
+/** Releases the receiver from its promise for this term. */
 export interface Release {
   readonly type: 'release'
   readonly term: number
 }
 
-/** "I leave: stand at once, without a PreVote" (Raft's TimeoutNow). */
+/** Raft's TimeoutNow: a leaving arbiter asks the receiver to start an election without a PreVote. */
 export interface Handover {
   readonly type: 'handover'
   readonly token: Token
   readonly electorate?: string
 }
 
-/** Which electors one counts, and the highest term that it knows. */
+/** An elector's roll (its list of electors) and its highest known term. */
 export interface RollEntry {
   /** Names of the electors, or null while this one has not agreed on them. */
   readonly roll: readonly string[] | null
@@ -69,11 +69,11 @@ export interface RollEntry {
   readonly term: number
 }
 
-/** "Who are you in the electorate?" of an elector that cannot know whether it has voted before; and who it is. */
+/** Sent by an elector that cannot know whether it has voted before, to exchange rolls and terms. */
 export interface RollCall extends RollEntry {
   readonly type: 'rollcall'
   readonly electorate?: string
-  /** The life that asks: answers to an earlier one are worth nothing. */
+  /** The sender's incarnation. Answers to earlier incarnations are ignored. */
   readonly inc: number
 }
 
@@ -84,10 +84,8 @@ export interface Roll extends RollEntry {
   readonly inc: number
 }
 
-/** What cores say to each other about the election. */
 export type ElectionMessage = PreVote | Vote | Ballot | Beat | Beaten | Release | Handover | RollCall | Roll
 
-/** The plain value that stands for an election's message on the wire. */
 export function encodeElection(message: ElectionMessage): unknown {
   switch (message.type) {
     case 'vote':
@@ -103,7 +101,7 @@ export function encodeElection(message: ElectionMessage): unknown {
   }
 }
 
-/** Reads the fields of an election's message; undefined when the type is none of them. @throws BadMessage */
+/** Returns undefined if the type is not an election message. @throws BadMessage */
 export function parseElection(type: unknown, fields: Record<string, unknown>): ElectionMessage | undefined {
   const term = (): number => readNumber('term', fields['term'])
   const inc = (): number => readNumber('inc', fields['inc'])
@@ -142,7 +140,7 @@ export function parseElection(type: unknown, fields: Record<string, unknown>): E
   }
 }
 
-/** A claim as a list; what an elastic claim at its beginning has by default is left out. */
+/** Encodes a leader claim as a list, omitting absent trailing fields. */
 export function encodeClaim(claim: Claim | null): unknown {
   if (claim === null) return null
   const { token, held, electorate, standing } = claim
@@ -152,7 +150,7 @@ export function encodeClaim(claim: Claim | null): unknown {
   return list
 }
 
-/** Reads a claim. @throws BadMessage */
+/** @throws BadMessage */
 export function readClaim(value: unknown): Claim | null {
   if (value === null || value === undefined) return null
   const token = readToken(value)

@@ -14,30 +14,30 @@ export interface Candidacy {
   sentAt: number
 }
 
-/** An arbiter's own view of its office. */
+/** The state that only the arbiter has (Raft's leader state). */
 export interface Reign {
   readonly token: Token
-  /** The committee whose majority carries the lease: the one that elected, later one that has acknowledged. */
+  /** The committee whose majority sustains the lease: the one that voted, or a later one that has acknowledged. */
   committee: readonly string[]
-  /** The committee as the registry shows it now, when it is another; `since` when. */
+  /** A changed committee that has not acknowledged yet. */
   coming: { readonly committee: readonly string[]; readonly since: number } | undefined
   /** Since when the registry has shown another committee than the confirmed one. */
   unsettledSince: number | undefined
   beat: number
   readonly sentAt: Map<number, number>
-  /** By committee member: the send time of the last beat that it acknowledged. */
+  /** By committee member: the send time of the last heartbeat that it acknowledged. */
   readonly acked: Map<string, number>
   leaseUntil: number
-  /** The arbiter before, when its lease was not waited for because it was taken for dead, and until when that may run. */
+  /** The previous arbiter and the end of its lease, which was not awaited because it was declared dead. */
   readonly former: { readonly peerId: string; readonly until: number } | undefined
 }
 
-/** What another elector said since the start of this life. */
+/** Another elector's roll entry, received in this incarnation. */
 interface Heard extends RollEntry {
   readonly peerId: string
 }
 
-/** What is on its way to the disk, and what is to be done when it is there. */
+/** A vote file write in progress, and the action that follows it. */
 export interface Keeping {
   readonly id: number
   readonly votes: KeptVotes
@@ -47,67 +47,65 @@ export interface Keeping {
     | { readonly do: 'vote'; readonly to: string; readonly term: number }
 }
 
-/** What a root knows of its place in a declared electorate. */
+/** A root's state in a declared electorate. */
 export interface Elector {
-  /** The names of the electors as this root has agreed to them, or learnt that they are without it. */
+  /** The names of the electors, which may exclude this root. */
   roll: readonly string[] | undefined
   settled: boolean
-  /** The highest term that an earlier life may have voted in. */
+  /** The highest term in which an earlier incarnation may have voted. */
   floor: number
-  /** Not to vote before that time: what an earlier process promised is not known any more. */
+  /** No votes before this time, because an earlier process's promises are unknown. */
   awakeAt: number
-  /** By name: answers to this life's roll call, until it is settled. */
+  /** Roll call answers by name, until the roll is settled. */
   readonly heard: Map<string, Heard>
   /** Peers that were asked since the last round. */
   readonly asked: Set<string>
-  /** What is on disk. */
+  /** The votes on disk. */
   kept: KeptVotes | undefined
   keeping: Keeping | undefined
   writes: number
-  /** The problem that was told last, so that it is told once. */
+  /** The last reported problem, to avoid repeating it. */
   told: string
 }
 
-/** The size of this side of the mesh, to tell a part of it from the whole. */
+/** Tracks the number of visible roots, to detect a partition. */
 interface View {
-  /** Roots of the last view that stood, those that left by their own will taken away. */
+  /** Roots in the last stable view, minus those that left voluntarily. */
   stable: number
-  /** When a root was last lost without its own will. */
+  /** When a root was last declared dead. */
   lostAt: number
-  /** The least roots seen in the present window of time, and in the one before. */
+  /** The minimum root count in the current and previous time windows. */
   least: number
   leastBefore: number
   windowAt: number
 }
 
-/** What an actor knows of the election. */
 export interface Election {
   /** The highest term seen. */
   term: number
-  /** How far the words of others may raise it until `until`. */
+  /** The highest term accepted from peers before `until`. */
   readonly ceiling: { term: number; until: number; pressed: boolean }
-  /** The one vote of the highest term voted in. */
+  /** The latest vote (Raft's votedFor). */
   voted: { readonly term: number; readonly candidate: string; readonly inc: number } | undefined
-  /** The highest claim accepted. */
+  /** The highest leader claim accepted. */
   claim: Claim | undefined
-  /** Not to vote for another before that time. */
+  /** A promise not to vote for another candidate before `until`. */
   promise: { readonly to: string; readonly term: number; readonly until: number } | undefined
-  /** The arbiter of the claim was heard of lately: not to stand against it before that time. */
+  /** No candidacy before this time, because the arbiter was recently heard from. */
   quietUntil: number
-  /** Not to vote, nor to acknowledge, before that time. */
+  /** No votes or acknowledgements before this time. */
   awakeAt: number
   candidacy: Candidacy | undefined
   reign: Reign | undefined
-  /** A higher claim of the smaller part of a mesh that meets again: not followed before `until`. */
+  /** A higher claim from the smaller side of a healed partition. It is not followed before `until`. */
   rival: { readonly claim: Claim; readonly until: number } | undefined
-  /** Whom a leaving arbiter hands its office to, with its last word. */
+  /** The root that a leaving arbiter hands over to. */
   successor: { readonly peerId: string; readonly token: Token } | undefined
   readonly view: View
-  /** Roots of another electorate that were told about. */
+  /** Roots already reported for having another electorate. */
   readonly strangers: Set<string>
 }
 
-/** An actor that knows nothing of any election. */
 export function newElection(): Election {
   return {
     term: 0,
@@ -126,7 +124,6 @@ export function newElection(): Election {
   }
 }
 
-/** A root of a declared electorate that has heard of nobody. */
 export function newElector({ electors }: Quorum): Elector {
   return {
     roll: electors,

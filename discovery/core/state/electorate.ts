@@ -3,17 +3,17 @@ import { emit, ownRecord } from './state.ts'
 import type { CoreState, Turn } from './state.ts'
 
 /*
- * Who elects. Elastic: the oldest live roots, each in the seat of its own peer id. Declared: the electors of the roll,
- * each in the seat of its name, whatever its peer id in this life.
+ * The committee elects the arbiter. In an elastic electorate it is the oldest live roots, and a seat is a peer id. In a
+ * declared electorate it is the electors of the roll, and a seat is a name, so it survives a change of peer id.
  */
 
-/** Only roots that know the mesh and stay in it elect. */
+/** Only roots that have joined and are not leaving take part in elections. */
 export function takesPart(state: CoreState): boolean {
   const own = ownRecord(state)
   return own.parent === undefined && own.status === 'up' && state.joined && !state.leaving
 }
 
-/** The seats of the committee, in the order in which they stand for election; none while there is no electorate. */
+/** The committee's seats in candidate order; empty while a declared electorate is unsettled. */
 export function committeeOf({ registry, elector }: CoreState): readonly string[] {
   if (elector === undefined) return registry.elders().map(({ peerId }) => peerId)
   return elector.settled && elector.roll !== undefined ? elector.roll : []
@@ -25,11 +25,11 @@ export function ownSeat(state: CoreState): string {
   return state.elector === undefined ? peerId : name
 }
 
-/** The peer that sits in a seat; undefined while nobody does. */
+/** The peer id that holds a seat, if any. */
 export function holderOf(state: CoreState, seat: string): string | undefined {
   if (state.elector === undefined) return seat
   let holder: string | undefined
-  // the youngest: an elector that was started again takes its seat at once
+  // The youngest wins, so a restarted elector gets its seat at once.
   for (const record of state.registry.find(seat)) if (record.parent === undefined) holder = record.peerId
   return holder
 }
@@ -54,8 +54,8 @@ export function mayStand(state: CoreState, peerId: string, inc: number): boolean
 }
 
 /**
- * The roots that this one has to be linked with so that elections work: its committee's members for a member, and the
- * roots that it may have to agree with while a declared electorate is not complete. At most 16.
+ * The roots that this root needs links to for elections: its fellow committee members, or potential electors while a
+ * declared electorate is incomplete. At most 16.
  */
 export function electorsToLink(state: CoreState): readonly string[] {
   const { elector, registry, quorum } = state
@@ -83,19 +83,19 @@ export function electorsToLink(state: CoreState): readonly string[] {
   })
 }
 
-/** What votes of this root are for: all electors that count together name the same. */
+/** The electorate id in votes. Only votes with the same id count together. */
 export function electorateOfVotes({ quorum, elector }: CoreState): { electorate?: string } {
   if (quorum === undefined) return {}
   const agreed = quorum.electors === undefined ? elector?.roll : undefined
   return { electorate: agreed === undefined ? quorum.name : `${quorum.name}:${nameOfRoll(agreed)}` }
 }
 
-/** What claims of this mesh's arbiters name. */
+/** The electorate id in leader claims. */
 export function electorateOfClaims({ quorum }: CoreState): { electorate?: string } {
   return quorum === undefined ? {} : { electorate: quorum.name }
 }
 
-/** Whether a word about an election is of the own electorate; one that is not is counted, and told once. */
+/** Whether a message is from this root's electorate. Mismatches are counted, and reported once per peer. */
 export function isOurs(turn: Turn, from: string | undefined, theirs: string | undefined, ours: string | undefined) {
   if (theirs === ours) return true
   const { state } = turn
@@ -124,9 +124,11 @@ export function boundUntil({ state }: Turn, candidate: string): number {
 }
 
 /**
- * The lease of the dead need not run out, unless it has begun since: two that each take the other one for dead would outbid
- * each other with every message. Hearsay alone is no proof while the own connection to them stands, and in a
- * declared electorate only their own word is one: who refuses dials may still rule.
+ * Whether a promise to an ended peer is void.
+ *
+ * A dead peer's lease is not awaited, unless it began after the death notice: two roots that consider each other dead
+ * would otherwise raise the term with every message. A death notice is not trusted while a link to the peer is up. A
+ * declared electorate trusts only `left`, because an arbiter that refuses dials may still lead.
  */
 function isOver({ registry, links, elector, profile }: CoreState, peerId: string, until: number): boolean {
   const end = registry.tombstone(peerId)

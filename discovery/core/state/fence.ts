@@ -1,7 +1,7 @@
 import { compareTokens } from './token.ts'
 import type { Token } from './token.ts'
 
-/** What a claim of a name is fenced with: the token of the arbiter that granted it, and the how-manieth grant it was. */
+/** A claim's fencing token: the granting arbiter's token and the grant's sequence number. */
 export interface Fence extends Token {
   readonly serial: number
 }

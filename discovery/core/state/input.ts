@@ -2,7 +2,7 @@ import type { Known } from '../registry/fact.ts'
 import type { Message, State } from './messages.ts'
 import type { KeptVotes } from './quorum.ts'
 
-/** Names of the core's timers: each is set at most once, so that there are never more than these. */
+/** The core has at most one timer of each name. */
 export type TimerName =
   | 'batch'
   | 'handDown'
@@ -18,25 +18,24 @@ export type TimerName =
   | 'claims'
   | 'office'
 
-/**
- * How a dial ended: `refused` means that nobody, or somebody else, listens there; `failed` is anything less certain.
- */
+/** `refused` means that the port is closed or has another peer. `failed` is any less certain failure. */
 export type DialOutcome = 'reached' | 'refused' | 'failed'
 
-/** Where an actor may be reached that is not in the registry yet. */
+/** A seed: the addresses of an actor that may not be in the registry yet. */
 export interface PeerHint {
   readonly peerId: string
   readonly addrs: readonly string[]
-  /** Dial at once whatever the order of peer ids: it does not know of us and will not dial. */
+  /** Dial at once regardless of peer id order, because the peer does not know this actor and will not dial. */
   readonly eager?: boolean
 }
 
-/** What happens to a core. */
 export type Input =
   /**
-   * The first input: this actor's own signed record. `expectPeers`: wait for a first sync before electing. `votes`:
-   * what an earlier process of this elector kept. `resumed`: an earlier process may have had the same peer id. `answer`:
-   * what the parent of a child has answered beforehand, so that the child has joined at once.
+   * The first input, with this actor's signed record.
+   * - `expectPeers`: wait for a first sync before any election.
+   * - `votes`: the votes that an earlier process of this elector stored.
+   * - `resumed`: an earlier process may have had the same peer id.
+   * - `answer`: the parent's registry, which lets a child join at once.
    */
   | {
       readonly type: 'start'
@@ -46,37 +45,37 @@ export type Input =
       readonly resumed?: boolean | undefined
       readonly answer?: State | undefined
     }
-  /** The own record, signed as a `sign` effect asked. */
+  /** The result of a `sign` effect. */
   | { readonly type: 'own'; readonly own: Known }
-  /** The content of the own record (addresses, modules, metadata) has changed: sign it anew. */
+  /** This actor's addresses, modules or metadata changed, so its record must be re-signed. */
   | { readonly type: 'changed' }
   /** Addresses from the rendezvous, an invitation or the parent. */
   | { readonly type: 'peers'; readonly peers: readonly PeerHint[] }
-  /** The discovery stream to a neighbour is up, whoever dialled. */
+  /** A discovery stream to a neighbour opened, in either direction. */
   | { readonly type: 'connected'; readonly peerId: string }
-  /** A neighbour is now known to hear gossip: what was published before did not reach it. */
+  /** A neighbour subscribed to gossip. It missed everything published earlier. */
   | { readonly type: 'subscribed'; readonly peerId: string }
   /** The last connection to a neighbour closed. */
   | { readonly type: 'disconnected'; readonly peerId: string }
-  /** The end of a dial that a `dial` effect asked for. */
+  /** The result of a `dial` effect. */
   | { readonly type: 'dialled'; readonly peerId: string; readonly outcome: DialOutcome }
   /** A lookup or a call could not reach an actor. */
   | { readonly type: 'lookupFailed'; readonly peerId: string }
   /** A child process of this actor is gone; how does not matter. */
   | { readonly type: 'childExited'; readonly peerId: string }
-  /** These are banned, and nobody else any more. */
+  /** Replaces the set of banned peers. */
   | { readonly type: 'banned'; readonly peerIds: readonly string[] }
   /** This actor wants a name; `id` is new. */
   | { readonly type: 'claim'; readonly id: number; readonly name: string }
-  /** It gives claims up; all of them when `ids` is left out. */
+  /** Releases claims; all of them if `ids` is omitted. */
   | { readonly type: 'unclaim'; readonly ids?: readonly number[] }
   /** A parsed message; `from` is the authenticated neighbour that sent it or, for gossip, passed it on. */
   | { readonly type: 'message'; readonly from: string; readonly via: 'stream' | 'gossip'; readonly message: Message }
-  /** A timer has run out. Early, late and stale ones do no harm. */
+  /** A timer fired. Early, late and stale timers are harmless. */
   | { readonly type: 'timer'; readonly name: TimerName }
-  /** What a `persist` effect asked for is on disk. */
+  /** A `persist` effect succeeded. */
   | { readonly type: 'persisted'; readonly id: number }
-  /** It could not be written. */
+  /** A `persist` effect failed. */
   | { readonly type: 'persistFailed'; readonly id: number }
-  /** This actor goes away by its own will. */
+  /** This actor is shutting down. */
   | { readonly type: 'leave' }

@@ -1,20 +1,20 @@
 import { Rings } from './rings.ts'
 import type { Life } from '../registry/version.ts'
 
-/** A root that somebody gets no answer from, and that has not refuted it yet. */
+/** An unrefuted suspicion of a root. */
 export interface Suspicion extends Life {
   readonly peerId: string
-  /** Peer ids of those who say so. */
+  /** Peer ids. */
   readonly accusers: Set<string>
-  /** Since when it is suspected here. */
+  /** When the suspicion began here. */
   since: number
-  /** This actor is one of them. */
+  /** Whether this actor is an accuser. */
   readonly own: boolean
-  /** Others have come to a verdict already, which was learnt late: there is nobody to wait for. */
+  /** Whether it comes from a late death notice, and so needs no confirmations. */
   readonly verdict: boolean
-  /** How much longer than usual this actor waits, because it does not trust itself. */
+  /** The local health multiplier of the timeout. */
   readonly stretch: number
-  /** How much longer it waits when many may come to the same verdict, so that the first one spares the others theirs. */
+  /** Random extra delay, so that one root's death notice makes the others' unnecessary. */
   readonly patience: number
   /** When it is declared dead. */
   deadline: number
@@ -25,8 +25,7 @@ export interface ProbeUnderWay {
   readonly target: string
   readonly sentAt: number
   /**
-   * `direct`: the target was asked; `indirect`: neighbours were asked about it; `late`: the outcome is settled, and an
-   * answer would tell only how well this actor hears.
+   * `direct` and `indirect` are SWIM's phases. In `late` the outcome is decided, and an ack only affects local health.
    */
   phase: 'direct' | 'indirect' | 'late'
   dueAt: number
@@ -36,10 +35,10 @@ export interface ProbeUnderWay {
   asked: number
 }
 
-/** A probe that is made for a neighbour. */
+/** An indirect probe on behalf of a neighbour. */
 interface Relay {
   readonly from: string
-  /** The sequence number that the neighbour knows it by. */
+  /** The sequence number of the neighbour's request. */
   readonly seq: number
   readonly target: string
   readonly until: number
@@ -47,47 +46,47 @@ interface Relay {
   done: boolean
 }
 
-/** How far this actor trusts itself (Lifeguard's local health). */
+/** Lifeguard's local health. */
 interface Health {
-  /** 0 when all is well; own times are `1 + score` times as long. */
+  /** 0 when healthy. Timeouts are multiplied by `1 + score`. */
   score: number
-  /** The share of the last probes that was answered by the target itself, however late. */
+  /** The fraction of recent probes that their targets answered directly, however late. */
   heard: number
-  /** Hardly anybody answers: whatever others say of this actor may be right. */
+  /** Few probes are answered, so accusations against this actor may be right. */
   cutOff: boolean
-  /** When it was so last, and how many times lately. */
+  /** When it was last cut off, and how often recently. */
   cutOffAt: number
   episodes: number
-  /** When something came from another root last, whatever it was. */
+  /** When any message last arrived from another root. */
   heardAt: number
-  /** Since when it is answered well enough. */
+  /** Since when enough probes have been answered. */
   wellAt: number | undefined
-  /** An accusation that is refuted when this actor is heard again. */
+  /** An accusation to refute once this actor is no longer cut off. */
   accused: (Life & { readonly by: string }) | undefined
-  /** Up to when a pause of this process is accounted for. */
+  /** Pauses of this process are accounted for up to this time. */
   lagSeenAt: number
 }
 
-/** What a root knows of who is alive, beside the registry. */
+/** The failure detector's state. */
 export interface Liveness {
   readonly rings: Rings
-  /** By accused. */
+  /** By the suspect's peer id. */
   readonly suspicions: Map<string, Suspicion>
-  /** Roots that others have called dead, as was learnt late: a dial tells whether they refuse it. */
+  /** Roots with a late death notice, to be verified by a dial. */
   readonly doubted: Set<string>
-  /** By root: the revision of an accusation from outside this mesh that its owner was told of by gossip, and when. */
+  /** By root: the last gossiped accusation that came from the other side of a partition. */
   readonly told: Map<string, { readonly rev: number; readonly at: number }>
   /** By sequence number. */
   readonly probes: Map<number, ProbeUnderWay>
-  /** By the own sequence number. */
+  /** By this actor's sequence number. */
   readonly relays: Map<number, Relay>
   readonly health: Health
   /** The last sequence number. */
   seq: number
-  /** Counts the probes, so that the targets have their turns. */
+  /** Round-robin index of the next probe target. */
   round: number
   nextProbeAt: number
-  /** When this actor began to watch more others than usual, or more than that. */
+  /** When the rings' reach was last increased. */
   widenedAt: number
 }
 

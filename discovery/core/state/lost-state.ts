@@ -3,14 +3,14 @@ export interface Lost {
   readonly addrs: readonly string[]
   readonly until: number
   refusals: number
-  /** The link that there still was then, which carries nothing and is given up soon: it is no sign of life. */
+  /** The link that existed at that time. It is about to be dropped and does not show that the root is alive. */
   readonly link: object | undefined
 }
 
-/** Lost roots that are dialled, chosen at random, to see whether the mesh is there again. */
+/** A random sample of lost roots, dialled to find out whether the mesh is reachable again. */
 export interface Sample {
-  /** Those of which it is not known yet. */
+  /** Dials without a result yet. */
   readonly open: Set<string>
-  /** How many more of the others were reached than not. */
+  /** Successful dials minus failed dials. */
   balance: number
 }

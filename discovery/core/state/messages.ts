@@ -18,29 +18,29 @@ export interface Facts {
   readonly claim: Claim | null
 }
 
-/** "This is my digest: look what differs." */
+/** Asks the receiver to compare digests and pull any difference. */
 export interface Sync {
   readonly type: 'sync'
   readonly digest: Digest
   readonly claim: Claim | null
 }
 
-/** "These are the sums of my buckets, from a position on: tell me what you have in those that differ." */
+/** A pull request: the sender's bucket sums from a position on. */
 export interface Buckets {
   readonly type: 'buckets'
   /** There are `2 ** level` buckets; see `LEVELS`. */
   readonly level: number
   /** 0 to 65,535. */
   readonly position: number
-  /** 8 bytes for each bucket from the one of the position on. */
+  /** 8 bytes per bucket, starting with the bucket of `position`. */
   readonly sums: Uint8Array
   readonly digest: Digest
   readonly claim: Claim | null
 }
 
 /**
- * What stands in the buckets that differ. The last message of an answer has `more: false` and says how far it came;
- * what is not further than it was asked for says "ask later". `answer`: what the other one of the exchange lacked.
+ * The facts in differing buckets. The last message of a page has `more: false`. If `until` has not advanced, the sender
+ * is busy. `answer` marks facts that the puller sends back because the other side lacked them.
  */
 export interface State {
   readonly type: 'state'
@@ -49,7 +49,7 @@ export interface State {
   readonly digest: Digest
   readonly more: boolean
   readonly answer: boolean
-  /** Position up to which everything that differs was told; 65,536 is the end. */
+  /** The position up to which all differences were sent; 65,536 is the end. */
   readonly until: number
   /** One bit for each bucket, set where they differ; empty when nothing does. */
   readonly differs: Uint8Array
@@ -58,7 +58,7 @@ export interface State {
 /** Every message between the cores of two actors. */
 export type Message = Facts | Sync | Buckets | State | ElectionMessage | ProbeMessage | Claims | Granted | Books
 
-/** The plain value that stands for a message on the wire; `parseMessage` is its inverse. */
+/** Converts a message to its wire value. The inverse of `parseMessage`. */
 export function encodeMessage(message: Message): unknown {
   switch (message.type) {
     case 'facts':
@@ -89,12 +89,11 @@ export function encodeMessage(message: Message): unknown {
 }
 
 /**
- * Reads a decoded value as a message; every field is checked and bounded. Unknown fields are ignored.
+ * Validates a decoded value as a message. Unknown fields are ignored. One invalid record invalidates the whole message,
+ * because correct peers send none.
  *
- * `open` verifies a signed record (and throws when it is bad). One bad record spoils the whole message: an honest actor
- * sends none.
- *
- * @throws BadMessage when the value is no message, or what `open` throws
+ * @param open verifies a signed record, and throws if it is invalid
+ * @throws BadMessage when the value is not a valid message
  */
 export function parseMessage(value: unknown, open: (signed: SignedRecord) => ActorRecord): Message {
   const reading = readMessage(value, open)
@@ -104,7 +103,7 @@ export function parseMessage(value: unknown, open: (signed: SignedRecord) => Act
   }
 }
 
-/** Like `parseMessage`, a record at a time: verifying takes some 0.1 ms each. */
+/** Like `parseMessage`, but yields between records, which take about 0.1 ms each to verify. */
 export function* readMessage(
   value: unknown,
   open: (signed: SignedRecord) => ActorRecord,
@@ -197,7 +196,7 @@ function readFact(value: unknown, open: (signed: SignedRecord) => ActorRecord): 
     if (!(bytes instanceof Uint8Array) || !(signature instanceof Uint8Array)) {
       throw new BadMessage('a record is no pair of bytes')
     }
-    // a decoder may hand out views of its whole receive buffer, which a registry must not keep alive
+    // Copy, because a view would keep the decoder's whole receive buffer alive.
     const signed = { bytes: new Uint8Array(bytes), signature: new Uint8Array(signature) }
     return { kind, known: { record: open(signed), signed } }
   }
@@ -232,7 +231,7 @@ function readDigest(value: unknown): Digest {
   return { count: readNumber('count', count), sums: [readNumber('sum', first), readNumber('sum', second)] }
 }
 
-/** Bits for as many buckets as registries compare, or none at all. */
+/** Reads a bitmap that is empty or has a valid number of buckets. */
 function readDiffers(value: unknown): Uint8Array {
   const length = value instanceof Uint8Array ? value.length : 0
   const level = Math.log2(length * 8)

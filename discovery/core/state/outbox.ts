@@ -3,19 +3,18 @@ import type { Fact } from '../registry/fact.ts'
 import { arm, disarm, ownRecord, send } from './state.ts'
 import type { CoreState, Turn } from './state.ts'
 
-/** Who is told: everybody, or only this actor's children. */
 export type Audience = 'mesh' | 'children'
 
 /**
- * Batches that a root gathers for its children what they hear from it alone: whoever told it has gathered already, and
- * a child may be waiting for just that. Below a root nothing is gathered any more.
+ * A root's delay before forwarding to its children, in batch intervals. It is short because the sender has already
+ * batched, and a child may be waiting. Children forward without delay.
  */
 const handDownBatches = 0.2
 
 /**
- * Puts a fact into the next batch; a later one about the same actor replaces it. A fact that others are likely to
- * tell as well may wait up to a batch longer, so that the first one spares the others theirs; one that others wait for
- * only a part of it.
+ * Queues a fact for the next batch, replacing an earlier fact about the same actor.
+ *
+ * @param batches the longest delay in batch intervals. A random one lets the first of many senders suppress the rest
  */
 export function tell(turn: Turn, audience: Audience, fact: Fact, batches = 1): void {
   const queue = turn.state.outbox[audience]
@@ -32,7 +31,7 @@ export function tell(turn: Turn, audience: Audience, fact: Fact, batches = 1): v
   schedule(turn, audience, batches)
 }
 
-/** Puts the claim of the arbiter into the next batch. */
+/** Adds the leader claim to the next batch. */
 export function tellClaim(turn: Turn, audience: Audience): void {
   if (audience === 'mesh') turn.state.outbox.claimToMesh = true
   else turn.state.outbox.claimToChildren = true
@@ -40,8 +39,8 @@ export function tellClaim(turn: Turn, audience: Audience): void {
 }
 
 /**
- * Sends what has gathered: roots gossip, whoever is below one tells its parent, who passes it on. So gossip has to reach
- * the roots alone, and an actor that starts has one neighbour to get to know.
+ * Sends the batch. Roots gossip it and children send it to their parent. So gossip involves only roots, and a new child
+ * needs only one neighbour.
  */
 export function flush(turn: Turn): void {
   const { state } = turn
@@ -49,7 +48,7 @@ export function flush(turn: Turn): void {
   disarm(turn, 'batch')
   const { parent } = ownRecord(state)
   const claim = state.election.claim ?? null
-  // with nobody to hear it a change needs no message: the first sync with a neighbour will bring it
+  // Without links there is nothing to send: the first sync will carry the changes.
   if (links.size > 0)
     for (const facts of pages(state, outbox.mesh.values(), outbox.claimToMesh && claim !== null)) {
       const message = { type: 'facts', facts, claim } as const
@@ -63,7 +62,7 @@ export function flush(turn: Turn): void {
   handDown(turn)
 }
 
-/** Tells the children what has gathered for them. */
+/** Sends the children's batch. */
 export function handDown(turn: Turn): void {
   const { state } = turn
   const { outbox } = state
@@ -97,12 +96,12 @@ export function* pages(state: CoreState, facts: Iterable<Fact>, evenEmpty: boole
   if (page.length > 0 || (evenEmpty && !any)) yield page
 }
 
-/** A suspicion must not take the place of a record. */
+/** A suspicion must not replace a queued record. */
 function keyOf(fact: Fact): string {
   return fact.kind === 'suspect' ? `suspect ${subjectOf(fact)}` : subjectOf(fact)
 }
 
-/** The own children whose streams are up, those that are hidden included: they have to hear why. */
+/** The linked children, including hidden ones, which need to learn why they are hidden. */
 export function childLinks(state: CoreState): string[] {
   const self = ownRecord(state).peerId
   return [...state.links.keys()].filter((peerId) => state.registry.kept(peerId)?.record.parent === self)

@@ -1,23 +1,23 @@
 import type { ActorRecord } from '../../records/record.ts'
 
-/** Rings on which the roots of a mesh watch each other; with no more other roots than this, all watch all. */
+/** The number of monitoring rings. With at most this many other roots, each root monitors all of them. */
 export const RINGS = 6
-/** Successors on each ring that are watched at most, while hardly any answers. */
+/** Maximum successors monitored per ring while few of them answer. */
 export const MAX_REACH = 16
 
 interface Place {
   readonly peerId: string
-  /** How far it is from here on a ring, in the direction of the successors. */
+  /** Distance from this root along the ring. */
   readonly distance: number
 }
 
 /**
- * Who watches whom among the roots: each watches its successor on every ring, and a ring sorts all roots by a hash of
- * its number and their peer ids. So everybody has about {@link RINGS} watchers that depend on nobody else, however
- * large the mesh is (the expander of Rapid, Suresh et al., USENIX ATC 2018).
+ * The monitoring topology. Each ring orders all roots by a hash of the ring number and peer id, and each root probes
+ * its successor on every ring. So a root has about {@link RINGS} independent monitors in a mesh of any size (the
+ * expander of Rapid, Suresh et al., USENIX ATC 2018).
  *
- * Only the two neighbours on each ring are kept: a root that comes is compared with them, and only when one of them goes
- * are all roots looked through. That happens to `2 * RINGS` of n deaths, so that a change costs the same whatever n.
+ * Only the two neighbours per ring are stored. All roots are rescanned only when a neighbour leaves, which is `2 *
+ * RINGS` of n departures, so the amortised cost of a change is constant.
  */
 export class Rings {
   #self = ''
@@ -36,17 +36,17 @@ export class Rings {
     return this.#others
   }
 
-  /** Counts up whenever somebody becomes or ceases to be a neighbour. */
+  /** Increases whenever the neighbours change. */
   get changes(): number {
     return this.#changes
   }
 
-  /** Successors on each ring that are watched: one, unless {@link watch} was told otherwise. */
+  /** Successors monitored per ring; normally one. */
   get reach(): number {
     return this.#reach
   }
 
-  /** Watches so many successors on each ring, {@link MAX_REACH} at most. */
+  /** Sets the reach, up to {@link MAX_REACH}. */
   watch(reach: number): void {
     const next = Math.min(reach, MAX_REACH)
     if (next === this.#reach) return
@@ -54,7 +54,6 @@ export class Rings {
     this.#spoil()
   }
 
-  /** Takes in a root that has come. */
   add(peerId: string, self: string): void {
     if (peerId === self) return
     this.#setSelf(self)
@@ -63,20 +62,19 @@ export class Rings {
     else if (this.#place(peerId)) this.#collect()
   }
 
-  /** Takes out a root that is gone. */
   remove(peerId: string, self: string): void {
     if (peerId === self) return
     this.#others--
     if (this.#neighbours.has(peerId) || this.#others <= RINGS) this.#spoil()
   }
 
-  /** The roots that this one watches; `roots` are all that are alive, looked through only when it has to be. */
+  /** The roots that this root monitors. `roots` lists all live roots and is called only for a rescan. */
   successors(roots: () => Iterable<ActorRecord>): readonly string[] {
     this.#refresh(roots)
     return this.#successors
   }
 
-  /** The roots that this one watches, and those that watch it. */
+  /** The roots that this root monitors or is monitored by. */
   neighbours(roots: () => Iterable<ActorRecord>): ReadonlySet<string> {
     this.#refresh(roots)
     return this.#neighbours
@@ -114,7 +112,7 @@ export class Rings {
     this.#neighbours = new Set(all)
   }
 
-  /** Compares a root with the neighbours on each ring; whether it has become one. */
+  /** Makes a root a neighbour on each ring where it is closer. Returns whether it was on any. */
   #place(peerId: string): boolean {
     const seed = hashText(peerId)
     let closer = false
@@ -135,7 +133,7 @@ export class Rings {
     return closer
   }
 
-  /** Those behind the successors, as far as the reach goes. */
+  /** All successors within the reach. */
   #further(others: readonly string[]): string[] {
     const places = others.map((peerId) => ({ peerId, seed: hashText(peerId) }))
     return this.#own.flatMap((own, ring) =>
@@ -163,7 +161,7 @@ function placesOf(peerId: string): number[] {
   return Array.from({ length: RINGS }, (_, ring) => placeOn(ring, seed))
 }
 
-// The finaliser of MurmurHash3 (Austin Appleby, public domain) over FNV-1a: close seeds have to end far apart.
+// Similar seeds must map to distant positions.
 function placeOn(ring: number, seed: number): number {
   let mixed = Math.imul(seed ^ Math.imul(ring + 1, 0x9e3779b1), 0x85ebca6b)
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b)

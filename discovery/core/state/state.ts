@@ -21,38 +21,37 @@ import { Registry } from '../registry/registry.ts'
 import type { Token } from './token.ts'
 import type { Version } from '../registry/version.ts'
 
-/** What a core is made with. */
 export interface CoreOptions {
   readonly profile: Profile
   /** The declared electorate; default elastic. */
   readonly quorum?: Quorum | undefined
   /** Lower bounds than `coreLimits`, for tests. */
   readonly limits?: Partial<CoreLimits>
-  /** What the registry knows from the beginning; nothing when left out. */
+  /** The registry's initial content; default empty. */
   readonly members?: Members | undefined
 }
 
 /** A neighbour whose discovery stream is up. */
 export interface Link {
-  /** The address told from outside by which it was found, until its record is known. */
+  /** The seed addresses at which it was found, for redialling until its record is known. */
   readonly seed: readonly string[] | undefined
-  /** How its registry and the own one differed when it last told its digest. */
+  /** The mismatch at the last digest comparison. */
   differs: Differing | undefined
   /** Nothing is pulled from it before that time. */
   pullAt: number
   /** Pulls in a row that changed nothing. */
   futile: number
-  /** Until when what it got of this registry keeps to its rate. */
+  /** Rate limit of pages to this neighbour: the time at which its leaky bucket is empty. */
   toldUntil: number
-  /** Since when nobody needs this link; undefined while somebody does. */
+  /** Since when the link has been unneeded. */
   idleSince: number | undefined
-  /** Probes in a row that were answered on the way over others, but not on this link. */
+  /** Consecutive probes that were answered only indirectly. */
   deaf: number
-  /** It shows more than this actor, which has lost most of its mesh: whether it is known which of them is right. */
+  /** Set when the neighbour sees more actors than this isolated root; `settled` once sampling is done. */
   ahead: 'unsettled' | 'settled' | undefined
 }
 
-/** Two digests that differ: `since` when just so, `first` since when at all. */
+/** A digest mismatch. `since` is when this pair was first seen, `first` when the mismatch began. */
 interface Differing {
   readonly own: Digest
   readonly theirs: Digest
@@ -60,52 +59,52 @@ interface Differing {
   readonly first: number
 }
 
-/** What a fact says of an actor, as far as it matters whether another one says the same. */
+/** Enough of a fact to compare it with another about the same actor. */
 export interface Told extends Version {
   readonly state: 'up' | 'suspect' | 'dead' | 'left'
 }
 
-/** What is being fetched from a neighbour. */
+/** A pull in progress. */
 export interface Pull {
   readonly link: Link
-  /** Of the neighbour's registry, as far as it is known. */
+  /** The neighbour's last known digest. */
   readonly digest: Digest
   /** Everything before it has been compared. */
   position: number
-  /** When it is given up, unless a page comes. */
+  /** When the pull times out unless a page arrives. */
   deadline: number
   answered: boolean
   pages: number
-  /** It has changed something on either side. */
+  /** Whether it changed either registry. */
   news: boolean
   /** The versions in the page that is coming in, by peer id. */
   readonly theirs: Map<string, Told>
 }
 
-/** An actor that should be a neighbour and is not. */
+/** A wanted neighbour that is not connected. */
 export interface Dial {
   readonly peerId: string
   addrs: readonly string[]
-  /** The life that the addresses belong to; undefined for an address told from outside. */
+  /** The incarnation that the addresses belong to; undefined for a seed. */
   inc: number | undefined
   nextAt: number
-  /** While a dial is under way: when it is given up. */
+  /** The timeout of the dial in progress. */
   deadline: number | undefined
-  /** A closed connection is being verified: not paced, and without a back-off. */
+  /** Verifies a closed connection, without the concurrency limit or backoff. */
   urgent: boolean
   refusals: number
   failures: number
-  /** The addresses changed while a dial was under way, whose end then says nothing. */
+  /** The addresses changed during the dial, so its result is ignored. */
   outdated: boolean
-  /** A look-up or a call did not get through: dialled once, whether it is a neighbour or not. */
+  /** A look-up or call failed, so the root is dialled even if it is not a wanted neighbour. */
   verify: boolean
 }
 
-/** Changes that wait to be told together. */
+/** Facts queued for the next batch. */
 interface Outbox {
-  /** By subject: to everybody. */
+  /** For the whole mesh, by subject. */
   readonly mesh: Map<string, Fact>
-  /** By subject: to this actor's children, on their streams. */
+  /** For this actor's children, by subject. */
   readonly children: Map<string, Fact>
   claimToMesh: boolean
   claimToChildren: boolean
@@ -120,38 +119,37 @@ export interface CoreState {
   readonly elector: Elector | undefined
   readonly registry: Registry
   own: Known | undefined
-  /** The version and status that a `sign` effect asked for and that has not come back yet. */
+  /** The pending `sign` effect. */
   signing: (Version & { readonly status: ActorStatus }) | undefined
   reclaims: number
   leaving: boolean
   joined: boolean
-  /** When a root that waits for its first sync goes on alone; Infinity for a child, which cannot. */
+  /** When a root stops waiting for its first sync. Infinity for a child. */
   joinBy: number
-  /** Where the parent was said to be. */
   parentAddrs: readonly string[]
   /** How often the parent's stream has come up. */
   parentLinks: number
   readonly links: Map<string, Link>
   /** By neighbour. */
   readonly pulls: Map<string, Pull>
-  /** The position from which the next pull goes on, after one that a busy neighbour ended. */
+  /** Where the next pull resumes after a busy neighbour cut one short. */
   pullFrom: number
-  /** Until when what all neighbours together got of this registry keeps to its rate. */
+  /** Rate limit of pages to all neighbours: the time at which the leaky bucket is empty. */
   toldUntil: number
   readonly dials: Map<string, Dial>
-  /** Addresses told from outside of roots whose records say others. */
+  /** Seed addresses that differ from a root's record. */
   readonly hints: Map<string, readonly string[]>
   readonly lost: Map<string, Lost>
-  /** When some of the lost are dialled next. */
+  /** When lost roots are next dialled. */
   lostAt: number
-  /** Only while it is not known whether a mesh that was lost is there again. */
+  /** Set while this root checks whether a lost mesh is reachable again. */
   sample: Sample | undefined
-  /** When links are looked through for those that nobody needs. */
+  /** When unneeded links are next dropped. */
   trimAt: number
   readonly liveness: Liveness
-  /** Peers of which, and of what is below which, nothing is heard. */
+  /** Records of these peers and their descendants are ignored. */
   banned: ReadonlySet<string>
-  /** Children that are gone, whatever is still said of them. */
+  /** Children known to have exited, regardless of records that arrive later. */
   readonly exited: Set<string>
   readonly outbox: Outbox
   readonly election: Election
@@ -159,18 +157,18 @@ export interface CoreState {
   readonly timers: Map<TimerName, number>
   /** The arbiter that was last emitted. */
   arbiter: Token | null
-  /** What that one last said of its side. */
+  /** The `provisional` flag that was last emitted. */
   provisional: boolean
   readonly counters: Counters
 }
 
-/** One `step` under way. */
+/** The context of one `step`. */
 export interface Turn {
   readonly state: CoreState
   readonly now: number
   readonly rng: () => number
   readonly effects: Effect[]
-  /** Roots, links or the own standing have changed: dials and election are to be looked at again. */
+  /** Roots, links or this actor's role changed, so dials and the election must be reviewed. */
   review: boolean
 }
 
@@ -214,13 +212,11 @@ export function createCore({ profile, limits: lower, quorum, members }: CoreOpti
   }
 }
 
-/** This actor's own record. */
 export function ownRecord(state: CoreState): ActorRecord {
   if (state.own === undefined) throw new TypeError("the core's first input must be 'start'")
   return state.own.record
 }
 
-/** A neighbour of which nothing is known yet but where it was found. */
 export function newLink(seed: Link['seed']): Link {
   return {
     seed,
@@ -234,17 +230,16 @@ export function newLink(seed: Link['seed']): Link {
   }
 }
 
-/** Asks for a message to a neighbour; without a link there is nobody to hear it. */
+/** Sends a message to a neighbour, or drops it if there is no link. */
 export function send({ state, effects }: Turn, to: string, message: Message): void {
   if (state.links.has(to)) effects.push({ type: 'send', to, message })
 }
 
-/** Gives a link up; the connection below it may stay, for calls, unless it carries nothing any more. */
+/** Drops a link. Its connection stays open for calls, unless it is unresponsive. */
 export function dropLink({ state, effects }: Turn, peerId: string, deaf = false): void {
   if (state.links.delete(peerId)) effects.push({ type: 'drop', peerId, deaf })
 }
 
-/** Tells the users of the layer. */
 export function emit({ effects }: Turn, event: Event): void {
   effects.push({ type: 'emit', event })
 }

@@ -1,27 +1,27 @@
 import { compareTexts } from '../registry/version.ts'
 
-/** What an arbiter fences its effects with: totally ordered, and never given out twice. */
+/** An arbiter's fencing token: totally ordered and unique. */
 export interface Token {
   readonly term: number
   readonly inc: number
   readonly peerId: string
 }
 
-/** What an arbiter of an elastic electorate says of its side of the mesh. */
+/** An elastic arbiter's report on its side of a possible partition. */
 export interface Standing {
-  /** Counts what was said under one token: the later word has the higher one. */
+  /** Sequence number within one token. */
   readonly rev: number
-  /** Roots that have been on its side for a while. */
+  /** The number of roots that have been on its side for a while. */
   readonly weight: number
-  /** It sees less than half of the roots that it saw before some were lost. */
+  /** It sees fewer than half of the roots that it saw before. */
   readonly provisional: boolean
 }
 
-/** A token and whether its holder is still in office. */
+/** Announces that a token's holder is the arbiter (`held`) or has resigned. */
 export interface Claim {
   readonly token: Token
   readonly held: boolean
-  /** The electorate that gave it; missing for the elastic one. */
+  /** The electorate id; absent for an elastic one. */
   readonly electorate?: string
   readonly standing?: Standing
 }
@@ -31,13 +31,12 @@ export function compareTokens(a: Token, b: Token): number {
   return a.term - b.term || a.inc - b.inc || compareTexts(a.peerId, b.peerId)
 }
 
-/** Orders claims by token; at the same token a resignation is the later word, and else the higher `rev`. */
+/** Orders leader claims by token. For equal tokens a resignation wins, then the higher `rev`. */
 export function compareClaims(a: Claim, b: Claim): number {
   const order = compareTokens(a.token, b.token) || Number(b.held) - Number(a.held)
   return order || (a.standing?.rev ?? -1) - (b.standing?.rev ?? -1)
 }
 
-/** How many of a committee are more than half of it. */
 export function majority(size: number): number {
   return Math.floor(size / 2) + 1
 }

@@ -9,19 +9,18 @@ export class BadMessage extends GreenroomError {
   }
 }
 
-/** An arbiter's token on the wire. */
 export function encodeToken({ term, inc, peerId }: Token): unknown[] {
   return [term, inc, peerId]
 }
 
-/** Reads what `encodeToken` gave. @throws BadMessage */
+/** @throws BadMessage */
 export function readToken(value: unknown): Token {
   if (!Array.isArray(value)) throw new BadMessage(`a token is ${show(value)}`)
   const [term, inc, peerId] = value as unknown[]
   return { term: readNumber('term', term), inc: readNumber('inc', inc), peerId: readPeerId('a token', peerId) }
 }
 
-/** Reads a whole number from 0. @throws BadMessage */
+/** Reads a non-negative integer. @throws BadMessage */
 export function readNumber(field: string, value: unknown): number {
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {
     throw new BadMessage(`${field} is ${show(value)}, not a whole number from 0`)

@@ -4,8 +4,8 @@ import type { CoreState, Turn } from '../state/state.ts'
 import { declareDead } from './verdict.ts'
 
 /**
- * Whoever is banned, and what is below it, leaves the registry at once. While the ban lasts no record brings it back,
- * whoever passes it on; afterwards it refutes its end as anybody does who was wrongly accused.
+ * Declares banned peers dead, which also hides their descendants. Their records are ignored while the ban lasts.
+ * Afterwards they refute the death notice as usual.
  */
 export function onBanned(turn: Turn, peerIds: readonly string[]): void {
   const { state } = turn
@@ -20,7 +20,7 @@ export function onBanned(turn: Turn, peerIds: readonly string[]): void {
   turn.review = true
 }
 
-/** Whether nothing is to be heard of an actor, because it or its root is banned. */
+/** Whether an actor or its root is banned. */
 export function isBanned({ banned }: CoreState, { peerId, root }: ActorRecord): boolean {
   return banned.size > 0 && (banned.has(peerId) || banned.has(root))
 }

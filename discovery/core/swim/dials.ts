@@ -19,22 +19,22 @@ export function planDials(turn: Turn): void {
     dial.deadline = undefined
     onFailed(turn, dial, rng())
   }
-  // who watches more than usual has more to dial, and most of them in vain
+  // A wider reach needs more dials, most of which fail.
   const atOnce = state.limits.dials * state.liveness.rings.reach
   let busy = 0
   for (const { deadline, urgent } of state.dials.values()) if (deadline !== undefined && !urgent) busy++
-  // its own children know no more than it does
+  // Links to children do not help with joining.
   const enough = !state.joined && state.links.size - childLinks(state).length >= state.limits.joinLinks
   let next = Infinity
   for (const dial of state.dials.values()) {
-    // the rest of the addresses told from outside waits until it is known whether they are needed
+    // The remaining seeds wait until it is clear whether they are needed.
     const held = enough && dial.inc === undefined
     if (dial.deadline === undefined && now >= dial.nextAt && !held && (dial.urgent || busy < atOnce)) {
       if (!dial.urgent) busy++
       dial.deadline = now + state.profile.dialTimeout * 2
       turn.effects.push({ type: 'dial', peerId: dial.peerId, addrs: dial.addrs, within: state.profile.dialTimeout })
     }
-    // one that is due and has to wait goes on when another ends
+    // A dial that is due but blocked starts when another ends.
     next = Math.min(next, dial.deadline ?? (dial.nextAt > now ? dial.nextAt : Infinity))
   }
   next = Math.min(next, dialLost(turn), trimLinks(turn))
@@ -42,7 +42,7 @@ export function planDials(turn: Turn): void {
   else arm(turn, 'links', next)
 }
 
-/** `first`: the other one does not know that a link is wanted. */
+/** @param first dial at once, because the peer does not know that a link is wanted */
 export function wantRoot(turn: Turn, { peerId, addrs, inc }: ActorRecord, first: boolean): void {
   const { state, now } = turn
   if (addrs.length === 0) return
@@ -58,12 +58,12 @@ export function wantRoot(turn: Turn, { peerId, addrs, inc }: ActorRecord, first:
   } else if (dial.inc !== inc || !sameTexts(dial.addrs, addrs)) moveTo(dial, addrs, inc, now)
 }
 
-/** Nobody listens there; refused to the end that is a verdict. */
+/** Handles a refused dial. Repeated refusals declare the root dead. */
 export function onRefused(turn: Turn, dial: Dial): void {
   const { state, now, rng } = turn
   const own = ownRecord(state)
   if (dial.peerId === own.parent) {
-    // the parent's end takes this process down by other means
+    // If the parent is dead, the orphan guard ends this process.
     onFailed(turn, dial, rng())
     return
   }
@@ -81,14 +81,14 @@ export function onRefused(turn: Turn, dial: Dial): void {
   if (record !== undefined) declareDead(turn, record)
 }
 
-/** It may be there and could not be reached. */
+/** Handles a dial that failed although the peer may be alive. */
 export function onFailed(turn: Turn, dial: Dial, chance: number): void {
   const { state, now } = turn
   if (dial.verify) {
     const record = state.registry.get(dial.peerId)
     dial.verify = false
     if (record !== undefined) accuse(turn, record)
-    // whoever needs no link to it leaves the rest to those that do
+    // The review drops this dial unless the root is a wanted neighbour.
     turn.review = true
   }
   dial.urgent = false
@@ -105,15 +105,14 @@ export function onFailed(turn: Turn, dial: Dial, chance: number): void {
 function dropSeed(turn: Turn, { peerId, addrs }: Dial, outcome: 'refused' | 'failed'): void {
   const { state } = turn
   state.dials.delete(peerId)
-  // perhaps behind a cut, not gone: two that cannot meet when they start would never meet
+  // The seed may be partitioned. Keep its addresses, or the two would never meet.
   if (outcome === 'failed') keepAddresses(turn, { peerId, addrs })
   emit(turn, { type: 'seedLost', peerId, outcome })
-  // nobody left to wait for
+  // Join alone if no seed is left.
   const root = ownRecord(state).parent === undefined
   if (root && !state.joined && state.dials.size === 0 && state.links.size === 0) join(turn, true)
 }
 
-/** Puts a dial on the list. */
 export function addDial(
   turn: Turn,
   peerId: string,
@@ -137,10 +136,10 @@ export function addDial(
   return dial
 }
 
-/** Dials elsewhere from now on. */
+/** Updates a dial's addresses and incarnation. */
 export function moveTo(dial: Dial, addrs: readonly string[], inc: number | undefined, now: number): void {
   const same = sameTexts(dial.addrs, addrs)
-  // a new life has not refused anything yet
+  // Refusals do not carry over to a new incarnation.
   if (dial.inc !== inc) dial.refusals = 0
   dial.addrs = addrs
   dial.inc = inc

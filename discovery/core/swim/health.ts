@@ -2,71 +2,70 @@ import { arm } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 
 /*
- * Lifeguard's local health (Dadgar, Phillips and Currey, arXiv 1707.00788): an actor that gets no answers, or is late
- * itself, gives others more time, because the fault is probably its own.
+ * Lifeguard's local health (Dadgar, Phillips and Currey, arXiv 1707.00788). An actor that gets no answers or runs late
+ * extends its timeouts, because the fault is probably local.
  */
 
-/** Own times are at most this many times as long. */
+/** The highest local health multiplier. */
 export const MAX_STRETCH = 8
 
 /**
- * How many times as long a suspicion lasts where this actor does not trust itself. It asks more slowly as well, and when
- * half of a mesh dies at once, nobody hears much: with all eight the rest showed the dead for a minute and more (found
- * by the simulator).
+ * The highest multiplier of suspicion timeouts. Probes slow down as well, and every survivor is unhealthy when half of
+ * a mesh dies. With the full multiplier, dead roots stayed visible for over a minute in simulation.
  */
 export const MAX_SUSPICION_STRETCH = 2
 
-/** Rounds of probes over which the share of answers is taken, about, and at least so many probes. */
+/** The answer rate is averaged over about this many probe rounds, and at least this many probes. */
 const memoryRounds = 2
 const memoryProbes = 4
-/** Below this share an actor takes itself for cut off, and above the second one for well again. */
+/** The answer rates at which an actor considers itself cut off, and recovered. */
 const cutOffBelow = 0.3
 const wellAbove = 0.7
-/** Above it one of the last two probes was answered, or more of those before. */
+/** Above this rate, one of the last two probes or several earlier ones were answered. */
 const answeredAtTimes = 0.15
 
-/** After so many times the longest suspicion an episode is forgotten. */
+/** A cut-off episode is forgotten after this many maximum suspicion timeouts. */
 const forgiven = 20
 
-/** How many times as long as the profile says this actor's own times are. */
+/** The local health multiplier of the profile's timeouts. */
 export function stretchOf({ liveness }: CoreState): number {
   return 1 + Math.floor(liveness.health.score)
 }
 
-/** Neither those that are probed answer, nor those that are asked about them: it is this actor that is cut off. */
+/** Neither probe targets nor helpers answer, so the fault is local. */
 function isAlone({ liveness }: CoreState): boolean {
   return liveness.health.cutOff && liveness.health.score >= MAX_STRETCH / 2
 }
 
-/** Nobody answers, and nothing else has come from any other root for as long as anybody is suspected at most. */
+/** Probes fail, and no root has sent anything for the longest suspicion timeout. */
 export function isIsolated(turn: Turn): boolean {
   const { liveness, profile } = turn.state
   return isAlone(turn.state) && turn.now - liveness.health.heardAt >= profile.suspicion.max * MAX_SUSPICION_STRETCH
 }
 
-/** Another root was heard. */
+/** Records that a message arrived. */
 export function noteHeard({ state, now }: Turn, from: string): void {
-  // a child on the same machine says nothing about the network
+  // A child on the same machine says nothing about the network.
   if (state.registry.kept(from)?.record.parent === undefined) state.liveness.health.heardAt = now
 }
 
-/** Something went wrong that may be this actor's own fault. */
+/** Records a failure that may be local. */
 export function worsen({ liveness }: CoreState, by: number): void {
   const { health } = liveness
   health.score = Math.min(MAX_STRETCH - 1, health.score + by)
 }
 
-/** Something went well. */
+/** Records a success. */
 export function recover({ liveness }: CoreState, by: number): void {
   const { health } = liveness
   health.score = Math.max(0, health.score - by)
 }
 
 /**
- * Counts whether a probe was answered by its target; whether this actor has become well again by that.
+ * Records whether a probe's target answered. Returns true if this ends the cut-off state.
  *
- * Who was cut off a moment ago and is so again has to be well for a while first, each time longer (BGP's damping of
- * routes that flap, RFC 2439): else it would be taken in and thrown out for ever.
+ * After repeated episodes an actor must stay healthy for increasingly long first, like BGP's route flap damping (RFC
+ * 2439). Otherwise it would be added and removed for ever.
  */
 export function noteAnswer({ state, now }: Turn, answered: boolean, targets: number): boolean {
   const { health } = state.liveness
@@ -87,7 +86,7 @@ export function isAnsweredAtTimes({ liveness }: CoreState): boolean {
   return liveness.health.heard > answeredAtTimes
 }
 
-/** With nobody to ask, there is nothing to judge oneself by. */
+/** Resets the answer rate when there is no root to probe. Returns whether this actor was cut off. */
 export function resetAnswers({ liveness }: CoreState): boolean {
   const { health } = liveness
   const was = health.cutOff
@@ -102,8 +101,8 @@ function probation({ profile, liveness }: CoreState): number {
 }
 
 /**
- * A timer ran out late: this process was stopped, or too busy. What it waited for may be in its buffers, so all that
- * it waits for may take that much longer, and nobody is accused on waking.
+ * A late timer means that this process was paused or blocked. Answers may be waiting in its buffers, so deadlines are
+ * extended by the lag and no peer is accused on waking.
  */
 export function noteLag(turn: Turn, dueAt: number): void {
   const { state, now } = turn

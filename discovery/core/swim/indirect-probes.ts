@@ -5,16 +5,15 @@ import { arm, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 
 /*
- * The helping side of the failure detector: answers probes, and probes for neighbours. A request costs at most one dial of
- * a root that is known anyway, and few are under way for one neighbour, so that it cannot be made to flood anybody.
+ * Answers probes, and probes on behalf of neighbours. A request causes at most one dial of a known root, and requests
+ * are limited per neighbour, so they cannot be used to flood a target.
  */
 
-/** Answers a probe. */
 export function onProbe(turn: Turn, from: string, { seq }: Probe): void {
   const { state, now } = turn
   send(turn, from, { type: 'ack', seq, digest: digestOf(state) })
   const suspicion = state.liveness.suspicions.get(from)
-  // whoever is suspected or was called dead, and asks, has to hear of it
+  // Notify a sender that is suspected or declared dead, so that it can refute.
   if (suspicion !== undefined) {
     const { peerId, inc, rev } = suspicion
     const accusation = { peerId, inc, rev, by: ownRecord(state).peerId, age: 0 }
@@ -41,7 +40,7 @@ export function onProbeRequest(turn: Turn, from: string, { seq, target }: ProbeR
     return
   }
   const own = ++state.liveness.seq
-  // the asker must get the nack within its own wait
+  // The nack must arrive before the requester's timeout.
   const until = now + state.profile.probe.indirect * 0.8
   const relay = { from, seq, target, until, sent: false, done: false }
   relays.set(own, relay)
@@ -52,7 +51,7 @@ export function onProbeRequest(turn: Turn, from: string, { seq, target }: ProbeR
   if ((state.timers.get('probe') ?? Infinity) > until) arm(turn, 'probe', until)
 }
 
-/** Sends what waited for a link. */
+/** Sends the indirect probes that were waiting for this link. */
 export function onLinked(turn: Turn, peerId: string): void {
   const { state } = turn
   for (const [seq, relay] of state.liveness.relays) {
@@ -62,18 +61,18 @@ export function onLinked(turn: Turn, peerId: string): void {
   }
 }
 
-/** Passes on the answer to a probe that was made for a neighbour; false when it was not. */
+/** Forwards the ack of an indirect probe. Returns false for any other ack. */
 export function relayAck(turn: Turn, from: string, { seq }: Ack): boolean {
   const { state } = turn
   const relay = state.liveness.relays.get(seq)
   if (relay === undefined || relay.target !== from) return false
-  // it stays until its time is over: that bounds how many are made in it
+  // The entry stays until it expires, which limits the rate of requests.
   if (!relay.done) send(turn, relay.from, { type: 'ack', seq: relay.seq, digest: digestOf(state) })
   relay.done = true
   return true
 }
 
-/** Tells those whose target did not answer, and forgets what is over. */
+/** Removes expired indirect probes and nacks unanswered ones. Returns the next deadline. */
 export function endRelays(turn: Turn): number {
   const { state, now } = turn
   const { relays } = state.liveness

@@ -4,18 +4,17 @@ import { tell } from '../state/outbox.ts'
 import type { CoreState, Link, Turn } from '../state/state.ts'
 
 /*
- * Who has lost most of its mesh was probably cut off from it, alone or with a few others, and calls the living dead. If
- * it told so when it is back, each of them would refute that, and everybody would hear of each refutation: n² messages,
- * because one machine was away. So it finds out first, and takes back what it has said.
+ * A root that has lost most of its mesh was probably cut off, and has declared live roots dead. If it spread those
+ * notices on its return, each root would gossip a refutation: n² messages. So it first dials a sample of the lost
+ * roots, and retracts its notices if most answer.
  */
 
-/** Lost roots for each that is left, itself included, from which on a root may be the one that was cut off. */
+/** The ratio of lost to remaining roots at which this root may be the one that was cut off. */
 const mostOfAMesh = 2
 
 /**
- * Whether a neighbour is told nothing, and asked nothing, for now: this root has lost most of its mesh, and the neighbour
- * shows more of it. Its word does not settle who is right, since one that was cut off as well shows the others until it
- * has noticed.
+ * Whether to postpone syncing with a neighbour that sees more actors, because this root has lost most of its mesh. The
+ * neighbour's view proves nothing: it may be cut off too and not have noticed yet.
  */
 export function holdsBack(turn: Turn, link: Link, digest: Digest): boolean {
   const { state, now } = turn
@@ -33,7 +32,7 @@ export function holdsBack(turn: Turn, link: Link, digest: Digest): boolean {
   return true
 }
 
-/** Takes note of how the dial of a lost root ended; gives true when that settles whether the mesh is there again. */
+/** Records the result of dialling a lost root. Returns true if that decides the sample. */
 export function noteSample(turn: Turn, peerId: string, outcome: DialOutcome): boolean {
   const { sample } = turn.state
   if (sample?.open.delete(peerId) !== true) return false
@@ -41,7 +40,7 @@ export function noteSample(turn: Turn, peerId: string, outcome: DialOutcome): bo
   return reviewSample(turn)
 }
 
-/** Settles it as soon as those that have not answered yet cannot change it. */
+/** Decides the sample once the pending dials cannot change the result. */
 export function reviewSample(turn: Turn): boolean {
   const { state } = turn
   const { sample, links, lost, registry, counters, own } = state
@@ -53,7 +52,7 @@ export function reviewSample(turn: Turn): boolean {
   if (!isBack || !isStranded(state)) return true
   counters.returns++
   for (const peerId of lost.keys()) registry.revive(peerId)
-  // it may have refuted already, among its part, what all others believe
+  // Republish: an earlier refutation may have reached only this side of the partition.
   if (own !== undefined) tell(turn, 'mesh', { kind: 'record', known: own })
   return true
 }

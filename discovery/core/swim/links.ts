@@ -15,12 +15,12 @@ import { sameTexts } from '../registry/version.ts'
 import { wantedLinks } from './wanted-links.ts'
 
 /*
- * Who is a neighbour: of a root those before and after it on the rings, and the rest of the committee when it is in it; of
- * a child its parent. A closed connection is a reason to dial again, never a verdict; only dials that are refused to the
- * end of the grace are one. By rule the lower peer id of a pair dials, since of two connections one has to be left again.
+ * Maintains links to neighbours. A root's neighbours are its predecessors and successors on the rings, and its fellow
+ * committee members. A child's neighbour is its parent. A closed connection causes a redial; only repeatedly refused
+ * dials prove death. The lower peer id of a pair dials, to avoid duplicate connections.
  */
 
-/** Takes in addresses told from outside. */
+/** Adds seeds. */
 export function addPeers(turn: Turn, peers: readonly PeerHint[]): void {
   const { state, now } = turn
   const own = ownRecord(state)
@@ -74,7 +74,7 @@ export function onDisconnected(turn: Turn, peerId: string): void {
   if (link === undefined) return
   state.links.delete(peerId)
   turn.review = true
-  // as long as the link seemed open nobody had to ask whether it is gone
+  // While the link seemed open, the suspect was not verified by a dial.
   if (state.liveness.suspicions.has(peerId)) state.liveness.doubted.add(peerId)
   const own = ownRecord(state)
   if (state.leaving) return
@@ -83,17 +83,16 @@ export function onDisconnected(turn: Turn, peerId: string): void {
     const addrs = record?.addrs ?? state.parentAddrs
     if (peerId === own.parent && addrs.length > 0) addDial(turn, peerId, addrs, undefined, now)
   } else if (record !== undefined && record.parent === undefined && wantedLinks(turn).has(peerId)) {
-    // both ends may be alive and dial: a small head start keeps one connection from becoming two
+    // Both sides may redial. A head start avoids a duplicate connection.
     const headStart = own.peerId < peerId ? 0 : state.profile.grace / 4
     addDial(turn, peerId, record.addrs, record.inc, now + headStart).urgent = true
   } else if (record === undefined && link.seed !== undefined && state.registry.tombstone(peerId)?.state !== 'left') {
-    // it went before it could tell who it is
+    // A seed disconnected before it sent its record.
     addDial(turn, peerId, link.seed, undefined, now)
   }
   planDials(turn)
 }
 
-/** A dial has ended. */
 export function onDialled(turn: Turn, peerId: string, outcome: DialOutcome): void {
   const { state, now, rng } = turn
   if (noteSample(turn, peerId, outcome)) pullFromAhead(turn)
@@ -109,7 +108,7 @@ export function onDialled(turn: Turn, peerId: string, outcome: DialOutcome): voi
       dial.nextAt = now
     } else if (outcome === 'reached') {
       dial.verify = false
-      // the stream should follow at once; if it does not, this is tried again
+      // The stream should follow at once. Schedule a retry in case it does not.
       onFailed(turn, dial, 1)
       dial.nextAt = Math.max(dial.nextAt, now + state.profile.dialTimeout)
     } else if (outcome === 'refused') onRefused(turn, dial)
@@ -118,13 +117,13 @@ export function onDialled(turn: Turn, peerId: string, outcome: DialOutcome): voi
   planDials(turn)
 }
 
-/** Goes on with those from whom it was held back what is known here. */
+/** Resumes a sync that was postponed during sampling. */
 function pullFromAhead(turn: Turn): void {
   for (const [peerId, { ahead, differs }] of turn.state.links)
     if (ahead !== undefined && startPull(turn, peerId, differs?.theirs)) return
 }
 
-/** Sees to it that every root that should be a neighbour is dialled, and nobody else. */
+/** Dials the wanted neighbours and cancels other dials. */
 export function reviewLinks(turn: Turn): void {
   const { state } = turn
   const own = ownRecord(state)
@@ -144,7 +143,7 @@ export function reviewLinks(turn: Turn): void {
     }
     for (const [peerId, { inc, verify: verifies }] of state.dials) {
       const root = state.registry.get(peerId)
-      // what a former life refuses says nothing about the next; an arbiter wants to see for itself that a claimant is gone
+      // Refusals by an old incarnation say nothing about a new one. An arbiter verifies a claimant's death itself.
       const known = (root !== undefined && (inc ?? root.inc) === root.inc) || claimed.includes(peerId)
       if (
         inc === undefined ? known && state.joined && !wanted.has(peerId) : !known || !(verifies || wanted.has(peerId))
@@ -155,7 +154,7 @@ export function reviewLinks(turn: Turn): void {
   planDials(turn)
 }
 
-/** A look-up or a call did not get through to a root: it is dialled until that is a verdict or none. */
+/** Dials a root that may be dead until it is reached, suspected or declared dead. */
 export function verify(turn: Turn, { peerId, addrs, inc }: ActorRecord): void {
   const { state, now } = turn
   if (addrs.length === 0) return
@@ -166,8 +165,8 @@ export function verify(turn: Turn, { peerId, addrs, inc }: ActorRecord): void {
 }
 
 /**
- * Who was called dead while this root did not hear of it is mostly gone, and refuses a dial at once: that spares it the
- * wait for a refutation. When the halves of a mesh meet, there are too many for that, and they live.
+ * Dials roots with late death notices. Most are dead and refuse at once, which saves the suspicion timeout. Many
+ * notices at once indicate a healed partition, whose roots are alive, so they are not dialled.
  */
 function verifyDoubted(turn: Turn): void {
   const { liveness, links, registry, limits } = turn.state
@@ -180,7 +179,7 @@ function verifyDoubted(turn: Turn): void {
   }
 }
 
-/** Another address than its record says: of a later life, perhaps, whose former one nobody has missed yet. */
+/** Keeps seed addresses that differ from the record. The root may have restarted unnoticed. */
 function keepHint({ state }: Turn, peerId: string, addrs: readonly string[], known: readonly string[]): void {
   if (sameTexts(addrs, known)) return
   state.hints.set(peerId, addrs)
@@ -191,7 +190,7 @@ function keepHint({ state }: Turn, peerId: string, addrs: readonly string[], kno
   }
 }
 
-/** What was kept is of use when the former life is over, and of none when the later one is there. */
+/** Dials a hint once the old incarnation is gone, and drops it once the new one is known. */
 function takeHints(turn: Turn): void {
   const { state } = turn
   for (const [peerId, addrs] of state.hints) {
@@ -203,10 +202,7 @@ function takeHints(turn: Turn): void {
   }
 }
 
-/**
- * In a large mesh everybody hears at once of a root that appears in the rendezvous, and one dial is enough: they wait
- * for each other.
- */
+/** A random dial delay for large meshes: all roots see a new rendezvous entry at once, and one dial is enough. */
 function spread({ state, rng }: Turn, eager: boolean | undefined): number {
   const { others } = state.liveness.rings
   return eager === true || !state.joined || others <= RINGS ? 0 : rng() * others * state.profile.batch

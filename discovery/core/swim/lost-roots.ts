@@ -2,19 +2,19 @@ import { reviewSample } from './isolation.ts'
 import { ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 
-/** Roots that dial dead ones at the normal pace; in a larger mesh each does so as much more rarely. */
+/** Above this many roots, each redials lost roots proportionally less often. */
 const lostDialers = 32
-/** How many times as many a root dials at a time, at most, that has lost most of its mesh. */
+/** The highest multiplier of redials for a root that has lost most of its mesh. */
 export const EAGERNESS = 64
-/** Lost roots for each that is left, itself included, from which on it dials more; twice as many for twice as many. */
+/** The multiplier grows by one for this many lost roots per remaining root. */
 const mostOfAMesh = 8
 
-/** So that the parts of a healed mesh find each other, and so do two that could not meet when they started. */
+/** Keeps addresses for redialling, so that a partition heals even if it existed at start-up. */
 export function keepAddresses(
   { state, now }: Turn,
   { peerId, addrs }: { readonly peerId: string; readonly addrs: readonly string[] },
 ): void {
-  // a child has its parent, and nobody else to find
+  // A child links only to its parent.
   if (addrs.length === 0 || ownRecord(state).parent !== undefined) return
   state.lost.set(peerId, { addrs, until: now + state.profile.lostTtl, refusals: 0, link: state.links.get(peerId) })
   if (state.lost.size <= state.limits.lost) return
@@ -24,7 +24,7 @@ export function keepAddresses(
   }
 }
 
-/** Dials some of those that were declared dead; when to do so again. */
+/** Dials some lost roots. Returns the time of the next attempt. */
 export function dialLost(turn: Turn): number {
   const { state, now, rng } = turn
   const { lost, limits, profile } = state
@@ -32,17 +32,16 @@ export function dialLost(turn: Turn): number {
     state.lostAt = Infinity
     return Infinity
   }
-  // the rest of a large mesh dials as well, and one contact is enough
+  // The rest of a large mesh dials as well, and one contact is enough.
   const pause = profile.lostRetry * Math.max(1, state.liveness.rings.others / lostDialers)
-  // half a mesh loses the other half at one moment: somebody has to be the first soon after that, and what is left does not
-  // keep to the pace of the whole
+  // After a split, one root should dial soon, at the pace of the remaining mesh rather than the original one.
   if (state.lostAt > now + 1.5 * pause) state.lostAt = now + pause * rng()
   if (now < state.lostAt) return state.lostAt
   state.lostAt = now + pause * (0.5 + rng())
-  // those that were cut off together look for each other among all of them
+  // Roots that were cut off together must find each other among all the lost roots.
   const left = state.liveness.rings.others + 1
   const eager = Math.max(1, Math.min(EAGERNESS, Math.floor(lost.size / (mostOfAMesh * left))))
-  // at random, and not some in a row: those that were lost together stand together, so that a row has most of them or none
+  // Sample at random: roots that were lost together are adjacent, so a run would be biased.
   const all = [...lost.keys()]
   for (let count = Math.min(eager * limits.lostDials, all.length); count > 0; count--) {
     const index = Math.floor(rng() * all.length)
@@ -57,7 +56,7 @@ export function dialLost(turn: Turn): number {
       turn.effects.push({ type: 'dial', peerId, addrs, within: profile.dialTimeout })
     }
   }
-  // there may be none that can be dialled
+  // The sample may be empty.
   reviewSample(turn)
   return state.lostAt
 }

@@ -10,20 +10,17 @@ import { applyChanges, declareDead } from './verdict.ts'
 import { compareLives, compareVersions } from '../registry/version.ts'
 import type { Life } from '../registry/version.ts'
 
-/** How a fact came: told on a neighbour's stream, in a page of its registry, or by gossip that it passed on. */
+/** How a fact arrived: in a neighbour's message, in a page of a pull, or by gossip. */
 type Via = 'stream' | 'sync' | 'gossip'
 
 type SuspectFact = Extract<Fact, { kind: 'suspect' }>
 
 /**
- * Merges what others said and sees to it that whoever has to know gets to know.
+ * Merges received facts and forwards the new ones: a child's to the whole mesh, all others to the children.
  *
- * What a child tells is passed on to the whole mesh, since nobody else hears it; whatever else is news, to the own
- * children, which have no other neighbour.
- *
- * A record whose end is known here is left at that: to tell everybody of the end (as in hashicorp/memberlist issue 311)
- * would hide the living from everybody for a moment where one alone is wrong. The digests differ, so that a neighbour
- * pulls the end, takes it for a suspicion and tells the owner, who refutes it (0.36 s instead of 0.15, simulated).
+ * A record that a tombstone covers is ignored. Gossiping the tombstone in reply (as in hashicorp/memberlist issue 311)
+ * would briefly hide a live actor everywhere when only one root is wrong. Instead a neighbour pulls the tombstone,
+ * treats it as a suspicion and notifies the actor, which refutes it (0.36 s instead of 0.15 s in simulation).
  */
 export function absorb(turn: Turn, from: string, via: Via, facts: readonly Fact[]): void {
   const { state } = turn
@@ -38,7 +35,7 @@ export function absorb(turn: Turn, from: string, via: Via, facts: readonly Fact[
       if (via !== 'stream') replies.length = before
       continue
     }
-    // a root's own verdicts are gossip; what another tells on its stream is what it has heard, and may be old
+    // Roots gossip their own death notices. One that arrives on a stream is second-hand and may be old.
     const late = via !== 'gossip' && !fromChild
     if (fact.kind === 'end' && via !== 'gossip' && isHearsay(state, fact.end, fromChild)) continue
     const merge =
@@ -50,13 +47,13 @@ export function absorb(turn: Turn, from: string, via: Via, facts: readonly Fact[
     else if (merge.outcome === 'incredible') state.counters.incredible++
     else if (merge.outcome === 'older') state.counters.outdated++
     if (fact.kind === 'record' && via !== 'gossip') followParent(turn, from, fact.known.record)
-    // a page is answered as a whole, and gossip never
+    // A page is answered as a whole, and gossip is never answered.
     if (via !== 'stream') replies.length = before
   }
   fromChild ||= isChild(turn, from)
   for (const fact of news) {
     if (fromChild) tell(turn, 'mesh', fact)
-    // what was pulled may be a whole mesh: children pull it themselves
+    // A pull may contain a whole mesh, so children pull it themselves.
     else if (via !== 'sync') tell(turn, 'children', fact)
   }
   if (via === 'stream') {
@@ -72,16 +69,16 @@ function takeRecord(turn: Turn, from: string, known: Known, replies: Fact[]): Me
   const { record } = known
   const own = ownRecord(state)
   if (record.peerId === own.peerId) {
-    // an earlier life of this peer id, or another process with its key
+    // An earlier incarnation, or another process with the same key.
     if (compareVersions(record, own) > 0) outbid(turn, record, record)
     return undefined
   }
   if (isBanned(state, record)) return undefined
   if (record.parent === own.peerId && state.exited.has(record.peerId) && record.status !== 'left') {
-    // a word of the child that was still on its way when its process ended
+    // The record was in flight when the child exited.
     declareDead(turn, record)
   }
-  // a child knows of roots what its parent says, which may take back that one is dead
+  // A child trusts its parent about roots, including when the parent revives one.
   if (from === own.parent && record.parent === undefined) state.registry.revive(record.peerId)
   const tombstone = state.registry.tombstone(record.peerId)
   const merge = state.registry.mergeRecord(known, now)
@@ -100,7 +97,7 @@ function takeEnd(turn: Turn, end: End, via: Via, late: boolean, replies: Fact[])
     answerAccusation(turn, end, replies)
     return undefined
   }
-  // nor do the dead pass verdicts: one that hears nobody thinks that it is alone
+  // A notice from a dead root is also only a suspicion: an isolated root considers all others dead.
   if (end.state === 'dead' && (late || state.registry.tombstone(end.by) !== undefined) && suspend(turn, end)) {
     send(turn, end.peerId, { type: 'facts', facts: [{ kind: 'end', end }], claim: null })
     return undefined
@@ -112,7 +109,7 @@ function takeEnd(turn: Turn, end: End, via: Via, late: boolean, replies: Fact[])
     const queued = state.outbox.mesh.get(end.peerId)
     if (via === 'gossip' && queued?.kind === 'end' && compareLives(queued.end, end) === 0) {
       state.outbox.mesh.delete(end.peerId)
-      // they alone have not heard it by that
+      // Children do not receive gossip.
       tell(turn, 'children', queued)
     }
   }
@@ -120,9 +117,8 @@ function takeEnd(turn: Turn, end: End, via: Via, late: boolean, replies: Fact[])
 }
 
 /**
- * Whether the word that somebody is dead is of no use here: who was never here need not be remembered, so that whoever
- * joins a part that is cut off has nothing to take back when the mesh is whole again; and a child knows of roots what it
- * heard here, which may have been taken back meanwhile.
+ * Whether to ignore a death notice. Notices about unknown actors are ignored, so a root that joins during a partition
+ * has nothing to retract later. A child's notices about roots came from this actor, and may have been retracted since.
  */
 function isHearsay({ registry, own }: CoreState, { peerId, state }: End, fromChild: boolean): boolean {
   if (state === 'left' || peerId === own?.record.peerId) return false
@@ -148,14 +144,14 @@ function takeSuspect(turn: Turn, from: string, via: Via, fact: SuspectFact, repl
     send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
 }
 
-/** Refutes what is said of this actor; who says it of a former life gets to know the present one. */
+/** Refutes an accusation, or replies with the current record if it names an old generation. */
 function answerAccusation(turn: Turn, accusation: Life & { readonly by: string }, replies: Fact[]): void {
   const { own } = turn.state
   if (!refute(turn, accusation) && own !== undefined && compareLives(accusation, own.record) < 0)
     replies.push({ kind: 'record', known: own })
 }
 
-/** Whoever is called dead and is a neighbour hears it from here at once: it may live. */
+/** Forwards a death notice to the neighbour that it names, so that it can refute. */
 function warn(turn: Turn, from: string, self: string, fact: Fact): void {
   if (fact.kind !== 'end' || fact.end.state !== 'dead') return
   const { peerId } = fact.end

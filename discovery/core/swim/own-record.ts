@@ -9,7 +9,7 @@ import type { Turn } from '../state/state.ts'
 import { compareVersions } from '../registry/version.ts'
 import type { Version } from '../registry/version.ts'
 
-/** Asks the shell to sign the own record; a higher version that is being signed already is never undercut. */
+/** Asks the shell to sign this actor's record. The version must not be below a pending one. */
 export function requestSign(turn: Turn, version: Version, status?: ActorStatus): void {
   const { state, effects } = turn
   const own = ownRecord(state)
@@ -18,15 +18,13 @@ export function requestSign(turn: Turn, version: Version, status?: ActorStatus):
   effects.push({ type: 'sign', ...wanted })
 }
 
-/** Asks for the next version of the own record, because its content or its status has changed. */
+/** Requests the next version of this actor's record, after its content or status changed. */
 export function requestNext(turn: Turn, status?: ActorStatus): void {
   const { inc, rev, seq } = turn.state.signing ?? ownRecord(turn.state)
   requestSign(turn, { inc, rev, seq: seq + 1 }, status)
 }
 
-/**
- * Takes the own record as it was signed and tells everybody; gives the changes of the registry, if it is a later one.
- */
+/** Merges and publishes this actor's signed record. Returns the registry changes, or undefined if it is stale. */
 export function takeOwn(turn: Turn, own: Known): readonly Change[] | undefined {
   const { state, now } = turn
   const before = state.own?.record
@@ -41,7 +39,7 @@ export function takeOwn(turn: Turn, own: Known): readonly Change[] | undefined {
   return changes
 }
 
-/** Who accuses a root has often just come back to it, and its gossip not yet. */
+/** Sends a refutation directly, because a just reconnected accuser may not receive gossip yet. */
 function tellNeighbours(turn: Turn, fact: Fact): void {
   const { links, registry } = turn.state
   for (const peerId of links.keys())
@@ -49,10 +47,7 @@ function tellNeighbours(turn: Turn, fact: Fact): void {
       send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
 }
 
-/**
- * Says the last word to every neighbour: the streams close right after this, and gossip might be cut off on its first
- * hop.
- */
+/** Sends the `left` record directly to every neighbour. The streams close next, so gossip might be lost. */
 export function sayGoodbye(turn: Turn, own: Known): void {
   const { state } = turn
   const facts = [{ kind: 'record', known: own }] as const

@@ -8,21 +8,20 @@ import type { Turn } from '../state/state.ts'
 import { accuse, giveUpAllWhenDeaf } from './suspicion.ts'
 
 /*
- * SWIM's probes (Das et al. 2002), not of random members but of the successors on the rings: their links are open
- * anyway, while over libp2p a random target would cost a dial. Who does not answer is asked for by some neighbours; who
- * does not answer them either is accused.
+ * SWIM's probes (Das et al. 2002). Targets are ring successors, whose links are already open, because a random target
+ * would cost a dial. A target that answers neither directly nor through neighbours is suspected.
  *
- * Children are not probed. A parent sees the end of its child's process; and a child that is stopped or computes for
- * long is still the parent's, holds what it holds, and goes on later: whether it is to be ended is the nursery's choice.
+ * Children are not probed, because a parent sees its child's exit. A stopped or busy child keeps its resources and may
+ * continue later, so only its nursery decides whether to end it.
  */
 
-/** How many intervals a probe waits for an answer that settles nothing any more, but tells how well this actor hears. */
+/** For this many intervals a late ack still counts towards local health. */
 const lateIntervals = 4
 
-/** Share of probes answered from which on an actor that was cut off watches no more others than usual. */
+/** The answer rate at which a cut-off actor returns to the normal reach. */
 const hearsAgain = 0.5
 
-/** Begins to probe when there is somebody to probe, and ends when there is nobody. */
+/** Starts or stops probing, depending on whether there are targets. */
 export function reviewProbes(turn: Turn): void {
   const { state, now, rng } = turn
   const { liveness } = state
@@ -40,7 +39,7 @@ export function reviewProbes(turn: Turn): void {
   if ((state.timers.get('probe') ?? Infinity) > liveness.nextProbeAt) arm(turn, 'probe', liveness.nextProbeAt)
 }
 
-/** Probes the next target, and looks at those that should have answered. */
+/** Handles probe timeouts and probes the next target. */
 export function onProbeTimer(turn: Turn): void {
   const { state, now } = turn
   const { liveness } = state
@@ -75,7 +74,7 @@ export function onAck(turn: Turn, from: string, message: Ack): void {
   } else if (probe.phase === 'indirect' && probe.helpers.has(from)) {
     state.counters.acks++
     settle(turn, probe)
-    // it lives, and this link carries nothing: half of a connection may be gone unnoticed
+    // The target is alive but this link is silent, so the connection may be half-open.
     if (link === undefined || ++link.deaf < state.limits.deaf) return
     dropLink(turn, probe.target, true)
     turn.review = true
@@ -87,7 +86,7 @@ export function onNack(turn: Turn, from: string, { seq }: Nack): void {
   turn.state.liveness.probes.get(seq)?.helpers.delete(from)
 }
 
-/** Whoever was cut off and is answered asks as often as one that is well, to learn soon whether it is. */
+/** A cut-off actor that gets an ack probes at the normal rate, to confirm its recovery quickly. */
 function probeSoon(turn: Turn): void {
   const { state, now } = turn
   const { liveness, profile, timers } = state
@@ -100,19 +99,19 @@ function probeSoon(turn: Turn): void {
 function probeNext(turn: Turn): void {
   const { state, now } = turn
   const { liveness, profile } = state
-  // the many that are asked beyond the neighbours are not all linked, so that their answers are never enough to be well
+  // Not all the extra targets are linked, so the answer rate cannot recover until the reach is reset.
   if (!liveness.health.cutOff || liveness.health.heard > hearsAgain) liveness.rings.watch(1)
   const targets = targetsOf(turn)
-  // all were given up a moment ago: what that means is for the review
+  // All roots were just declared dead. `reviewProbes` handles that.
   if (targets.length === 0) return
   const stretch = stretchOf(state)
   const step = (profile.probe.interval * stretch) / targets.length
-  // after a pause those that were missed are not made up for
+  // Do not catch up on probes missed during a pause.
   liveness.nextProbeAt = Math.max(liveness.nextProbeAt + step, now + step / 2)
   const target = targets[liveness.round++ % targets.length]
   if (target === undefined) return
   const linked = state.links.has(target)
-  // until a dial has failed it may be that the two have not found each other yet
+  // Until a dial has failed, a missing link may only mean that the two have not connected yet.
   if (!linked && (state.dials.get(target)?.failures ?? 0) === 0) return
   const seq = ++liveness.seq
   const probe: ProbeUnderWay = {
@@ -132,8 +131,8 @@ function probeNext(turn: Turn): void {
 }
 
 /**
- * Whoever is suspected hears of it with every probe (Lifeguard's buddy system), and as soon as a link is up: the first
- * word may have been lost with the one before.
+ * Notifies a suspect with every probe (Lifeguard's buddy system) and on every new link, because the first notice may
+ * have been lost with the old link.
  */
 export function remind(turn: Turn, peerId: string): void {
   const suspicion = turn.state.liveness.suspicions.get(peerId)
@@ -143,7 +142,7 @@ export function remind(turn: Turn, peerId: string): void {
   send(turn, peerId, { type: 'facts', facts: [{ kind: 'suspect', accusation }], claim: null })
 }
 
-/** The time of a probe's phase is over. */
+/** Moves a probe to its next phase after a timeout. */
 function goOn(turn: Turn, seq: number, probe: ProbeUnderWay): void {
   const { state, now } = turn
   const { probes } = state.liveness
@@ -158,11 +157,11 @@ function goOn(turn: Turn, seq: number, probe: ProbeUnderWay): void {
       send(turn, helper, { type: 'probeRequest', seq, target: probe.target })
     }
     probe.asked = probe.helpers.size
-    // in a mesh of two there is nobody to wait for
+    // In a mesh of two there are no helpers to wait for.
     if (probe.asked === 0) goOn(turn, seq, probe)
   } else if (probe.phase === 'indirect') {
     state.counters.missed++
-    // with a nack from each there is no doubt that this side is heard
+    // Only missing nacks suggest a local fault.
     if (probe.asked > 0) worsen(state, probe.helpers.size / probe.asked)
     settle(turn, probe)
     accuse(turn, record)
@@ -177,7 +176,7 @@ function settle({ state, now }: Turn, probe: ProbeUnderWay): void {
   probe.dueAt = Math.max(now + 1, probe.sentAt + state.profile.probe.interval * lateIntervals)
 }
 
-/** Some neighbours that are in no trouble themselves. */
+/** Random neighbouring roots that are not suspected. */
 function helpersFor({ state, rng }: Turn, target: string): string[] {
   const { registry, links, liveness, limits } = state
   const able: string[] = []

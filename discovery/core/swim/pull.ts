@@ -11,26 +11,24 @@ import type { CoreState, Link, Pull, Told, Turn } from '../state/state.ts'
 import { compareVersions } from '../registry/version.ts'
 
 /*
- * A pull: this side sends the sums of its buckets, the other one answers with what it has in those that differ, as much
- * as fits into a page, and with how far it came; this side merges, gives back what the other lacks there, and asks for
- * the next page from that position on. So there is one page on its way at a time, the answering side keeps nothing
- * between two pages, and both change as they like meanwhile. The sums settle which pages are worth sending, as in
- * Dynamo's Merkle trees (DeCandia et al., SOSP 2007), flattened to one level whose width follows the size of the mesh.
+ * A pull repairs differing registries. The puller sends its bucket sums. The peer replies with one page of the
+ * differing buckets and the position reached. The puller merges it, sends back the facts that the peer lacks, and
+ * requests the next page. The peer keeps no state between pages, so both registries may change meanwhile.
+ *
+ * This is Dynamo's Merkle tree exchange (DeCandia et al., SOSP 2007), flattened to one level whose width depends on the
+ * mesh size.
  */
 
-/** Batches that a difference may last before it is taken for more than gossip on its way. */
+/** Batch intervals for which a mismatch is attributed to gossip in flight. */
 const settle = 4
-/** Batches after which one is repaired although both registries go on changing. */
+/** Batch intervals after which a mismatch is repaired even if the registries keep changing. */
 const patience = 24
-/** Batches between two pulls from one neighbour. */
+/** Batch intervals between pulls from one neighbour. */
 const pause = 4
-/** Milliseconds of its rate that a neighbour may use at once. */
+/** The burst allowance of the rate limits, in milliseconds. */
 const burst = 1_000
 
-/**
- * Compares a neighbour's digest, which came with whatever it said, with the own one; a difference that lasts is
- * repaired. Costs nothing while they are equal, and little while a change is on its way by gossip.
- */
+/** Compares a neighbour's piggybacked digest with the local one, and pulls if a mismatch persists. */
 export function compare(turn: Turn, from: string, digest: Pull['digest']): void {
   const { state, now } = turn
   const link = state.links.get(from)
@@ -55,13 +53,13 @@ export function compare(turn: Turn, from: string, digest: Pull['digest']): void 
   startPull(turn, from, digest)
 }
 
-/** Begins to pull from a neighbour, unless enough is under way already; tells whether it did. */
+/** Starts a pull unless a limit prevents it. Returns whether it started. */
 export function startPull(turn: Turn, from: string, digest?: Pull['digest']): boolean {
   const { state, now } = turn
   const link = state.links.get(from)
   if (link === undefined || now < link.pullAt) return false
   for (const [peerId, pull] of state.pulls) if (isOver(turn, peerId, pull)) state.pulls.delete(peerId)
-  // whoever joins asks one at a time, since it would get the same from each
+  // A joining actor pulls from one neighbour at a time, since all would send the same.
   if (state.pulls.has(from) || state.pulls.size >= (state.joined ? state.limits.pulls : 1)) return false
   if (digest !== undefined && holdsBack(turn, link, digest)) return false
   const own = state.registry.digest
@@ -81,7 +79,7 @@ export function startPull(turn: Turn, from: string, digest?: Pull['digest']): bo
   return true
 }
 
-/** Answers with what stands in the buckets that differ, a page of it. */
+/** Answers a pull request with one page of the differing buckets. */
 export function onBuckets(turn: Turn, from: string, message: Buckets): void {
   const { state, now } = turn
   const link = state.links.get(from)
@@ -89,7 +87,7 @@ export function onBuckets(turn: Turn, from: string, message: Buckets): void {
   if (link === undefined) return
   const pull = state.pulls.get(from)
   if (pull !== undefined && !isOver(turn, from, pull)) {
-    // both began at once: one exchange repairs both
+    // Both sides started a pull. One exchange repairs both.
     if (!pull.answered && ownRecord(state).peerId < from) return
     state.pulls.delete(from)
   }
@@ -122,10 +120,10 @@ export function onBuckets(turn: Turn, from: string, message: Buckets): void {
   sendState(turn, from, facts, { until: whole ? SPAN : until, differs: difference.bits, answer: false })
 }
 
-/** What has become of a pull after a page of its answer. */
+/** The state of a pull after a page. */
 export type Progress = 'stray' | 'going on' | 'busy' | 'done'
 
-/** Goes on with a pull after a page was merged; `news`: it changed what shows here. */
+/** Continues a pull after a page was merged. `news` is whether the page changed the digest. */
 export function onPage(turn: Turn, from: string, message: State, news: boolean): Progress {
   const { state, now } = turn
   const pull = state.pulls.get(from)
@@ -135,15 +133,15 @@ export function onPage(turn: Turn, from: string, message: State, news: boolean):
   pull.deadline = now + state.profile.dialTimeout
   for (const fact of message.facts) pull.theirs.set(subjectOf(fact), versionOf(fact))
   if (message.more) {
-    // a bucket without end would otherwise fill the memory
+    // An endless page would otherwise exhaust memory.
     if (pull.theirs.size <= state.limits.members + state.limits.tombstones) return 'going on'
     state.pulls.delete(from)
     return 'stray'
   }
-  // an honest page that is not the last one is full
+  // Only the last page may be empty.
   const empty = message.until < SPAN && message.facts.length === 0
   if (empty || message.until <= pull.position || ++pull.pages > state.limits.pullPages) {
-    // whoever is asked next goes on from here: the registry of a large mesh is more than one neighbour tells at a time
+    // The next pull resumes here, because a large registry exceeds one neighbour's rate limit.
     state.pullFrom = pull.position
     pull.news ||= pull.pages > 0
     finish(turn, from, pull)
@@ -158,7 +156,7 @@ export function onPage(turn: Turn, from: string, message: State, news: boolean):
   }
   state.pullFrom = 0
   finish(turn, from, pull)
-  // what did not fit: the other side pulls it, at its own pace
+  // The other side pulls the rest itself.
   if (!all) send(turn, from, { type: 'sync', digest: state.registry.digest, claim: state.election.claim ?? null })
   return 'done'
 }
@@ -178,7 +176,7 @@ function ask(turn: Turn, from: string, pull: Pull): void {
   })
 }
 
-/** Sends what the other lacks in the part that it told, a page at most; tells whether that was all. */
+/** Sends back up to a page of facts that the peer lacks in this range. Returns whether all fitted. */
 function giveBack(turn: Turn, to: string, pull: Pull, { until, differs }: State): boolean {
   const { state, now } = turn
   if (differs.length === 0) return true
@@ -205,12 +203,12 @@ function giveBack(turn: Turn, to: string, pull: Pull, { until, differs }: State)
   return all
 }
 
-/** Who is not told of is not shown there: that it is dead would not be remembered. */
+/** A peer ignores death notices about actors that it does not know. */
 function isDeath(fact: Fact): boolean {
   return fact.kind === 'end' && fact.end.state === 'dead'
 }
 
-/** What the other still shows and this side has hidden, because a later record puts it below somebody who is gone. */
+/** Records that the peer still shows, but whose newer version here has an ancestor that is gone. */
 function* outdatedAt({ state }: Turn, { theirs }: Pull): Generator<Fact> {
   for (const [peerId, told] of theirs) {
     const kept = state.registry.kept(peerId)
@@ -220,7 +218,7 @@ function* outdatedAt({ state }: Turn, { theirs }: Pull): Generator<Fact> {
   }
 }
 
-/** What differs for good, because somebody contradicts itself, must not be asked for again and again. */
+/** Backs off after pulls that change nothing, because contradictory records can cause a permanent mismatch. */
 function finish(turn: Turn, from: string, { link, news }: Pull): void {
   const { state, now, rng } = turn
   const { batch, sync } = state.profile
@@ -238,7 +236,7 @@ function isOver({ state, now }: Turn, peerId: string, pull: Pull): boolean {
   return now >= pull.deadline || state.links.get(peerId) !== pull.link
 }
 
-/** Whether this neighbour, or all together, got so much lately that it has to wait, or to ask somebody else. */
+/** Whether the per-neighbour or total rate limit is exceeded. */
 function isBusy({ state, now }: Turn, link: Link): boolean {
   return Math.max(link.toldUntil, state.toldUntil) > now + burst
 }
@@ -269,7 +267,7 @@ function sendState(turn: Turn, to: string, facts: readonly Fact[], rest: Rest): 
   }
 }
 
-/** The answer to somebody who knows nothing, before it asks; undefined when it is more than one message holds. */
+/** The whole registry as one message for a new child; undefined if it does not fit. */
 export function answerAhead(state: CoreState, now: number): State | undefined {
   const { registry, election } = state
   const [page = [], rest] = pages(state, registry.facts(now), false)
@@ -279,7 +277,7 @@ export function answerAhead(state: CoreState, now: number): State | undefined {
   return { type: 'state', facts: page, claim, digest, more: false, until: SPAN, differs: none, answer: false }
 }
 
-/** "We hold the same." */
+/** Replies that the digests match. */
 export function sendSame(turn: Turn, to: string): void {
   sendState(turn, to, [], { until: SPAN, differs: none, answer: false })
 }

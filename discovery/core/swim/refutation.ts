@@ -8,11 +8,10 @@ import { compareLives } from '../registry/version.ts'
 import type { Life } from '../registry/version.ts'
 
 /**
- * Raises the own version above an accusation, which nobody else can; gives false when there is nothing to refute.
+ * Refutes an accusation by raising this actor's version above it. Returns false if there is nothing to refute.
  *
- * Who gets hardly any answers waits until it does: what others say of it is right, and each refutation would only bring
- * back an actor that nobody can use. Among a few it may be that most are dead, and that the rest each take themselves for cut off:
- * there it is enough that somebody answers.
+ * A cut-off actor defers the refutation, which would only restore an unreachable actor. In a small mesh most roots may
+ * really be dead, so that every survivor considers itself cut off. There, occasional answers are enough.
  */
 export function refute(turn: Turn, accusation: Life & { readonly by: string }): boolean {
   const { state } = turn
@@ -43,19 +42,19 @@ export function refute(turn: Turn, accusation: Life & { readonly by: string }): 
   return true
 }
 
-/** Refutes what was said while this actor was cut off. */
+/** Refutes the accusation that was deferred while this actor was cut off. */
 export function refuteLate(turn: Turn): void {
   const { accused } = turn.state.liveness.health
   if (accused !== undefined) refute(turn, accused)
 }
 
-/** Begins a later life than one that somebody else claims for this peer id. */
+/** Moves to an incarnation above one that a peer reports for this peer id. */
 export function outbid(turn: Turn, life: { inc: number }, record: ActorRecord | undefined): void {
   const { state } = turn
   const own = ownRecord(state)
   if (own.status === 'left' || state.signing?.status === 'left') return
   if (state.signing !== undefined && state.signing.inc > life.inc) return
-  // two living processes with one key would outbid each other for ever; a word that nobody signed is no such process
+  // Two live processes with one key would outbid each other for ever. Only signed records indicate such a process.
   if ((record !== undefined && state.reclaims >= state.limits.reclaims) || life.inc >= Number.MAX_SAFE_INTEGER - 1) {
     if (state.reclaims === state.limits.reclaims) emit(turn, { type: 'conflict', record })
     state.reclaims = state.limits.reclaims + 1
@@ -66,9 +65,9 @@ export function outbid(turn: Turn, life: { inc: number }, record: ActorRecord | 
 }
 
 /**
- * A parent that outbids an earlier life of its peer id, or whose machine's clock was far behind, gets younger than its
- * children, which hides them: they follow. Only while the stream is the first one to it, so that the child of a former
- * life, whose process is about to end, is not taken for one of the next.
+ * Raises a child's incarnation to its parent's. A parent that outbids an earlier incarnation, for example because its
+ * clock is behind, becomes younger than its children, which hides them. This applies only on the first link, so an
+ * orphan of the old incarnation does not attach to the new one.
  */
 export function followParent(turn: Turn, from: string, { peerId, inc }: ActorRecord): void {
   const { state } = turn

@@ -9,14 +9,14 @@ import { declareDead } from './verdict.ts'
 import { compareLives } from '../registry/version.ts'
 
 /*
- * Between alive and dead (SWIM, Das et al. 2002): who is accused has time to refute it. The more accusers, who all watch
- * it on rings of their own, the less time: Lifeguard's suspicion that decays with the logarithm of their number.
+ * SWIM's suspicion mechanism (Das et al. 2002): a suspect has time to refute before it is declared dead. As in
+ * Lifeguard, the timeout shrinks with the logarithm of the number of independent accusers.
  */
 
-/** Accusers beyond the first that shorten the wait as far as it goes. */
+/** The confirmations that reduce the timeout to its minimum (Lifeguard's K). */
 export const CONFIRMATIONS = 3
 
-/** Takes a root for suspect on own evidence, and tells everybody. */
+/** Suspects a root on local evidence and publishes the accusation. */
 export function accuse(turn: Turn, { peerId, inc, rev }: ActorRecord): void {
   const { state } = turn
   const by = ownRecord(state).peerId
@@ -25,21 +25,21 @@ export function accuse(turn: Turn, { peerId, inc, rev }: ActorRecord): void {
   const suspicion = suspect(turn, { peerId, inc, rev }, by, false)
   state.counters.suspicions++
   const fact = { kind: 'suspect', accusation: { peerId, inc, rev, by, age: 0 } } as const
-  // nobody waits for more accusers than that
+  // Further confirmations would not shorten the timeout.
   if (suspicion.accusers.size <= confirmations(state) + 1) tell(turn, 'mesh', fact)
-  // who is accused hears of it first, and from everybody that can (Lifeguard's buddy system)
+  // Notify the suspect directly (Lifeguard's buddy system).
   send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
 }
 
-/** Takes in what another root says; whether it is news here. */
+/** Merges another root's accusation. Returns whether it starts a new suspicion. */
 export function takeAccusation(turn: Turn, { peerId, inc, rev, by, age }: Accusation): boolean {
   const { state, now } = turn
   const record = state.registry.get(peerId)
-  // children leave that to their roots, and whoever is no root accuses nobody
+  // Only roots suspect and are suspected.
   if (ownRecord(state).parent !== undefined || record === undefined || record.parent !== undefined) return false
   if (compareLives(record, { inc, rev }) !== 0 || by === peerId) return false
   if (!isRoot(state, by)) {
-    // of the other side of a partition that heals; what its owner was told need not be told again
+    // The accuser is across a healing partition. The suspect has now been notified, so do not repeat it.
     state.liveness.told.set(peerId, { rev, at: now })
     dropQueued(state, peerId)
     return false
@@ -53,8 +53,8 @@ export function takeAccusation(turn: Turn, { peerId, inc, rev, by, age }: Accusa
 }
 
 /**
- * A verdict that was learnt late, from another registry, counts as a suspicion: its owner may have refuted it long ago,
- * or be on the other side of a partition that has healed. Gives false when it does not concern a living root.
+ * Treats a late death notice as a suspicion: it may have been refuted long ago, or come from a healed partition.
+ * Returns false if it does not name a live root.
  */
 export function suspend(turn: Turn, { peerId, inc, rev, by }: End): boolean {
   const { state, now, rng } = turn
@@ -66,7 +66,7 @@ export function suspend(turn: Turn, { peerId, inc, rev, by }: End): boolean {
   suspect(turn, { peerId, inc, rev }, by, true)
   state.liveness.doubted.add(peerId)
   turn.review = true
-  // the accused may be nobody's neighbour here; when halves of a mesh meet again, many learn of it at once
+  // Gossip it, since the suspect may have no neighbour on this side. Many roots learn of it at once, so deduplicate.
   if (wasTold(turn, peerId, rev)) return true
   state.liveness.told.set(peerId, { rev, at: now })
   tell(turn, 'mesh', { kind: 'suspect', accusation: { peerId, inc, rev, by, age: 0 } }, rng() / 2)
@@ -74,9 +74,8 @@ export function suspend(turn: Turn, { peerId, inc, rev, by }: End): boolean {
 }
 
 /**
- * Declares dead whoever has not refuted in time. Hearsay alone is no verdict: who watches it comes to one, and whoever
- * only heard of the suspicion forgets it. (As long as everybody passed verdicts, one that had missed a refutation called
- * the living dead: found by the simulator.)
+ * Handles expired suspicions. Only a suspect's monitors declare it dead; roots that merely received the accusation drop
+ * it. Otherwise any root that missed the refutation would declare a live root dead.
  */
 export function onSuspicionTimer(turn: Turn): void {
   const { state, now } = turn
@@ -93,14 +92,14 @@ export function onSuspicionTimer(turn: Turn): void {
     if (record === undefined || compareLives(record, suspicion) !== 0) continue
     if (!suspicion.verdict && !(suspicion.own && watched.includes(suspicion.peerId))) continue
     declareDead(turn, record)
-    // a promise to it binds nobody any more, and a connection that carries nothing helps nobody
+    // The link is useless, and dropping it voids promises to that root.
     dropLink(turn, suspicion.peerId)
     watchFurther(turn)
   }
   if (next < Infinity) arm(turn, 'suspicion', next)
 }
 
-/** Nobody waits for the word of those who have died meanwhile. */
+/** Shortens timeouts when too few roots remain to confirm a suspicion. */
 export function reviewSuspicions(turn: Turn): void {
   const { state } = turn
   if (!areFew(state)) return
@@ -109,8 +108,8 @@ export function reviewSuspicions(turn: Turn): void {
 }
 
 /**
- * Hardly any successor answers, on rings that mix all roots: most of the mesh is out of reach. One after the other would take
- * a few roots that were cut off together as long as the mesh is large, so they look twice as far each time.
+ * Doubles the reach while this root is cut off. Most of the mesh is then unreachable, and detecting that one successor
+ * at a time would take time proportional to its size.
  */
 function watchFurther(turn: Turn): void {
   const { state, now } = turn
@@ -122,8 +121,8 @@ function watchFurther(turn: Turn): void {
 }
 
 /**
- * An actor that hears nothing at all gives everybody up at one moment: one after the other would take it as long as the
- * mesh is large. Its children hear of it and nobody else, since it may be that it is only deaf.
+ * A fully isolated root declares all roots dead at once, rather than in time proportional to the mesh size. It notifies
+ * only its children, because its outbound traffic may still work.
  */
 export function giveUpAllWhenDeaf(turn: Turn): void {
   if (!isIsolated(turn)) return
@@ -163,8 +162,7 @@ function suspect(turn: Turn, accused: Omit<Accusation, 'by' | 'age'>, by: string
 
 function schedule(turn: Turn, suspicion: Suspicion): void {
   const { state, now } = turn
-  // One more accuser may end the wait in the past: a timer that is due before it is set would count as late, and a late
-  // timer says that this process was stopped.
+  // A confirmation can move the deadline into the past. Clamp it, or the late timer would look like a process pause.
   suspicion.deadline = Math.max(now, suspicion.since + waitFor(state, suspicion))
   if ((state.timers.get('suspicion') ?? Infinity) > suspicion.deadline) arm(turn, 'suspicion', suspicion.deadline)
 }
@@ -177,12 +175,12 @@ function waitFor(state: CoreState, { accusers, verdict, stretch, patience }: Sus
   return (max - (max - min) * share) * stretch + patience
 }
 
-/** Whether fewer are left than could confirm a suspicion. */
+/** Whether too few roots remain for the full number of confirmations. */
 export function areFew({ liveness }: CoreState): boolean {
   return liveness.rings.others < CONFIRMATIONS + 2
 }
 
-/** How many may confirm a suspicion: everybody but the accuser, the accused and one that may be in trouble itself. */
+/** The expected confirmations: all roots except the accuser, the suspect and one that may be faulty. */
 function confirmations({ liveness }: CoreState): number {
   return Math.max(0, Math.min(CONFIRMATIONS, liveness.rings.others - 2))
 }

@@ -9,11 +9,11 @@ import type { CoreState, Turn } from '../state/state.ts'
 import { applyChanges } from './verdict.ts'
 
 /*
- * Anti-entropy: neighbours tell each other their digests, and whoever sees that they differ pulls what is in the
- * buckets that do. Gossip is a hint, this is the truth.
+ * Anti-entropy: neighbours exchange digests and pull the buckets that differ. Gossip is best effort; this guarantees
+ * convergence.
  */
 
-/** Starts an exchange with a neighbour: who knows nothing yet pulls, everybody else shows what it has. */
+/** Starts a sync. A joining actor pulls; any other sends its digest. */
 export function startSync(turn: Turn, to: string): void {
   const { state } = turn
   state.counters.syncs++
@@ -21,12 +21,12 @@ export function startSync(turn: Turn, to: string): void {
     sendDigest(turn, to)
     return
   }
-  // first, so that whoever answers knows this actor before it can say that it has joined: a parent its child above all
+  // Send the record first, so that the peer (especially a parent) knows this actor before it reports `joined`.
   introduce(turn, to)
   startPull(turn, to)
 }
 
-/** A child has reached its parent: it asks, unless it had the answer before. */
+/** Syncs with the parent on connecting, unless its registry arrived at spawn. */
 export function meetParent(turn: Turn, parent: string): void {
   const { state, now } = turn
   if (!state.joined || state.parentLinks > 1) {
@@ -35,7 +35,7 @@ export function meetParent(turn: Turn, parent: string): void {
   }
   introduce(turn, parent)
   state.outbox.mesh.delete(ownRecord(state).peerId)
-  // what has changed since that answer; not at once, for whoever started this actor is about to call it
+  // Catch up on later changes after a delay, so as not to slow the first call.
   arm(turn, 'sync', now + state.profile.batch)
 }
 
@@ -45,7 +45,7 @@ function introduce(turn: Turn, to: string): void {
   send(turn, to, { type: 'facts', facts: [{ kind: 'record', known: own }], claim: election.claim ?? null })
 }
 
-/** A child that knows from the start what its parent knows has joined, and hears later what has changed since then. */
+/** Joins with the registry that the parent sent at spawn. */
 export function takeAnswer(turn: Turn, { claim, facts }: State): void {
   const { parent } = ownRecord(turn.state)
   if (parent === undefined) return
@@ -54,7 +54,7 @@ export function takeAnswer(turn: Turn, { claim, facts }: State): void {
   join(turn, false)
 }
 
-/** Syncs with a random neighbour, forgets what is past its time, and sets the next time. */
+/** Sweeps expired entries and syncs with a random neighbour. */
 export function onSyncTimer(turn: Turn): void {
   const { state, now, rng } = turn
   state.registry.sweep(now)
@@ -62,11 +62,11 @@ export function onSyncTimer(turn: Turn): void {
   const partners = partnersOf(turn)
   const partner = partners[Math.floor(rng() * partners.length)]
   if (partner !== undefined) startSync(turn, partner)
-  // spread, so that a mesh that started at once does not sync at once
+  // Jitter keeps roots that started together from syncing together.
   arm(turn, 'sync', now + state.profile.sync * (0.75 + rng() / 2))
 }
 
-/** A child is hidden from itself until it knows its parent, and what stays hidden for long is forgotten. */
+/** Restores a child's own record, which is hidden and can expire until its parent is known. */
 function keepOwnRecord(turn: Turn): void {
   const { registry, own } = turn.state
   if (own === undefined || own.record.status === 'left' || registry.kept(own.record.peerId) !== undefined) return
@@ -87,13 +87,13 @@ export function onJoinTimer(turn: Turn): void {
     join(turn, true)
     return
   }
-  // whoever has not answered by now may be gone
+  // A neighbour that has not answered yet may be gone.
   for (const [peerId, pull] of state.pulls) if (!pull.answered) state.pulls.delete(peerId)
   pullFromAnyone(turn)
   arm(turn, 'join', Math.min(now + state.profile.joinRetry, Math.max(state.joinBy, now + 1)))
 }
 
-/** The first sync is done, or there is nobody to sync with. */
+/** Marks this actor as joined: the first sync is done, or there is no peer. */
 export function join(turn: Turn, alone: boolean): void {
   if (turn.state.joined) return
   turn.state.joined = true
@@ -102,18 +102,18 @@ export function join(turn: Turn, alone: boolean): void {
   emit(turn, { type: 'joined', alone })
 }
 
-/** Answers another's digest. */
+/** Answers a neighbour's digest. */
 export function onSync(turn: Turn, from: string, { digest, claim }: Sync): void {
   adopt(turn, claim, from)
   if (sameDigest(digest, turn.state.registry.digest)) sendSame(turn, from)
   else if (!startPull(turn, from, digest)) {
     if (from === ownRecord(turn.state).parent) syncSoon(turn, from)
-    // a child need not wait for its turn: it asks itself
+    // Let the child pull instead of waiting.
     else if (isOwnChild(turn.state, from)) sendDigest(turn, from)
   }
 }
 
-/** A neighbour has turned out to be a child, which was not told what was handed down meanwhile. */
+/** Syncs a neighbour that turned out to be a child, since it missed the facts forwarded until now. */
 export function onChildKnown(turn: Turn, child: string): void {
   if (turn.state.links.has(child) && isOwnChild(turn.state, child)) sendDigest(turn, child)
 }
@@ -122,14 +122,14 @@ function isOwnChild(state: CoreState, peerId: string): boolean {
   return state.registry.kept(peerId)?.record.parent === ownRecord(state).peerId
 }
 
-/** A child hears of others from its parent alone, which says so once: what it may not ask for yet it has to ask for later. */
+/** Retries a throttled pull. The parent is a child's only source and sends its digest only once. */
 function syncSoon(turn: Turn, parent: string): void {
   const { links, timers } = turn.state
   const { pullAt = -Infinity } = links.get(parent) ?? {}
   if (pullAt > turn.now && pullAt < (timers.get('sync') ?? Infinity)) arm(turn, 'sync', pullAt)
 }
 
-/** Merges a page of another's registry. */
+/** Merges a page of a neighbour's registry. */
 export function onState(turn: Turn, from: string, message: State): void {
   const { state } = turn
   adopt(turn, message.claim, from)
@@ -137,7 +137,7 @@ export function onState(turn: Turn, from: string, message: State): void {
   absorb(turn, from, 'sync', message.facts)
   const news = !sameDigest(before, state.registry.digest)
   const progress = message.answer ? 'stray' : onPage(turn, from, message, news)
-  // children hear the changes of others from here alone
+  // Children have no other source for these changes.
   if (news && !message.more) for (const child of childLinks(state)) if (child !== from) sendDigest(turn, child)
   if (progress === 'busy' && !state.joined) pullFromAnyone(turn, from)
   const same = !message.answer && !message.more && sameDigest(message.digest, state.registry.digest)
@@ -147,7 +147,7 @@ export function onState(turn: Turn, from: string, message: State): void {
   if (enough) join(turn, false)
 }
 
-/** Asks neighbours in a random order until one can be asked: nobody has to feed all who join. */
+/** Pulls from a random available neighbour, to spread the load of joiners. */
 function pullFromAnyone(turn: Turn, except?: string): void {
   const partners = partnersOf(turn).filter((peerId) => peerId !== except)
   const first = Math.floor(turn.rng() * partners.length)
@@ -163,8 +163,8 @@ function sendDigest(turn: Turn, to: string): void {
 }
 
 /**
- * A child's only partner is its parent; a root's are all neighbours but children, which come by themselves. A
- * neighbour that is not in the registry counts: it may have been declared dead, and has to hear of it.
+ * A child syncs with its parent. A root syncs with all neighbours except children, which start their own syncs. This
+ * includes unregistered neighbours, which may need to learn that they were declared dead.
  */
 function partnersOf({ state }: Turn): string[] {
   const { parent } = ownRecord(state)

@@ -9,7 +9,7 @@ import { emit, ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 import { compareLives } from '../registry/version.ts'
 
-/** Declares an actor dead on own evidence and tells everybody, or those alone that hear it for certain. */
+/** Declares an actor dead on local evidence and publishes the notice. */
 export function declareDead(turn: Turn, { peerId, inc, rev }: ActorRecord, audience: Audience = 'mesh'): void {
   const { state, now } = turn
   const end: End = { peerId, inc, rev, state: 'dead', by: ownRecord(state).peerId, age: 0 }
@@ -20,7 +20,7 @@ export function declareDead(turn: Turn, { peerId, inc, rev }: ActorRecord, audie
   tell(turn, audience, { kind: 'end', end })
 }
 
-/** Tells the users of the layer what changed, and those parts of the core that keep account of the roots. */
+/** Emits registry changes and updates the state that depends on the set of roots. */
 export function applyChanges(turn: Turn, changes: readonly Change[]): void {
   const { state } = turn
   for (const change of changes) {
@@ -44,7 +44,7 @@ function onRootChange(turn: Turn, { type, record }: Change): void {
   clearSuspicion(turn, record, type === 'down')
 }
 
-/** Forgets a suspicion that was refuted, or that came true. */
+/** Removes a suspicion that was refuted or confirmed. */
 function clearSuspicion(turn: Turn, { peerId, inc, rev }: ActorRecord, ended: boolean): void {
   const { state } = turn
   const { suspicions } = state.liveness

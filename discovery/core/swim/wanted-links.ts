@@ -16,7 +16,7 @@ export function wantedLinks(turn: Turn): Set<string> {
   return wanted
 }
 
-/** Gives up links that nobody has needed for a while; when to look again. */
+/** Drops links that have been unneeded for a while. Returns the time of the next check. */
 export function trimLinks(turn: Turn): number {
   const { state, now } = turn
   const own = ownRecord(state)
