@@ -113,7 +113,7 @@ export type {
   Silence,
 } from './nursery/observe/mesh-observer.ts'
 export { observeMesh, type ObserveOptions } from './nursery/observe/observe-mesh.ts'
-export type { MeshOptions } from './nursery/root/root.ts'
+export type { MeshOptions } from './nursery/root/mesh-options.ts'
 export { run, type RunOptions } from './nursery/root/run.ts'
 export { runOnArbiter, type RunOnArbiterOptions } from './nursery/run-on-arbiter.ts'
 export { setLogLevel, type LogLevelOptions } from './nursery/observe/set-log-level.ts'

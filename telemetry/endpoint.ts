@@ -1,7 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { describeError, GreenroomError, InvalidArgument } from '../node/errors/errors.ts'
-import { splitHostPort } from '../node/input/address.ts'
+import { describeError, GreenroomError } from '../node/errors/errors.ts'
 import { areaLog } from '../node/actor/log.ts'
 
 /** Connections at a time; more are closed. */
@@ -18,20 +17,6 @@ export interface EndpointAddress {
 export interface MetricsEndpoint {
   readonly url: string
   close(): Promise<void>
-}
-
-/**
- * Reads where metrics are to be served: `:9464` is a port of the loopback interface, `0.0.0.0:9464` one of all interfaces.
- *
- * @throws InvalidArgument when it is neither
- */
-export function readEndpointAddress(text: string): EndpointAddress {
-  const address = typeof text === 'string' ? splitHostPort(text) : undefined
-  if (address === undefined)
-    throw new InvalidArgument(
-      `metrics are served at ':port' of this machine alone, or at 'host:port', such as ':9464' or '0.0.0.0:9464', got ${JSON.stringify(text)}`,
-    )
-  return { host: address.host || '127.0.0.1', port: address.port }
 }
 
 /**

@@ -111,7 +111,7 @@ async function boot(message: BootMessage): Promise<void> {
       ...message,
       statespace: decode(message.statespace) as Record<string, unknown>,
       secrets,
-      listen: 'near',
+      network: { listen: 'near' },
       identity,
       ...prepared,
       // what a process hears that boots first is out of date when it is up

@@ -32,32 +32,37 @@ export const JOIN_OPTIONS: OptionTypes<{ readonly mesh?: string; readonly join?:
   join: readJoin,
 }
 
+/** The `mesh` and `join` options with their defaults from the environment. */
+export interface JoinTarget {
+  /** Undefined for a private mesh. */
+  readonly mesh: string | undefined
+  /** An invitation, or addresses of roots. */
+  readonly join: string | readonly string[]
+}
+
+/** @throws InvalidArgument, GreenroomError `BAD_INVITATION` */
+export function readJoinTarget(
+  mesh: string | undefined = readEnv('GREENROOM_MESH'),
+  join: JoinTarget['join'] = readJoin(readEnv('GREENROOM_JOIN') ?? [], 'GREENROOM_JOIN'),
+): JoinTarget {
+  if (typeof join === 'string') return { mesh: mesh ?? readInvitation(join).mesh, join }
+  if (mesh !== undefined || join.length === 0) return { mesh, join }
+  throw new InvalidArgument(
+    "joining by address needs a named mesh: give run() or joinMesh() a 'mesh' as well as 'join', or join by an invitation",
+  )
+}
+
 /**
- * Reads how a root is to join: an invitation, addresses, both from the environment as well, or what an earlier invitation to
- * that mesh has left on this machine.
+ * Finds the roots to contact first: from an invitation, which it redeems, from addresses, or else from the stored membership.
  *
  * @throws InvalidArgument, GreenroomError `BAD_INVITATION`, `INVITATION_REFUSED`, `MESH_UNREACHABLE`
  */
-export async function resolveJoining(
-  named: string | undefined,
-  join: string | readonly string[] | undefined,
-): Promise<Joining> {
-  const mesh = named ?? readEnv('GREENROOM_MESH')
-  const wanted = join ?? readJoin(readEnv('GREENROOM_JOIN') ?? [], 'GREENROOM_JOIN')
-  if (typeof wanted === 'string') {
-    const { mesh: invitedTo, membership } = await redeemOnce(wanted, mesh)
-    return { mesh: invitedTo, hints: readJoinAddresses(membership.addresses), places: [] }
-  }
-  const { hints, places } = readJoinPlaces(wanted)
-  if (mesh === undefined) {
-    if (hints.length + places.length === 0) return { mesh, hints, places }
-    throw new InvalidArgument(
-      "addresses of roots are joined in a named mesh: give run() or joinMesh() a 'mesh' as well as 'join', or join by an invitation",
-    )
-  }
-  const membership = await readMembership(mesh)
-  if (membership === undefined || hints.length + places.length > 0) return { mesh, hints, places }
-  return { mesh, hints: readJoinAddresses(membership.addresses), places: [] }
+export async function findSeeds({ mesh, join }: JoinTarget): Promise<Joining> {
+  let membership: Membership | undefined
+  if (typeof join === 'string') membership = (await redeemOnce(join, mesh)).membership
+  else if (join.length > 0) return { mesh, ...readJoinPlaces(join) }
+  else if (mesh !== undefined) membership = await readMembership(mesh)
+  return { mesh, hints: readJoinAddresses(membership?.addresses ?? []), places: [] }
 }
 
 /**

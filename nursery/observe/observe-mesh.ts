@@ -18,7 +18,7 @@ import type { Target } from '../../rpc/caller/target.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
 import { type ActorRuntime, currentRuntime } from '../runtime/actor-runtime.ts'
-import { JOIN_OPTIONS, resolveJoining } from '../joining/joining.ts'
+import { findSeeds, JOIN_OPTIONS, readJoinTarget } from '../joining/joining.ts'
 import type { MeshObserver } from './mesh-observer.ts'
 import { Vantage } from './observer-connection.ts'
 import { VantageObserver } from './connected-observer.ts'
@@ -81,7 +81,7 @@ function placeOf({ options, self, rpc }: ActorRuntime): ConstructorParameters<ty
 }
 
 async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: string): Promise<MeshObserver> {
-  const { mesh, hints, places } = await resolveJoining(named, join)
+  const { mesh, hints, places } = await findSeeds(readJoinTarget(named, join))
   if (mesh === undefined)
     throw new InvalidArgument("which mesh is to be observed? give observeMesh() a 'mesh', or set GREENROOM_MESH")
   // Opening an unknown mesh would create it, and this machine could then not join the real one.

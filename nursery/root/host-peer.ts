@@ -5,7 +5,7 @@ import { openRendezvousFolder } from '../../discovery/rendezvous/rendezvous-dire
 import { rendezvousFolders, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { hostPeerIn, lockHostPeer } from './host-peer-lock.ts'
-import { run, RUN_OPTIONS, type RunOptions } from './run.ts'
+import { RUN_OPTIONS, runChecked, type RunOptions } from './run.ts'
 
 /** The peer of a host in a mesh: the program that keeps this machine in it, whatever else runs here. */
 export interface HostPeer {
@@ -52,13 +52,13 @@ export async function runHostPeer<T>(
   options: RunOptions & { readonly mesh: string },
 ): Promise<T> {
   // Before the mesh is opened, so that a mistake founds none.
-  readOptions<RunOptions>('runHostPeer', options, RUN_OPTIONS)
+  const checked = readOptions<RunOptions>('runHostPeer', options, RUN_OPTIONS)
   const { rendezvous } = await openMesh(options.mesh)
   await rendezvous.close()
   // before it runs: of several that start at the same moment one is the peer
   const unlock = await lockHostPeer(options.mesh, rendezvous.folders)
   try {
-    return await run(
+    return await runChecked(
       async () => {
         try {
           return await main()
@@ -67,7 +67,7 @@ export async function runHostPeer<T>(
           await unlock()
         }
       },
-      { identity: 'kept', ...options },
+      { identity: 'kept', ...checked },
     )
   } finally {
     await unlock()

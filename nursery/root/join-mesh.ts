@@ -1,7 +1,9 @@
 import type { Actor } from '../../node/actor/current-actor.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { readOptions } from '../../node/input/read-options.ts'
-import { MESH_OPTIONS, type MeshOptions, startRoot } from './root.ts'
+import { MESH_OPTIONS, type MeshOptions } from './mesh-options.ts'
+import { loadRootConfig } from './root-config.ts'
+import { startRoot } from './start-root.ts'
 
 /** An actor inside a service that owns the process. */
 export interface JoinedMesh extends AsyncDisposable {
@@ -26,7 +28,8 @@ export interface JoinedMesh extends AsyncDisposable {
  * ```
  */
 export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
-  const runtime = await startRoot(readOptions('joinMesh', options, MESH_OPTIONS))
+  const config = await loadRootConfig(readOptions('joinMesh', options, MESH_OPTIONS))
+  const runtime = await startRoot(config)
   const { actor, scope } = runtime
   const left = Promise.withResolvers<Cancelled>()
   // A service has no main function that ends with the scope. Later than now: when `leave()` cancels it, that is the first stop.

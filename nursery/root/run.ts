@@ -7,7 +7,9 @@ import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { ownProcess } from '../../node/system/process-tuning.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { ProcessSignals } from './process-signals.ts'
-import { MESH_OPTIONS, type MeshOptions, startRoot } from './root.ts'
+import { MESH_OPTIONS, type MeshOptions } from './mesh-options.ts'
+import { loadRootConfig } from './root-config.ts'
+import { startRoot } from './start-root.ts'
 import { passOverStrayEchoes } from './unhandled-cancellations.ts'
 import { MAIN_FUNCTION, unfinishedWork, warnIfCancelIgnored } from '../runtime/unfinished-work.ts'
 
@@ -36,7 +38,11 @@ export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: o
 export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {}): Promise<T> {
   if (typeof main !== 'function')
     throw new InvalidArgument(`run takes the function to run, got ${inspect(main, { depth: 0 })}`)
-  options = readOptions('run', options, RUN_OPTIONS)
+  return await runChecked(main, readOptions('run', options, RUN_OPTIONS))
+}
+
+/** {@link run} for options that {@link RUN_OPTIONS} has already checked. */
+export async function runChecked<T>(main: () => T | Promise<T>, options: RunOptions): Promise<T> {
   const signals = new ProcessSignals()
   const unlisten = passOverStrayEchoes()
   const disown = ownProcess()
@@ -44,7 +50,7 @@ export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {
   let runtime: ActorRuntime | undefined
   let thrown: unknown
   try {
-    runtime = await startRoot(options, true)
+    runtime = await startRoot(await loadRootConfig(options), true)
     signals.cancelOn(runtime)
     const root = runtime
     const { scope } = root

@@ -51,6 +51,10 @@ export interface ActorRuntime {
   readonly banned: readonly string[]
   /** Takes over who may connect, here and below. */
   admit(access: Access): void
+  /** Passes secrets and bans that already apply here on to present and future children. */
+  shareAccess(access: Access): void
+  /** Replaces the actor's addresses and sends them to the mesh. */
+  publishAddresses(addresses: readonly string[]): Promise<void>
   /** Runs a nursery; `stop` waits for its end, whoever else does. */
   track<T>(nursery: LiveNursery, run: () => Promise<T>): Promise<T>
   /** Those that are open, in the order in which they were opened. */

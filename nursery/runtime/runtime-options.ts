@@ -1,21 +1,21 @@
 import { randomBytes } from 'node:crypto'
-import type { PeerHint } from '../../discovery/core/state/input.ts'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
-import type { AnswerAhead } from '../../discovery/shell/initial-sync.ts'
-import type { EarlyStream } from '../../discovery/shell/neighbours.ts'
+import type { PeerHint } from '../../discovery/core/state/input.ts'
 import type { Metadata } from '../../discovery/records/metadata.ts'
 import type { ProfileName } from '../../discovery/records/profile.ts'
-import type { Rendezvous } from '../../discovery/rendezvous/rendezvous.ts'
+import type { AnswerAhead } from '../../discovery/shell/initial-sync.ts'
+import type { EarlyStream } from '../../discovery/shell/neighbours.ts'
 import type { VoteFile } from '../../discovery/shell/vote-file.ts'
-import type { Door } from '../../node/network/security/join-endpoint.ts'
-import type { HostMetrics } from '../../node/network/host-options.ts'
+import type { HostOptions } from '../../node/network/host-options.ts'
 import type { Host } from '../../node/network/host.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
-import type { CarrierStarter } from '../process/carriers.ts'
 import type { StartMethod } from '../events/start-method.ts'
+import type { CarrierStarter } from '../process/carriers.ts'
+
+export type NetworkSettings = Omit<HostOptions, 'identity' | 'secret'>
 
 /** What an actor is started with. */
 export interface RuntimeOptions {
@@ -28,19 +28,10 @@ export interface RuntimeOptions {
   readonly banned: readonly string[]
   /** What the root and its descendants, and nobody else, know: proves who belongs to one tree. */
   readonly treeKey: Uint8Array
-  readonly listen?: readonly string[] | 'near' | undefined
-  /** Told to others in place of the addresses that it listens on. */
-  readonly announce?: readonly string[] | undefined
-  /** Whether this root passes on connections to the actors of its machine, or to all members. */
-  readonly relays?: boolean | 'members' | undefined
-  /** Roots that pass on connections to this one. */
-  readonly through?: readonly PeerHint[] | undefined
-  /** Whether those alone do that who cannot connect to it. */
-  readonly unlessReached?: boolean | undefined
+  /** Unused if `host` is given. */
+  readonly network?: NetworkSettings | undefined
   /** An address of the root that passes on connections to this actor. */
   readonly relay?: string | undefined
-  /** Lets strangers in by invitation; children have none. */
-  readonly door?: Door | undefined
   /** Started beforehand, in a process that waited for its name. */
   readonly host?: Host | undefined
   /** Opened beforehand to the parent of such a process. */
@@ -78,23 +69,14 @@ export interface RuntimeOptions {
   readonly depth: number
   /** Milliseconds until a child's parent uses force; a root has nobody who does. */
   readonly graceMs?: number | undefined
-  readonly rendezvous?: Rendezvous | undefined
   /** What the root of a named mesh keeps of it. */
   readonly files?: MeshFiles | undefined
   /** The declared electorate of the mesh; a root that is, or may be, one of the electors has its vote file as well. */
   readonly quorum?: readonly string[] | number | undefined
   readonly votes?: VoteFile | undefined
   readonly join?: readonly PeerHint[] | undefined
-  /** Names and addresses at which roots are looked for, whoever they are. */
-  readonly places?: readonly string[] | undefined
-  /** Whether routers are asked to pass on connections, or the URLs of their descriptions; default no. */
-  readonly portMapping?: boolean | readonly string[] | undefined
-  /** Whether it looks for roots, and is found by them, on the local network; default no. */
-  readonly mdns?: boolean | undefined
   /** Modules that this actor has imported before it started, and that those below import. */
   readonly preload?: readonly string[] | undefined
-  /** Measures its libp2p node, and where that is read. */
-  readonly metrics?: { readonly component: HostMetrics; readonly url: string } | undefined
   /** The trace that it was started in; default that of the code that starts it. */
   readonly trace?: string | undefined
   /** Whether nobody is to see it; default no. */

@@ -6,13 +6,22 @@ import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
  */
 export const STOP_TIMEOUT_MS = 1_000
 
-/** The last one that was started is stopped first; each within a bound, so that nothing outlives its block. */
-export async function stopAll(stops: (() => unknown)[]): Promise<void> {
-  for (const stop of stops.splice(0).reverse()) {
-    try {
-      await atMost(STOP_TIMEOUT_MS, stop())
-    } catch (error) {
-      areaLog('nursery').warn('while the actor stopped', error)
+/** A stack of clean-up steps. */
+export class Teardown {
+  readonly #steps: (() => unknown)[] = []
+
+  add(step: () => unknown): void {
+    this.#steps.push(step)
+  }
+
+  /** Runs each step once, newest first. A step that throws or exceeds {@link STOP_TIMEOUT_MS} does not hold up the rest. */
+  async run(): Promise<void> {
+    for (const step of this.#steps.splice(0).reverse()) {
+      try {
+        await atMost(STOP_TIMEOUT_MS, step())
+      } catch (error) {
+        areaLog('nursery').warn('clean-up failed while the actor stopped', error)
+      }
     }
   }
 }

@@ -2,7 +2,8 @@ import { request } from 'node:http'
 import { afterEach, expect, test } from 'vitest'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { redirectLogs } from '../../node/actor/log.ts'
-import { type MetricsEndpoint, readEndpointAddress, serveText } from '../../telemetry/endpoint.ts'
+import { type MetricsEndpoint, serveText } from '../../telemetry/endpoint.ts'
+import { readEndpointAddress } from '../../nursery/root/root-config.ts'
 import { failureOf } from '../support/failure-of.ts'
 
 let endpoint: MetricsEndpoint | undefined

@@ -1,49 +1,54 @@
 import { expect, test } from 'vitest'
 import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
 import { MAX_GATEWAYS } from '../../../node/network/nat/port-mapping.ts'
-import {
-  addressesType,
-  checkPortMapping,
-  findRelays,
-  portMappingType,
-  readRelayOption,
-  relayType,
-} from '../../../nursery/joining/network-options.ts'
+import { addressesType, portMappingType, relayType } from '../../../nursery/joining/network-options.ts'
+import { findRelays } from '../../../nursery/extensions/relay.ts'
+import { loadRootConfig } from '../../../nursery/root/root-config.ts'
 
 const PEER = '12D3KooWCoeUhZn6VAFYTF8wY4qTnfj5BhbwV2QNqSx263gPFmMs'
 const open = ['/ip4/0.0.0.0/tcp/4001']
 const joins = [{ peerId: PEER, addrs: [`/ip4/192.0.2.1/tcp/4001/p2p/${PEER}`] }]
+const noSeeds = { mesh: 'a', hints: [], places: [] }
+const secrets = new MeshSecrets(new Uint8Array(32))
 
-test('a root relays for its own machine when it is open to others, and for members when it offers that', () => {
-  expect(readRelayOption(undefined, undefined, undefined, joins)).toEqual({ relays: false, through: [] })
-  expect(readRelayOption(undefined, open, undefined, joins)).toEqual({ relays: true, through: [] })
-  expect(readRelayOption('offer', open, undefined, [])).toEqual({ relays: 'members', through: [] })
+test('a root relays for its own machine when it is open to others, and for members when it offers that', async () => {
+  expect(await loadRootConfig({})).toMatchObject({ network: { relays: false }, relay: undefined })
+  expect(await loadRootConfig({ listen: open })).toMatchObject({ network: { relays: true }, relay: undefined })
+  expect(await loadRootConfig({ listen: open, relay: 'offer' })).toMatchObject({
+    network: { relays: 'members' },
+    relay: undefined,
+  })
 })
 
-test('a root that uses relays asks those it joins by, or those it is told', async () => {
-  expect(readRelayOption('use', open, undefined, joins)).toEqual({ relays: true, through: joins })
-  expect(readRelayOption('auto', open, undefined, joins)).toEqual({ relays: true, through: joins, unlessReached: true })
-  const through = await findRelays(
-    [`/dns4/relay.example/tcp/1/p2p/${PEER}`],
-    { mesh: 'a', hints: [], places: [] },
-    new MeshSecrets(new Uint8Array(32)),
-  )
+test('a root uses the roots that it joins through as relays, unless it names others', async () => {
+  for (const relay of ['use', 'auto'] as const) {
+    expect(await loadRootConfig({ listen: open, relay })).toMatchObject({
+      network: { relays: true },
+      relay: { wanted: relay, listened: [] },
+    })
+    expect(await findRelays(relay, { ...noSeeds, hints: joins }, secrets)).toEqual(joins)
+  }
+  const through = await findRelays([`/dns4/relay.example/tcp/1/p2p/${PEER}`], noSeeds, secrets)
   expect(through.map(({ peerId }) => peerId)).toEqual([PEER])
 })
 
-test('what does not go together is refused in words that say what to do', () => {
-  expect(() => readRelayOption('offer', ['/ip4/127.0.0.1/tcp/0'], undefined, [])).toThrow(/'listen' address beyond/)
-  expect(() => readRelayOption('use', open, undefined, [])).toThrow(/join by an invitation/)
-  expect(() => readRelayOption('use', open, ['/ip4/192.0.2.1/tcp/1'], joins)).toThrow(/either 'announce' or 'relay'/)
+test('conflicting options are refused with advice', async () => {
+  await expect(loadRootConfig({ relay: 'offer', listen: ['/ip4/127.0.0.1/tcp/0'] })).rejects.toThrow(
+    /'listen' address beyond/,
+  )
+  await expect(findRelays('use', noSeeds, secrets)).rejects.toThrow(/join by an invitation/)
+  await expect(loadRootConfig({ relay: 'use', listen: open, announce: ['/ip4/192.0.2.1/tcp/1'] })).rejects.toThrow(
+    /either 'announce' or 'relay'/,
+  )
   expect(() => relayType('yes', 'relay')).toThrow(/'offer', 'use', 'auto' or an array/)
   expect(() => relayType(['/ip4/192.0.2.1'], 'relay')).toThrow(/relay cannot use the address/)
 })
 
-test('a router is asked for a port that is open, and named by a URL', () => {
-  expect(checkPortMapping(undefined, undefined)).toBe(false)
-  expect(checkPortMapping(true, open)).toBe(true)
-  expect(checkPortMapping(['http://192.168.1.1:5000/rootDesc.xml'], open)).toHaveLength(1)
-  expect(() => checkPortMapping(true, undefined)).toThrow(/'listen' address beyond/)
+test('a router is asked for a port that is open, and named by a URL', async () => {
+  expect((await loadRootConfig({})).network.portMapping).toBe(false)
+  for (const portMapping of [true, ['http://192.168.1.1:5000/rootDesc.xml']])
+    expect((await loadRootConfig({ listen: open, portMapping })).network.portMapping).toEqual(portMapping)
+  await expect(loadRootConfig({ portMapping: true })).rejects.toThrow(/'listen' address beyond/)
   for (const routers of [
     [],
     ['192.168.1.1'],

@@ -1,44 +1,18 @@
-import { randomBytes } from 'node:crypto'
-import {
-  ARBITER_OPTIONS,
-  type ArbiterOptions,
-  checkArbiterOptions,
-  mayVote,
-} from '../../discovery/arbiter/arbiter-options.ts'
-import { checkMetadata, METADATA_OPTIONS, type MetadataOptions } from '../../discovery/records/metadata.ts'
+import { ARBITER_OPTIONS, type ArbiterOptions } from '../../discovery/arbiter/arbiter-options.ts'
+import { METADATA_OPTIONS, type MetadataOptions } from '../../discovery/records/metadata.ts'
 import { type ProfileName, profiles } from '../../discovery/records/profile.ts'
-import { gatehouse } from '../../discovery/admission/join-requests.ts'
+import { checkLogLevel, type LogLevel } from '../../node/actor/log.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
-import { type MeshFiles, openMesh } from '../../discovery/admission/mesh-files.ts'
-import { openVoteFile, type VoteFile } from '../../discovery/shell/vote-file.ts'
-import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
-import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
-import { type KeyStore, openIdentity } from '../../node/network/security/identity.ts'
-import { checkLogLevel, type LogLevel, setLogLevel } from '../../node/actor/log.ts'
 import { checkModules, type ExposedModule } from '../../rpc/functions/exposed.ts'
-import { type StackPolicy, stackPolicyType, TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
+import { type StackPolicy, stackPolicyType } from '../../rpc/wire/tree-auth.ts'
 import { type StartMethod, startMethodType } from '../events/start-method.ts'
-import { WARM_ACTORS, warmActorsType } from '../process/warm-pool.ts'
-import { serveBuiltins } from '../observe/builtins.ts'
+import { JOIN_OPTIONS } from '../joining/joining.ts'
+import { addressesType, portMappingType, type RelayOption, relayType } from '../joining/network-options.ts'
 import { type HostingOptions, hostingSettings } from '../placement/hosting-options.ts'
-import { JOIN_OPTIONS, resolveJoining } from '../joining/joining.ts'
-import { type RunningMetrics, startMetrics } from './metrics.ts'
 import { checkPreload } from '../process/preload.ts'
-import {
-  addressesType,
-  checkPortMapping,
-  findRelays,
-  portMappingType,
-  readRelayOption,
-  type RelayOption,
-  relayType,
-} from '../joining/network-options.ts'
-import { measureActor } from '../observe/measure-actor.ts'
-import type { ActorRuntime } from '../runtime/actor-runtime.ts'
-import { privateMesh, type RuntimeOptions } from '../runtime/runtime-options.ts'
-import { startRuntime } from '../runtime/start-runtime.ts'
+import { warmActorsType } from '../process/warm-pool.ts'
 
 /** How a root becomes an actor. */
 export interface MeshOptions extends MetadataOptions {
@@ -145,97 +119,4 @@ export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
   metrics: option.string(),
   preload: option.checkedBy(checkPreload),
   allowSpawn: option.checkedBy(hostingSettings),
-}
-
-/**
- * Boots this process as the top of a tree: in a private mesh, or in the named one of this machine.
- *
- * @param options as read by {@link MESH_OPTIONS}
- * @param ownsProcess whether the process is there for the actor alone
- */
-export async function startRoot(options: MeshOptions, ownsProcess = false): Promise<ActorRuntime> {
-  const { name = 'root', profile = 'loopback', stacks = 'tree' } = options
-  if (options.logLevel !== undefined) setLogLevel(options.logLevel)
-  const metadata = checkMetadata(options)
-  const preload = [...(options.preload ?? [])]
-  for (const url of preload) await import(url)
-  const hosting = hostingSettings(options.allowSpawn)
-  const joining = await resolveJoining(options.mesh, options.join)
-  const { mesh, hints, places } = joining
-  if (options.mdns === true && mesh === undefined)
-    throw new InvalidArgument("a private mesh is found by nobody: give run() or joinMesh() a 'mesh' as well as 'mdns'")
-  const quorum = checkArbiterOptions(options.arbiter ?? {}, mesh)
-  const files = mesh === undefined ? undefined : await openMesh(mesh)
-  const rendezvous = files?.rendezvous
-  let votes: VoteFile | undefined
-  let metrics: RunningMetrics | undefined
-  try {
-    if (options.metrics !== undefined) metrics = await startMetrics(options.metrics)
-    if (mesh !== undefined && mayVote(quorum, name))
-      votes = await openVoteFile({ mesh, name, stateDir: options.arbiter?.stateDir })
-    const access = mesh === undefined || files === undefined ? privateMesh() : namedMesh(mesh, files)
-    const relays = await findRelays(options.relay, joining, access.secrets)
-    const runtime = await startRuntime({
-      name,
-      identity: await openIdentity(options.identity === 'kept' ? keysOf(files, name) : undefined),
-      ...access,
-      listen: options.listen,
-      announce: options.announce,
-      ...readRelayOption(options.relay, options.listen, options.announce, relays),
-      modules: options.modules ?? [],
-      statespace: options.statespace ?? {},
-      metadata,
-      profile,
-      startMethod: options.startMethod ?? 'process',
-      warmActors: options.warmActors ?? WARM_ACTORS,
-      stacks,
-      treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
-      depth: 0,
-      ownsProcess,
-      rendezvous,
-      files,
-      join: hints,
-      places,
-      mdns: options.mdns,
-      portMapping: checkPortMapping(options.portMapping, options.listen),
-      quorum,
-      votes,
-      metrics,
-      preload,
-    })
-    serveBuiltins(runtime)
-    metrics?.serve(runtime)
-    if (metrics !== undefined) runtime.atEnd(async () => await metrics?.close())
-    await measureActor(runtime)
-    if (hosting !== undefined) await allowSpawns(runtime, hosting)
-    return runtime
-  } catch (error) {
-    await metrics?.close()
-    await rendezvous?.close()
-    await votes?.close()
-    throw error
-  }
-}
-
-async function allowSpawns(runtime: ActorRuntime, settings: Required<HostingOptions>): Promise<void> {
-  try {
-    const { openHosting } = await import('../placement/hosting.ts')
-    await openHosting(runtime, settings)
-  } catch (error) {
-    await runtime.stop('it cannot start actors for others')
-    throw error
-  }
-}
-
-function namedMesh(
-  mesh: string,
-  { ledger, invitations }: MeshFiles,
-): Pick<RuntimeOptions, 'mesh' | 'secrets' | 'banned' | 'door'> {
-  const banned = ledger.banned.map(({ peer }) => peer)
-  return { mesh, secrets: new MeshSecrets(ledger.secrets), banned, door: gatehouse(ledger, invitations) }
-}
-
-function keysOf(files: MeshFiles | undefined, name: string): KeyStore {
-  if (files !== undefined) return files.keyFor(name)
-  throw new InvalidArgument("an identity is kept in a named mesh: give run() or joinMesh() a 'mesh' as well")
 }

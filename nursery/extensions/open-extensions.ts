@@ -1,0 +1,40 @@
+import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
+import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
+import type { Joining } from '../joining/joining.ts'
+import { measureActor } from '../observe/measure-actor.ts'
+import type { RootConfig } from '../root/root-config.ts'
+import type { Extension } from '../runtime/extension.ts'
+import type { Teardown } from '../runtime/teardown.ts'
+
+/** The state of a root before its libp2p node starts. */
+interface ExtensionContext {
+  readonly config: RootConfig
+  readonly seeds: Joining
+  /** Undefined in a private mesh. */
+  readonly files: MeshFiles | undefined
+  readonly secrets: MeshSecrets
+  /** Runs if the root fails to start. For resources that an extension opens before its hooks run. */
+  readonly rollback: Teardown
+}
+
+/** The optional parts, in the order in which their hooks run. Each imports its code only if it is enabled. */
+const EXTENSIONS: readonly ((context: ExtensionContext) => Promise<Extension | false | undefined>)[] = [
+  async ({ config, rollback }) => config.metrics && (await import('./metrics.ts')).metrics(config.metrics, rollback),
+  // This one looks for an OpenTelemetry SDK by itself, as it does in children.
+  async () => ({ afterJoin: measureActor }),
+  async ({ files }) => files && (await import('./named-mesh.ts')).namedMesh(files),
+  async ({ seeds }) => seeds.places.length > 0 && (await import('./seed-lookup.ts')).seedLookup(seeds.places),
+  async ({ config, seeds, secrets }) =>
+    config.relay && (await import('./relay.ts')).relay(config.relay, seeds, secrets),
+  async ({ config }) => config.mdns && (await import('./mdns.ts')).mdns(),
+  async ({ config }) => config.hosting && (await import('./hosting.ts')).hosting(config.hosting),
+]
+
+export async function openExtensions(context: ExtensionContext): Promise<Extension[]> {
+  const enabled: Extension[] = []
+  for (const open of EXTENSIONS) {
+    const extension = await open(context)
+    if (extension) enabled.push(extension)
+  }
+  return enabled
+}

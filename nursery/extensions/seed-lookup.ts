@@ -1,0 +1,16 @@
+import { profiles } from '../../discovery/records/profile.ts'
+import { PlaceWatch } from '../../discovery/seeds/seed-watch.ts'
+import type { Extension } from '../runtime/extension.ts'
+import { atMost } from '../runtime/teardown.ts'
+
+/** Keeps looking for roots at the `join` addresses that have no peer id. */
+export function seedLookup(addresses: readonly string[]): Extension {
+  return {
+    async beforeJoin(runtime) {
+      const { host, discovery, options } = runtime
+      const watch = new PlaceWatch({ host, discovery, places: addresses })
+      runtime.atEnd(() => watch.close())
+      await atMost(profiles[options.profile].joinWait, watch.first)
+    },
+  }
+}

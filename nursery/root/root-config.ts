@@ -1,0 +1,137 @@
+import { checkArbiterOptions, mayVote } from '../../discovery/arbiter/arbiter-options.ts'
+import type { PeerHint } from '../../discovery/core/state/input.ts'
+import { checkMetadata } from '../../discovery/records/metadata.ts'
+import type { openVoteFile } from '../../discovery/shell/vote-file.ts'
+import { setLogLevel } from '../../node/actor/log.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { splitHostPort } from '../../node/input/address.ts'
+import { leadsOutside, relaysIn } from '../../node/network/nat/relay.ts'
+import type { EndpointAddress } from '../../telemetry/endpoint.ts'
+import { type JoinTarget, readJoinTarget } from '../joining/joining.ts'
+import type { RelayOption } from '../joining/network-options.ts'
+import { type HostingOptions, hostingSettings } from '../placement/hosting-options.ts'
+import { WARM_ACTORS } from '../process/warm-pool.ts'
+import type { NetworkSettings, RuntimeOptions } from '../runtime/runtime-options.ts'
+import type { MeshOptions } from './mesh-options.ts'
+
+/** The settings of a root: checked, with defaults and environment variables filled in. See {@link MeshOptions}. */
+export interface RootConfig extends JoinTarget {
+  readonly actor: Pick<
+    RuntimeOptions,
+    | 'name'
+    | 'modules'
+    | 'statespace'
+    | 'metadata'
+    | 'profile'
+    | 'stacks'
+    | 'startMethod'
+    | 'warmActors'
+    | 'preload'
+    | 'quorum'
+  >
+  /** Without `listen`, the libp2p node picks free local addresses. */
+  readonly network: NetworkSettings & { readonly listen: readonly string[] | undefined }
+  readonly keepsIdentity: boolean
+  /** Where votes are stored, if this root can be a declared elector. */
+  readonly voteFile: Parameters<typeof openVoteFile>[0] | undefined
+  readonly relay: RelayConfig | undefined
+  readonly mdns: boolean
+  readonly metrics: EndpointAddress | undefined
+  readonly hosting: Required<HostingOptions> | undefined
+}
+
+/** The relays through which a root is reached. */
+export interface RelayConfig {
+  /** The choice of the `relay` option, if it makes one. */
+  readonly wanted: Exclude<RelayOption, 'offer'> | undefined
+  /** Relays that are named by circuit addresses in `listen`. */
+  readonly listened: readonly PeerHint[]
+}
+
+/**
+ * Resolves the options of a root. It opens nothing, so a mistake founds no mesh and uses up no invitation.
+ *
+ * `logLevel` and `preload` take effect first, because a preloaded module may set environment variables.
+ *
+ * @param options each already checked by {@link MESH_OPTIONS}
+ * @throws InvalidArgument when options conflict
+ */
+export async function loadRootConfig(options: MeshOptions): Promise<RootConfig> {
+  const {
+    name = 'root',
+    modules = [],
+    statespace = {},
+    profile = 'loopback',
+    stacks = 'tree',
+    startMethod = 'process',
+    warmActors = WARM_ACTORS,
+    preload = [],
+    identity = 'fresh',
+    mdns = false,
+    arbiter = {},
+  } = options
+  if (options.logLevel !== undefined) setLogLevel(options.logLevel)
+  for (const url of preload) await import(url)
+
+  const { mesh, join } = readJoinTarget(options.mesh, options.join)
+  if (mesh === undefined && mdns)
+    throw new InvalidArgument("mdns needs a named mesh: give run() or joinMesh() a 'mesh' as well as 'mdns'")
+  if (mesh === undefined && identity === 'kept')
+    throw new InvalidArgument("a kept identity is stored in a named mesh: give run() or joinMesh() a 'mesh' as well")
+  const quorum = checkArbiterOptions(arbiter, mesh)
+  const metadata = checkMetadata(options)
+  return {
+    mesh,
+    join,
+    actor: {
+      name,
+      modules,
+      statespace,
+      metadata,
+      profile,
+      stacks,
+      startMethod,
+      warmActors,
+      preload: [...preload],
+      quorum,
+    },
+    ...resolveNetwork(options),
+    keepsIdentity: identity === 'kept',
+    voteFile: mesh !== undefined && mayVote(quorum, name) ? { mesh, name, stateDir: arbiter.stateDir } : undefined,
+    mdns,
+    metrics: options.metrics === undefined ? undefined : readEndpointAddress(options.metrics),
+    hosting: hostingSettings(options.allowSpawn),
+  }
+}
+
+function resolveNetwork(options: MeshOptions): Pick<RootConfig, 'network' | 'relay'> {
+  const { listen, announce = [], relay, portMapping = false } = options
+  const isOpen = listen?.some(leadsOutside) ?? false
+  if (relay === 'offer' && !isOpen) throw needsOpenPort("relay: 'offer'")
+  if (portMapping !== false && !isOpen) throw needsOpenPort('portMapping')
+  const wanted = relay === 'offer' ? undefined : relay
+  if (wanted !== undefined && announce.length > 0)
+    throw new InvalidArgument("announced addresses replace relayed ones: give either 'announce' or 'relay'")
+  const listened = relaysIn(listen ?? [])
+  return {
+    // A root that other machines can reach always relays for the actors of its own machine.
+    network: { listen, announce, portMapping, relays: relay === 'offer' ? 'members' : isOpen },
+    relay: wanted === undefined && listened.length === 0 ? undefined : { wanted, listened },
+  }
+}
+
+function needsOpenPort(feature: string): InvalidArgument {
+  return new InvalidArgument(
+    `${feature} needs a 'listen' address beyond the loopback interface, such as listen: ['0.0.0.0:4001']`,
+  )
+}
+
+/** Parses the `metrics` option. Without a host it means the loopback interface. */
+export function readEndpointAddress(text: string): EndpointAddress {
+  const address = typeof text === 'string' ? splitHostPort(text) : undefined
+  if (address === undefined)
+    throw new InvalidArgument(
+      `metrics must be ':port' (loopback only) or 'host:port', such as ':9464' or '0.0.0.0:9464', got ${JSON.stringify(text)}`,
+    )
+  return { host: address.host || '127.0.0.1', port: address.port }
+}

@@ -1,0 +1,20 @@
+import type { Actor } from '../../node/actor/current-actor.ts'
+import type { ActorRuntime } from './actor-runtime.ts'
+import type { NetworkSettings } from './runtime-options.ts'
+
+/**
+ * An optional part of a root. `nursery/extensions/open-extensions.ts` lists them all.
+ *
+ * A hook registers its teardown with `runtime.atEnd`. If `beforeJoin` or `afterJoin` throws, the start fails.
+ */
+export interface Extension {
+  /** Settings for the libp2p node. */
+  readonly network?: NetworkSettings
+  /** Properties of the public actor. */
+  readonly actor?: Partial<Pick<Actor, 'metricsUrl'>>
+  /** Runs when calls and discovery are up, before the root waits for its first sync with the mesh. */
+  beforeJoin?(runtime: ActorRuntime): Promise<void> | void
+  /** Runs when the root has joined, before the program continues. */
+  afterJoin?(runtime: ActorRuntime): Promise<void> | void
+  onAddressChange?(): void
+}
