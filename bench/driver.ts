@@ -75,7 +75,7 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       if (subject.lifetime === undefined) throw new Error('this pair starts no actors')
       return { value: await subject.lifetime(command.what) }
     case 'discovery':
-      throw new Error('this pair is no mesh')
+      throw new Error('this pair is not a mesh')
     case 'hosts':
       throw new Error('this pair is on one host')
     case 'step':

@@ -56,7 +56,7 @@ function start(host: Host, directory: string, file: string, args: readonly strin
 
 async function heard<T>(child: ChildProcess, matches: (message: T) => boolean = () => true): Promise<T> {
   const late = Promise.withResolvers<never>()
-  const timer = setTimeout(() => late.reject(new Error(`nothing came within ${PATIENCE_MS} ms`)), PATIENCE_MS)
+  const timer = setTimeout(() => late.reject(new Error(`no reply within ${PATIENCE_MS} ms`)), PATIENCE_MS)
   const onExit = (): void => late.reject(new Error('a process of the bench ended'))
   child.once('exit', onExit)
   try {

@@ -98,7 +98,7 @@ async function heard(by: readonly MeshMember[], when: (member: MeshMember) => nu
     if (times.every((time) => time !== undefined)) return times
     if (monotonic() > end) {
       const deaf = by.filter((member) => when(member) === undefined).map(({ name }) => name)
-      throw new Error(`${deaf.join(', ')} heard nothing of it within ${PATIENCE_MS} ms`)
+      throw new Error(`${deaf.join(', ')} did not see the event within ${PATIENCE_MS} ms`)
     }
     await delay(POLL_MS)
   }

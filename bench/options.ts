@@ -66,5 +66,5 @@ function choosePairs(names: readonly string[] | undefined): PairName[] {
 function wholeNumber(option: string, text: string): number {
   const number = Number(text)
   if (Number.isSafeInteger(number) && number > 0) return number
-  throw new Error(`${option} is a whole number above 0, got '${text}'`)
+  throw new Error(`${option} must be a whole number above 0, got '${text}'`)
 }

@@ -72,7 +72,7 @@ export class Pair implements AsyncDisposable {
   async #reply(what: string): Promise<Reply> {
     const late = Promise.withResolvers<never>()
     const fail = (how: string): void => late.reject(new Error(`${this.name}, ${what}: ${how}`))
-    const timer = setTimeout(() => fail(`nothing came within ${PATIENCE_MS} ms`), PATIENCE_MS)
+    const timer = setTimeout(() => fail(`no reply within ${PATIENCE_MS} ms`), PATIENCE_MS)
     void this.#exited.then(() => fail('its process ended'))
     try {
       const [reply] = (await Promise.race([once(this.#driver, 'message'), late.promise])) as [Reply]

@@ -111,7 +111,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   const wire = (stream: Stream, peer: string): Wire => libp2pWire(stream, owners.of(peer))
   // Register the protocols even when not serving, because registration also sets the outbound stream limit.
   const serves = options.serves !== false
-  const refuse = (stream: Stream): void => stream.abort(new Error('it takes no calls'))
+  const refuse = (stream: Stream): void => stream.abort(new Error('this peer does not serve calls'))
   await options.host.handle(LANE_PROTOCOL, (stream, peer) =>
     serves ? callee.acceptLane(wire(stream, peer), peer) : refuse(stream),
   )

@@ -32,7 +32,7 @@ for (const [path, entry] of Object.entries(lock.packages)) {
     const platform = platformOf(name)
     if (!exactVersion.test(version) || platform === undefined) {
       throw new Error(
-        `${path} wants ${name}@${version}, which the lockfile lacks and whose platform its name does not say`,
+        `${path} wants ${name}@${version}, which the lockfile lacks and whose name does not show its platform`,
       )
     }
     const top = `node_modules/${name}`

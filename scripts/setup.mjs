@@ -217,7 +217,7 @@ if (process.env['GREENROOM_SETUP'] === root) process.exit(0)
 
 if (!installed() || !nodePlaced()) {
   for (let told = false; !takeLock(); told = true) {
-    if (!told) say('another setup is at work here: waiting for it')
+    if (!told) say('another setup is running here: waiting for it')
     await new Promise((resolve) => setTimeout(resolve, lockPoll))
   }
   for (const signal of signals) process.on(signal, abandon)

@@ -129,6 +129,6 @@ export class Replies {
 /** Creates the error for a plain function that returned an async iterator. */
 function unannounced(functionId: string): InvalidArgument {
   return new InvalidArgument(
-    `${functionId} returns an async iterator but is no async function*: write \`async function*\` and \`yield*\` what it returns`,
+    `${functionId} returns an async iterator but is not an async function*: write \`async function*\` and \`yield*\` what it returns`,
   )
 }

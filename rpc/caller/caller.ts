@@ -203,7 +203,7 @@ export class Caller {
       const lane = await this.laneTo({ name, id, addresses: [] }, scope)
       const sent = performance.now()
       const call = await lane.start(builtinId('ping'), [], 'value', scope)
-      void late.promise.then(() => call.cancel(new Cancelled(this.self.name, 'its answer is late')))
+      void late.promise.then(() => call.cancel(new Cancelled(this.self.name, 'the ping timed out')))
       await call.outcome
       found.set(id, performance.now() - sent)
     })

@@ -15,7 +15,7 @@ export function firstAnswer(exposed: KnownFunction, outcome: Promise<unknown>): 
   // oxlint-disable-next-line require-yield
   const iterate = async function* (): AsyncGenerator<never> {
     await answer
-    throw new InvalidArgument(`${exposed.id} gives one value and no stream: await the call`)
+    throw new InvalidArgument(`${exposed.id} returns a value, not a stream: await the call`)
   }
   return Object.defineProperty(answer, Symbol.asyncIterator, { value: iterate })
 }

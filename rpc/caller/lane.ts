@@ -284,7 +284,7 @@ export class Lane implements CallCarrier {
         return
       case REFUSAL:
         this.#refusal = new ProtocolError(
-          `${this.peer.name} broke off, a call in flight may have run: it got what the protocol does not allow: ${reply.why}`,
+          `${this.peer.name} closed the lane after a protocol violation; a call in flight may have run: ${reply.why}`,
         )
         this.#frames?.abort(this.#refusal)
     }

@@ -181,7 +181,10 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    */
   result(): Result {
     if (this.#result === undefined)
-      throw new GreenroomError('NO_MAIN_TASK', `${this.name} has no main task here: only runInActor gives a result()`)
+      throw new GreenroomError(
+        'NO_MAIN_TASK',
+        `${this.name} has no main task here: result() needs a portal from runInActor`,
+      )
     return this.#result()
   }
 
@@ -211,7 +214,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    */
   async invoke(functionId: string, args: readonly unknown[] = []): Promise<Invoked> {
     checkFunctionId(functionId)
-    if (!Array.isArray(args)) throw new InvalidArgument(`args is a list, got ${inspect(args, { depth: 0 })}`)
+    if (!Array.isArray(args)) throw new InvalidArgument(`args must be an array, got ${inspect(args, { depth: 0 })}`)
     const known = await this.describe()
     const [found] = filterByName(known, functionId, ({ id }) => id)
     if (found === undefined) throw unknownFunction(this.name, functionId, known)
@@ -319,7 +322,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 
   #assertNoRetry(what: string): void {
     if (this.#options.retry !== undefined)
-      throw new InvalidArgument(`${what} cannot be made twice: use a portal without retry for it`)
+      throw new InvalidArgument(`${what} cannot be retried: use a portal without retry for it`)
   }
 
   #open(functionId: string): CallScope {

@@ -33,7 +33,7 @@ export async function retrying(
 /** An earlier attempt may have run even if the last one was not sent. */
 function summed(last: ActorDied, attempts: number, mayHaveRun: boolean): ActorDied {
   if (attempts === 1 || mayHaveRun === last.mayHaveRun) return last
-  const how = `of ${attempts} attempts the last one was not sent, but the call may have run`
+  const how = `the last of ${attempts} attempts was not sent, but the call may have run`
   return new ActorDied(last.actor, how, { cause: last, mayHaveRun, lost: last.lost })
 }
 

@@ -135,4 +135,4 @@ function define(object: object, key: unknown, value: unknown): void {
   else (object as Record<string, unknown>)[key] = value
 }
 
-const wrong = (): ProtocolError => new ProtocolError('a graph of a value has the wrong shape')
+const wrong = (): ProtocolError => new ProtocolError('a value graph has the wrong shape')

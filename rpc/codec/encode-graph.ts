@@ -192,7 +192,7 @@ class GraphBuilder {
   }
 
   #refuse(what: string): never {
-    throw new InvalidArgument(`${this.#path.show()} is ${what}, which cannot travel to another actor`)
+    throw new InvalidArgument(`${this.#path.show()} is ${what}, which cannot be sent to another actor`)
   }
 }
 

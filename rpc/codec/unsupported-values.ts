@@ -14,13 +14,13 @@ const ADVICE: Readonly<Record<string, string>> = {
   File: 'send its name and its bytes: await file.bytes()',
   AbortSignal: 'pass it to portal.with({ signal })',
   AbortController: 'pass its signal to portal.with({ signal })',
-  KeyObject: 'export it, and think twice',
-  CryptoKey: 'export it, and think twice',
+  KeyObject: 'export the key if the receiver may have it',
+  CryptoKey: 'export the key if the receiver may have it',
   Module: 'send its bytes and compile them there',
 }
 /** Marks a greenroom class as unsendable. The property holds the error text. Shared by all copies of greenroom. */
 export const CANNOT_TRAVEL = Symbol.for('greenroom/cannot-travel/1')
-const STREAM_ADVICE = 'only an async argument itself, or what an `async function*` yields, is streamed'
+const STREAM_ADVICE = 'to stream it, pass an async iterable as a top-level argument or use an `async function*`'
 
 /**
  * Describes an object that cannot be sent, or returns `undefined`. Does not check its contents, and runs no proxy traps
@@ -37,18 +37,18 @@ export function refusal(object: object): string | undefined {
   if (types.isWeakMap(object) || types.isWeakSet(object) || object instanceof WeakRef) return 'a weak reference'
   if (types.isModuleNamespaceObject(object)) return 'a module'
   if (Symbol.asyncIterator in object || object instanceof ReadableStream) return `an async iterable (${STREAM_ADVICE})`
-  if (object instanceof Iterator) return 'an iterator (send an array of what it gives)'
+  if (object instanceof Iterator) return 'an iterator (send an array of its items)'
   const platform = platformClass(object)
   if (platform === undefined) return (object as { [CANNOT_TRAVEL]?: string })[CANNOT_TRAVEL]
-  return `${/^[AEIO]/.test(platform) ? 'an' : 'a'} ${platform} (${ADVICE[platform] ?? 'send plain data that it can be made of again'})`
+  return `${/^[AEIO]/.test(platform) ? 'an' : 'a'} ${platform} (${ADVICE[platform] ?? 'send plain data and rebuild it in the receiver'})`
 }
 
 function bytesRefusal(object: ArrayBuffer | SharedArrayBuffer | ArrayBufferView): string | undefined {
   const buffer = ArrayBuffer.isView(object) ? object.buffer : object
   if (types.isSharedArrayBuffer(buffer)) return 'shared memory (send a copy of its bytes)'
-  if ((buffer as ArrayBuffer).detached) return 'a buffer that was transferred away'
+  if ((buffer as ArrayBuffer).detached) return 'a detached buffer'
   return ArrayBuffer.isView(object) && isOutOfBounds(object)
-    ? 'a view that its buffer has become too short for'
+    ? 'a view outside the bounds of its resized buffer'
     : undefined
 }
 

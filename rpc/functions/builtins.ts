@@ -89,7 +89,10 @@ export class Builtins {
   #enter(peer: string): void {
     const running = this.#running.get(peer) ?? 0
     if (running >= MAX_BUILTIN_CALLS)
-      throw new LimitExceeded('MAX_BUILTIN_CALLS', `${running} questions of one peer are being answered`)
+      throw new LimitExceeded(
+        'MAX_BUILTIN_CALLS',
+        `${running} built-in calls of one peer are running: await some first`,
+      )
     this.#running.set(peer, running + 1)
   }
 

@@ -79,7 +79,7 @@ export function expose(
   if (namespace === '' || namespace.includes('#'))
     throw new InvalidArgument(`namespace '${namespace}' is empty or has a '#' in it`)
   if (namespace === BUILTIN_NAMESPACE)
-    throw new InvalidArgument(`namespace '${namespace}' is that of what every actor answers: choose another one`)
+    throw new InvalidArgument(`namespace '${namespace}' is reserved for built-in functions: choose another one`)
   const known = byNamespace.get(namespace)
   if (known !== undefined && withoutQuery(known.module.url) !== withoutQuery(url))
     throw new InvalidArgument(
@@ -98,7 +98,7 @@ export function expose(
     // A new copy of the module, from a test or a reload, replaces the old one.
     if (former !== undefined && former.meta === meta && former.call !== call)
       throw new InvalidArgument(
-        `${id} is ${nameOf(former.call)} already and cannot be ${nameOf(call)} as well: give one of them another name`,
+        `${id} is exposed as both ${nameOf(former.call)} and ${nameOf(call)}: give one of them another name`,
       )
     const kind = isStreamFunction(call) ? 'stream' : 'value'
     const givesValues = kind === 'value' && types.isAsyncFunction(call)
@@ -131,7 +131,7 @@ export function checkModules(modules: unknown): void {
     typeof module === 'object' && module !== null && 'namespace' in module && 'url' in module
   if (!Array.isArray(modules) || !modules.every(isModule))
     throw new InvalidArgument(
-      `modules is a list of what expose(import.meta, …) gives, got ${inspect(modules, { depth: 1, breakLength: Infinity })}`,
+      `modules must be an array of expose(import.meta, …) results, got ${inspect(modules, { depth: 1, breakLength: Infinity })}`,
     )
 }
 
@@ -175,10 +175,11 @@ function urlOf(meta: ModuleMeta): string {
 
 function defaultNamespace(url: string): string {
   if (!url.startsWith('file:'))
-    throw new InvalidArgument(`${url} is no file: give expose() a namespace as its third argument`)
+    throw new InvalidArgument(`${url} is not a file URL: give expose() a namespace as its third argument`)
   try {
     const { name, path } = packagePath(url)
-    if (path.includes('#')) throw new InvalidArgument(`the path ${path} has a '#' in it, which no namespace can have`)
+    if (path.includes('#'))
+      throw new InvalidArgument(`the path ${path} contains '#', which is not allowed in a namespace`)
     return `${name ?? 'main'}/${path.replace(/\.[cm]?[jt]sx?$/, '')}`
   } catch (cause) {
     throw new InvalidArgument(`${(cause as Error).message}: give expose() a namespace as its third argument`, { cause })
@@ -187,5 +188,5 @@ function defaultNamespace(url: string): string {
 
 /** @throws InvalidArgument unless `id` has the form `namespace#name` */
 export function checkFunctionId(id: string): void {
-  if (!/^[^#]+#[^#]+$/.test(id)) throw new InvalidArgument(`'${id}' names no function: write 'namespace#name'`)
+  if (!/^[^#]+#[^#]+$/.test(id)) throw new InvalidArgument(`'${id}' is not a valid function id: write 'namespace#name'`)
 }

@@ -110,7 +110,7 @@ class CallWithSources implements RunningCall {
   }
 
   async #stopPumps(): Promise<void> {
-    const over = new Cancelled('the callee', 'the call that it is an argument of has ended')
+    const over = new Cancelled('the callee', 'the call that reads this argument has ended')
     for (const pump of this.#pumps) pump.stop(over)
     await bounded(this.#pumps.map(async ({ left }) => await left))
   }

@@ -132,7 +132,7 @@ class ArgumentStream implements AsyncIterableIterator<unknown, undefined> {
   #leave(): void {
     if (this.#left) return
     this.#left = true
-    this.#arriving.cancel('the call needs it no longer')
+    this.#arriving.cancel('the call no longer reads this argument')
     this.#arriving.close()
     this.#channel?.close()
   }

@@ -79,7 +79,7 @@ export class RelayDesk {
   async #callOne(id: string, call: RelayedCall): Promise<unknown> {
     const outcome = this.#line.call(id, call)
     if (outcome !== undefined) return await outcome
-    const how = `${this.#line.self.name} knows it no longer; the call was not sent`
+    const how = `${this.#line.self.name} no longer has it in its tree; the call was not sent`
     throw new ActorDied({ name: 'an actor', id }, how, { mayHaveRun: false })
   }
 }
@@ -101,13 +101,13 @@ export function checkRelayed(args: readonly unknown[]): void {
 /** Decodes a relay's outcomes, one per target. @throws ProtocolError if they are malformed */
 export function readOutcomes(value: unknown, count: number): Outcome[] {
   if (!Array.isArray(value) || value.length !== count)
-    throw new ProtocolError('a relay has not given one outcome for each actor')
+    throw new ProtocolError('a relay did not return one outcome for each actor')
   return value.map((item: unknown): Outcome => {
     const [kind, content] = Array.isArray(item) ? (item as unknown[]) : []
     if (kind === DONE) return { status: 'fulfilled', value: content }
     if (kind === RAISED) return { status: 'rejected', reason: decodeFailure(content) }
     if (kind === NOT_CALLED) return { status: 'rejected', reason: decodeFailure(content).cause }
-    throw new ProtocolError('a relay has given an outcome of an unknown kind')
+    throw new ProtocolError('a relay returned an outcome of an unknown kind')
   })
 }
 

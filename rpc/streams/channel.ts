@@ -221,7 +221,7 @@ export class Channel implements CountedStream {
         this.#events.onStarted?.(frame.value)
         return
       default:
-        if (this.#greeted || this.#events.onHello === undefined) throw new ProtocolError('an unexpected HELLO came')
+        if (this.#greeted || this.#events.onHello === undefined) throw new ProtocolError('received an unexpected HELLO')
         this.#greeted = true
         this.#events.onHello(frame.id, frame.part)
     }

@@ -124,7 +124,7 @@ class SharedSource<T> implements FanOut<T> {
     const { onLag = 'raise' } = readOptions('subscribe', options, SUBSCRIBE_OPTIONS)
     if (this.#stopping !== undefined)
       throw new InvalidArgument(
-        'nothing can be subscribed to: the source was cancelled, as it is when the last one leaves',
+        'cannot subscribe: the source was cancelled; subscribe before the last subscriber leaves',
       )
     if (this.#subscribers.size >= MAX_SUBSCRIBERS)
       throw new LimitExceeded('MAX_SUBSCRIBERS', `${MAX_SUBSCRIBERS} subscriptions share a stream already`)
@@ -221,7 +221,7 @@ class SharedSource<T> implements FanOut<T> {
     if (this.#subscribers.delete(subscriber)) {
       for (let at = Math.max(subscriber.at, this.#head - this.#buffer); at < this.#head; at++) this.#release(at)
       if (this.#subscribers.size === 0 && this.#ending === undefined)
-        await this.#stop(new Cancelled('the consumer', 'the last one left the stream'))
+        await this.#stop(new Cancelled('the consumer', 'the last subscriber left the stream'))
       else if (subscriber.holdsUp) this.#read()
     }
   }

@@ -123,7 +123,7 @@ export class ItemReceiver {
     const assembly = this.#assembly
     const due = Math.min(PIECE_BYTES, assembly.total - assembly.received)
     if (piece.byteLength !== due)
-      throw new ProtocolError(`a piece of ${piece.byteLength} bytes came where ${due} were due`)
+      throw new ProtocolError(`received a piece of ${piece.byteLength} bytes, expected ${due}`)
     if (assembly.whole === undefined) {
       assembly.pieces.push(piece)
       assembly.cost += bytes
@@ -253,7 +253,7 @@ export class ItemReceiver {
     noteBuffer(2 * assembly.total)
     const frame = parseStreamFrame(decode(assembly.whole))
     release(assembly.whole)
-    if (frame.type !== ITEM) throw new ProtocolError('what came in pieces is no item')
+    if (frame.type !== ITEM) throw new ProtocolError('the reassembled pieces are not an ITEM frame')
     this.#assembly = undefined
     this.#release = () => {
       this.#release = undefined

@@ -71,7 +71,7 @@ export async function receiveArguments(
     channel.end()
     const { value: args } = await scope.run(async () => await channel.next())
     if (!Array.isArray(args) || request.streams.some(([index]) => index >= args.length))
-      throw new ProtocolError('what came as the arguments of a call is no list of them')
+      throw new ProtocolError('the large arguments of a call are not a valid list')
     return { ...request, args: args as unknown[] }
   } finally {
     channel.close()
@@ -121,8 +121,9 @@ export function fetchLargeOutcome(
       const { done, value } = await channel.next()
       if (done) throw new ProtocolError('a large outcome was announced and did not come')
       const reply = parseReply(value)
-      if (reply.id !== call.id) throw new ProtocolError('a large outcome is of another call')
-      if (reply.type !== RESULT && reply.type !== FAILURE) throw new ProtocolError('a large outcome is none')
+      if (reply.id !== call.id) throw new ProtocolError('a large outcome belongs to another call')
+      if (reply.type !== RESULT && reply.type !== FAILURE)
+        throw new ProtocolError('a large outcome is neither RESULT nor FAILURE')
       onReply(reply)
     } catch (cause) {
       if (scope.cancelled) return

@@ -269,7 +269,7 @@ export class FrameStream implements Stallable {
   }
 
   onStall(): void {
-    this.abort(new Error(`a frame that began was not whole within ${FRAME_TIMEOUT_MS} ms`))
+    this.abort(new Error(`the peer did not complete a frame within ${FRAME_TIMEOUT_MS} ms`))
   }
 
   /** Handles every framing or protocol error on this stream. */

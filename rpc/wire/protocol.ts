@@ -182,9 +182,9 @@ function streamArguments(list: unknown, args: number): readonly StreamArgument[]
   const isOne = (one: unknown): one is StreamArgument =>
     Array.isArray(one) && isCount(one[0]) && one[0] < args && (one[1] === 'iterable' || one[1] === 'readable')
   if (!Array.isArray(list) || list.length > MAX_STREAM_ARGUMENTS || !list.every(isOne))
-    throw new ProtocolError('a CALL frame does not say well which arguments stream')
+    throw new ProtocolError('a CALL frame has an invalid list of streaming arguments')
   if (new Set(list.map(([index]) => index)).size < list.length)
-    throw new ProtocolError('a CALL frame names an argument twice that streams')
+    throw new ProtocolError('a CALL frame lists a streaming argument twice')
   return list
 }
 
@@ -204,5 +204,5 @@ function isCount(value: unknown): value is number {
 
 function words(value: unknown): string {
   if (typeof value === 'string') return value.slice(0, MAX_WORDS)
-  throw new ProtocolError('a frame has something else where words belong')
+  throw new ProtocolError('a text field of a frame is not a string')
 }

@@ -48,7 +48,7 @@ export class Misconduct {
   /** Drops a peer immediately because it opened too many streams at once. */
   flood(peer: string): void {
     this.#stats.protocolErrors += 1
-    const error = new ProtocolError('it opened more streams in one go than an actor does')
+    const error = new ProtocolError('the peer opened too many streams at once')
     this.onBreach?.(peer, error)
     this.#expel(peer, error)
   }
@@ -73,7 +73,7 @@ export class Misconduct {
     this.#peers.delete(peer)
     this.#stats.peersDropped += 1
     this.#log.warn(
-      `${peer.slice(-8)} is kept out for ${BAN_MS} ms: it broke the protocol and went on, at last ${describeError(error)}`,
+      `${peer.slice(-8)} is banned for ${BAN_MS} ms after protocol violations; the last was ${describeError(error)}`,
     )
     this.#drop(peer, error, BAN_MS)
   }

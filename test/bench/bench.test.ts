@@ -86,7 +86,7 @@ test('a profile of both ends names the functions that take the time', async () =
 test.each([
   ['--only=nothing', 'there is no measure named nothing'],
   ['--pairs=udp', 'there is no pair named udp'],
-  ['--rounds=0', '--rounds is a whole number above 0'],
+  ['--rounds=0', '--rounds must be a whole number above 0'],
 ])('%s is refused before anything starts', async (argument, words) => {
   const program = await startProgram(file, { args: [argument] })
   await program.waitForLine(words)

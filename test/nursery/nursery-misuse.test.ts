@@ -62,7 +62,7 @@ test('a block or a task that is no function is refused by name', async () => {
 test('a module that is given without its list is refused as such', async () => {
   await openNursery(async (nursery) => {
     await expect(nursery.startActor('one', { modules: actors as never })).rejects.toThrow(
-      'modules is a list of what expose(import.meta, …) gives, got {',
+      'modules must be an array of expose(import.meta, …) results, got {',
     )
   })
 })

@@ -96,7 +96,7 @@ test('a neighbour that goes on with what is no frame is kept out', async () => {
     await eventually('the stream is closed', () => stream.status !== 'open')
   }
   await eventually('it is cut off', () => connection.status !== 'open')
-  expect(lines.filter((line) => line.includes('is kept out'))).toHaveLength(1)
+  expect(lines.filter((line) => line.includes('is banned for'))).toHaveLength(1)
   await expectVictimWell()
 })
 
@@ -135,7 +135,7 @@ test.each([
   for (let i = 0; i <= MAX_STRIKES; i++) stream.send(framed(encode(message())))
   await eventually('it is cut off', () => connection.status !== 'open')
   expect(discovery.snapshot().counters['refusedMessages']).toBe(before + MAX_STRIKES + 1)
-  expect(lines.filter((line) => line.includes('is kept out'))).toHaveLength(1)
+  expect(lines.filter((line) => line.includes('is banned for'))).toHaveLength(1)
   await expectVictimWell()
 })
 

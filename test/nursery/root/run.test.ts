@@ -136,7 +136,7 @@ test('an identity can be kept in a named mesh only', async () => {
 test.each([
   [{ profile: 'moon' }, "profile 'moon' is unknown"],
   [{ logLevel: 'loud' }, "log level 'loud' is unknown"],
-  [{ modules: ['./film.ts'] }, 'modules is a list of what expose'],
+  [{ modules: ['./film.ts'] }, 'modules must be an array of expose'],
   [{ name: '' }, "an actor's name is a string"],
   [{ signal: 5 }, 'signal is an AbortSignal, got 5'],
   [{ mesh: '..' }, "mesh '..' cannot be used as a mesh name"],

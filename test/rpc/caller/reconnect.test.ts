@@ -264,9 +264,9 @@ describe('retry', () => {
     const [mesh, a, b] = await two()
     await using _ = mesh
     const portal = a.portalTo(b).with({ retry: 'idempotent' })
-    expect(() => portal.run(noteEach, 3)).toThrow('a stream cannot be made twice')
+    expect(() => portal.run(noteEach, 3)).toThrow('a stream cannot be retried')
     await expect(portal.openContext(async () => {})).rejects.toMatchObject({ code: 'NOT_EXPOSED' })
-    await expect(portal.call('stage#echo', noteEach(1))).rejects.toThrow('whose arguments stream cannot be made twice')
+    await expect(portal.call('stage#echo', noteEach(1))).rejects.toThrow('whose arguments stream cannot be retried')
     expect(() => a.portalTo(b).with({ retry: 'always' as 'idempotent' })).toThrow(
       "retry 'always' is unknown: use one of idempotent",
     )

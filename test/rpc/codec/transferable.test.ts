@@ -27,14 +27,14 @@ describe('the path to the culprit', () => {
     [new WeakRef({}), 'args[0] is a weak reference'],
     [
       { stream: generator() },
-      'args[0].stream is a generator (only an async argument itself, or what an `async function*` yields, is streamed)',
+      'args[0].stream is a generator (to stream it, pass an async iterable as a top-level argument or use an `async function*`)',
     ],
     [{ proxy: new Proxy({}, {}) }, 'args[0].proxy is a proxy'],
     [class Film {}, 'args[0] is a function'],
     [new SharedArrayBuffer(8), 'args[0] is shared memory (send a copy of its bytes)'],
   ])('%o', (value, message) => {
     expect(() => transferable(value, 'args[0]')).toThrow(InvalidArgument)
-    expect(() => transferable(value, 'args[0]')).toThrow(`${message}, which cannot travel to another actor`)
+    expect(() => transferable(value, 'args[0]')).toThrow(`${message}, which cannot be sent to another actor`)
   })
 
   test('a proxy is refused without touching it', () => {
@@ -90,7 +90,7 @@ test('the stack of a refusal leads to who sent the value, however deep the culpr
   let value: unknown = () => {}
   for (let i = 0; i < 50; i++) value = [value]
   const send = (): unknown => transferable(value, 'x')
-  expect(send).toThrow(expect.objectContaining({ stack: expect.stringMatching(/which cannot travel.*\n +at send /) }))
+  expect(send).toThrow(expect.objectContaining({ stack: expect.stringMatching(/which cannot be sent.*\n +at send /) }))
 })
 
 test('a large value is checked without much ado', () => {
@@ -106,5 +106,5 @@ test('a generator is refused with a hint: only async function* streams', () => {
     yield 1
   }
   for (const value of [numbers(), later()])
-    expect(() => transferable(value, 'the result')).toThrow('or what an `async function*` yields, is streamed')
+    expect(() => transferable(value, 'the result')).toThrow('as a top-level argument or use an `async function*`')
 })

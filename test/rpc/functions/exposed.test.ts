@@ -41,7 +41,7 @@ test.each([['hi'], [undefined], [{ call: 1 }]])('%j, which is no function, is re
 
 test('what expose() did not give is no module', () => {
   for (const modules of ['./film.ts', ['./film.ts'], [undefined], { url: 'x', namespace: 'y' }])
-    expect(() => checkModules(modules as never)).toThrow('modules is a list of what expose(import.meta, …) gives')
+    expect(() => checkModules(modules as never)).toThrow('modules must be an array of expose(import.meta, …) results')
 })
 
 test('a module may expose in several goes, also when it is imported again with a query', () => {
@@ -56,7 +56,7 @@ test('two functions of a module cannot have one name, and the first one keeps it
   const [one, other] = [function one(): void {}, function other(): void {}]
   expose(meta, { f: one }, 'names')
   expect(() => expose(meta, { f: other }, 'names')).toThrow(
-    'names#f is the function one already and cannot be the function other as well',
+    'names#f is exposed as both the function one and the function other',
   )
   expect(exposedNamespace('names')?.get('f')?.call).toBe(one)
 })
@@ -101,7 +101,7 @@ test('a module that is no file needs a namespace', () => {
 test("a module with a '#' in its path needs a namespace", () => {
   const { href } = pathToFileURL(join(import.meta.dirname, 'take #2', 'film.ts'))
   expect(() => expose({ url: href }, {})).toThrow(
-    "the path test/rpc/functions/take #2/film.ts has a '#' in it, which no namespace can have: give expose() a namespace as its third argument",
+    "the path test/rpc/functions/take #2/film.ts contains '#', which is not allowed in a namespace: give expose() a namespace as its third argument",
   )
   expect(expose({ url: href }, {}, 'take 2').namespace).toBe('take 2')
 })

@@ -359,7 +359,7 @@ describe('frames beside items', () => {
     wire.onData?.(framed([HELLO, 7]))
     expect(heard).toEqual([7])
     wire.onData?.(framed([HELLO, 8]))
-    expect(wire.aborted?.message).toBe('an unexpected HELLO came')
+    expect(wire.aborted?.message).toBe('received an unexpected HELLO')
   })
 
   test('HELLO from the side that was opened breaks the channel', () => {

@@ -20,7 +20,7 @@ const refuse = (): number => {
 const module = expose(import.meta, { bound, delegating, delegatingLater, refuse, size, wrapped })
 
 const ADVICE =
-  'returns an async iterator but is no async function*: write `async function*` and `yield*` what it returns'
+  'returns an async iterator but is not an async function*: write `async function*` and `yield*` what it returns'
 
 let mesh: InProcessMesh
 let portal: Portal
@@ -69,7 +69,7 @@ test('a loop over one value is refused, and a promise that nobody awaited is no 
   const loop = async (): Promise<void> => {
     for await (const _ of portal.run(size, 'four') as unknown as AsyncIterable<never>);
   }
-  await expect(loop()).rejects.toThrow('gives one value and no stream: await the call')
+  await expect(loop()).rejects.toThrow('returns a value, not a stream: await the call')
   const early = portal.run(size, 'four')
   await expect(portal.run(size, early as never)).rejects.toThrow('args[0] is a promise (await it first)')
   expect(await early).toBe(4)

@@ -254,7 +254,7 @@ describe('what streams', () => {
 
   test('one inside another value is refused with its path, before anything is sent', async () => {
     const nested = a.portalTo(b).run(ignore, { deep: [numbers(1)] } as unknown as AsyncIterable<unknown>)
-    await expect(nested).rejects.toThrow(/args\[0\]\.deep\[0\] is .*only an async argument itself/)
+    await expect(nested).rejects.toThrow(/args\[0\]\.deep\[0\] is .*to stream it, pass an async iterable/)
   })
 
   test('a ReadableStream that somebody else reads is refused', async () => {

@@ -39,7 +39,7 @@ describe('a frame that began', () => {
       expect(wire.aborted).toBeUndefined()
     }
     vi.advanceTimersByTime(LATEST_MS - FRAME_TIMEOUT_MS + 20)
-    expect(wire.aborted?.message).toMatch(/not whole within 10000 ms/)
+    expect(wire.aborted?.message).toMatch(/did not complete a frame within 10000 ms/)
   })
 
   test('of nothing but bytes, whose memory is there from its start, has no more time than others', () => {
@@ -60,7 +60,7 @@ describe('a frame that began', () => {
     trickle(2_000, 2_009, FRAME_TIMEOUT_MS / 10)
     expect([frames.length, wire.aborted]).toEqual([1, undefined])
     trickle(2_009, 2_013, FRAME_TIMEOUT_MS / 10)
-    expect(wire.aborted?.message).toMatch(/not whole within 10000 ms/)
+    expect(wire.aborted?.message).toMatch(/did not complete a frame within 10000 ms/)
   })
 
   test.each([1, 3, 4, 5])('counts from its first byte: %i of its bytes are enough', (bytes) => {

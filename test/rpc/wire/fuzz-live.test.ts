@@ -126,7 +126,7 @@ describe(`a hostile peer (GREENROOM_FUZZ_SEED=${seed}) disturbs nobody else by`,
     expect(during.length).toBeGreaterThan(10)
     expect(median(during)).toBeLessThan(Math.max(deadline(QUICK_MS), median(before) * SLOWER))
     expect(cpu.reduce((most, ms) => Math.max(most, ms), 0)).toBeLessThan(deadline(LONGEST_CPU_MS))
-    const dropped = log.filter((line) => line.includes('is kept out for'))
+    const dropped = log.filter((line) => line.includes('is banned for'))
     expect(log).toEqual(dropped)
     expect(dropped).toHaveLength(BORNE.has(name) ? 0 : 1)
     expect(({} as Record<string, unknown>)['polluted']).toBeUndefined()

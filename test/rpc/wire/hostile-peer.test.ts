@@ -299,7 +299,7 @@ describe('when it goes on', () => {
     ;(await lane()).raw(framed('no frame'))
     await eventually('it is cut off', () => connection.status !== 'open' && !b.host.isConnected(hostile.peerId))
     undo()
-    expect(log).toEqual([expect.stringContaining(`${hostile.peerId.slice(-8)} is kept out`)])
+    expect(log).toEqual([expect.stringContaining(`${hostile.peerId.slice(-8)} is banned for`)])
     await hostile.connect(b.id, b.target.addresses).catch(() => {})
     await eventually('it is not let in', () => !hostile.isConnected(b.id))
     expect(await within('a call of another actor', a.portalTo(b).run(add, 1, 2), 2_000)).toBe(3)
@@ -379,7 +379,7 @@ describe('as the one that is called', () => {
     const portal = await answering(() => framed([REFUSAL, 0, 'a frame has no request id']))
     await expect(within('the call', portal.run(add, 1, 2))).rejects.toMatchObject({
       code: 'PROTOCOL',
-      message: expect.stringMatching(/^hostile broke off.*a frame has no request id/),
+      message: expect.stringMatching(/^hostile closed the lane after a protocol violation.*a frame has no request id/),
     })
   })
 

@@ -41,7 +41,7 @@ describe('a peer that breaks the protocol', () => {
     breach('walter', 1)
     expect(dropped).toEqual([['walter', BAN_MS]])
     expect(lines).toHaveLength(1)
-    expect(lines[0]).toMatch(/WARN.*walter is kept out for 10000 ms.*breach 0/)
+    expect(lines[0]).toMatch(/WARN.*walter is banned for 10000 ms.*breach 0/)
   })
 
   test('is no other peer', () => {
