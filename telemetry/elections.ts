@@ -2,9 +2,10 @@ import type { Discovery } from '../discovery/shell/discovery.ts'
 import { currentTracing, type TraceSpan } from '../node/scopes/tracing.ts'
 
 /**
- * A span for each election that this actor stands in, until there is an arbiter, or it stands again in a higher term.
+ * Records a span for each election in which this actor is a candidate. It ends when an arbiter is elected or the actor
+ * stands again in a higher term.
  *
- * @returns the function that ends it
+ * @returns a function that stops tracing
  */
 export function traceElections(discovery: Pick<Discovery, 'self' | 'mesh' | 'onEvent'>): () => void {
   const { self, mesh } = discovery

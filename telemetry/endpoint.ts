@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net'
 import { describeError, GreenroomError } from '../node/errors/errors.ts'
 import { areaLog } from '../node/actor/log.ts'
 
-/** Connections at a time; more are closed. */
+/** Concurrent connections. Further ones are closed. */
 export const MAX_SCRAPERS = 16
 /** Milliseconds that a request may take to arrive. */
 export const SCRAPE_REQUEST_MS = 5_000
@@ -13,17 +13,17 @@ export interface EndpointAddress {
   readonly port: number
 }
 
-/** A server that Prometheus reads. */
+/** The HTTP server that Prometheus scrapes. */
 export interface MetricsEndpoint {
   readonly url: string
   close(): Promise<void>
 }
 
 /**
- * Serves a text at `/metrics`, and nothing else.
+ * Serves text at `/metrics`.
  *
- * @param read the text; several that come at a time are answered with one
- * @throws GreenroomError `METRICS_ADDRESS` when nobody can listen there
+ * @param read produces the text. Concurrent requests share one call.
+ * @throws GreenroomError `METRICS_ADDRESS` when the address cannot be bound
  */
 export async function serveText(
   { host, port }: EndpointAddress,
@@ -78,9 +78,9 @@ async function answer(
 ): Promise<void> {
   const refuse = (status: number, why: string): void =>
     void response.writeHead(status, { 'content-type': 'text/plain' }).end(`${why}\n`)
-  // A page in a browser whose name was made to lead here is no scraper.
+  // Protects against DNS rebinding from a web page.
   if (isLocal && !isLocalName(request.headers.host))
-    return refuse(403, 'metrics of this address are for this machine: ask by 127.0.0.1 or localhost')
+    return refuse(403, 'this endpoint is local: use 127.0.0.1 or localhost as the host name')
   const path = request.url?.split('?', 1)[0]
   if (path !== '/metrics') return refuse(404, 'metrics are at /metrics')
   if (request.method !== 'GET' && request.method !== 'HEAD') return refuse(405, 'metrics are read with GET')

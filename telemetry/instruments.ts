@@ -5,12 +5,11 @@ import { bucketsOf, LATENCIES, LATENCY_BOUNDS, MAX_MEASURED_FUNCTIONS, METRICS }
 import type { ActorReading } from './reading.ts'
 
 /**
- * Lets the metrics SDK of this process read an actor when it collects: nothing is done in between.
+ * Registers an actor's metrics with the process's SDK. They cost nothing between collections.
  *
- * The API has no histogram that is read: latencies are counters of the calls that took no longer than `le` seconds, as
- * Prometheus has its histograms.
+ * The API has no observable histogram, so latencies are cumulative counters with an `le` label, as in Prometheus.
  *
- * @returns the function that ends it
+ * @returns a function that unregisters them
  */
 export function observeActor(
   read: () => Promise<ActorReading>,
@@ -28,7 +27,7 @@ export function observeActor(
     try {
       reading = await read()
     } catch (error) {
-      log.debug(`nothing was measured: ${describeError(error)}`)
+      log.debug(`could not collect metrics: ${describeError(error)}`)
       return
     }
     const actor = { 'greenroom.actor.name': reading.name, 'greenroom.actor.id': reading.id }

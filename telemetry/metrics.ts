@@ -1,35 +1,37 @@
 import type { CallStats } from '../node/actor/actor-stats.ts'
 import type { ActorReading } from './reading.ts'
 
-/** What tells the series of one metric apart, beside the actor. */
+/** The labels of a series, apart from those that identify the actor. */
 export type MetricLabels = Readonly<Record<string, string>>
 type Series = readonly (readonly [value: number, labels?: MetricLabels])[]
 
-/** A metric; names and units stay as they are. */
+/** The definition of a metric. Names and units are public and must not change. */
 export interface Metric {
   readonly name: string
-  /** As in UCUM: `By`, `s`, or what is counted, in braces. */
+  /** A UCUM unit: `By`, `s`, or the counted thing in braces. */
   readonly unit: string
   readonly description: string
-  /** A counter only grows as long as the actor lives. */
+  /** A counter never decreases during an actor's life. */
   readonly kind: 'counter' | 'gauge'
-  /** @param functions the most called ones that are told apart; the others are added up as `*` */
+  /** @param functions how many of the most called functions get their own series. The rest are summed as `*`. */
   readonly read: (reading: ActorReading, functions: number) => Series
 }
 
-/** Functions of one actor that its metrics tell apart. */
+/** Functions of one actor that get their own series. */
 export const MAX_MEASURED_FUNCTIONS = 500
 
 const OUTCOMES = ['succeeded', 'failed', 'cancelled'] as const
 
 /** All metrics but the latencies of calls. */
 export const METRICS: readonly Metric[] = [
-  counter('greenroom.server.calls', '{call}', 'Calls that have ended here, by function and outcome', calledOf),
-  gauge('greenroom.server.calls.in_flight', '{call}', 'Calls that run here', ({ stats }) => [[stats.served.inFlight]]),
-  counter('greenroom.client.calls', '{call}', 'Calls made from here that have ended, by outcome', ({ stats }) =>
+  counter('greenroom.server.calls', '{call}', 'Completed incoming calls, by function and outcome', callsByFunction),
+  gauge('greenroom.server.calls.in_flight', '{call}', 'Incoming calls in progress', ({ stats }) => [
+    [stats.served.inFlight],
+  ]),
+  counter('greenroom.client.calls', '{call}', 'Completed outgoing calls, by outcome', ({ stats }) =>
     OUTCOMES.map((outcome) => [stats.made[outcome], { outcome }]),
   ),
-  gauge('greenroom.client.calls.in_flight', '{call}', 'Calls made from here that have no outcome yet', ({ stats }) => [
+  gauge('greenroom.client.calls.in_flight', '{call}', 'Outgoing calls in progress', ({ stats }) => [
     [stats.made.inFlight],
   ]),
   counter('greenroom.refused', '{refusal}', 'Calls, streams and traces that were refused', ({ stats: { refused } }) => [
@@ -37,10 +39,10 @@ export const METRICS: readonly Metric[] = [
     [refused.streams, { what: 'streams' }],
     [refused.traces, { what: 'traces' }],
   ]),
-  counter('greenroom.protocol_errors', '{error}', 'Times that a peer broke the protocol', ({ stats }) => [
+  counter('greenroom.protocol_errors', '{error}', 'Protocol violations by peers', ({ stats }) => [
     [stats.refused.protocolErrors],
   ]),
-  counter('greenroom.peers.dropped', '{peer}', 'Peers that were cut off because they went on', ({ stats }) => [
+  counter('greenroom.peers.dropped', '{peer}', 'Peers dropped for repeated violations', ({ stats }) => [
     [stats.refused.peersDropped],
   ]),
   counter('greenroom.io', 'By', 'Bytes of calls and their streams, before encryption', ({ stats: { bytes } }) => [
@@ -62,13 +64,13 @@ export const METRICS: readonly Metric[] = [
     [sum(streams, ({ queued }) => queued)],
   ]),
   gauge('greenroom.connections', '{connection}', 'Open connections', ({ connections }) => [[connections.length]]),
-  counter('greenroom.discovery.messages', '{message}', 'Messages of discovery', ({ discovery: { counters } }) =>
+  counter('greenroom.discovery.messages', '{message}', 'Discovery messages', ({ discovery: { counters } }) =>
     trafficOf(counters, ''),
   ),
-  counter('greenroom.discovery.io', 'By', 'Bytes of messages of discovery', ({ discovery: { counters } }) =>
+  counter('greenroom.discovery.io', 'By', 'Discovery traffic', ({ discovery: { counters } }) =>
     trafficOf(counters, 'Bytes'),
   ),
-  counter('greenroom.discovery.refused', '{message}', 'Messages that were refused or too many', ({ discovery }) => [
+  counter('greenroom.discovery.refused', '{message}', 'Invalid or excess discovery messages', ({ discovery }) => [
     [counted(discovery, 'refusedMessages'), { why: 'bad' }],
     [counted(discovery, 'excessMessages'), { why: 'excess' }],
   ]),
@@ -79,10 +81,10 @@ export const METRICS: readonly Metric[] = [
   counter('greenroom.suspicions', '{suspicion}', 'Roots that this one has suspected', ({ discovery }) => [
     [counted(discovery, 'suspicions')],
   ]),
-  counter('greenroom.suspicions.refuted', '{suspicion}', 'Of these, how many were wrong', ({ discovery }) => [
+  counter('greenroom.suspicions.refuted', '{suspicion}', 'Suspicions that were refuted', ({ discovery }) => [
     [counted(discovery, 'falseSuspicions')],
   ]),
-  counter('greenroom.verdicts', '{verdict}', 'Roots that this one has called dead', ({ discovery }) => [
+  counter('greenroom.verdicts', '{verdict}', 'Roots that this one has declared dead', ({ discovery }) => [
     [counted(discovery, 'verdicts')],
   ]),
   counter('greenroom.elections', '{election}', 'Elections that this actor has stood in', ({ discovery }) => [
@@ -105,10 +107,10 @@ export const METRICS: readonly Metric[] = [
     [children.restarting, { state: 'restarting' }],
   ]),
   counter('greenroom.restarts', '{restart}', 'Restarts of children', ({ children }) => [[children.restarts]]),
-  gauge('greenroom.event_loop.utilization', '1', 'The share of time in which it was busy', ({ eventLoop }) => [
+  gauge('greenroom.event_loop.utilization', '1', 'Share of time that the event loop was busy', ({ eventLoop }) => [
     [eventLoop.utilization],
   ]),
-  gauge('greenroom.event_loop.delay', 's', 'By how much timers came late since the last reading', ({ eventLoop }) =>
+  gauge('greenroom.event_loop.delay', 's', 'Event loop delay since the last reading', ({ eventLoop }) =>
     eventLoop.delayMs === null
       ? []
       : [
@@ -117,7 +119,7 @@ export const METRICS: readonly Metric[] = [
           [eventLoop.delayMs.max / 1_000, { quantile: '1' }],
         ],
   ),
-  counter('greenroom.cpu.time', 's', 'Processor time', ({ cpu }) => [
+  counter('greenroom.cpu.time', 's', 'CPU time', ({ cpu }) => [
     [cpu.userMs / 1_000, { mode: 'user' }],
     [cpu.systemMs / 1_000, { mode: 'system' }],
   ]),
@@ -127,7 +129,7 @@ export const METRICS: readonly Metric[] = [
     [memory.heapTotalBytes, { kind: 'heap_total' }],
     [memory.externalBytes, { kind: 'external' }],
   ]),
-  gauge('greenroom.uptime', 's', 'Time since the actor was up', ({ at, startedAt }) => [
+  gauge('greenroom.uptime', 's', 'Time since the actor started', ({ at, startedAt }) => [
     [Math.max(0, at - startedAt) / 1_000],
   ]),
 ]
@@ -140,10 +142,10 @@ function gauge(name: string, unit: string, description: string, read: Metric['re
   return { name, unit, description, kind: 'gauge', read }
 }
 
-/** The calls of each function; the sums are those of all calls, whatever is told apart. */
-function calledOf({ stats: { served, functions } }: ActorReading, told: number): Series {
+/** Calls by function and outcome. Together with `*`, the series add up to all calls. */
+function callsByFunction({ stats: { served, functions } }: ActorReading, maxFunctions: number): Series {
   const byCalls = functions.filter(({ id }) => id !== '*').toSorted((a, b) => b.started - a.started)
-  const shown = byCalls.slice(0, told)
+  const shown = byCalls.slice(0, maxFunctions)
   const rest = (outcome: (typeof OUTCOMES)[number]): number => served[outcome] - sum(shown, (one) => one[outcome])
   return [
     ...shown.flatMap(({ id, ...calls }) =>
@@ -170,26 +172,26 @@ function sum<T>(list: readonly T[], valueOf: (one: T) => number): number {
   return list.reduce((all, one) => all + valueOf(one), 0)
 }
 
-/** Upper bounds of the buckets of a latency, in seconds; what is above the last one is in one more. */
+/** Upper bounds of the latency buckets, in seconds. An overflow bucket follows the last one. */
 export const LATENCY_BOUNDS: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ]
 
-/** The latencies of calls: how many took how long. */
+/** The histograms of call latency. */
 export const LATENCIES = [
   {
     name: 'greenroom.server.call.duration',
-    description: 'From the arrival of a call to its answer, streams to their end',
+    description: 'Duration of incoming calls, including their streams',
     of: ({ stats }: ActorReading): CallStats => stats.served,
   },
   {
     name: 'greenroom.client.call.duration',
-    description: 'From a call to its outcome',
+    description: 'Duration of outgoing calls',
     of: ({ stats }: ActorReading): CallStats => stats.made,
   },
 ] as const
 
-/** The calls in each bucket of {@link LATENCY_BOUNDS} and above the last one, none of them twice, and the sum in seconds. */
+/** Returns non-cumulative counts for {@link LATENCY_BOUNDS} and the overflow bucket. `sum` and `max` are in seconds. */
 export function bucketsOf({ latency }: CallStats): { counts: number[]; sum: number; count: number; max: number } {
   const counts = Array<number>(LATENCY_BOUNDS.length + 1).fill(0)
   for (const [fromUs, count] of latency.buckets) {

@@ -10,10 +10,14 @@ import {
 import { bucketsOf, LATENCIES, LATENCY_BOUNDS, MAX_MEASURED_FUNCTIONS, METRICS, type Metric } from './metrics.ts'
 import type { ActorReading } from './reading.ts'
 
-// Straight from the readings, not through instruments: an SDK keeps the series of actors that have ended, and tells
-// 2,000 of a metric apart at most.
+// The text is built from readings, not instruments: an SDK keeps the series of stopped actors, and allows only 2,000
+// series for each metric.
 
-/** Actors as Prometheus reads them, by OpenTelemetry's exporter. @param silent how many did not answer */
+/**
+ * Formats readings for Prometheus with OpenTelemetry's serialiser.
+ *
+ * @param silent the number of actors that did not answer
+ */
 export function prometheusText(readings: readonly ActorReading[], silent: number): string {
   const functions = Math.max(1, Math.floor(MAX_MEASURED_FUNCTIONS / Math.max(1, readings.length)))
   const metrics = [
@@ -21,7 +25,7 @@ export function prometheusText(readings: readonly ActorReading[], silent: number
     ...LATENCIES.map((latency) => histogramOf(latency, readings)),
     plainOf(SILENT, [], 0, [pointOf(silent, {}, 0, Date.now())]),
   ].filter(({ dataPoints }) => dataPoints.length > 0)
-  // without the labels of OpenTelemetry's scopes and resources, which would say the same on every line
+  // Omit the scope and resource labels, which would be the same on every line.
   return new PrometheusSerializer(undefined, false, undefined, true, true).serialize({
     resource: NO_RESOURCE,
     scopeMetrics: [{ scope: { name: 'greenroom' }, metrics }],
@@ -32,7 +36,7 @@ const NO_RESOURCE = { attributes: {} } as ResourceMetrics['resource']
 const SILENT: Metric = {
   name: 'greenroom.scrape.silent',
   unit: '{actor}',
-  description: 'Actors of the tree that did not answer in time, or were too many',
+  description: 'Actors of the tree that did not answer in time, or exceeded the limit of one scrape',
   kind: 'gauge',
   read: () => [],
 }
@@ -43,7 +47,7 @@ function plainOf(
   functions: number,
   dataPoints: DataPoint<number>[] = readings.flatMap((reading) =>
     read(reading, functions).map(([value, labels]) =>
-      // a number whatever an actor has said: it becomes part of a text
+      // The value comes from another actor. Coercing it prevents injection into the text.
       pointOf(Number(value), { ...actorOf(reading), ...labels }, reading.startedAt, reading.at),
     ),
   ),
@@ -75,7 +79,7 @@ function actorOf({ name, id }: ActorReading): Record<string, string> {
   return { actor: name, actor_id: id.slice(-8) }
 }
 
-/** Units are told in words: that of a metric's line is part of its name in Prometheus' newer format, and not here. */
+/** Units go in the description, because OpenMetrics requires a declared unit to be part of the metric's name. */
 function inUnit(unit: string): string {
   return unit === 's' ? ', in seconds' : unit === 'By' ? ', in bytes' : ''
 }

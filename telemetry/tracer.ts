@@ -21,14 +21,14 @@ import { isError } from '../node/errors/is-error.ts'
 export const MAX_SPAN_TEXT = 1_000
 /** Characters of a stack in a span. */
 export const MAX_SPAN_STACK = 8_192
-/** Characters of a `tracestate` that travels; a longer one is left out, as W3C Trace Context allows. */
+/** The longest `tracestate` that is sent, in characters. A longer one is omitted, as W3C Trace Context allows. */
 const MAX_TRACE_STATE = 512
 /** Characters of a `traceparent`. */
 const TRACE_PARENT = 55
 
 const KINDS = { internal: SpanKind.INTERNAL, client: SpanKind.CLIENT, server: SpanKind.SERVER } as const
 
-/** Spans of the SDK that is registered with the OpenTelemetry API of this process. */
+/** Returns a tracer that uses the process's registered OpenTelemetry SDK. */
 export function openTelemetryTracing(): Tracing {
   return new OpenTelemetry(trace.getTracer('greenroom'))
 }
@@ -52,7 +52,7 @@ class OpenTelemetry implements Tracing {
       const span = this.#tracer.startSpan(name, at === undefined ? options : { ...options, startTime: at }, parent)
       return new OpenSpan(span, trace.setSpan(parent, span), kind)
     } catch (error) {
-      // What is called must not fail because somebody's sampler does.
+      // A faulty sampler must not fail the call.
       this.#log.warn(`a span could not be started: ${describeError(error)}`)
       const span = trace.wrapSpanContext({ traceId: '', spanId: '', traceFlags: 0 })
       return new OpenSpan(span, parent, kind)
@@ -89,19 +89,22 @@ class OpenSpan implements TraceSpan {
     const span = this.#span
     if (span.isRecording()) {
       span.setAttribute('greenroom.outcome', outcome)
-      if (outcome !== 'succeeded') this.#tell(error)
+      if (outcome !== 'succeeded') this.#recordError(error)
     }
     span.end()
   }
 
-  #tell(error: unknown): void {
+  #recordError(error: unknown): void {
     const span = this.#span
     if (error instanceof Cancelled) {
-      span.setAttributes({ 'greenroom.cancelled.by': brief(error.by), 'greenroom.cancelled.why': brief(error.why) })
-      // Somebody wanted that; a deadline is a failure of what took too long.
+      span.setAttributes({
+        'greenroom.cancelled.by': truncate(error.by),
+        'greenroom.cancelled.why': truncate(error.why),
+      })
+      // A cancel is intentional, so it counts as an error only if a deadline caused it.
       if (!(error.cause instanceof DeadlineExceeded)) return
     }
-    const message = brief(describeError(error))
+    const message = truncate(describeError(error))
     const type = typeOf(error)
     span.setStatus({ code: SpanStatusCode.ERROR, message })
     span.setAttribute('error.type', type)
@@ -113,7 +116,7 @@ class OpenSpan implements TraceSpan {
     })
   }
 
-  /** Of what was raised here: what another actor raised has its stack in the span of that actor. */
+  /** Only local errors get a stack. A remote error's stack is in the remote actor's span. */
   #stackOf(error: unknown): string | undefined {
     if (this.#kind === 'client' || error instanceof RemoteActorError) return undefined
     try {
@@ -125,23 +128,25 @@ class OpenSpan implements TraceSpan {
   }
 }
 
-/** A code of greenroom's own errors, the class of others; of a remote one, that of what was raised there. */
+/** Returns the code of a greenroom error, or the name of any other. A remote error is unwrapped first. */
 function typeOf(error: unknown): string {
   try {
     if (error instanceof RemoteActorError) return typeOf(error.cause)
     if (error instanceof Cancelled && error.cause instanceof DeadlineExceeded) return error.cause.code
     if (error instanceof GreenroomError) return error.code
-    return isError(error) ? brief(error.name) : typeof error
+    return isError(error) ? truncate(error.name) : typeof error
   } catch {
     return 'unknown'
   }
 }
 
-function brief(text: string): string {
+function truncate(text: string): string {
   return text.length > MAX_SPAN_TEXT ? `${text.slice(0, MAX_SPAN_TEXT - 1)}…` : text
 }
 
-/** A span's context as it travels: sampled or not, so that the callee decides as the caller has. */
+/**
+ * Serialises a span context. Unsampled ones are sent too, so that the callee follows the caller's sampling decision.
+ */
 function textOf(span: SpanContext | undefined): string | undefined {
   if (span === undefined || !isSpanContextValid(span)) return undefined
   const flags = (span.traceFlags & 0xff).toString(16).padStart(2, '0')
@@ -150,7 +155,7 @@ function textOf(span: SpanContext | undefined): string | undefined {
   return state !== '' && state.length <= MAX_TRACE_STATE && /^[ -~]+$/.test(state) ? `${head} ${state}` : head
 }
 
-/** @param text as `isTrace` has found it right */
+/** @param text validated by `isTrace` */
 function contextOf(text: string): Context {
   const state = text.slice(TRACE_PARENT + 1)
   const [, traceId = '', spanId = '', flags = ''] = text.slice(0, TRACE_PARENT).split('-')

@@ -2,16 +2,15 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { isError } from '../node/errors/is-error.ts'
 
-/** Milliseconds between two looks. */
 const POLL_MS = 10
 
 /**
- * Waits until a condition holds, and gives what it returned: for what happens in its own time, such as gossip.
+ * Polls a condition until it holds, and returns its value. Use it for effects that take time, such as gossip.
  *
- * @param what the condition in words: the subject of the failure
- * @param condition holds when it returns something truthy; false values and errors mean "not yet"
- * @param ms milliseconds; default 5,000
- * @throws Error with the last value or error of the condition when the time is over
+ * @param what describes the condition in the error message
+ * @param condition holds when it returns a truthy value. Falsy values and errors mean "not yet".
+ * @param ms the timeout in milliseconds; default 5,000
+ * @throws Error on timeout, with the condition's last value or error
  * @example
  * ```ts
  * await eventually('gretchen is gone', async () => (await findActor('gretchen')) === undefined)
@@ -30,7 +29,7 @@ export async function eventually<T>(what: string, condition: () => T | Promise<T
       cause = error
       last = `threw ${isError(error) ? error.message : inspect(error)}`
     }
-    if (performance.now() > end) throw new Error(`${what}: not within ${ms} ms, at last it ${last}`, { cause })
+    if (performance.now() > end) throw new Error(`${what}: timed out after ${ms} ms; the condition ${last}`, { cause })
     await delay(POLL_MS)
   }
 }

@@ -2,37 +2,37 @@ import { type Clock, type ClockTimer, useClock } from '../node/scopes/clock.ts'
 import { InvalidArgument, LimitExceeded } from '../node/errors/errors.ts'
 import { MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
 
-/** Timers that may fire within one {@link FakeClock.advance}: what sleeps for no time, again and again, ends there. */
+/** Timers that may fire in one {@link FakeClock.advance}. This stops an endless loop of zero-length sleeps. */
 export const MAX_FIRINGS = 100_000
-/** Turns of the event loop without a new timer, or one less, after which everything that was woken waits again. */
+/** Event loop turns without a timer change after which woken code is assumed to be waiting again. */
 const QUIET_TURNS = 25
-/** Turns after which that is not waited for any longer. */
+/** The most turns to wait for that. */
 const MAX_TURNS = 10_000
 
-/** Time that passes when a test says so. Disposing gives the time back: what still waits then goes on by the real clock. */
+/** A clock that the test advances. Disposing of it restores the real clock, on which pending timers continue. */
 export interface FakeClock extends Disposable {
   /** Milliseconds that have passed since the clock was made. */
   now(): number
-  /** Sleeps, timeouts and backoffs that wait. */
+  /** The number of pending sleeps, timeouts and backoffs. */
   readonly pending: number
   /**
-   * Lets time pass: whatever is due fires in its order, at its time, and what that wakes runs until it waits again, calls between
-   * actors of this process included.
+   * Advances the clock and fires due timers in order. After each timer, the woken code runs until it waits again. That
+   * includes calls between actors of this process.
    *
    * @param ms milliseconds, 0 to 2^31-1
-   * @throws LimitExceeded when more than 100,000 timers fire: something sleeps for no time in a loop
+   * @throws LimitExceeded when more than 100,000 timers fire, as in a loop of zero-length sleeps
    */
   advance(ms: number): Promise<void>
 }
 
 /**
- * Makes time stand still for `sleep`, `failAfter`, `moveOnAfter`, `shield`, the timeouts of calls, and the backoffs and windows of
- * supervisors, in this process. Connections, elections and the watch over other actors go by the real clock: nobody is
- * taken for dead because an hour passes in a test. `Date` and other timers are not touched: fake them with your test runner.
+ * Replaces the clock of `sleep`, `failAfter`, `moveOnAfter`, `shield`, call timeouts, and supervisors' backoffs and
+ * windows in this process. Connections, elections and failure detection keep real time, so skipping an hour declares no
+ * actor dead. `Date` and other timers are unchanged: fake them with your test runner.
  *
- * After Trio's `MockClock`.
+ * Modelled on Trio's `MockClock`.
  *
- * @throws InvalidArgument when there is a fake clock already
+ * @throws InvalidArgument when a fake clock is already installed
  * @example
  * ```ts
  * using clock = fakeClock()
@@ -42,7 +42,7 @@ export interface FakeClock extends Disposable {
  * ```
  */
 export function fakeClock(): FakeClock {
-  const clock = new StandingClock()
+  const clock = new ManualClock()
   const undo = useClock(clock)
   if (undo === undefined) throw new InvalidArgument('there is a fake clock already: dispose of that one first')
   return {
@@ -52,21 +52,21 @@ export function fakeClock(): FakeClock {
     },
     advance: async (ms) => {
       if (!(typeof ms === 'number' && ms >= 0 && ms <= MAX_TIMEOUT_MS))
-        throw new InvalidArgument(`a clock advances by 0 to ${MAX_TIMEOUT_MS} milliseconds, got ${String(ms)}`)
+        throw new InvalidArgument(`advance() takes 0 to ${MAX_TIMEOUT_MS} milliseconds, got ${String(ms)}`)
       await clock.advance(ms)
     },
     [Symbol.dispose]: () => {
       undo()
-      for (const timer of clock.timers) timer.goOn(clock.now())
+      for (const timer of clock.timers) timer.resumeInRealTime(clock.now())
       clock.timers.clear()
     },
   }
 }
 
-class StandingClock implements Clock {
+class ManualClock implements Clock {
   readonly timers = new Set<FakeTimer>()
   #now = 0
-  /** Changes whenever something begins, or ceases, to wait. */
+  /** Counts timers that were added or removed. */
   #changes = 0
 
   now(): number {
@@ -115,7 +115,7 @@ class StandingClock implements Clock {
   }
 }
 
-// a test runner may put another in its place
+// Saved because a test runner may fake it later.
 const realImmediate = setImmediate
 
 class FakeTimer implements ClockTimer {
@@ -135,8 +135,8 @@ class FakeTimer implements ClockTimer {
     this.#due()
   }
 
-  /** By the real clock, from this time of the fake one on. */
-  goOn(now: number): void {
+  /** Waits for the remaining time on the real clock. */
+  resumeInRealTime(now: number): void {
     this.#real = setTimeout(this.#due, this.at - now)
   }
 

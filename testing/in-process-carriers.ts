@@ -15,16 +15,16 @@ import type { StartMethod } from '../nursery/events/start-method.ts'
 import { eventually } from './eventually.ts'
 import { startMemoryHost } from './memory-host.ts'
 
-/** Milliseconds in which a parent has to know of a child that is up. */
+/** Milliseconds to wait for a child's record to reach its parent. */
 const KNOWN_TO_PARENT_MS = 5_000
 
-/** Carries the actors below others in the same process, under the same supervision. */
+/** Runs child actors in this process, under the usual supervision. */
 export class InProcessCarriers implements CarrierStarter {
   readonly waiting = 0
-  /** Of the whole mesh, by peer id. */
+  /** All actors of the mesh, by peer id. */
   readonly #runtimes = new Map<string, ActorRuntime>()
 
-  /** An actor that is up, until it ends. */
+  /** Tracks an actor until it is cancelled. */
   add(runtime: ActorRuntime): void {
     const { id } = runtime.self
     this.#runtimes.set(id, runtime)
@@ -35,7 +35,7 @@ export class InProcessCarriers implements CarrierStarter {
     return new InProcessCarrier(this, events)
   }
 
-  /** Real children take longer to say that they are ready than their records take. */
+  /** A real child's record reaches the parent before its `ready` message. This wait keeps that order. */
   async untilParentKnows({ self, options }: ActorRuntime): Promise<void> {
     const parent = this.#runtimes.get(options.parent?.id ?? '')
     if (parent === undefined) return
@@ -43,7 +43,7 @@ export class InProcessCarriers implements CarrierStarter {
     await eventually(`'${parent.self.name}' knows '${self.name}'`, isKnown, KNOWN_TO_PARENT_MS)
   }
 
-  /** The secret of a private mesh does not change, and nobody is banned from it. */
+  /** A private mesh has no secret rotation and no bans to pass on. */
   tell(): void {}
 
   warmUp(): void {}
@@ -52,7 +52,7 @@ export class InProcessCarriers implements CarrierStarter {
   async close(): Promise<void> {}
 }
 
-/** What is taken for a process, or a thread, of its own: it is told to end, or dies, as they do. */
+/** Simulates a child's process or thread, including its exit and its death. */
 class InProcessCarrier implements Carrier {
   readonly pid = process.pid
   readonly noun = 'thread'
@@ -63,7 +63,7 @@ class InProcessCarrier implements Carrier {
   #self = { name: 'actor', id: '' }
   #host: Host | undefined
   #runtime: ActorRuntime | undefined
-  #answering: Answering | undefined
+  #requests: Answering | undefined
   #boot: Promise<void> | undefined
 
   constructor(carriers: InProcessCarriers, events: CarrierEvents) {
@@ -79,14 +79,14 @@ class InProcessCarrier implements Carrier {
     if (message.type === 'boot') this.#boot = this.#start(message)
     else if (message.type === 'cancel') void this.#end(new Cancelled(message.by, message.why))
     else if (message.type === 'access') this.#runtime?.admit(message)
-    else if (isQuestion(message)) void this.#runtime?.scope.run(async () => await this.#answering?.ask(message))
+    else if (isQuestion(message)) void this.#runtime?.scope.run(async () => await this.#requests?.ask(message))
   }
 
   listen(events: CarrierEvents): void {
     this.#events = events
   }
 
-  /** As a process that is killed says nothing any more, its connections go first. */
+  /** Closes the connections first, because a killed process sends nothing more. */
   kill(signal: 'SIGTERM' | 'SIGKILL'): boolean {
     if (this.#gone) return false
     const reason = new Cancelled(this.#self.name, `it was killed by ${signal}`)
@@ -121,7 +121,7 @@ class InProcessCarrier implements Carrier {
         carriers,
       })
       this.#runtime = runtime
-      this.#answering = new Answering(runtime, (told) => this.#events.onMessage(told))
+      this.#requests = new Answering(runtime, (reply) => this.#events.onMessage(reply))
       runtime.scope.onCancel((reason) => void this.#end(reason))
       carriers.add(runtime)
       await carriers.untilParentKnows(runtime)
@@ -136,7 +136,7 @@ class InProcessCarrier implements Carrier {
   async #end(reason: Cancelled): Promise<void> {
     if (this.#ending) return
     this.#ending = true
-    this.#answering?.flush()
+    this.#requests?.flush()
     this.#events.onMessage({ type: 'cancelled', by: reason.by, why: reason.why })
     await this.#runtime?.stop(reason)
     this.#exit('it has ended', 0)

@@ -2,11 +2,11 @@ import { eventually } from './eventually.ts'
 import { watchProcesses } from './process-watcher.ts'
 
 /**
- * Remembers what this process holds now: processes below it, sockets, handles, timers. The returned function waits until it holds
- * no more than that. Leaving what it returns to the end of each test is the whole of it:
+ * Detects leaks. Records this process's descendants, sockets, handles and timers, and returns a check that waits until
+ * no additional ones remain.
  *
- * @param ms milliseconds in which everything has to be gone; default 5,000
- * @returns the check, to be called at the end; it throws an Error that names what is left, and kills what is left of processes
+ * @param ms the timeout of the check in milliseconds; default 5,000
+ * @returns the check to call after the test. It throws an Error that lists the leaks, and kills leaked processes.
  * @example
  * ```ts
  * import { beforeEach } from 'vitest'
@@ -24,7 +24,7 @@ export function watchLeftovers(ms = 5_000): () => Promise<void> {
   }
 }
 
-/** What keeps the event loop of this process alive, by kind, as in `Timeout`, `TCPSocketWrap`, `FSReqCallback`. */
+/** Counts the resources that keep the event loop alive, by kind, such as `Timeout` or `TCPSocketWrap`. */
 function countResources(): Map<string, number> {
   const counts = new Map<string, number>()
   for (const kind of process.getActiveResourcesInfo()) counts.set(kind, (counts.get(kind) ?? 0) + 1)
@@ -39,6 +39,6 @@ function resourcesBeyond(before: ReadonlyMap<string, number>): string[] {
 }
 
 function expectEmpty(left: readonly string[]): true {
-  if (left.length > 0) throw new Error(`there is ${left.join(', ')}`)
+  if (left.length > 0) throw new Error(`still open: ${left.join(', ')}`)
   return true
 }

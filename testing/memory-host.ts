@@ -5,14 +5,14 @@ import type { MeshSecrets } from '../node/network/security/mesh-secrets.ts'
 
 type Transport = ReturnType<typeof memory>
 
-/** A libp2p node whose connections stay in this process; all else is as it is between machines, encryption included. */
+/** Starts a libp2p node on the memory transport. The rest of the stack, including encryption, is the real one. */
 export async function startMemoryHost(secret: MeshSecrets): Promise<{ identity: Identity; host: Host }> {
   const identity = await openIdentity()
   const listen = [`/memory/${identity.peerId}`]
   return { identity, host: await startHost({ identity, secret, listen, transport: memoryTransport }) }
 }
 
-/** As with sockets, nobody at an address is a refusal: certain, unlike silence. */
+/** Reports a missing listener as `ECONNREFUSED`, as sockets do. Failure detection treats a refusal as certain. */
 const memoryTransport: Transport = (components) => {
   const transport = memory()(components)
   const dial = transport.dial.bind(transport)

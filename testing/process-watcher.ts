@@ -11,32 +11,33 @@ export interface LiveProcess {
   readonly command: string
 }
 
-/** Knows which processes came after it. */
+/** Tracks the processes that were started after {@link watchProcesses} was called. */
 export interface ProcessWatcher {
-  /** What this process and its descendants have started since and is alive; on Linux also what lost its parent. */
+  /** Returns the new descendants that are still alive. On Linux this includes orphans. */
   list(): LiveProcess[]
   /**
-   * Waits until none is left.
+   * Waits until all new descendants have exited.
    *
-   * @param ms milliseconds; default 5,000
-   * @throws Error with the command lines of those that are left; they are killed then, so that one failure stays one
+   * @param ms the timeout in milliseconds; default 5,000
+   * @throws Error with the command lines of the remaining processes. They are killed, so that later tests are
+   *   unaffected.
    */
   expectNoneLeft(ms?: number): Promise<void>
 }
 
 interface Entry extends LiveProcess {
-  /** Tells a process from a later one with the same id. */
+  /** Distinguishes a process from a later one with the same pid. */
   readonly key: string
   readonly marked: boolean
 }
 
 const onLinux = existsSync('/proc/self/environ')
-/** Descendants inherit it: a process is known by it after its parent died and init adopted it. */
+/** An inherited environment variable that identifies a descendant even after init has adopted it. */
 const MARKER = 'GREENROOM_TEST_TREE'
 const mark = randomUUID()
 
 /**
- * Remembers which descendants this process has now; what comes later has to be gone when the test ends.
+ * Records the current descendants of this process, so that a test can check that it leaves no new ones.
  *
  * @example
  * ```ts
@@ -64,7 +65,7 @@ export function watchProcesses(): ProcessWatcher {
   }
 }
 
-/** Whether a process runs; one that has ended and waits to be reaped does not. */
+/** Whether a process is running. A zombie is not. */
 export function isAlive(pid: number): boolean {
   if (onLinux) return (readStat(pid)?.state ?? 'Z') !== 'Z'
   const { stdout } = spawnSync('ps', ['-o', 'state=', '-p', String(pid)], { encoding: 'utf8' })
@@ -102,7 +103,7 @@ function fromProc(): Entry[] {
 }
 
 function readStat(pid: number): { name: string; state: string; ppid: number; startedAt: string } | undefined {
-  // the name is in parentheses and may contain anything, parentheses included
+  // The name is in parentheses and may itself contain any character.
   const [, name, rest] = /^\d+ \((.*)\) (.*)$/s.exec(read(`/proc/${pid}/stat`)) ?? []
   if (name === undefined || rest === undefined) return undefined
   const fields = rest.split(' ')
@@ -130,7 +131,7 @@ function read(path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch {
-    // the process has ended meanwhile, or is another user's
+    // The process has exited, or belongs to another user.
     return ''
   }
 }
@@ -139,7 +140,7 @@ function kill(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL')
   } catch {
-    // it has ended meanwhile
+    // The process has already exited.
   }
 }
 

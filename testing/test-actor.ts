@@ -2,30 +2,31 @@ import type { Portal } from '../rpc/caller/portal.ts'
 import type { Rpc } from '../rpc/rpc.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
 
-/** A root of a mesh in one process, with a libp2p node, scopes and a registry of its own. */
+/** A root in a test mesh, with its own libp2p node, scopes and registry. */
 export interface TestActor {
   readonly name: string
   /** Its peer id. */
   readonly id: string
-  /** Through which the test itself calls what the actor serves. */
+  /** The portal through which the test calls this actor. */
   readonly portal: Portal
   /**
-   * Runs a function as this actor: `currentActor`, look-ups, claims, nurseries and whatever else is an actor's are this one's in it.
+   * Runs a function as this actor. Inside it, `currentActor`, look-ups, claims and nurseries belong to this actor.
    *
-   * @throws whatever the function throws; Cancelled when the actor leaves or dies meanwhile
+   * @throws whatever the function throws
+   * @throws Cancelled when the actor leaves or dies in the meantime
    * @example
    * ```ts
    * await donny.act(async () => (await waitForActor('gretchen')).run(hi))
    * ```
    */
   act<T>(body: () => T | Promise<T>): Promise<T>
-  /** Ends it in order: its tasks are cancelled and clean up, it says goodbye. Resolves when the whole mesh knows. */
+  /** Stops the actor gracefully: its tasks are cancelled and clean up. Resolves when all roots have seen it leave. */
   leave(): Promise<void>
-  /** Ends it as a killed process would: its connections break and nothing is said. Resolves when the whole mesh knows. */
+  /** Simulates a crash: the actor's connections break without notice. Resolves when all roots have detected it. */
   die(): Promise<void>
 }
 
-/** What a mesh needs of its actors beyond what a test does. */
+/** A test actor that also exposes its runtime to the test mesh. */
 export class LiveActor implements TestActor {
   readonly name: string
   readonly id: string
@@ -35,9 +36,8 @@ export class LiveActor implements TestActor {
   readonly #onEnd: (actor: LiveActor) => Promise<void>
 
   /**
-   * @param caller whose portal it is
-   * @param crash breaks its connections
-   * @param onEnd resolves when the others know
+   * @param caller makes the calls of `portal`
+   * @param onEnd resolves when the other roots know that this one is gone
    */
   constructor(
     runtime: ActorRuntime,
@@ -60,13 +60,13 @@ export class LiveActor implements TestActor {
   }
 
   async leave(): Promise<void> {
-    await this.runtime.stop('the test let it leave')
+    await this.runtime.stop('the test called leave()')
     await this.#onEnd(this)
   }
 
   async die(): Promise<void> {
     await this.#crash()
-    await this.runtime.stop('the test let it die')
+    await this.runtime.stop('the test called die()')
     await this.#onEnd(this)
   }
 }

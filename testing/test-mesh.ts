@@ -17,16 +17,16 @@ import { InProcessCarriers } from './in-process-carriers.ts'
 import { startMemoryHost } from './memory-host.ts'
 import { LiveActor, type TestActor } from './test-actor.ts'
 
-/** Actors that a test may start; beyond that the one process is what is tested. */
+/** Roots that a test may start. With more, the load on the one process would dominate the test. */
 export const MAX_TEST_ACTORS = 16
-/** Milliseconds in which the whole mesh has to know who came, or who is gone. */
+/** Milliseconds to wait until all roots have seen a join or an exit. */
 const KNOWN_WITHIN_MS = 30_000
-/** Others that a newcomer is told of; gossip tells it of the rest. */
-const INTRODUCED = 3
+/** Seeds for a new root. It learns of the other roots by gossip. */
+const SEEDS = 3
 
-/** What an actor of a test serves, and says of itself. */
+/** The modules, initial state and metadata of a test actor. */
 export interface TestActorOptions extends MetadataOptions {
-  /** What others may call in it, as `expose` gave it; default nothing. */
+  /** Modules from `expose` that other actors may call; default none. */
   readonly modules?: readonly ExposedModule[]
   readonly statespace?: Record<string, unknown>
 }
@@ -39,13 +39,14 @@ const TEST_ACTOR_OPTIONS: OptionTypes<TestActorOptions> = {
 
 /** A mesh in one process. */
 export interface TestMesh extends AsyncDisposable {
-  /** Those that were started by {@link startActor} and have not ended. */
+  /** The running actors that {@link startActor} has started. */
   readonly actors: readonly TestActor[]
   /**
-   * Starts a root of the mesh; resolves when the whole mesh knows it.
+   * Starts a root. Resolves when all other roots have seen it.
    *
-   * @param name 1 to 256 bytes; several may have the same
-   * @throws InvalidArgument, LimitExceeded for more than 16
+   * @param name 1 to 256 bytes; need not be unique
+   * @throws InvalidArgument when the name or an option is invalid
+   * @throws LimitExceeded when 16 are already running
    */
   startActor(name: string, options?: TestActorOptions): Promise<TestActor>
   /** Runs a function as the test's own actor, a root named `test`. */
@@ -53,11 +54,11 @@ export interface TestMesh extends AsyncDisposable {
 }
 
 /**
- * Opens a mesh in this process: real actors, elections, calls and streams, encrypted as ever, over libp2p's memory transport. No
- * port is opened, no file is written, no process is started: what `startActor` and `runInActor` of a nursery start lives in this
- * process as well, so that the actors share the state of their modules. Disposing ends all of them.
+ * Opens a mesh inside this process, with real actors, elections, calls, streams and encryption over libp2p's memory
+ * transport. It opens no port, writes no file and starts no process. Actors that nurseries start also run in this
+ * process, so all actors share module state. Disposing of the mesh stops them all.
  *
- * @throws InvalidArgument while a test runner fakes `setTimeout`: connections would stand still
+ * @throws InvalidArgument while a test runner fakes `setTimeout`, which would stall connections
  * @example
  * ```ts
  * await using mesh = await openTestMesh()
@@ -68,7 +69,7 @@ export interface TestMesh extends AsyncDisposable {
 export async function openTestMesh(): Promise<TestMesh> {
   if ('clock' in setTimeout)
     throw new InvalidArgument(
-      'setTimeout is faked, and a mesh stands still with it: fake Date alone, as in vi.useFakeTimers({ toFake: ["Date"] }), and let fakeClock() fake what actors sleep',
+      'setTimeout is faked, which would stall the mesh: fake only Date, as in vi.useFakeTimers({ toFake: ["Date"] }), and use fakeClock() for sleeps and timeouts',
     )
   const mesh = new InProcessMesh()
   await mesh.open()
@@ -119,10 +120,10 @@ class InProcessMesh implements TestMesh {
     const copy = copyValue(statespace, 'statespace')
     const metadata = checkMetadata(labels)
     if (this.#actors.length + this.#starting > MAX_TEST_ACTORS)
-      throw new LimitExceeded('MAX_TEST_ACTORS', `${MAX_TEST_ACTORS} actors of this test are up`)
+      throw new LimitExceeded('MAX_TEST_ACTORS', `a test mesh allows at most ${MAX_TEST_ACTORS} actors: stop one first`)
     this.#starting++
     try {
-      // a mesh outlives the block that opened it, and none of its actors is part of another one
+      // The new root must not inherit the caller's scope, which may end first or belong to another actor.
       return await outsideScopes(async () => {
         const { identity, host } = await startMemoryHost(this.#own.secrets)
         const runtime = await startRuntime({
@@ -140,7 +141,7 @@ class InProcessMesh implements TestMesh {
           warmActors: 1,
           depth: 0,
           join: this.#actors
-            .slice(0, INTRODUCED)
+            .slice(0, SEEDS)
             .map(({ runtime: { self } }) => ({ peerId: self.id, addrs: self.addresses, eager: true })),
           sharesProcess: true,
           carriers: this.#carriers,

@@ -28,21 +28,21 @@ import { takeOver } from '../process/environment.ts'
 import { resolveTypeScriptImports } from './typescript-imports.ts'
 
 /**
- * The entry file of a child, process or thread. It imports nothing of the user's until its parent has sent, over the private
- * channel, which modules it was given.
+ * The entry file of a child process or thread. It imports no user code until the parent has sent the list of modules
+ * over the IPC channel.
  */
 
 let runtime: ActorRuntime | undefined
 let self = { name: `process ${process.pid}`, id: '' }
-/** Whether the parent, which is of this actor's tree, is told stacks. */
+/** Whether errors that are sent to the parent include stack traces. */
 let stacks = true
 let prepared: { identity: Identity; host: Host; early: EarlyStream; warm: { relay: string | undefined } } | undefined
-let answering: Answering | undefined
+let requests: Answering | undefined
 let secrets: MeshSecrets | undefined
-/** What was heard of who may connect while this was not an actor yet. */
+/** The latest secrets and bans that arrived during the boot. */
 let access: AccessMessage | undefined
 let ending = false
-/** Why an actor ends whose parent, or an actor further up, has died. */
+/** The cancel reason when the parent or another ancestor has died. */
 const ORPHANED = 'it is gone'
 let crashed = false
 
@@ -57,22 +57,22 @@ const parent = openParentChannel({
     else if (message.type === 'cancel') void end(new Cancelled(message.by, message.why))
     else if (message.type === 'obeySignal') void obeySigterm()
     else if (message.type === 'graceOver') stopDeferringSigterm()
-    else void answering?.ask(message)
+    else void requests?.ask(message)
   },
   onGone: () => void end(new Cancelled('the parent', ORPHANED)),
 })
 if (!parent.isThread) ownProcess()
-// A terminal sends SIGINT, and SIGHUP when it goes away, to the whole process group, and some tools send SIGUSR2 to all
-// of a tree: the root decides, and cancels its tree in order.
+// A terminal sends SIGINT and SIGHUP to the whole process group, and some tools do so with SIGUSR2. Children leave them
+// to the root, which cancels its tree in order.
 process.on('SIGINT', () => {})
 process.on('SIGHUP', outliveTerminal)
 process.on('SIGUSR2', () => {})
 process.on('uncaughtException', (error) => void crash(error))
 process.on('unhandledRejection', (error) => void crash(error))
 
-/** What is the same whatever the actor will be called, done while nobody waits for it. */
+/** Prepares a warm process: does the part of the boot that is the same for every actor. */
 async function prepare({ secrets: known, relay, parent: { id, addresses }, depth }: PrepareMessage): Promise<void> {
-  hold(depth, {})
+  guardProcess(depth, {})
   const identity = await openIdentity()
   secrets = new MeshSecrets(known)
   const host = await startHost({ identity, secret: secrets, relay, listen: 'near', gossips: false })
@@ -83,7 +83,7 @@ async function prepare({ secrets: known, relay, parent: { id, addresses }, depth
   const early = openEarly(host, id, addresses)
   prepared = { identity, host, early, warm: { relay } }
   await early.stream
-  // it would take a fifth of the time until this actor answers
+  // Collect garbage now. During the boot it would take a fifth of the time to the first reply.
   emptyYoung()
   await parent.tell({ type: 'prepared' })
 }
@@ -93,7 +93,7 @@ async function boot(message: BootMessage): Promise<void> {
   stacks = message.stacks !== 'none'
   setLogLevel(message.logLevel)
   if (!parent.isThread) process.title = `greenroom: ${message.name}`
-  if (prepared === undefined) hold(message.depth, message.limits)
+  if (prepared === undefined) guardProcess(message.depth, message.limits)
   let module: string | undefined
   access = undefined
   secrets ??= new MeshSecrets(message.secrets)
@@ -114,7 +114,7 @@ async function boot(message: BootMessage): Promise<void> {
       network: { listen: 'near' },
       identity,
       ...prepared,
-      // what a process hears that boots first is out of date when it is up
+      // For a cold process, the parent's answer is stale by the time it has started.
       answer: prepared && message.answer,
       ...(parent.isThread ? { isThread: true, startMethod: 'thread' } : {}),
       load: async (target) => {
@@ -128,7 +128,7 @@ async function boot(message: BootMessage): Promise<void> {
         return namespaces
       },
     })
-    answering = new Answering(runtime, (told) => void parent.tell(told))
+    requests = new Answering(runtime, (reply) => void parent.tell(reply))
     await measureActor(runtime)
     runtime.scope.onCancel((reason) => void end(reason))
     if (access !== undefined) admit(access)
@@ -140,25 +140,25 @@ async function boot(message: BootMessage): Promise<void> {
   }
 }
 
-function hold(depth: number, limits: ActorLimits): void {
+function guardProcess(depth: number, limits: ActorLimits): void {
   if (parent.isThread) return
   useLimits(limits)
   holdLifelines(depth, limits, () => void end(new Cancelled('an ancestor', ORPHANED)))
 }
 
-/** The secret of the mesh has changed, or somebody is banned or no longer so. */
+/** Applies new secrets and bans. */
 function admit(message: AccessMessage): void {
   access = message
   secrets?.set(message.secrets)
   runtime?.admit(message)
 }
 
-/** Ends the actor because somebody asked it to: its tasks are cancelled, clean up and reply, then the process exits. */
+/** Stops the actor on request. Its tasks are cancelled, clean up and reply, and then the process exits. */
 async function end(reason: Cancelled): Promise<void> {
   if (ending) return
   ending = true
-  answering?.flush()
-  // nobody has cancelled it: to its callers it dies, as its parent did, which may have told it that first
+  requests?.flush()
+  // Callers must see an orphan die like its parent, rather than receive a cancellation.
   if (reason.why === ORPHANED) runtime?.rpc.silence(reason)
   await parent.tell({ type: 'cancelled', by: reason.by, why: reason.why })
   await runtime?.stop(reason)
@@ -182,7 +182,7 @@ async function obeySigterm(): Promise<void> {
   if (ending) return
   ending = true
   const reason = new Cancelled('the operating system', 'SIGTERM was received')
-  answering?.flush()
+  requests?.flush()
   runtime?.rpc.silence(reason)
   await runtime?.stop(reason)
   process.once('exit', stopDeferringSigterm)
@@ -190,15 +190,14 @@ async function obeySigterm(): Promise<void> {
 }
 
 /**
- * The echo of a cancel, of the actor or of one call, in a promise that nobody awaits is no failure; anything else
- * ends the actor. Its tasks are cancelled first, so that their `finally` blocks run: the parent, which has begun its
- * ladder by then, sees to the end of that.
+ * Stops the actor after an uncaught error, unless that is a cancellation error. Tasks are cancelled first, so that
+ * their `finally` blocks run. The parent's shutdown escalation bounds the wait.
  */
 async function crash(error: unknown): Promise<void> {
   if (isStrayEcho(error) || isEcho(error, runtime?.scope.reason)) return
-  if (crashed) return areaLog('nursery').error('nobody caught this either, while the actor ended', error)
+  if (crashed) return areaLog('nursery').error('another uncaught error while the actor was stopping', error)
   crashed = true
-  const reason = new Cancelled(self.name, `nobody caught an error there (${describeError(error)})`)
+  const reason = new Cancelled(self.name, `it had an uncaught error (${describeError(error)})`)
   const wasEnding = ending
   ending = true
   await parent.tell({ type: 'crashed', failure: encodeFailure(error, self, stacks) })

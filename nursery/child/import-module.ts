@@ -3,9 +3,10 @@ import { exposedNamespace, namespacesAt } from '../../rpc/functions/exposed.ts'
 import type { BootModule } from '../process/boot-message.ts'
 
 /**
- * Brings a module in, and gives the namespaces of it that are to be served.
+ * Imports a module and returns the namespaces to serve.
  *
- * @throws InvalidArgument when it does not expose what it should; whatever the module throws
+ * @throws InvalidArgument when it does not expose the expected namespace
+ * @throws whatever the module throws
  */
 export async function importModule({ url, namespace }: BootModule): Promise<readonly string[]> {
   if (namespace !== undefined && exposedNamespace(namespace) !== undefined) return [namespace]
@@ -14,6 +15,6 @@ export async function importModule({ url, namespace }: BootModule): Promise<read
   if (namespaces.length > 0 && namespaces.every((one) => exposedNamespace(one) !== undefined)) return namespaces
   const what = namespace === undefined ? 'anything' : `'${namespace}'`
   throw new InvalidArgument(
-    `it does not expose ${what} when imported here: call expose() at its top level, and of this copy of greenroom ('npm ls greenroom' shows whether there are several)`,
+    `it does not expose ${what} when imported here: call expose() at its top level, using this copy of greenroom ('npm ls greenroom' shows whether there are several)`,
   )
 }

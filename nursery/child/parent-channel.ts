@@ -3,13 +3,13 @@ import type { ChildMessage, ParentMessage } from '../process/boot-message.ts'
 import type { ThreadData } from '../process/thread-carrier.ts'
 import { untilWritten, usedOutput } from '../process/written-output.ts'
 
-/** The private channel to the parent, seen from its child, whether that is a process or a thread. */
+/** The child's end of the IPC channel, in a process or a thread. */
 export interface ParentChannel {
-  /** Resolves when the message has left, or there is nobody to tell. */
+  /** Resolves when the message is sent or the parent is gone. */
   tell(message: ChildMessage): Promise<void>
-  /** Ends the process, or the thread, when what it wrote has left. */
+  /** Flushes stdout and stderr, and exits the process or thread. */
   exit(code: number): Promise<never>
-  /** Whether this is a thread of the parent's process, and ends with that in any case. */
+  /** Whether the child is a thread of its parent's process. */
   readonly isThread: boolean
 }
 
@@ -24,8 +24,7 @@ export function openParentChannel(events: ParentEvents): ParentChannel {
 }
 
 function ofProcess(events: ParentEvents): ParentChannel {
-  // The channel is private. Libraries that find `process.send` take whoever started them for a process manager and
-  // talk to it.
+  // Hide the channel. Libraries that find `process.send` assume a process manager and send messages to it.
   const send = process.send?.bind(process)
   delete process.send
   const output = usedOutput()
@@ -56,7 +55,7 @@ function ofThread(events: ParentEvents): ParentChannel {
     isThread: true,
     tell: async (message) => await Promise.resolve(port.postMessage(message)),
     exit: async (code) => {
-      // A thread's streams pass through its process, which an exit does not wait for.
+      // A thread's output goes through the main thread, and `exit` does not wait for that.
       await Promise.all([process.stdout, process.stderr].map(untilWritten))
       return process.exit(code)
     },

@@ -5,48 +5,47 @@ import { serveBuiltins } from '../observe/builtins.ts'
 import { boundsBelow, describeActor } from '../observe/describe-tree.ts'
 import { PassingUp } from '../events/forwarding.ts'
 
-/** What an actor that is up answers: members, and its parent over the private channel. */
+/** Answers the parent's requests on the IPC channel, and serves the built-in functions to the mesh. */
 export class Answering {
   readonly #runtime: ActorRuntime
-  readonly #tell: (message: ChildMessage) => void
-  readonly #passing: PassingUp
+  readonly #send: (message: ChildMessage) => void
+  readonly #forwarder: PassingUp
 
-  /** @param tell over the private channel */
   constructor(runtime: ActorRuntime, tell: (message: ChildMessage) => void) {
     this.#runtime = runtime
-    this.#tell = tell
-    this.#passing = new PassingUp(runtime.observation, (items) => tell({ type: 'observed', items }))
+    this.#send = tell
+    this.#forwarder = new PassingUp(runtime.observation, (items) => tell({ type: 'observed', items }))
     serveBuiltins(runtime)
   }
 
-  /** Does what the parent asks; those below have a smaller share of the time. */
+  /** Handles one request. Descendants get a shorter timeout than this actor. */
   async ask(message: Question): Promise<void> {
     const { observation, children } = this.#runtime
     switch (message.type) {
       case 'describe': {
         const tree = await describeActor(this.#runtime, boundsBelow(message.bounds))
-        return this.#tell({ type: 'described', request: message.request, tree })
+        return this.#send({ type: 'described', request: message.request, tree })
       }
       case 'recall': {
         const items = await observation.recall(message.bounds)
-        // what was passed up before is older
-        this.#passing.flush()
-        return this.#tell({ type: 'recalled', request: message.request, items })
+        // Queued events are older, so they go first.
+        this.#forwarder.flush()
+        return this.#send({ type: 'recalled', request: message.request, items })
       }
       case 'observe':
-        this.#passing.wish(message.wish)
-        return this.#tell({ type: 'heard', what: 'observe' })
+        this.#forwarder.wish(message.wish)
+        return this.#send({ type: 'heard', what: 'observe' })
       case 'taken':
-        return this.#passing.taken()
+        return this.#forwarder.taken()
       case 'logLevel':
         setLogLevel(message.level, message.forMs)
         children.setLogLevel(message.level, message.forMs)
-        return this.#tell({ type: 'heard', what: 'logLevel' })
+        return this.#send({ type: 'heard', what: 'logLevel' })
     }
   }
 
-  /** The actor is about to end: what it has to tell, it tells now. */
+  /** Sends all queued events. Call it before the actor stops. */
   flush(): void {
-    this.#passing.flush()
+    this.#forwarder.flush()
   }
 }

@@ -5,19 +5,19 @@ import { WARM_ACTORS } from '../process/warm-pool.ts'
 import { privateMesh } from '../runtime/runtime-options.ts'
 import { startRuntime } from '../runtime/start-runtime.ts'
 
-/** Modules of Node that actors' own modules often import, and the library does not. */
-const USUAL = ['node:fs/promises'] as const
+/** Built-in modules that user code often imports and the library does not. */
+const COMMON_BUILTINS = ['node:fs/promises'] as const
 
 /**
- * Is an actor once, in a mesh of its own and unseen by anybody, and ends again: what runs for the first time in a
- * process is compiled then, which is half of what a warm process still has to do when it gets its name.
+ * Starts and stops a throwaway actor in a private mesh, so that V8 compiles the boot code. Compiling would otherwise be
+ * half of a warm process's remaining start time.
  */
 export async function rehearse(): Promise<void> {
-  for (const module of USUAL) process.getBuiltinModule(module)
+  for (const module of COMMON_BUILTINS) process.getBuiltinModule(module)
   const identity = await openIdentity()
   const mesh = privateMesh()
   const runtime = await startRuntime({
-    name: 'rehearsal',
+    name: 'warm-up',
     identity,
     ...mesh,
     host: await startHost({ identity, secret: mesh.secrets, listen: [], gossips: false }),
@@ -35,6 +35,6 @@ export async function rehearse(): Promise<void> {
   try {
     await runtime.rpc.portal(runtime.self).describe()
   } finally {
-    await runtime.stop('the rehearsal is over')
+    await runtime.stop('the warm-up is over')
   }
 }

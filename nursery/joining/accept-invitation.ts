@@ -4,15 +4,16 @@ import { readOptions } from '../../node/input/read-options.ts'
 import { redeemOnce } from './joining.ts'
 
 /**
- * Joins this user's programs on this machine to the mesh of an invitation: those that name the mesh find it from then on, also
- * after a restart. An invitation that was used here before is not used again.
+ * Redeems an invitation and stores the membership. From then on, this user's programs on this machine join the mesh by
+ * its name, also after a reboot. Accepting the same invitation again does not count as another use.
  *
- * @param invitation what `invite` or `greenroom invite` gave
- * @param expected `mesh`: the one that it has to be an invitation to; default any
+ * @param invitation the text from `invite` or `greenroom invite`
+ * @param expected `mesh`: the mesh that the invitation must be for; default any
  * @returns the name of the mesh
- * @throws InvalidArgument when it is to another mesh than the expected one
- * @throws GreenroomError `BAD_INVITATION` when it is none; `INVITATION_REFUSED` when the mesh does not take it;
- * `MESH_UNREACHABLE` when nobody answered; `MESH_NAME_IN_USE` when another mesh of that name began on this machine, see `leaveMesh`
+ * @throws InvalidArgument when the invitation is for another mesh than expected
+ * @throws GreenroomError `BAD_INVITATION` when it is malformed; `INVITATION_REFUSED` when the mesh rejects it;
+ *   `MESH_UNREACHABLE` when no root answers; `MESH_NAME_IN_USE` when this machine founded another mesh of that name
+ *   (see `leaveMesh`)
  * @example
  * ```ts
  * const { mesh } = await acceptInvitation(line)
@@ -25,7 +26,7 @@ export async function acceptInvitation(
 ): Promise<{ readonly mesh: string }> {
   const wanted = readOptions('acceptInvitation', expected, { mesh: option.string() })
   if (typeof invitation !== 'string')
-    throw new InvalidArgument(`an invitation is a string, got a value of type ${typeof invitation}`)
+    throw new InvalidArgument(`the invitation must be a string, got a value of type ${typeof invitation}`)
   const { mesh } = await redeemOnce(invitation, wanted.mesh)
   return { mesh }
 }

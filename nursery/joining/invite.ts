@@ -16,8 +16,8 @@ import { leadsOutside, relayIn } from '../../node/network/nat/relay.ts'
 
 export interface InviteOptions extends InvitationLimits {
   /**
-   * Where a running program of the mesh on this machine can be reached, `host:port` or multiaddrs, at most 16; default
-   * the addresses of all that listen beyond this machine.
+   * At most 16 addresses (`host:port` or multiaddrs) at which a joiner can reach a root on this machine. Default the
+   * non-loopback addresses of all roots of the mesh here.
    */
   readonly addresses?: readonly string[]
 }
@@ -28,13 +28,14 @@ const INVITE_OPTIONS: OptionTypes<InviteOptions> = {
 }
 
 /**
- * Makes an invitation to a named mesh that a program of this user on this machine is running: one line for `join`.
+ * Creates an invitation: one line of text for the `join` option. This user must be running a root of the mesh on this
+ * machine.
  *
- * It is as secret as the mesh until it expires or is used up: who has it can join. The line itself does not hold the mesh
- * secret, which is told over an encrypted connection once the invitation was found good.
+ * Keep it secret: anyone who has it can join until it expires or is used up. It does not contain the mesh secret, which
+ * a root sends over an encrypted connection after it has verified the invitation.
  *
- * @throws InvalidArgument when a limit or an address cannot be used
- * @throws GreenroomError `NO_OPEN_ROOT` when no program of the mesh can be reached from other machines
+ * @throws InvalidArgument when a limit or an address is invalid
+ * @throws GreenroomError `NO_OPEN_ROOT` when no root here is reachable from other machines
  * @example
  * ```ts
  * console.log(await invite('studio', { expiresInMs: 3_600_000, uses: 5 }))
@@ -42,7 +43,7 @@ const INVITE_OPTIONS: OptionTypes<InviteOptions> = {
  */
 export async function invite(mesh: string, options: InviteOptions = {}): Promise<string> {
   options = readOptions('invite', options, INVITE_OPTIONS)
-  // to open a mesh that is not there would begin it
+  // Opening an unknown mesh would found it.
   if ((await secretHere(mesh)) === undefined) throw noOpenRoot(mesh)
   const { rendezvous, ledger, invitations } = await openMesh(mesh)
   try {
@@ -50,7 +51,7 @@ export async function invite(mesh: string, options: InviteOptions = {}): Promise
     const given = options.addresses
       ?.slice(0, MAX_INVITATION_ADDRESSES)
       .map((address) => withPeerId(address, roots, mesh))
-    const addresses = given ?? outward(roots, options.uses !== undefined)
+    const addresses = given ?? externalAddresses(roots, options.uses !== undefined)
     if (addresses.length === 0) throw noOpenRoot(mesh)
     const grant = await invitations.issue(options)
     const invitation: Invitation = { ...grant, doorKey: doorKeyOf(ledger.newest), addresses }
@@ -78,16 +79,16 @@ function withPeerId(address: string, roots: readonly PeerHint[], mesh: string): 
 function noOpenRoot(mesh: string): GreenroomError {
   return new GreenroomError(
     'NO_OPEN_ROOT',
-    `no program of mesh '${mesh}' on this machine listens where others can reach it: start one with 'greenroom up --mesh ${mesh}', ` +
+    `no program of mesh '${mesh}' on this machine is reachable from other machines: start one with 'greenroom up --mesh ${mesh}', ` +
       "or give run() or joinMesh() a 'listen' address beyond the loopback interface",
   )
 }
 
 /**
- * The addresses that mean something on another machine, of several roots in turn. Strangers pass no relay: the door of the relay
- * itself lets them in, unless uses are counted, which is done here alone.
+ * Returns the roots' addresses that other machines can dial. A joiner cannot connect through a relay, so it gets the
+ * relay's own join endpoint instead. Invitations with limited uses omit relays, because only this machine counts uses.
  */
-function outward(
+function externalAddresses(
   entries: readonly { readonly peerId: string; readonly addrs: readonly string[] }[],
   isCounted: boolean,
 ): string[] {

@@ -17,12 +17,12 @@ import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
 import { splitList } from '../../node/input/unquote.ts'
 
-/** Which mesh a root belongs to, and whom it asks first. */
+/** The roots of a mesh to contact first. */
 export interface Joining {
   /** Undefined for a private mesh. */
   readonly mesh: string | undefined
   readonly hints: readonly PeerHint[]
-  /** Where roots are looked for, whoever they are. */
+  /** Addresses without a peer id. */
   readonly places: readonly string[]
 }
 
@@ -66,9 +66,9 @@ export async function findSeeds({ mesh, join }: JoinTarget): Promise<Joining> {
 }
 
 /**
- * Joins this user's programs on this machine to the mesh of an invitation; one that was used here before is not used again.
+ * Redeems an invitation and stores the membership, unless this machine has already redeemed it.
  *
- * @param expected the mesh that it has to be an invitation to, if any
+ * @param expected the mesh that the invitation must be for, if any
  */
 export async function redeemOnce(
   text: string,
@@ -80,13 +80,13 @@ export async function redeemOnce(
     throw new InvalidArgument(`the invitation is to mesh '${mesh}', and mesh '${expected}' was asked for`)
   const known = await readMembership(mesh)
   if (known?.invitation === id) return { mesh, membership: known }
-  // before a use of it is lost
+  // Check for a name conflict before spending a use of the invitation.
   const here = known === undefined || isFounder(known) ? await secretHere(mesh) : undefined
   if (here !== undefined && !Buffer.from(doorKeyOf(here)).equals(doorKey)) throw nameInUse(mesh)
   const { secret, rotation, bans } = await redeem(invitation, await openIdentity(), currentScope().signal)
   const membership = { secret, invitation: id, addresses }
   await keepMembership(mesh, membership)
-  // the secret of an earlier membership may be too old for the mesh to name it among the former ones
+  // Keep the previous membership's secret as a former one. The mesh may no longer list it.
   const now = Date.now()
   const hasChanged = known !== undefined && !Buffer.from(known.secret).equals(secret)
   const former = hasChanged ? [{ secret: known.secret, replacedAt: now, until: now }] : []
@@ -95,7 +95,7 @@ export async function redeemOnce(
   return { mesh, membership }
 }
 
-/** Gives an invitation as a string, and addresses as a list of multiaddrs. */
+/** Returns an invitation as a string, and addresses as a list of multiaddrs. */
 function readJoin(value: unknown, path: string): string | readonly string[] {
   const entries: readonly unknown[] = Array.isArray(value) ? value : [value]
   const invitation = entries.find((entry) => typeof entry === 'string' && isInvitation(entry))

@@ -5,13 +5,10 @@ import { readAddresses } from '../../node/input/address.ts'
 import { type OptionType, showGiven } from '../../node/input/read-options.ts'
 import { MAX_GATEWAYS } from '../../node/network/nat/port-mapping.ts'
 
-/**
- * What a root has to do with relays: offers one, or is reached by those that it joins by, always or when they cannot connect to it,
- * or by these.
- */
+/** See `MeshOptions.relay`. */
 export type RelayOption = 'offer' | 'use' | 'auto' | readonly string[]
 
-/** An address of each kind that can be used. */
+/** Valid addresses for error messages. */
 const EXAMPLES = { listen: '/ip4/0.0.0.0/tcp/4001', announce: '/dns4/studio.example/tcp/4001' } as const
 
 /** The type of the `listen` or `announce` option. */
@@ -26,7 +23,9 @@ export function addressesType(use: keyof typeof EXAMPLES): OptionType<readonly s
 export const relayType: OptionType<RelayOption> = (value, path) => {
   if (value === 'offer' || value === 'use' || value === 'auto') return value
   if (!Array.isArray(value) && !(typeof value === 'string' && /[:/]/.test(value)))
-    throw new InvalidArgument(`${path} is 'offer', 'use', 'auto' or an array of addresses, got ${showGiven(value)}`)
+    throw new InvalidArgument(
+      `${path} must be 'offer', 'use', 'auto' or an array of addresses, got ${showGiven(value)}`,
+    )
   const addresses = readAddresses(value, path, 'dial')
   readJoinPlaces(addresses, path)
   return addresses
@@ -37,20 +36,20 @@ export const portMappingType: OptionType<boolean | readonly string[]> = (value, 
   if (Array.isArray(value) && value.length > 0 && value.length <= MAX_GATEWAYS && value.every(isHttp))
     return value as string[]
   throw new InvalidArgument(
-    `${path} is true, or an array of at most ${MAX_GATEWAYS} URLs like 'http://192.168.1.1:5000/rootDesc.xml', got ${showGiven(value)}`,
+    `${path} must be a boolean or an array of at most ${MAX_GATEWAYS} URLs like 'http://192.168.1.1:5000/rootDesc.xml', got ${showGiven(value)}`,
   )
 }
 
-/** @throws InvalidArgument naming the first address that is none, or that no transport is for */
+/** @throws InvalidArgument naming the first address that is malformed or has no supported transport */
 function checkAddresses(option: keyof typeof EXAMPLES, addresses: readonly string[]): void {
-  const wrong = addresses.find((address) => !isCarried(address))
+  const wrong = addresses.find((address) => !hasTransport(address))
   if (wrong === undefined) return
   throw new InvalidArgument(
     `${option} cannot use the address ${showGiven(wrong)}: give one like '${EXAMPLES[option]}', 'host:4001' or ':4001'`,
   )
 }
 
-function isCarried(address: string): boolean {
+function hasTransport(address: string): boolean {
   try {
     return multiaddr(address)
       .getComponents()

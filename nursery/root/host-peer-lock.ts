@@ -11,7 +11,7 @@ import { RESCAN_MS } from '../../discovery/rendezvous/rendezvous.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { isRunning, stopProcess } from '../../node/system/platform.ts'
 
-/** Milliseconds that a peer has to end before it is killed, and then again. */
+/** Milliseconds to wait for the host peer to exit after SIGTERM, and again after SIGKILL. */
 const END_MS = 5_000
 const POLL_MS = 20
 const LOCK_FILE = 'host-peer.json'
@@ -61,7 +61,7 @@ export async function lockHostPeer(mesh: string, folders: readonly string[]): Pr
   }
 }
 
-/** The process that is the peer of this host, if there is one. */
+/** Returns the host peer's process, if one is running. */
 export async function hostPeerIn(folders: readonly string[]): Promise<LockHolder | undefined> {
   for (const folder of folders) {
     const holder = await lockHolder(join(folder, LOCK_FILE))
@@ -78,7 +78,7 @@ export async function endHostPeer(folders: readonly string[]): Promise<void> {
   if (!isVerified) {
     throw new GreenroomError(
       'MESH_IN_USE',
-      `this system does not say whether process ${pid} is still the peer of this host: stop it if it is, else remove ${LOCK_FILE} from ${folders.join(' and ')}`,
+      `cannot verify that process ${pid} is still the host peer: stop it if it is, otherwise remove ${LOCK_FILE} from ${folders.join(' and ')}`,
     )
   }
   for (const signal of ['SIGTERM', 'SIGKILL'] as const) {

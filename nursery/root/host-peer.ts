@@ -7,20 +7,20 @@ import { readOptions } from '../../node/input/read-options.ts'
 import { hostPeerIn, lockHostPeer } from './host-peer-lock.ts'
 import { RUN_OPTIONS, runChecked, type RunOptions } from './run.ts'
 
-/** The peer of a host in a mesh: the program that keeps this machine in it, whatever else runs here. */
+/** The host peer of a mesh: a long-running program that keeps this machine in the mesh. */
 export interface HostPeer {
-  /** Of its process; undefined when none runs. */
+  /** Its process id, or undefined if it is not running. */
   readonly pid: number | undefined
-  /** Where one that runs in the background writes what it says; private to this user. */
+  /** The log file of a host peer that runs in the background. Only this user can read it. */
   readonly logFile: string
   /** Whether this machine has the mesh's secret. If not, the next program that names the mesh founds a new one. */
   readonly hasSecret: boolean
 }
 
 /**
- * Tells which process is the peer of this host in a named mesh.
+ * Returns the status of this machine's host peer in a named mesh.
  *
- * @throws InvalidArgument when the mesh name cannot be used
+ * @throws InvalidArgument when the mesh name is invalid
  * @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE`
  * @example
  * ```ts
@@ -37,10 +37,10 @@ export async function hostPeerOf(mesh: string): Promise<HostPeer> {
 }
 
 /**
- * Runs a function as the peer of this host in a named mesh, as {@link run} does, under an identity that is kept: others know it
- * again after a restart. One a host and mesh.
+ * Like {@link run}, but registers this process as the host peer of a named mesh. By default it keeps its peer id across
+ * restarts. A host has at most one host peer for each mesh.
  *
- * @throws GreenroomError `ALREADY_UP` while another process is the peer of this host
+ * @throws GreenroomError `ALREADY_UP` while another process is the host peer
  * @throws whatever `run` and the function throw
  * @example
  * ```ts
@@ -55,7 +55,7 @@ export async function runHostPeer<T>(
   const checked = readOptions<RunOptions>('runHostPeer', options, RUN_OPTIONS)
   const { rendezvous } = await openMesh(options.mesh)
   await rendezvous.close()
-  // before it runs: of several that start at the same moment one is the peer
+  // Lock first, so that only one of several simultaneous starts succeeds.
   const unlock = await lockHostPeer(options.mesh, rendezvous.folders)
   try {
     return await runChecked(
@@ -63,7 +63,7 @@ export async function runHostPeer<T>(
         try {
           return await main()
         } finally {
-          // a signal ends the process before `run` returns
+          // After a signal, the process exits before `run` returns.
           await unlock()
         }
       },

@@ -5,21 +5,23 @@ import { MESH_OPTIONS, type MeshOptions } from './mesh-options.ts'
 import { loadRootConfig } from './root-config.ts'
 import { startRoot } from './start-root.ts'
 
-/** An actor inside a service that owns the process. */
+/** An actor that is embedded in a service. Disposing of it calls {@link leave}. */
 export interface JoinedMesh extends AsyncDisposable {
   readonly actor: Actor
-  /** Takes the actor down; the process goes on and may join again. Later calls wait for the first one. */
+  /** Stops the actor. The process keeps running and may join again. Later calls wait for the first one. */
   leave(): Promise<void>
   /**
-   * Resolves when the actor has left the mesh, with who ended it and why: `leave()`, or somebody who has cancelled it, by
-   * `greenroom cancel` say. The process goes on then as well.
+   * Resolves with the reason once the actor has left the mesh, after `leave()` or a remote cancel such as `greenroom
+   * cancel`. The process keeps running in both cases.
    */
   readonly left: Promise<Cancelled>
 }
 
 /**
- * Makes this process an actor without owning it: no signal handlers, no exit.
+ * Starts a root actor inside an existing service. Unlike `run`, it installs no signal handlers and never exits the
+ * process.
  *
+ * @throws InvalidArgument when an option is invalid
  * @throws GreenroomError `ALREADY_RUNNING` while this process is an actor
  * @example
  * ```ts
@@ -32,7 +34,8 @@ export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
   const runtime = await startRoot(config)
   const { actor, scope } = runtime
   const left = Promise.withResolvers<Cancelled>()
-  // A service has no main function that ends with the scope. Later than now: when `leave()` cancels it, that is the first stop.
+  // A service has no main function whose end would stop the actor. The microtask avoids re-entering `stop` from
+  // `leave()`.
   scope.onCancel((reason) => queueMicrotask(() => left.resolve(runtime.stop(reason).then(() => reason))))
   const leave = async (): Promise<void> => await runtime.stop('the service left the mesh')
   return { actor, leave, left: left.promise, [Symbol.asyncDispose]: leave }

@@ -14,86 +14,99 @@ import { type HostingOptions, hostingSettings } from '../placement/hosting-optio
 import { checkPreload } from '../process/preload.ts'
 import { warmActorsType } from '../process/warm-pool.ts'
 
-/** How a root becomes an actor. */
+/** Options for starting a root with `run` or `joinMesh`. */
 export interface MeshOptions extends MetadataOptions {
   /** This actor's name, 1 to 256 bytes; default `root`. */
   readonly name?: string
   /**
-   * Name of a mesh that programs of this user on this machine share, 1 to 64 letters, digits, `.`, `_`, `-`; default
-   * `GREENROOM_MESH`, else the mesh is private to this program and its actors.
+   * The name of the mesh: 1 to 64 letters, digits, `.`, `_` or `-`. This user's programs on this machine that give the
+   * same name find each other. Default `GREENROOM_MESH`; without either, the mesh is private to this program and its
+   * actors.
    */
   readonly mesh?: string
   /**
-   * How to join roots on other machines: an invitation, as `invite` or `greenroom invite` makes it, which says which
-   * mesh it is and is used once on this machine; or their addresses with peer ids, at most 64, the own ones may be among
-   * them; or names and addresses without, at most 16, like `mesh.internal:4001`, each of which is every root
-   * that it leads to, looked up again and again. Addresses need `mesh` and the same secret here as there. Default
-   * `GREENROOM_JOIN`, addresses separated by commas; else, in a mesh that this machine has joined before, what is kept of
-   * that.
+   * How to reach roots on other machines: an invitation, or their addresses.
+   *
+   * An invitation comes from `invite` or `greenroom invite`. It names the mesh and is redeemed once on each machine.
+   *
+   * Addresses need `mesh` and the same secret on both sides. Give at most 64 with a peer id (this root's own may be
+   * among them), and at most 16 without, such as `mesh.internal:4001`. The latter are looked up repeatedly and may lead
+   * to several roots.
+   *
+   * Default `GREENROOM_JOIN` (addresses separated by commas), or else the addresses stored when this machine joined.
    */
   readonly join?: string | readonly string[]
   /**
-   * Whether roots of the mesh are looked for, and told of this one, on the local network by multicast DNS; default no. It needs
-   * `mesh`, the same secret there, and an address to `listen` on beyond this machine. Outsiders see that this machine announces
-   * something, and neither what nor to whom.
+   * Finds roots on the local network, and announces this one, by multicast DNS; default false. Needs `mesh`, the same
+   * secret on both sides, and a non-loopback `listen` address. Outsiders can see the announcements but cannot read
+   * them.
    */
   readonly mdns?: boolean
-  /** `kept` gives the same peer id at every start of this name in this named mesh; default `fresh`. */
+  /** `kept` reuses one peer id at every start with this `name` and `mesh`; default `fresh`. */
   readonly identity?: 'fresh' | 'kept'
   /**
    * Addresses to listen on: multiaddrs, `host:port`, or `:port` for all IPv4 interfaces. Default a free port of the loopback
    * interface and, on Linux, an abstract unix socket.
    */
   readonly listen?: readonly string[]
-  /** Addresses that others are told in place of those that this actor listens on, at most 8; for a host behind a router. */
+  /** At most 8 addresses to advertise instead of the listen addresses, for a host behind a NAT. Default none. */
   readonly announce?: readonly string[]
   /**
-   * For members that nobody can connect to, behind a router of a home, say: `offer` lets this root pass on connections to them, and
-   * `use` has this root, and the actors below it, reached by two of the roots that it joins by that offer that; `auto` as well, but
-   * only by those that cannot connect to it, and an address that they alone know, of a router that passes on a port, is told to
-   * others; or the roots at these addresses do. What passes is encrypted between its ends. Default none.
+   * Relays connections to members that cannot be dialled, for example behind a NAT. Relayed traffic is encrypted end to
+   * end. Default none.
+   *
+   * `offer` makes this root a relay for all members.
+   *
+   * `use` makes this root and its descendants reachable through up to two relays among the roots that it joins through.
+   *
+   * `auto` is like `use`, but skips relays that can dial this root directly, and advertises a forwarded port that they
+   * find.
+   *
+   * A list of addresses names the relays to use.
    */
   readonly relay?: RelayOption
   /**
-   * Whether the router of this network is asked to pass on connections to this root (UPnP, IGD 2): `true`, or the URLs of the
-   * descriptions of at most 4 routers, for those that do not answer searches. What it says of its address is told to others.
-   * Where there is no such router, or it refuses, a warning says so after 20 s, and nothing else is different. Default no.
+   * Asks the local router to forward a port to this root (UPnP IGD 2), and advertises the public address; default
+   * false. Pass `true` to search for routers, or at most 4 description URLs of routers that do not answer searches. If
+   * no router has opened a port after 20 s, the root logs a warning and carries on.
    */
   readonly portMapping?: boolean | readonly string[]
-  /** What others may call in this actor; default nothing. */
+  /** Modules from `expose` that other actors may call here; default none. */
   readonly modules?: readonly ExposedModule[]
+  /** The initial contents of `currentActor().statespace`, copied shallowly; default empty. */
   readonly statespace?: Record<string, unknown>
-  /** From which level log lines are written, here and in the children; default `warn`. */
+  /** The lowest level that is logged, here and in children; default `warn`. */
   readonly logLevel?: LogLevel
   /**
-   * How actors are started here and below unless `startActor` says otherwise; default `process`. `warm` keeps a few
-   * booted processes at hand, `thread` shares this process.
+   * The default start method of actors in this tree; default `process`. `warm` takes a process from a pool that was
+   * started in advance, and `thread` uses a worker thread.
    */
   readonly startMethod?: StartMethod
-  /** Processes that wait for their name, here and in each actor below, 1 to 64; default 2. Used by `warm` alone. */
+  /** The size of each actor's pool for the `warm` start method, 1 to 64; default 2. */
   readonly warmActors?: number
-  /** What lies between the roots of the mesh: decides the times of discovery; default `loopback`. */
+  /** Network type. Sets the probe, suspicion and lease timeouts; default `loopback`. */
   readonly profile?: ProfileName
-  /** Who elects the arbiter of the mesh; default the oldest roots that are alive. */
+  /** Which roots elect the arbiter; default the oldest live roots. */
   readonly arbiter?: ArbiterOptions
   /**
-   * Who is sent the stacks of errors that are raised here and in the children: `tree`, the default, for actors below
-   * the same root, which prove with a shared key that they are; `mesh` for every actor; `none` for nobody.
+   * Which callers receive stack traces of errors thrown in this tree. `tree`, the default, means actors under the same
+   * root, authenticated by a shared key. `mesh` means all actors, and `none` sends no stacks.
    */
   readonly stacks?: StackPolicy
   /**
-   * Where metrics of this actor and the tree below it are served for Prometheus: `:9464` for programs of this machine
-   * alone, `0.0.0.0:9464` for everybody who reaches it; port 0 is any free one. Default nowhere.
+   * The address of a Prometheus endpoint for this tree; default none. `:9464` listens on loopback only, `0.0.0.0:9464`
+   * on all interfaces. Port 0 picks a free port.
    */
   readonly metrics?: string
   /**
-   * Modules that are imported here and in each actor below before it starts, absolute URLs, at most 16: what registers
-   * a tracing SDK, say. Default none.
+   * Absolute URLs of at most 16 modules that every actor of this tree imports before it starts, for example to register
+   * a tracing SDK. Default none.
    */
   readonly preload?: readonly string[]
   /**
-   * Whether this root starts actors for others of the mesh, whose `startActor` names it with `on`: processes below this one,
-   * with the rights of its user, of modules that are installed here. `true`, or where those are and how many; default no.
+   * Lets other members start actors here with the `on` option of `startActor`; default false. They run as child
+   * processes with this user's rights, from modules that are installed here. An object sets the module directory and
+   * limits.
    */
   readonly allowSpawn?: boolean | HostingOptions
 }

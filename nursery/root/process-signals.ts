@@ -12,14 +12,14 @@ import { noteStopSignal, SAME_SIGNAL_MS } from '../process/stop-signal.ts'
 import { listWork, MAIN_FUNCTION, unfinishedWork } from '../runtime/unfinished-work.ts'
 import { untilWritten } from '../process/written-output.ts'
 
-/** What a shell says of a process that a signal ended: 128 and the signal's number. */
+/** The shell's convention: 128 plus the signal number. */
 const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const
 type EndingSignal = keyof typeof EXIT_CODES
 const ENDING_SIGNALS = Object.keys(EXIT_CODES) as EndingSignal[]
 
 /**
- * The signals of a root that owns its process: the first one that asks for the end becomes a cancel and, once
- * everything is gone, the exit code that shells expect. SIGUSR2 shows the tree of actors.
+ * Signal handling for a root that owns its process. The first terminating signal cancels the root, and sets the exit
+ * code after clean-up. SIGUSR2 prints the actor tree.
  */
 export class ProcessSignals {
   #received: EndingSignal | undefined
@@ -51,15 +51,19 @@ export class ProcessSignals {
     process.on('SIGUSR2', this.#onShow)
   }
 
-  /** A signal that came while the actor was booting counts too. */
+  /** Sets the actor to cancel. A signal that arrived during its boot cancels it now. */
   cancelOn(runtime: ActorRuntime): void {
     this.#runtime = runtime
     if (this.#received !== undefined) this.#cancel()
   }
 
-  /** @param thrown what the program ends with: after a signal its exit code says nothing of it, so it is shown */
+  /**
+   * Exits if a signal was received, and otherwise removes the handlers.
+   *
+   * @param thrown the program's error. It is printed after a signal, because the exit code does not show it.
+   */
   async release(thrown: unknown): Promise<void> {
-    // Nobody would hear of a signal that came since the event loop looked for them last: it does so between two turns.
+    // Node delivers signals between turns of the event loop. Without this wait a pending one would be lost.
     await nextTurn()
     await nextTurn()
     if (this.#received !== undefined) {
@@ -83,7 +87,7 @@ export class ProcessSignals {
     this.#runtime?.scope.cancel(this.#reason)
   }
 
-  /** One at a time: whoever repeats the signal gets the answer to the first one. */
+  /** Signals that arrive while the tree is being collected are ignored. */
   async #show(): Promise<void> {
     if (this.#showing) return
     this.#showing = true
@@ -101,7 +105,7 @@ export class ProcessSignals {
   }
 }
 
-/** What is written to a terminal that has gone away is lost; that is no reason to end without cleaning up. */
+/** Ignores write errors on a closed terminal, so that they do not interrupt clean-up. */
 export function outliveTerminal(): void {
   for (const stream of [process.stdout, process.stderr]) if (stream.isTTY) stream.on('error', () => {})
 }

@@ -21,15 +21,19 @@ export interface RunOptions extends MeshOptions {
 export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: option.signal }
 
 /**
- * Makes this process an actor, runs a function in it, and takes everything down.
+ * Makes this process a root actor, runs a function in it, and then stops the actor and its descendants.
  *
- * A scope around it cancels it. Without a mesh name the mesh is private: a fresh secret, this machine only, nothing
- * on disk. SIGINT, SIGTERM and SIGHUP cancel the root scope; the process then exits with 130, 143 or 129 when everything
- * is gone. It waits 1,800 ms for that, or as long as `graceMs` and `shutdownMs` allow. A second SIGINT or SIGTERM forces
- * the exit. SIGUSR2 writes the tree of actors to stderr.
+ * Cancelling an enclosing scope cancels it. Without a mesh name the mesh is private: it has a fresh secret, stays on
+ * this machine and stores nothing.
  *
- * @returns the function's value, after every child process has ended
- * @throws whatever the function throws; GreenroomError `ALREADY_RUNNING` while this process is an actor
+ * SIGINT, SIGTERM and SIGHUP cancel the root scope. After clean-up the process exits with 130, 143 or 129. Clean-up may
+ * take 1,800 ms, or as long as `graceMs` and `shutdownMs` allow. A second SIGINT or SIGTERM forces the exit. SIGUSR2
+ * writes the actor tree to stderr.
+ *
+ * @returns the function's value, after every child process has exited
+ * @throws whatever the function throws
+ * @throws InvalidArgument when an option is invalid
+ * @throws GreenroomError `ALREADY_RUNNING` while this process is an actor
  * @example
  * ```ts
  * if (import.meta.main) await run(async () => console.log(currentActor().name), { name: 'director' })

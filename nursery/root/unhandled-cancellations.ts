@@ -1,15 +1,15 @@
 import { isStrayEcho } from '../../node/scopes/cancellation-errors.ts'
 
 /**
- * Takes the echo of a cancel in a promise that nobody awaits for what it is, while a root owns its process: a program
- * that is asked to end must not crash for it. Any other rejection is left to Node, or to who else listens for it.
+ * Ignores unhandled rejections that are cancellation errors, so that cancelling a program does not crash it. Other
+ * rejections are left to Node or to the program's own listener.
  *
- * @returns the function that undoes it
+ * @returns a function that removes the listener
  */
 export function passOverStrayEchoes(): () => void {
   const onRejection = (reason: unknown): void => {
     if (isStrayEcho(reason) || process.listenerCount('unhandledRejection') > 1) return
-    // As Node does on its own: it becomes an error that nobody catches.
+    // Node's default behaviour: the rejection becomes an uncaught exception.
     throw reason
   }
   process.on('unhandledRejection', onRejection)

@@ -15,7 +15,7 @@ import type { Observation } from '../events/observation.ts'
 import type { Books } from '../events/report.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 
-/** A nursery that is open. */
+/** An open nursery. */
 export interface LiveNursery {
   readonly scope: CancelScope
   readonly books: Books
@@ -25,14 +25,14 @@ export interface LiveNursery {
   readonly runningBody?: string | undefined
 }
 
-/** Everything that makes this process an actor. */
+/** The internal state and services of a running actor. */
 export interface ActorRuntime {
   readonly options: RuntimeOptions
   readonly actor: Actor
   readonly self: Target
   /** Peer id of the top actor of this tree. */
   readonly root: string
-  /** An address of the root, when it passes on connections to the actors below. */
+  /** The address of the relay at which children listen, if any. */
   readonly relay: string | undefined
   readonly scope: CancelScope
   readonly host: Host
@@ -40,39 +40,39 @@ export interface ActorRuntime {
   readonly discovery: Discovery
   readonly carriers: CarrierStarter
   readonly children: Children
-  /** What happens in this actor. */
+  /** This actor's own events. */
   readonly events: ActorEvents
-  /** What happens here and below, for those who observe. */
+  /** Events and logs of this actor and its descendants, for observers. */
   readonly observation: Observation
   readonly meter: ProcessMeter
   /** Milliseconds since the epoch. */
   readonly startedAt: number
-  /** Peer ids that are kept out. */
+  /** Banned peer ids. */
   readonly banned: readonly string[]
-  /** Takes over who may connect, here and below. */
+  /** Applies new secrets and bans here and in all descendants. */
   admit(access: Access): void
   /** Passes secrets and bans that already apply here on to present and future children. */
   shareAccess(access: Access): void
   /** Replaces the actor's addresses and sends them to the mesh. */
   publishAddresses(addresses: readonly string[]): Promise<void>
-  /** Runs a nursery; `stop` waits for its end, whoever else does. */
+  /** Runs a nursery and makes `stop` wait for it. */
   track<T>(nursery: LiveNursery, run: () => Promise<T>): Promise<T>
-  /** Those that are open, in the order in which they were opened. */
+  /** The open nurseries, oldest first. */
   nurseries(): LiveNursery[]
-  /** Has something done when it is closed, before what it stands on is. */
+  /** Adds a teardown step. Steps run in reverse order when the actor stops. */
   atEnd(stop: () => unknown): void
-  /** Cancels what runs, leaves the mesh and closes everything, within a bound; later calls wait for the first one. */
+  /** Cancels all work, leaves the mesh and closes everything, in bounded time. Later calls wait for the first one. */
   stop(why: string | Cancelled): Promise<void>
 }
 
 const runtimes = new PerActor<ActorRuntime>()
 
-/** Makes it that of this process; gives the function that undoes it. */
+/** Sets the result of {@link currentRuntime}. Returns a function that unsets it. */
 export function becomeRuntime(runtime: ActorRuntime): () => void {
   return runtimes.set(runtime, runtime.scope)
 }
 
-/** @throws GreenroomError `NO_ACTOR` when this process is no actor */
+/** @throws GreenroomError `NO_ACTOR` when no actor is running */
 export function currentRuntime(): ActorRuntime {
   const runtime = runtimes.current
   if (runtime === undefined)

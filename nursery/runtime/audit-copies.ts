@@ -7,16 +7,16 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import { isRef, readObserved } from '../events/observed.ts'
 
-/** Roots that remember who has ended another one, and why. */
+/** Roots that receive a copy of the event when another root is cancelled or killed. */
 export const MAX_WITNESSES = 3
-/** Milliseconds that they are waited for, at most, by a root that is about to end. */
+/** Milliseconds that the stopping root waits for them, at most. */
 export const WITNESS_MS = 200
 
-/** An act that ends a root would be forgotten with it: a child has a parent that remembers, a root has other roots. */
+/** Copies the event that stops this root to other roots. A root has no parent to remember it. */
 export async function tellWitnesses(rpc: Rpc, discovery: Discovery, act: ActorEvent): Promise<void> {
-  // the oldest stay longest
+  // The oldest roots are likely to stay the longest.
   const others = discovery.state.registry.elders().filter(({ peerId }) => peerId !== discovery.self.id)
-  const tell = async (): Promise<unknown> =>
+  const send = async (): Promise<unknown> =>
     await Promise.allSettled(
       others
         .slice(0, MAX_WITNESSES)
@@ -25,20 +25,24 @@ export async function tellWitnesses(rpc: Rpc, discovery: Discovery, act: ActorEv
             await rpc.portal({ name, id, addresses }).call(builtinId('witness'), act),
         ),
     )
-  const late = Promise.withResolvers<void>()
-  const timer = new LoopTimer(WITNESS_MS, late.resolve)
-  // the actor's own scope is about to be cancelled
-  await CancelScope.beside(currentScope()).run(async () => await Promise.race([tell(), late.promise]))
+  const timeout = Promise.withResolvers<void>()
+  const timer = new LoopTimer(WITNESS_MS, timeout.resolve)
+  // The actor's own scope is about to be cancelled.
+  await CancelScope.beside(currentScope()).run(async () => await Promise.race([send(), timeout.promise]))
   timer.stop()
 }
 
-/** What a root tells of its own end, and nothing else of it. @throws InvalidArgument when it is something else */
-export function readWitnessed(peer: string, told: unknown): ActorEvent {
-  const item = readObserved({ event: told })
+/**
+ * Validates a received copy and drops unknown fields.
+ *
+ * @throws InvalidArgument unless it reports that the sender itself was cancelled or killed
+ */
+export function readWitnessed(peer: string, received: unknown): ActorEvent {
+  const item = readObserved({ event: received })
   const event = item !== undefined && 'event' in item ? item.event : undefined
   const isEnd = event?.type === 'act' && (event.act === 'cancel' || event.act === 'kill') && isRef(event.by)
   if (!isEnd || event.actor.id !== peer || event.target.id !== peer)
-    throw new InvalidArgument('a root tells who has ended it, and of nobody else')
+    throw new InvalidArgument('a root may only report that it was cancelled or killed itself')
   const { at, seq, act, by, why } = event
   const target = { name: event.actor.name, id: peer }
   const { name, id, observer } = by

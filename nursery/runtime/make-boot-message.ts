@@ -3,12 +3,11 @@ import { transferable } from '../../rpc/codec/transferable.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import type { BootMessage } from '../process/boot-message.ts'
 
-/** What whoever wants an actor says of it; the rest is what everything below this process has in common. */
+/** The settings of one child. The rest of its boot message comes from the parent. */
 export type BootRequest = Pick<BootMessage, 'name' | 'modules' | 'metadata' | 'logLevel' | 'graceMs' | 'limits'> & {
   readonly statespace: Record<string, unknown>
 } & Partial<Pick<BootMessage, 'treeKey' | 'stacks' | 'startMethod' | 'warmActors' | 'owner' | 'trace' | 'answer'>>
 
-/** The message that makes a process below this one an actor. */
 export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): BootMessage {
   const { self, host, root, relay, options: own, discovery } = runtime
   const { name, modules, statespace, metadata, logLevel, graceMs, limits } = request

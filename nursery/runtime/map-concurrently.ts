@@ -1,4 +1,4 @@
-/** Calls a function for each item, few at a time; the results in the order of the items. */
+/** Maps items with at most `atOnce` calls in flight. The results keep the order of the items. */
 export async function sideBySide<T, R>(
   items: readonly T[],
   atOnce: number,

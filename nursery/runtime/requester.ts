@@ -2,15 +2,15 @@ import type { Actant } from '../../node/actor/actor-events.ts'
 import { showActor } from '../../node/errors/errors.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 
-/** Characters of the reason of an act, and of the name that an observer gives itself. */
+/** Maximum characters in the reason for a request, and in an observer's name. */
 export const MAX_REASON = 1_000
 export const MAX_OBSERVER_NAME = 256
-/** Milliseconds in which those who observe an actor hear of what is about to end it. */
+/** Milliseconds by which a cancel or kill is delayed, so that observers receive its event first. */
 export const LAST_WORDS_MS = 10
 
 /**
- * Who acts: the peer id is the connection's own. The name is that of the peer's signed record; one that has no record, and so
- * is no actor of the mesh, says its name over the same connection.
+ * Identifies the sender of a request. The peer id comes from the connection, and the name from the peer's signed
+ * record. A peer without a record is an observer and supplies its own name.
  */
 export function actantOf(discovery: Discovery | undefined, peer: string, as?: unknown): Actant {
   const record = discovery?.state.registry.get(peer)
@@ -18,7 +18,7 @@ export function actantOf(discovery: Discovery | undefined, peer: string, as?: un
   return { name: typeof as === 'string' ? as.slice(0, MAX_OBSERVER_NAME) : '', id: peer, observer: true }
 }
 
-/** Who acts, in words, as the reason of a cancel names them. */
+/** Formats a requester for a cancel reason. */
 export function showActant(actant: Actant): string {
   return actant.name === '' ? showActor({ name: 'somebody', id: actant.id }) : showActor(actant)
 }

@@ -17,73 +17,75 @@ import type { CarrierStarter } from '../process/carriers.ts'
 
 export type NetworkSettings = Omit<HostOptions, 'identity' | 'secret'>
 
-/** What an actor is started with. */
+/** The input of `startRuntime`, for roots and children. The caller has validated it. */
 export interface RuntimeOptions {
   readonly name: string
   readonly identity: Identity
-  /** Which mesh this is; part of every record's signature. */
+  /** The mesh name. Every record's signature covers it. */
   readonly mesh: string
   readonly secrets: MeshSecrets
-  /** Peer ids that are kept out from the start. */
+  /** Peer ids that are banned at the start. */
   readonly banned: readonly string[]
-  /** What the root and its descendants, and nobody else, know: proves who belongs to one tree. */
+  /** The key for tree authentication. Only a root and its descendants know it. */
   readonly treeKey: Uint8Array
   /** Unused if `host` is given. */
   readonly network?: NetworkSettings | undefined
-  /** An address of the root that passes on connections to this actor. */
+  /** The address of the relay at which a child listens. */
   readonly relay?: string | undefined
-  /** Started beforehand, in a process that waited for its name. */
+  /** A libp2p node that is already running, as in a warm process. */
   readonly host?: Host | undefined
-  /** Opened beforehand to the parent of such a process. */
+  /** The discovery stream that a warm process has already opened to its parent. */
   readonly early?: EarlyStream | undefined
-  /** What the parent has answered beforehand to what a child asks it first. */
+  /** The parent's answer to the first sync, sent in advance. */
   readonly answer?: AnswerAhead | undefined
-  /** Those whose namespaces are known beforehand. */
+  /** The modules to serve. A namespace may be unknown until `load` has run. */
   readonly modules: readonly { readonly namespace: string | undefined }[]
-  /** Brings the modules in, before others hear of the actor: who finds it may call it at once. Gives their namespaces. */
+  /**
+   * Imports the modules and returns their namespaces. Runs before the actor is announced, because calls may follow at
+   * once.
+   */
   readonly load?: ((self: Target) => Promise<readonly string[]>) | undefined
   readonly statespace: Record<string, unknown>
-  /** What it says of itself at first. */
+  /** The initial tags, groups and version. */
   readonly metadata: Metadata
   readonly profile: ProfileName
   readonly stacks: StackPolicy
-  /** How actors below are started unless told otherwise. */
+  /** The default start method of children. */
   readonly startMethod: StartMethod
-  /** Whether other actors live in this process, by their scopes; default not. */
+  /** Whether several actors run in this process, distinguished by their scopes. */
   readonly sharesProcess?: boolean | undefined
-  /** Starts what carries the actors below; default processes and threads. */
+  /** Starts the carriers of children; default processes and threads. */
   readonly carriers?: CarrierStarter | undefined
-  /** Whether the process is there for this actor alone, so that it may be ended by force. */
+  /** Whether the process exists only for this actor, so that a kill request may end it. */
   readonly ownsProcess?: boolean | undefined
-  /** Whether this actor is a thread itself. */
   readonly isThread?: boolean | undefined
-  /** Of an actor whose process waited for its name: the relay that its host listens at since then. */
+  /** Set in a warm process: the relay at which it has listened since it was prepared. */
   readonly warm?: { readonly relay: string | undefined } | undefined
   readonly warmActors: number
   /** A child's parent and root; a root has neither. */
   readonly parent?: Target | undefined
   readonly root?: string | undefined
-  /** Whose nursery a child belongs to, when that is not its parent. */
+  /** The actor whose nursery owns this child, if that is not its parent. */
   readonly owner?: Target | undefined
   readonly parentInc?: number | undefined
   readonly depth: number
-  /** Milliseconds until a child's parent uses force; a root has nobody who does. */
+  /** Milliseconds that a stopping child has before its parent sends SIGTERM. Undefined for a root. */
   readonly graceMs?: number | undefined
-  /** What the root of a named mesh keeps of it. */
+  /** Set for the root of a named mesh. */
   readonly files?: MeshFiles | undefined
-  /** The declared electorate of the mesh; a root that is, or may be, one of the electors has its vote file as well. */
+  /** The declared electors of the mesh. A root that can be one of them also has `votes`. */
   readonly quorum?: readonly string[] | number | undefined
   readonly votes?: VoteFile | undefined
   readonly join?: readonly PeerHint[] | undefined
-  /** Modules that this actor has imported before it started, and that those below import. */
+  /** URLs of modules that this actor imported before it started. Its children import them too. */
   readonly preload?: readonly string[] | undefined
-  /** The trace that it was started in; default that of the code that starts it. */
+  /** The parent of the actor's `join` span; default the caller's trace. */
   readonly trace?: string | undefined
-  /** Whether nobody is to see it; default no. */
+  /** Whether this is the throwaway actor of a warm-up, which is not traced. */
   readonly isRehearsal?: boolean | undefined
 }
 
-/** A secret that nobody else has, and a mesh that nobody else can name. */
+/** Creates a mesh with a random name and secret. */
 export function privateMesh(): Pick<RuntimeOptions, 'mesh' | 'secrets' | 'banned'> {
   const secrets = new MeshSecrets(new Uint8Array(randomBytes(32)))
   return { mesh: `private-${randomBytes(8).toString('hex')}`, secrets, banned: [] }

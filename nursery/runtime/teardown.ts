@@ -1,9 +1,7 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 
-/**
- * Milliseconds that a root waits for calls it still serves, and for its own sockets, before it goes on without them.
- */
+/** Milliseconds that a stopping root waits for calls in progress, and that any actor waits for one teardown step. */
 export const STOP_TIMEOUT_MS = 1_000
 
 /** A stack of clean-up steps. */
@@ -26,7 +24,7 @@ export class Teardown {
   }
 }
 
-/** Waits for work, and no longer than so many milliseconds; the work goes on. */
+/** Waits for `work` for at most `ms` milliseconds. A timeout neither throws nor cancels the work. */
 export async function atMost(ms: number, work: unknown): Promise<void> {
   const over = Promise.withResolvers<void>()
   const timer = setTimeout(over.resolve, Math.min(ms, MAX_TIMEOUT_MS))

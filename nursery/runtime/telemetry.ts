@@ -4,10 +4,10 @@ import { setTracing, type TraceSpan, tracing } from '../../node/scopes/tracing.t
 import { outcomeOf } from '../../rpc/stats/call-span.ts'
 import type { ActorSpec } from '../nursery-options.ts'
 
-/** Where all copies of the OpenTelemetry API of major version 1 keep what was registered with them. */
+/** The global key under which all 1.x copies of the OpenTelemetry API store their providers. */
 const API = Symbol.for('opentelemetry.js.api.1')
 
-/** What a program has registered with the OpenTelemetry API, seen without loading it. */
+/** Returns the registered providers without loading the API. */
 function registered(): { readonly trace?: unknown; readonly metrics?: unknown } {
   return (globalThis as { [API]?: { trace?: unknown; metrics?: unknown } })[API] ?? {}
 }
@@ -19,7 +19,7 @@ export function hasMeters(): boolean {
   return registered().metrics !== undefined
 }
 
-/** Traces from now on what this process does, when it has a tracing SDK. */
+/** Turns tracing on if the program has registered a tracing SDK, and off otherwise. */
 export async function findTracing(): Promise<void> {
   if (registered().trace === undefined) return setTracing(undefined)
   const loaded = await Promise.all([import('../../telemetry/tracer.ts'), import('../../telemetry/elections.ts')])
@@ -28,12 +28,12 @@ export async function findTracing(): Promise<void> {
   traceElections = elections.traceElections
 }
 
-/** Traces the elections of an actor in a program that is traced; gives the function that ends it. */
+/** Traces an actor's elections if tracing is on. Returns a function that stops it. */
 export function watchElections(discovery: Discovery): () => void {
   return tracing === undefined || traceElections === undefined ? () => {} : traceElections(discovery)
 }
 
-/** The span of the start of an actor below this one, until it is up; nothing in a program that is not traced. */
+/** Starts the span that covers a child's start, if tracing is on. */
 export function spawnSpan(spec: ActorSpec, self: Target, restarts: number): TraceSpan | undefined {
   return tracing?.start('spawn', {
     kind: 'internal',
@@ -47,7 +47,7 @@ export function spawnSpan(spec: ActorSpec, self: Target, restarts: number): Trac
   })
 }
 
-/** Ends it when the child is up, or will not be. */
+/** Ends the span when the child is ready or has failed to start. */
 export async function endWithBoot(span: TraceSpan, ready: Promise<Target>): Promise<void> {
   try {
     const { id } = await ready
@@ -58,7 +58,7 @@ export async function endWithBoot(span: TraceSpan, ready: Promise<Target>): Prom
   }
 }
 
-interface Joining {
+interface JoinSpanFields {
   readonly name: string
   readonly identity: { readonly peerId: string }
   readonly mesh: string
@@ -67,13 +67,13 @@ interface Joining {
 }
 
 /**
- * The span of how this process became an actor; the SDK may have come with one of its modules.
+ * Records the span of this actor's boot afterwards, because the SDK may be loaded during the boot.
  *
- * @param at when it began: milliseconds since 1970
- * @param from the trace that it was started in
+ * @param at the start time, in milliseconds since the epoch
+ * @param from the parent trace
  */
 export function recordJoin(
-  { name, identity, mesh, root, depth }: Joining,
+  { name, identity, mesh, root, depth }: JoinSpanFields,
   at: number,
   from: string | undefined,
   error?: unknown,

@@ -1,6 +1,6 @@
 /**
- * From the clock of `performance.now()` to milliseconds since 1970, by what that clock says now: the same moment may come
- * out a millisecond apart when it is asked again.
+ * Returns a converter from `performance.now()` values to milliseconds since the epoch. Two converters may differ by a
+ * millisecond.
  */
 export function wallClock(): (at: number) => number {
   const offset = Date.now() - performance.now()
