@@ -2,7 +2,7 @@ import type { CallStats } from '../node/actor/actor-stats.ts'
 import type { ActorReading } from './reading.ts'
 
 /** The labels of a series, apart from those that identify the actor. */
-export type MetricLabels = Readonly<Record<string, string>>
+type MetricLabels = Readonly<Record<string, string>>
 type Series = readonly (readonly [value: number, labels?: MetricLabels])[]
 
 /** The definition of a metric. Names and units are public and must not change. */

@@ -32,24 +32,17 @@ export class LiveActor implements TestActor {
   readonly id: string
   readonly portal: Portal
   readonly runtime: ActorRuntime
-  readonly #crash: () => Promise<void>
   readonly #onEnd: (actor: LiveActor) => Promise<void>
 
   /**
    * @param caller makes the calls of `portal`
    * @param onEnd resolves when the other roots know that this one is gone
    */
-  constructor(
-    runtime: ActorRuntime,
-    caller: Rpc,
-    crash: () => Promise<void>,
-    onEnd: (actor: LiveActor) => Promise<void>,
-  ) {
+  constructor(runtime: ActorRuntime, caller: Rpc, onEnd: (actor: LiveActor) => Promise<void>) {
     this.runtime = runtime
     this.name = runtime.self.name
     this.id = runtime.self.id
     this.portal = caller.portal(runtime.self)
-    this.#crash = crash
     this.#onEnd = onEnd
   }
 
@@ -65,7 +58,7 @@ export class LiveActor implements TestActor {
   }
 
   async die(): Promise<void> {
-    await this.#crash()
+    await this.runtime.host.stop()
     await this.runtime.stop('the test called die()')
     await this.#onEnd(this)
   }

@@ -149,12 +149,7 @@ class InProcessMesh implements TestMesh {
         serveBuiltins(runtime)
         this.#carriers.add(runtime)
         const caller = this.#test?.runtime.rpc ?? runtime.rpc
-        const actor = new LiveActor(
-          runtime,
-          caller,
-          async () => await host.stop(),
-          async (ended) => await this.#forget(ended),
-        )
+        const actor = new LiveActor(runtime, caller, async (ended) => await this.#forget(ended))
         this.#actors.push(actor)
         // Like a service under joinMesh, it has no main function that would end with its scope.
         runtime.scope.onCancel((reason) =>
