@@ -104,7 +104,7 @@ describe('a fake clock', () => {
   test('is one at a time, and takes only times', async () => {
     using clock = fakeClock()
     expect(() => fakeClock()).toThrow('there is a fake clock already')
-    await expect(clock.advance(-1)).rejects.toThrow('advances by 0 to')
+    await expect(clock.advance(-1)).rejects.toThrow('advance() takes 0 to')
     await expect(clock.advance(Number.NaN)).rejects.toThrow('got NaN')
   })
 

@@ -147,7 +147,7 @@ describe('a mesh in one process', () => {
   test('refuses to start while timers are faked, and says what to do', async () => {
     vi.useFakeTimers()
     try {
-      await expect(openTestMesh()).rejects.toThrow('fake Date alone')
+      await expect(openTestMesh()).rejects.toThrow('fake only Date')
     } finally {
       vi.useRealTimers()
     }
