@@ -23,14 +23,14 @@ const STRETCH_MS = 1_000
  * @param windowMs the CPU time to measure for
  */
 export function coreStep(windowMs: number): number {
-  const core = new FedCore()
-  core.live(10 * STRETCH_MS)
+  const core = new CoreDriver()
+  core.advance(10 * STRETCH_MS)
   const before = core.steps
   let spent = 0
   while (spent < windowMs) {
     core.prepare(STRETCH_MS)
     const start = cpuMs()
-    core.live(STRETCH_MS)
+    core.advance(STRETCH_MS)
     spent += cpuMs() - start
   }
   return (1_000 * spent) / (core.steps - before)
@@ -42,7 +42,7 @@ function cpuMs(): number {
   return (user + system) / 1_000
 }
 
-class FedCore {
+class CoreDriver {
   steps = 0
   readonly #state = createCore({ profile: profiles.loopback })
   readonly #timers = new Map<TimerName, number>()
@@ -55,16 +55,16 @@ class FedCore {
   #now = 0
 
   constructor() {
-    this.#give({ type: 'start', own: known(0, 0), expectPeers: false })
+    this.#feed({ type: 'start', own: known(0, 0), expectPeers: false })
     const everybody: Fact[] = []
     for (let index = 1; index < 2 * ROOTS; index++) everybody.push({ kind: 'record', known: known(index, 0) })
     for (let from = 0; from < everybody.length; from += 500) {
       const facts = everybody.slice(from, from + 500)
-      this.#give({ type: 'message', from: idOf(1), via: 'gossip', message: { type: 'facts', facts, claim: null } })
+      this.#feed({ type: 'message', from: idOf(1), via: 'gossip', message: { type: 'facts', facts, claim: null } })
     }
     this.#drain()
     this.#neighbours = [...this.#state.liveness.rings.neighbours(() => this.#state.registry.roots())]
-    for (const peerId of this.#neighbours) this.#give({ type: 'connected', peerId })
+    for (const peerId of this.#neighbours) this.#feed({ type: 'connected', peerId })
     this.#drain()
     this.prepare(STRETCH_MS)
   }
@@ -76,7 +76,7 @@ class FedCore {
   }
 
   /** Advances simulated time. */
-  live(ms: number): void {
+  advance(ms: number): void {
     const end = this.#now + ms
     const every = 1_000 / (WATCHERS * PROBES_PER_SECOND)
     let probeAt = this.#now + every
@@ -89,18 +89,18 @@ class FedCore {
       for (const [name, at] of this.#timers) {
         if (at > this.#now) continue
         this.#timers.delete(name)
-        this.#give({ type: 'timer', name })
+        this.#feed({ type: 'timer', name })
       }
       if (this.#now >= probeAt) {
         probeAt += every
         const from = this.#neighbours[this.#seq++ % WATCHERS]!
         const { digest } = this.#state.registry
-        this.#give({ type: 'message', from, via: 'stream', message: { type: 'probe', seq: this.#seq, digest } })
+        this.#feed({ type: 'message', from, via: 'stream', message: { type: 'probe', seq: this.#seq, digest } })
       }
       if (this.#now >= gossipAt) {
         gossipAt += gossipEvery
         const input = this.#gossip.pop()
-        if (input !== undefined) this.#give(input)
+        if (input !== undefined) this.#feed(input)
       }
       this.#drain()
     }
@@ -122,13 +122,13 @@ class FedCore {
     return { type: 'message', from, via: 'gossip', message: { type: 'facts', facts, claim: null } }
   }
 
-  #give(input: Input): void {
+  #feed(input: Input): void {
     this.steps++
     for (const effect of step(this.#state, this.#now, () => this.#next(), input)) this.#perform(effect)
   }
 
   #drain(): void {
-    for (let input = this.#inputs.shift(); input !== undefined; input = this.#inputs.shift()) this.#give(input)
+    for (let input = this.#inputs.shift(); input !== undefined; input = this.#inputs.shift()) this.#feed(input)
   }
 
   #perform(effect: Effect): void {

@@ -44,10 +44,10 @@ export async function serveCommands(subject: Subject, failed: Promise<never>): P
 /** Serves commands from the IPC channel until it closes. Rejects if `failed` rejects first. */
 export async function serve(take: (command: Command) => Promise<Reading>, failed: Promise<never>): Promise<void> {
   const released = Promise.withResolvers<void>()
-  const obey = async (command: Command): Promise<void> => {
+  const handle = async (command: Command): Promise<void> => {
     process.send?.(await take(command).then((reading) => ({ reading }), described))
   }
-  const onMessage = (command: Command): void => void obey(command)
+  const onMessage = (command: Command): void => void handle(command)
   process.on('message', onMessage)
   process.once('disconnect', () => released.resolve())
   process.send?.({ ready: true } satisfies Reply)

@@ -81,7 +81,7 @@ async function spawnOnce(where: 'here' | { readonly on: string }): Promise<numbe
   })
 }
 
-async function obey(actors: readonly string[]): Promise<void> {
+async function handle(actors: readonly string[]): Promise<void> {
   const over = Promise.withResolvers<void>()
   await openNursery(async (nursery) => {
     process.on('message', ({ number, task }: { number: number; task: MemberTask }) => {
@@ -101,5 +101,5 @@ async function obey(actors: readonly string[]): Promise<void> {
 
 if (import.meta.main) {
   const { name, mesh, listen, join, profile, actors = [] } = JSON.parse(process.argv[2] ?? '{}') as MemberPlan
-  await run(() => obey(actors), { name, mesh, listen: [listen], join, profile, modules: [echoing], allowSpawn: true })
+  await run(() => handle(actors), { name, mesh, listen: [listen], join, profile, modules: [echoing], allowSpawn: true })
 }

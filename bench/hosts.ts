@@ -26,9 +26,9 @@ const NEWCOMERS = isBrief ? 1 : 3
 /** Alternations between the two routes per round. Short turns expose both to the same background load. */
 const TURNS = isBrief ? 2 : 40
 /** Timeout for a message from a child process. */
-const PATIENCE_MS = 45_000
+const TIMEOUT_MS = 45_000
 /** Time for the mesh to settle after a change. */
-const CALM_MS = 500
+const SETTLE_MS = 500
 
 const here = (file: string): string => fileURLToPath(new URL(file, import.meta.url))
 
@@ -54,9 +54,9 @@ function start(host: Host, directory: string, file: string, args: readonly strin
   return child
 }
 
-async function heard<T>(child: ChildProcess, matches: (message: T) => boolean = () => true): Promise<T> {
+async function receive<T>(child: ChildProcess, matches: (message: T) => boolean = () => true): Promise<T> {
   const late = Promise.withResolvers<never>()
-  const timer = setTimeout(() => late.reject(new Error(`no reply within ${PATIENCE_MS} ms`)), PATIENCE_MS)
+  const timer = setTimeout(() => late.reject(new Error(`no reply within ${TIMEOUT_MS} ms`)), TIMEOUT_MS)
   const onExit = (): void => late.reject(new Error('a process of the bench ended'))
   child.once('exit', onExit)
   try {
@@ -88,13 +88,13 @@ class Member {
     const full: MemberPlan = { ...plan, mesh: MESH, profile: PROFILE }
     shareSecret(MESH, [directory], secret)
     const child = start(host, directory, './hosts-member.ts', [JSON.stringify(full)])
-    const { addresses } = await heard<{ addresses: string[] }>(child)
+    const { addresses } = await receive<{ addresses: string[] }>(child)
     return new Member(child, addresses)
   }
 
   async ask(task: MemberTask): Promise<MemberReply> {
     const number = ++this.#last
-    const answer = heard<{ number: number; reply: MemberReply }>(this.#child, (message) => message.number === number)
+    const answer = receive<{ number: number; reply: MemberReply }>(this.#child, (message) => message.number === number)
     this.#child.send({ number, task })
     return (await answer).reply
   }
@@ -129,9 +129,9 @@ const measures: Record<HostsEvent, (windowMs: number) => Promise<Reading>> = {
   calls: async (windowMs) => {
     const by = async (name: string, inFlight: number, ms: number): Promise<Pace> =>
       (await caller.ask({ calls: name, inFlight, windowMs: ms })) as unknown as Pace
-    const single = await inTurns(windowMs, (way, ms) => by(way, 1, ms))
+    const single = await inTurns(windowMs, (route, ms) => by(route, 1, ms))
     const bare = await inTurns(windowMs, echoes)
-    const many = await inTurns(windowMs, (way, ms) => by(way, 64, ms))
+    const many = await inTurns(windowMs, (route, ms) => by(route, 64, ms))
     return {
       rate: single.far,
       share: single.share,
@@ -158,9 +158,9 @@ const measures: Record<HostsEvent, (windowMs: number) => Promise<Reading>> = {
     const called = ['lost', 'lost-too']
     const pending = Promise.all(called.map((name) => caller.ask({ hang: name })))
     for (const name of called) await caller.ask({ calls: name, inFlight: 1, windowMs: 10 })
-    await delay(CALM_MS)
+    await delay(SETTLE_MS)
     const gone = Promise.all([caller, far].map((member) => member.ask({ lost: 'lost' })))
-    await delay(CALM_MS)
+    await delay(SETTLE_MS)
     const at = monotonic()
     network.plug(away, 'down')
     const noticed = (await gone).map((reply) => reply['at']! - at)
@@ -171,7 +171,7 @@ const measures: Record<HostsEvent, (windowMs: number) => Promise<Reading>> = {
   },
 }
 
-type Way = 'near' | 'far'
+type Route = 'near' | 'far'
 
 /** Calls per second and, with one call in flight, the median latency in microseconds. */
 interface Pace {
@@ -185,7 +185,7 @@ interface Pace {
  */
 async function inTurns(
   windowMs: number,
-  callsBy: (way: Way, ms: number) => Promise<Pace>,
+  callsBy: (route: Route, ms: number) => Promise<Pace>,
 ): Promise<{ far: number; share: number }> {
   const rates: number[] = []
   const shares: number[] = []
@@ -201,9 +201,9 @@ async function inTurns(
 }
 
 /** Measures echoes over bare TCP. */
-async function echoes(way: Way, windowMs: number): Promise<Pace> {
-  const [address, port] = way === 'near' ? ['127.0.0.1', ports.near] : [one.address, ports.far]
-  const answer = heard<Pace>(echoCaller)
+async function echoes(route: Route, windowMs: number): Promise<Pace> {
+  const [address, port] = route === 'near' ? ['127.0.0.1', ports.near] : [one.address, ports.far]
+  const answer = receive<Pace>(echoCaller)
   echoCaller.send({ address, port, windowMs } satisfies EchoTask)
   return await answer
 }
@@ -218,7 +218,7 @@ async function untilAnswered(
   const at = monotonic()
   const child = start(three, directory, file, args, env)
   const exited = once(child, 'exit')
-  const { at: answered } = await heard<{ at: number }>(child)
+  const { at: answered } = await receive<{ at: number }>(child)
   await exited
   return answered - at
 }
@@ -233,13 +233,13 @@ async function measure(command: Command): Promise<Reading> {
 }
 
 const floorServer = start(one, join(base, 'floor'), './floors/dial-once.ts', [tcp(one.address, 0)])
-const { address: floorAddress } = await heard<{ address: string }>(floorServer)
+const { address: floorAddress } = await receive<{ address: string }>(floorServer)
 const [echoFar, echoNear, echoCaller] = [
   start(one, join(base, 'echo'), './floors/echo.ts', ['answer']),
   start(two, join(base, 'echo'), './floors/echo.ts', ['answer']),
   start(two, join(base, 'echo'), './floors/echo.ts', ['call']),
 ] as const
-const portOf = async (child: ChildProcess): Promise<number> => (await heard<{ port: number }>(child)).port
+const portOf = async (child: ChildProcess): Promise<number> => (await receive<{ port: number }>(child)).port
 const [farPort, nearPort] = await Promise.all([echoFar, echoNear, echoCaller].map(portOf))
 const ports = { far: farPort!, near: nearPort! }
 const far = await Member.start(one, { name: 'far', listen: tcp(one.address, 4_001), join: [] })

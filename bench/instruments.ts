@@ -15,13 +15,13 @@ let session: Session | undefined
  */
 export async function answer(question: Question): Promise<number> {
   if (question === 'allocated') return process.getBuiltinModule('node:v8').getHeapStatistics().total_allocated_bytes
-  if (question === 'cpu') return processorTime()
+  if (question === 'cpu') return cpuTime()
   if (question === 'memory') return process.memoryUsage.rss()
   if (question === 'startProfile') return await startProfile()
   return await stopProfile(question.profileInto)
 }
 
-function processorTime(): number {
+function cpuTime(): number {
   const { user, system } = process.cpuUsage()
   return user + system
 }

@@ -1,7 +1,7 @@
 // Benchmarks greenroom against its floors (minimal baselines), interleaved in one run. See `npm run bench -- --help`.
 import { type Options, readOptions } from './options.ts'
 import { profilePair } from './profile.ts'
-import { playRounds } from './rounds.ts'
+import { runRounds } from './rounds.ts'
 import { RunningPairs } from './running-pairs.ts'
 import { describeMachine, head, printed, type Row, rowsOf } from './table.ts'
 
@@ -28,7 +28,7 @@ async function main({ measures: chosen, pairs: names, rounds, windowMs, json, pr
     for (const [{ id }, reason] of reasons) if (reason !== undefined) console.log(`${id} is skipped: ${reason}`)
   const all: Row[] = []
   for (const [i, measure] of measures.entries()) {
-    const rows = rowsOf(measure, await playRounds(measure, await pairs.of(measure), rounds, windowMs))
+    const rows = rowsOf(measure, await runRounds(measure, await pairs.of(measure), rounds, windowMs))
     await pairs.keep(measures.slice(i + 1))
     all.push(...rows)
     if (!json) for (const row of rows) console.log(printed(row))

@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { monotonic, type RootSaid, type RootTask } from './mesh-talk.ts'
+import { monotonic, type RootMessage, type RootTask } from './mesh-talk.ts'
 
 const file = fileURLToPath(new URL('./mesh-root.ts', import.meta.url))
 
@@ -16,13 +16,13 @@ export class MeshMember {
   arbiter: { readonly id: string; readonly at: number } = { id: '', at: 0 }
   readonly #child: ChildProcess
   readonly #exited: Promise<unknown>
-  readonly #said = new EventEmitter<{ started: [said: RootSaid & { readonly type: 'started' }]; ready: [] }>()
+  readonly #events = new EventEmitter<{ started: [message: RootMessage & { readonly type: 'started' }]; ready: [] }>()
 
   private constructor(name: string, child: ChildProcess) {
     this.name = name
     this.#child = child
     this.#exited = once(child, 'exit')
-    child.on('message', (said: RootSaid) => this.#hear(said))
+    child.on('message', (message: RootMessage) => this.#onMessage(message))
   }
 
   static async start(name: string, runtimeDir: string): Promise<MeshMember> {
@@ -32,16 +32,16 @@ export class MeshMember {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     })
     const member = new MeshMember(name, child)
-    await Promise.race([once(member.#said, 'ready'), member.#exited])
+    await Promise.race([once(member.#events, 'ready'), member.#exited])
     if (member.id === '') throw new Error(`${name} ended before it was ready`)
     return member
   }
 
-  async startActor(name: string): Promise<RootSaid & { readonly type: 'started' }> {
-    const started = once(this.#said, 'started') as Promise<[RootSaid & { readonly type: 'started' }]>
+  async startActor(name: string): Promise<RootMessage & { readonly type: 'started' }> {
+    const started = once(this.#events, 'started') as Promise<[RootMessage & { readonly type: 'started' }]>
     this.#child.send({ start: name } satisfies RootTask)
-    const [said] = await started
-    return said
+    const [message] = await started
+    return message
   }
 
   /** Sends a signal and returns the time just before it. */
@@ -57,25 +57,25 @@ export class MeshMember {
     await this.#exited
   }
 
-  #hear(said: RootSaid): void {
-    switch (said.type) {
+  #onMessage(message: RootMessage): void {
+    switch (message.type) {
       case 'ready':
-        this.id = said.id
-        this.#said.emit('ready')
+        this.id = message.id
+        this.#events.emit('ready')
         return
       case 'started':
-        this.#said.emit('started', said)
+        this.#events.emit('started', message)
         return
       case 'up':
-        this.up.set(said.id, said.at)
-        this.down.delete(said.id)
+        this.up.set(message.id, message.at)
+        this.down.delete(message.id)
         return
       case 'down':
-        this.down.set(said.id, said.at)
-        this.up.delete(said.id)
+        this.down.set(message.id, message.at)
+        this.up.delete(message.id)
         return
       case 'arbiter':
-        this.arbiter = said
+        this.arbiter = message
     }
   }
 }

@@ -1,6 +1,6 @@
 // A root driven by `bench/mesh.ts`. It reports membership events and exits when its IPC channel closes.
 import { currentActor, expose, type Nursery, openNursery, run, sleep, watchActors, watchArbiter } from '../index.ts'
-import { monotonic, type RootSaid, type RootTask } from './mesh-talk.ts'
+import { monotonic, type RootMessage, type RootTask } from './mesh-talk.ts'
 
 export function pid(): number {
   return process.pid
@@ -39,7 +39,7 @@ async function hold(name: string): Promise<void> {
   }).catch(() => {})
 }
 
-function say(said: RootSaid): void {
+function say(message: RootMessage): void {
   // The channel may close at any moment.
-  if (process.connected) process.send?.(said, undefined, undefined, () => {})
+  if (process.connected) process.send?.(message, undefined, undefined, () => {})
 }

@@ -4,7 +4,7 @@ export interface RootTask {
 }
 
 /** From a root to the benchmark. Times come from {@link monotonic}. */
-export type RootSaid =
+export type RootMessage =
   | { readonly type: 'ready'; readonly id: string }
   | { readonly type: 'started'; readonly id: string; readonly pid: number; readonly at: number }
   /** An actor entered or left the root's registry. */

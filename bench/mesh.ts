@@ -10,9 +10,9 @@ import { percentile } from './statistics.ts'
 
 const ROOTS = Number(process.env['GREENROOM_BENCH_ROOTS'] ?? 16)
 /** Time for the mesh to settle before each measurement. */
-const CALM_MS = 1_000
+const SETTLE_MS = 1_000
 /** A measurement fails if an event takes longer than this to reach every root. */
-const PATIENCE_MS = 30_000
+const TIMEOUT_MS = 30_000
 /** The lowest reported time. Some roots see an actor before its parent reports it ready. */
 const LEAST_MS = 0.1
 /** The polling interval does not affect results, because events have their own timestamps. */
@@ -22,33 +22,33 @@ const members: MeshMember[] = []
 const runtimeDir = mkdtempSync(join(tmpdir(), 'greenroom-bench-mesh-'))
 async function measure(command: Command): Promise<Reading> {
   if (command.type !== 'discovery') throw new Error(`a mesh does not measure '${command.type}'`)
-  await delay(CALM_MS)
+  await delay(SETTLE_MS)
   const reading = await measures[command.what]()
-  await allKnow()
+  await converged()
   return reading
 }
 
 const measures = {
   visible: async () => {
-    const owner = anyone()
+    const owner = randomMember()
     const { id, pid, at } = await owner.startActor('victim')
-    const reading = summary(at, await heard(others(owner), ({ up }) => up.get(id)))
+    const reading = summary(at, await whenSeen(others(owner), ({ up }) => up.get(id)))
     process.kill(pid, 'SIGKILL')
-    await heard(members, ({ down }) => down.get(id))
+    await whenSeen(members, ({ down }) => down.get(id))
     return reading
   },
   killed: async () => {
-    const { id, pid } = await anyone().startActor('victim')
-    await heard(members, ({ up }) => up.get(id))
-    await delay(CALM_MS)
+    const { id, pid } = await randomMember().startActor('victim')
+    await whenSeen(members, ({ up }) => up.get(id))
+    await delay(SETTLE_MS)
     const at = monotonic()
     process.kill(pid, 'SIGKILL')
-    return summary(at, await heard(members, ({ down }) => down.get(id)))
+    return summary(at, await whenSeen(members, ({ down }) => down.get(id)))
   },
   root: async () => {
-    const victim = anyone(members.filter(({ id }) => id !== arbiter().id))
+    const victim = randomMember(members.filter(({ id }) => id !== arbiter().id))
     const at = victim.signal('SIGKILL')
-    const reading = summary(at, await heard(others(victim), ({ down }) => down.get(victim.id)))
+    const reading = summary(at, await whenSeen(others(victim), ({ down }) => down.get(victim.id)))
     await replace(victim)
     return reading
   },
@@ -59,15 +59,15 @@ const measures = {
       member.arbiter.at > at && others(victim).some(({ id }) => id === member.arbiter.id)
         ? member.arbiter.at
         : undefined
-    const reading = summary(at, await heard(others(victim), elected))
+    const reading = summary(at, await whenSeen(others(victim), elected))
     await replace(victim)
     return reading
   },
   frozen: async () => {
-    const victim = anyone(members.filter(({ id }) => id !== arbiter().id))
+    const victim = randomMember(members.filter(({ id }) => id !== arbiter().id))
     const at = victim.signal('SIGSTOP')
     try {
-      return summary(at, await heard(others(victim), ({ down }) => down.get(victim.id)))
+      return summary(at, await whenSeen(others(victim), ({ down }) => down.get(victim.id)))
     } finally {
       victim.signal('SIGCONT')
     }
@@ -76,7 +76,7 @@ const measures = {
 
 try {
   for (let i = 0; i < ROOTS; i++) members.push(await MeshMember.start(`root${i}`, runtimeDir))
-  await allKnow()
+  await converged()
   await serve(measure, new Promise(() => {}))
 } finally {
   for (const member of members) member.signal('SIGCONT')
@@ -91,23 +91,26 @@ function summary(since: number, times: readonly number[]): Reading {
 }
 
 /** Waits until every member has seen an event, and returns their timestamps. */
-async function heard(by: readonly MeshMember[], when: (member: MeshMember) => number | undefined): Promise<number[]> {
-  const end = monotonic() + PATIENCE_MS
+async function whenSeen(
+  by: readonly MeshMember[],
+  when: (member: MeshMember) => number | undefined,
+): Promise<number[]> {
+  const end = monotonic() + TIMEOUT_MS
   for (;;) {
     const times = by.map(when)
     if (times.every((time) => time !== undefined)) return times
     if (monotonic() > end) {
-      const deaf = by.filter((member) => when(member) === undefined).map(({ name }) => name)
-      throw new Error(`${deaf.join(', ')} did not see the event within ${PATIENCE_MS} ms`)
+      const missing = by.filter((member) => when(member) === undefined).map(({ name }) => name)
+      throw new Error(`${missing.join(', ')} did not see the event within ${TIMEOUT_MS} ms`)
     }
     await delay(POLL_MS)
   }
 }
 
 /** Waits until all roots know each other and agree on the arbiter. */
-async function allKnow(): Promise<void> {
-  await heard(members, ({ up }) => (members.every(({ id }) => up.has(id)) ? 0 : undefined))
-  await heard(members, (member) => (member.arbiter.id === arbiterId() ? 0 : undefined))
+async function converged(): Promise<void> {
+  await whenSeen(members, ({ up }) => (members.every(({ id }) => up.has(id)) ? 0 : undefined))
+  await whenSeen(members, (member) => (member.arbiter.id === arbiterId() ? 0 : undefined))
 }
 
 function arbiterId(): string | undefined {
@@ -121,7 +124,7 @@ function arbiter(): MeshMember {
   return found
 }
 
-function anyone(of: readonly MeshMember[] = members): MeshMember {
+function randomMember(of: readonly MeshMember[] = members): MeshMember {
   return of[Math.floor(Math.random() * of.length)]!
 }
 

@@ -27,20 +27,20 @@ await using troupe = await startTroupe()
 const { directory, env, roots } = troupe
 
 /** CPU time of a process and its descendants, in nanoseconds. */
-function processorNs(pid: number): number {
+function cpuNs(pid: number): number {
   const tasks = readdirSync(`/proc/${pid}/task`)
   const own = tasks.map((task) => Number(readFileSync(`/proc/${pid}/task/${task}/schedstat`, 'utf8').split(' ')[0]))
   const below = tasks.flatMap((task) => readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8').trim().split(' '))
-  return [...own, ...below.filter((id) => id !== '').map((id) => processorNs(Number(id)))].reduce((a, b) => a + b, 0)
+  return [...own, ...below.filter((id) => id !== '').map((id) => cpuNs(Number(id)))].reduce((a, b) => a + b, 0)
 }
 
 /** Percent of one CPU that each tree uses. */
 async function costs(): Promise<number[]> {
-  const before = roots.map(({ pid }) => processorNs(pid!))
+  const before = roots.map(({ pid }) => cpuNs(pid!))
   const start = performance.now()
   await delay(windowMs)
   const ms = performance.now() - start
-  return roots.map(({ pid }, i) => ((processorNs(pid!) - before[i]!) / 1e6 / ms) * 100)
+  return roots.map(({ pid }, i) => ((cpuNs(pid!) - before[i]!) / 1e6 / ms) * 100)
 }
 
 /** An observer's socket traffic in bytes, encryption overhead included. */

@@ -18,7 +18,7 @@ export const PAIRS = {
 export type PairName = keyof typeof PAIRS
 
 /** Timeout for a pair's start and for each command. */
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 /** Time that a disconnected pair has to exit before it is killed. */
 const END_MS = 5_000
 
@@ -72,7 +72,7 @@ export class Pair implements AsyncDisposable {
   async #reply(what: string): Promise<Reply> {
     const late = Promise.withResolvers<never>()
     const fail = (how: string): void => late.reject(new Error(`${this.name}, ${what}: ${how}`))
-    const timer = setTimeout(() => fail(`no reply within ${PATIENCE_MS} ms`), PATIENCE_MS)
+    const timer = setTimeout(() => fail(`no reply within ${TIMEOUT_MS} ms`), TIMEOUT_MS)
     void this.#exited.then(() => fail('its process ended'))
     try {
       const [reply] = (await Promise.race([once(this.#driver, 'message'), late.promise])) as [Reply]

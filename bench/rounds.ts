@@ -9,18 +9,18 @@ export type Readings = ReadonlyMap<PairName, readonly Reading[]>
  * Runs a warm-up round and then the counted rounds. Pairs take turns in rotating order, so that changes in machine load
  * affect them equally.
  */
-export async function playRounds(
+export async function runRounds(
   measure: Measure,
-  players: readonly Pair[],
+  pairs: readonly Pair[],
   rounds: number,
   windowMs: number,
 ): Promise<Readings> {
-  const readings = new Map<PairName, Reading[]>(players.map(({ name }) => [name, []]))
+  const readings = new Map<PairName, Reading[]>(pairs.map(({ name }) => [name, []]))
   for (let round = 0; round <= rounds; round++) {
-    for (let turn = 0; turn < players.length; turn++) {
-      const player = players[(round + turn) % players.length]!
-      const reading = await player.request(measure.command(windowMs))
-      if (round > 0) readings.get(player.name)?.push(reading)
+    for (let turn = 0; turn < pairs.length; turn++) {
+      const pair = pairs[(round + turn) % pairs.length]!
+      const reading = await pair.request(measure.command(windowMs))
+      if (round > 0) readings.get(pair.name)?.push(reading)
     }
   }
   return readings

@@ -13,13 +13,13 @@ export class RunningPairs implements AsyncDisposable {
   }
 
   async of(measure: Measure): Promise<Pair[]> {
-    const players: Pair[] = []
+    const pairs: Pair[] = []
     for (const name of this.#names.filter((one) => measure.pairs.includes(one))) {
       const pair = this.#running.get(name) ?? (await Pair.start(name, this.#env))
       this.#running.set(name, pair)
-      players.push(pair)
+      pairs.push(pair)
     }
-    return players
+    return pairs
   }
 
   async keep(measures: readonly Measure[]): Promise<void> {

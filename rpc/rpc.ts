@@ -89,12 +89,12 @@ export interface Rpc {
 
 /** Starts the calling and serving sides on a libp2p host. */
 export async function startRpc(options: RpcOptions): Promise<Rpc> {
-  const kinship = new Kinship(options.self.id, options.treeKey, options.stacks)
+  const treeAuth = new Kinship(options.self.id, options.treeKey, options.stacks)
   const stats = options.stats ?? new Stats()
-  const misconduct = new Misconduct((...args) => options.host.drop(...args), stats)
+  const violations = new Misconduct((...args) => options.host.drop(...args), stats)
   const isAlive = (peer: string): boolean => options.host.liveness.isAlive(peer)
-  const owners = new WireOwners(misconduct, stats, isAlive)
-  options.host.onFlood((peer) => misconduct.flood(peer))
+  const owners = new WireOwners(violations, stats, isAlive)
+  options.host.onFlood((peer) => violations.flood(peer))
   let findBelow: (peerId: string) => Target | undefined = () => undefined
   const relays = new RelayDesk({
     self: options.self,
@@ -105,9 +105,9 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     refused: () => void (stats.callsRefused += 1),
   })
   const builtins = new Builtins()
-  const callee = new Callee({ ...options, kinship, misconduct, stats, relays, builtins, isAlive })
+  const callee = new Callee({ ...options, treeAuth, violations, stats, relays, builtins, isAlive })
   for (const namespace of options.namespaces) callee.allow(namespace)
-  const caller: Caller = new Caller(options.host, options.self, callee, kinship, owners, stats)
+  const caller: Caller = new Caller(options.host, options.self, callee, treeAuth, owners, stats)
   const wire = (stream: Stream, peer: string): Wire => libp2pWire(stream, owners.of(peer))
   // Register the protocols even when not serving, because registration also sets the outbound stream limit.
   const serves = options.serves !== false
@@ -130,11 +130,11 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     onUnheardCancel: (listener) => void (caller.onUnheardCancel = listener),
     hasCancelled: (id) => caller.hasCancelled(id),
     allow: (namespace) => callee.allow(namespace),
-    relate: (peer, key) => kinship.relate(peer, key),
-    unrelate: (peer) => kinship.unrelate(peer),
+    relate: (peer, key) => treeAuth.relate(peer, key),
+    unrelate: (peer) => treeAuth.unrelate(peer),
     explainDeath: (id, death) => caller.explainDeath(id, death),
-    breach: (peer, error) => misconduct.breach(peer, error),
-    onBreach: (listener) => void (misconduct.onBreach = listener),
+    breach: (peer, error) => violations.breach(peer, error),
+    onBreach: (listener) => void (violations.onBreach = listener),
     underWay: () => ({ made: caller.underWay(), served: callee.underWay() }),
     stats: (brief) => stats.read(brief),
     openStreams: () => stats.openStreams().flatMap(openStreamOf),

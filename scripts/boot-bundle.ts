@@ -1,7 +1,6 @@
-// Makes the bundle that child processes boot from: one chunk with the library and what it stands on, and beside it one
-// small file for each module of the library, so that whatever a user's module imports of greenroom is that same chunk. The
-// command starts from it too: cli/main.mjs loads little of itself, and the library when a subcommand looks into a mesh. So does
-// a program that is started with `--import greenroom/bundled`.
+// Builds the boot bundle: one chunk with the library and its dependencies, plus a small file per library module, so
+// that every import of greenroom resolves to that chunk. Child processes, the command and programs run with `--import
+// greenroom/bundled` start from it. The command loads the library only when it connects to a mesh.
 import { globSync, realpathSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -10,33 +9,33 @@ import { libraryScript } from './bundle/library-script.ts'
 import { packageList } from './bundle/package-list.ts'
 import { runtimeCode } from './bundle/runtime-code.ts'
 
-/** Modules of the library that a child may meet; the command is none of them. */
+/** The modules that a child may import. */
 const LIBRARY = ['index', '{node,rpc,discovery,telemetry,nursery}/**/*']
-/** Where the command starts; what it imports lazily becomes files of their own. */
+/** The command's entry point. Its lazy imports become separate files. */
 const COMMAND = 'cli/main'
 /** Packages that only the command uses. They stay out of the library's chunk, so the command starts without it. */
 const COMMAND_PACKAGES = /[\\/]node_modules[\\/]commander[\\/]/
-/** What telemetry stands on: a program and the library must have the same copy of the first one. */
+/** External, because a program and the library must share one copy of OpenTelemetry. */
 const OF_TELEMETRY = [/^@opentelemetry\//, '@libp2p/prometheus-metrics', 'prom-client']
 
-/** What reaches, or finds, other hosts in networks that let nobody in. */
+/** Packages for port mapping and local discovery. */
 const OF_NETWORKS = ['@achingbrain/nat-port-mapper', 'multicast-dns']
 /** The port mapper and the relay get chunks of their own, so that only actors which use them load them. */
 const USES_NETWORKS = /[\\/]((port-mapper|circuit-relay)\.[jt]s$|(circuit-relay-v2|nanoid|retimeable-signal)[\\/])/
 
-/** What `greenroom watch` draws with: many files, which nobody else loads. */
+/** Large packages that only `greenroom watch` loads. */
 const OF_WATCH = [/^react(\/|$)/, 'ink']
 
-/** What roots gossip with, and no actor below them. */
+/** Gossip code, which only roots load. */
 const OF_GOSSIP = /[\\/](@libp2p[\\/](gossipsub|identify)[\\/]|(gossip-services|gossip-peers)\.[jt]s$)/
 
-/** What is imported before all else, so that it is kept as it was compiled. */
+/** Enables the compile cache, so it is imported first. */
 const KEEP_COMPILED = 'keep-compiled'
 
 /**
- * @param from folder of the library's modules, as sources or as built
- * @param extension theirs: `.ts` or `.js`
- * @param to folder that the bundle is written into
+ * @param from the folder of the library's modules, as sources or compiled
+ * @param extension the modules' file extension
+ * @param to the output folder
  */
 export async function writeBootBundle(from: string, extension: '.ts' | '.js', to: string): Promise<void> {
   const modules = LIBRARY.flatMap((pattern) => globSync(`${pattern}${extension}`, { cwd: from })).map((file) =>
@@ -44,10 +43,10 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   )
   const sources = realpathSync(from)
   const command = join(sources, 'cli', sep)
-  // What makes a process a child when it is imported: the command, which has the same library, is none.
+  // Importing this module turns a process into a child, so it must stay out of the shared chunk.
   const child = join(sources, 'nursery', 'child', `child${extension}`)
   const telemetry = join(sources, 'telemetry', sep)
-  // A mesh in one process, for the demo of the command.
+  // Needed only by the command's demo.
   const testing = join(sources, 'testing', sep)
   const apart = [telemetry, testing]
   const ofCommand = (id: string): boolean => id.startsWith(command) || COMMAND_PACKAGES.test(id)
@@ -55,7 +54,7 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
     input: Object.fromEntries([...modules, COMMAND].map((name) => [name, join(from, name + extension)])),
     platform: 'node',
     plugins: [libraryScript(), packageList(sources)],
-    // loaded by few, and by them from where it is installed
+    // Rarely used packages are loaded from node_modules.
     external: [...OF_NETWORKS, '@libp2p/memory', ...OF_TELEMETRY, ...OF_WATCH],
     logLevel: 'silent',
   })
@@ -65,7 +64,7 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
       format: 'esm',
       entryFileNames: '[name].mjs',
       chunkFileNames: ({ moduleIds }) => (moduleIds.some(ofCommand) ? 'cli/[name].mjs' : '[name].mjs'),
-      // Names stay, also of classes that get others beside their namesakes of other packages: errors are known by them.
+      // Errors are identified by class name, so names must survive clashes between packages.
       keepNames: true,
       minify: { compress: false, mangle: { toplevel: true, keepNames: true }, codegen: true },
       codeSplitting: {
@@ -96,7 +95,7 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
 
 /** The entry of a child. Its root has compared the versions already. */
 const BOOT = `import './redirect.mjs'
-// what an actor's own modules import of it; whole before they come: Node 24.2 lets none in CommonJS have what is still being imported
+// Load the library before the actor's modules: on Node 24.2, require() fails on a module that is still loading.
 await import('./index.mjs')
 await import('./nursery/child/child.mjs')
 `
@@ -122,7 +121,7 @@ const bundle = new URL('./', import.meta.url).href
 const modules = new Set(${JSON.stringify(modules)})
 registerHooks({
   resolve(specifier, context, next) {
-    // between files of the bundle there is nothing to look for
+    // Imports within the bundle need no resolution.
     if (specifier.startsWith('.') && context.parentURL?.startsWith(bundle))
       return { url: new URL(specifier, context.parentURL).href, format: 'module', shortCircuit: true }
     const resolved = next(specifier, context)

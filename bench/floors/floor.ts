@@ -24,7 +24,7 @@ interface Connected {
  * Runs a floor, a minimal baseline without greenroom. The client forks the server from the same file and then serves
  * benchmark commands. Each process exits when its IPC channel closes.
  */
-export async function playFloor<Address>(file: string, transport: Transport<Address>): Promise<void> {
+export async function runFloor<Address>(file: string, transport: Transport<Address>): Promise<void> {
   if (process.argv[2] === 'peer') {
     process.once('disconnect', () => process.exit(0))
     process.send?.({ address: await transport.listen(servePeer) })

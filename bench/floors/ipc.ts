@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { IDLE_MS, type Lifetime, MANY } from '../subject.ts'
-import { playFloor } from './floor.ts'
+import { runFloor } from './floor.ts'
 import type { Link } from './link.ts'
 
 /** `child_process` IPC with Node's own `advanced` serialization; the frames of one microtask are one message. */
@@ -56,7 +56,7 @@ async function spawn(start = performance.now()): Promise<{ ms: number; mb: numbe
   return { ms, mb: bytes / 1_000_000 }
 }
 
-await playFloor<undefined>(import.meta.filename, {
+await runFloor<undefined>(import.meta.filename, {
   listen: async (onLink) => onLink(new IpcLink(process as unknown as ChildProcess)) as undefined,
   connect: async (_, peer) => {
     const link = new IpcLink(peer)

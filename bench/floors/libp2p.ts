@@ -7,7 +7,7 @@ import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { ARGUMENT, IDLE_MS } from '../subject.ts'
-import { playFloor } from './floor.ts'
+import { runFloor } from './floor.ts'
 import { type ByteWire, FrameLink, type Link } from './link.ts'
 import { FloorSubject, servePeer } from './peer.ts'
 
@@ -73,19 +73,19 @@ async function callAnew(addresses: readonly string[]): Promise<{ ms: number; byt
   const start = performance.now()
   const caller = fork(import.meta.filename, ['cold', ...addresses], { execArgv: [] })
   const exited = once(caller, 'exit')
-  type Said = { readonly ms: number; readonly bytes: number }
-  const [said] = (await Promise.race([once(caller, 'message'), exited.then(() => [])])) as [Said | undefined]
-  if (said === undefined) throw new Error('the process that was to make a cold call ended')
+  type Report = { readonly ms: number; readonly bytes: number }
+  const [report] = (await Promise.race([once(caller, 'message'), exited.then(() => [])])) as [Report | undefined]
+  if (report === undefined) throw new Error('the process that was to make a cold call ended')
   const since = performance.now() - start
   await exited
-  return { ...said, since }
+  return { ...report, since }
 }
 
 if (process.argv[2] === 'cold') {
   process.once('disconnect', () => process.exit(0))
   await callCold(process.argv.slice(3))
 } else {
-  await playFloor<string>(import.meta.filename, {
+  await runFloor<string>(import.meta.filename, {
     listen: async (onLink) => (await startServer(onLink)).address,
     connect: async (address) => {
       const { node, address: own } = await startServer(servePeer)

@@ -1,11 +1,11 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
-import { playFloor } from './floor.ts'
+import { runFloor } from './floor.ts'
 import { FrameLink } from './link.ts'
 import { socketWire } from './socket-wire.ts'
 
 /** Plain TCP: what the same frames cost without encryption and without streams. */
-await playFloor<number>(import.meta.filename, {
+await runFloor<number>(import.meta.filename, {
   listen: async (onLink) => {
     const server = createServer((socket) => onLink(new FrameLink(socketWire(socket))))
     await once(server.listen(0, '127.0.0.1'), 'listening')

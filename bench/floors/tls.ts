@@ -2,12 +2,12 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { connect, createServer } from 'node:tls'
 import { makeCertificate } from './certificate.ts'
-import { playFloor } from './floor.ts'
+import { runFloor } from './floor.ts'
 import { FrameLink } from './link.ts'
 import { socketWire } from './socket-wire.ts'
 
 /** Node's TLS 1.3: an encrypted floor with native ciphers and record handling. */
-await playFloor<{ port: number; cert: string }>(import.meta.filename, {
+await runFloor<{ port: number; cert: string }>(import.meta.filename, {
   listen: async (onLink) => {
     const { key, cert } = makeCertificate()
     const server = createServer({ key, cert, minVersion: 'TLSv1.3' }, (socket) =>

@@ -35,8 +35,8 @@ export interface CalleeOptions {
   readonly self: ActorRef
   /** The scope that tasks run in: the actor's. */
   readonly scope: CancelScope
-  readonly misconduct: Misconduct
-  readonly kinship: Kinship
+  readonly violations: Misconduct
+  readonly treeAuth: Kinship
   readonly stats: Stats
   readonly relays: RelayDesk
   readonly builtins: Builtins
@@ -51,9 +51,9 @@ export class Callee {
   readonly #allowed = new Set<string>()
   readonly #arrivals: StreamArrivals
   readonly #lanes = new Map<string, Set<ServedLane>>()
-  readonly #stage: Stage
+  readonly #dispatcher: Stage
   /** Tasks started by `perform`, with their caller's peer id. */
-  readonly #asked = new Map<Task, string>()
+  readonly #invoked = new Map<Task, string>()
   #running = 0
   /** Caches the last counter, because consecutive calls often name the same function. */
   #lastCalled = ''
@@ -65,8 +65,8 @@ export class Callee {
   constructor(options: CalleeOptions) {
     this.#options = options
     this.#lastCounter = options.stats.unnamed
-    this.#arrivals = new StreamArrivals((peer) => options.misconduct.streamRefused(peer), options.isAlive)
-    this.#stage = {
+    this.#arrivals = new StreamArrivals((peer) => options.violations.streamRefused(peer), options.isAlive)
+    this.#dispatcher = {
       self: options.self,
       scope: options.scope,
       arrivals: this.#arrivals,
@@ -99,14 +99,14 @@ export class Callee {
 
   /** Serves one peer's lane until it closes; closing it cancels every task that the peer asked for. */
   acceptLane(wire: Wire, peer: string): void {
-    this.#makeRoom(peer)
+    this.#evictOldestLane(peer)
     const lanes = this.#lanes.get(peer) ?? new Set()
     this.#lanes.set(peer, lanes)
     const leave = (lane: ServedLane): void => {
       lanes.delete(lane)
       if (lanes.size === 0 && this.#lanes.get(peer) === lanes) this.#lanes.delete(peer)
     }
-    lanes.add(new ServedLane(wire, peer, this.#stage, this.#options.kinship.meet(peer), leave))
+    lanes.add(new ServedLane(wire, peer, this.#dispatcher, this.#options.treeAuth.meet(peer), leave))
   }
 
   /** Takes a stream that a peer opened for one of its calls. */
@@ -122,13 +122,13 @@ export class Callee {
    */
   perform(peer: string, functionId: string, kind: FunctionKind, args: readonly unknown[]): unknown {
     const { call } = this.#admit(functionId, kind, peer)
-    const asking = currentScope()
-    const task = new Task(asking, asking instanceof Task ? asking.id : 0, functionId, peer)
+    const parent = currentScope()
+    const task = new Task(parent, parent instanceof Task ? parent.id : 0, functionId, peer)
     this.#began(task)
-    this.#asked.set(task, peer)
+    this.#invoked.set(task, peer)
     const ended = (outcome: CallOutcome): void => {
       task.close()
-      this.#asked.delete(task)
+      this.#invoked.delete(task)
       this.#ended(task, outcome)
     }
     return kind === 'stream' ? runStream(task, call, args, ended) : runValue(task, call, args, ended)
@@ -144,12 +144,12 @@ export class Callee {
 
   /** The calls that run here. */
   underWay(): CallServed[] {
-    const asked = [...this.#asked].flatMap(([{ functionId, began }, peer]) =>
+    const invoked = [...this.#invoked].flatMap(([{ functionId, began }, peer]) =>
       began === undefined ? [] : [{ functionId, peer, since: began.at }],
     )
     return [...this.#lanes.values()]
       .flatMap((lanes) => [...lanes].flatMap((lane) => [...lane.underWay()]))
-      .concat(asked)
+      .concat(invoked)
   }
 
   /** Resolves when every task that runs now has replied. */
@@ -178,10 +178,10 @@ export class Callee {
   }
 
   /** Evicts the oldest lane, which most likely belongs to a connection that died unnoticed. */
-  #makeRoom(peer: string): void {
+  #evictOldestLane(peer: string): void {
     const [oldest, ...others] = this.#lanes.get(peer) ?? []
     if (oldest === undefined || others.length < MAX_LANES_PER_PEER - 1) return
-    this.#options.misconduct.streamRefused(peer)
+    this.#options.violations.streamRefused(peer)
     oldest.abort(new LimitExceeded('MAX_LANES_PER_PEER', `${MAX_LANES_PER_PEER} lanes of one peer are open`))
   }
 
@@ -232,7 +232,7 @@ export class Callee {
 
   #admit(functionId: string, kind: CallKind, peer: string): ExposedFunction {
     const exposed = this.#exposed(functionId) ?? this.#options.builtins.find(functionId, peer)
-    if (exposed === undefined) throw this.#refusal(functionId)
+    if (exposed === undefined) throw this.#notExposedError(functionId)
     if ((kind === 'stream') === (exposed.kind === 'stream')) return exposed
     this.#options.stats.callsRefused += 1
     if (kind === 'stream')
@@ -240,7 +240,7 @@ export class Callee {
     throw new InvalidArgument(`${exposed.id} is a stream: call it as one, with portal.run or portal.stream`)
   }
 
-  #refusal(functionId: string): NotExposed {
+  #notExposedError(functionId: string): NotExposed {
     this.#options.stats.callsRefused += 1
     const difference = describeLookalike(
       functionId,

@@ -19,17 +19,17 @@ import { transferable } from '../codec/transferable.ts'
 export class Replies {
   readonly #frames: FrameStream
   readonly #peer: string
-  readonly #stage: Stage
-  readonly #acquaintance: Acquaintance
+  readonly #dispatcher: Stage
+  readonly #peerAuth: Acquaintance
   readonly #tasks: Map<number, Task>
   readonly #log = areaLog('rpc')
 
   /** @param tasks the unanswered tasks; a task is added if its reply must wait, and removed once that is sent */
-  constructor(frames: FrameStream, peer: string, stage: Stage, acquaintance: Acquaintance, tasks: Map<number, Task>) {
+  constructor(frames: FrameStream, peer: string, dispatcher: Stage, peerAuth: Acquaintance, tasks: Map<number, Task>) {
     this.#frames = frames
     this.#peer = peer
-    this.#stage = stage
-    this.#acquaintance = acquaintance
+    this.#dispatcher = dispatcher
+    this.#peerAuth = peerAuth
     this.#tasks = tasks
   }
 
@@ -44,7 +44,7 @@ export class Replies {
         void this.#succeedBesideLane(task, ready)
         return
       }
-      this.fail(task, isStream(value) && !isBuiltin(task.functionId) ? unannounced(task.functionId) : error)
+      this.fail(task, isStream(value) && !isBuiltin(task.functionId) ? undeclaredStreamError(task.functionId) : error)
       return
     }
     this.#end(task, 'succeeded')
@@ -67,7 +67,7 @@ export class Replies {
     this.#log.debug(`${task.functionId} failed: ${describeError(error)}`)
     const cancelled = isEcho(error, task.reason)
     const outcome = cancelled ? 'cancelled' : 'failed'
-    if (cancelled && this.#stage.isSilent(task.reason)) return this.#end(task, outcome, task.reason)
+    if (cancelled && this.#dispatcher.isSilent(task.reason)) return this.#end(task, outcome, task.reason)
     const raised = cancelled ? task.reason : error
     // The caller already has its own argument's error and needs only the index.
     const fidelity = SourceRaised.is(raised) ? 'brief' : 'full'
@@ -81,8 +81,8 @@ export class Replies {
   }
 
   #failure(id: number, raised: unknown, fidelity: Fidelity): unknown[] {
-    const { self } = this.#stage
-    const stacks = this.#acquaintance.seesStacks
+    const { self } = this.#dispatcher
+    const stacks = this.#peerAuth.seesStacks
     return SourceRaised.is(raised)
       ? [FAILURE, id, encodeFailure(raised.cause, self, stacks, fidelity), raised.index]
       : [FAILURE, id, encodeFailure(raised, self, stacks, fidelity)]
@@ -105,7 +105,7 @@ export class Replies {
       frame,
       `${what} of ${task.functionId}`,
       () => this.#frames.send([LARGE_OUTCOME, task.id]),
-      async () => await this.#stage.arrivals.expect(this.#peer, task.id, PART_RESULT, task),
+      async () => await this.#dispatcher.arrivals.expect(this.#peer, task.id, PART_RESULT, task),
       task,
     )
   }
@@ -122,12 +122,12 @@ export class Replies {
     if (task.span !== undefined) task.span.end(outcome, SourceRaised.is(raised) ? raised.cause : raised)
     task.close()
     this.#tasks.delete(task.id)
-    this.#stage.ended(task, outcome)
+    this.#dispatcher.ended(task, outcome)
   }
 }
 
 /** Creates the error for a plain function that returned an async iterator. */
-function unannounced(functionId: string): InvalidArgument {
+function undeclaredStreamError(functionId: string): InvalidArgument {
   return new InvalidArgument(
     `${functionId} returns an async iterator but is not an async function*: write \`async function*\` and \`yield*\` what it returns`,
   )

@@ -42,25 +42,31 @@ interface WaitingTask {
 
 /** The serving side of one peer's lane. Each call becomes a task and gets exactly one reply. */
 export class ServedLane {
-  readonly #stage: Stage
+  readonly #dispatcher: Stage
   readonly #peer: string
   readonly #frames: FrameStream
   readonly #traffic: PeerTraffic | undefined
-  readonly #acquaintance: Acquaintance
+  readonly #peerAuth: Acquaintance
   readonly #reader = new LaneFrameReader()
   /** Tasks that did not finish synchronously. */
   readonly #tasks = new Map<number, Task>()
   /** Tasks that wait for the lane's next time slice. */
   readonly #waiting = new WaitingLine<WaitingTask>()
   readonly #replies: Replies
-  readonly #share: TurnShare
+  readonly #slice: TurnShare
 
   /** @param onClose called once, just before the peer's tasks are cancelled */
-  constructor(wire: Wire, peer: string, stage: Stage, acquaintance: Acquaintance, onClose: (lane: ServedLane) => void) {
-    this.#stage = stage
+  constructor(
+    wire: Wire,
+    peer: string,
+    dispatcher: Stage,
+    peerAuth: Acquaintance,
+    onClose: (lane: ServedLane) => void,
+  ) {
+    this.#dispatcher = dispatcher
     this.#peer = peer
     this.#traffic = wire.traffic
-    this.#acquaintance = acquaintance
+    this.#peerAuth = peerAuth
     const frames: FrameStream = new FrameStream(wire, {
       onBytes: (bytes, start, end) => this.#onBytes(bytes, start, end),
       onFrame: (frame) => this.#onFrame(frame),
@@ -72,10 +78,10 @@ export class ServedLane {
       },
     })
     this.#frames = frames
-    this.#replies = new Replies(frames, peer, stage, acquaintance, this.#tasks)
-    this.#share = new TurnShare(
-      () => stage.now(),
-      stage.latest,
+    this.#replies = new Replies(frames, peer, dispatcher, peerAuth, this.#tasks)
+    this.#slice = new TurnShare(
+      () => dispatcher.now(),
+      dispatcher.latest,
       () => this.#startWaiting(),
     )
   }
@@ -123,57 +129,57 @@ export class ServedLane {
         return
       case CANCEL_ACTOR:
         this.#frames.send([RESULT, request.id, undefined])
-        this.#stage.cancelActor(new Cancelled(request.by, request.why), this.#peer)
+        this.#dispatcher.cancelActor(new Cancelled(request.by, request.why), this.#peer)
         return
       case DESCRIBE:
-        this.#frames.send([RESULT, request.id, this.#stage.describe()])
+        this.#frames.send([RESULT, request.id, this.#dispatcher.describe()])
         return
       case STATS:
-        this.#frames.send([RESULT, request.id, this.#stage.stats()])
+        this.#frames.send([RESULT, request.id, this.#dispatcher.stats()])
         return
       case KINSHIP:
-        this.#greet(request.proof)
+        this.#authenticate(request.proof)
     }
   }
 
   /** Answers a valid same-tree proof with this actor's own. */
-  #greet(proof: unknown): void {
-    const acquaintance = this.#acquaintance
-    if (acquaintance.kin) return
-    acquaintance.hear(proof)
-    if (acquaintance.kin) this.#frames.sendSoon([KINSHIP_BACK, 0, acquaintance.proof])
+  #authenticate(proof: unknown): void {
+    const peerAuth = this.#peerAuth
+    if (peerAuth.kin) return
+    peerAuth.hear(proof)
+    if (peerAuth.kin) this.#frames.sendSoon([KINSHIP_BACK, 0, peerAuth.proof])
   }
 
   #begin(id: number, functionId: string, timeoutMs: number, kind: CallKind, trace: unknown): Task {
     if (this.#tasks.has(id)) throw new ProtocolError(`request id ${id} is in use`)
     if (this.#traffic !== undefined) this.#traffic.calls += 1
-    const { scope } = this.#stage
+    const { scope } = this.#dispatcher
     const span = tracing === undefined && trace === undefined ? undefined : this.#spanOf(functionId, kind, trace)
     const task =
       span === undefined
         ? new Task(scope, id, functionId, this.#peer)
         : new TracedTask(scope, id, functionId, this.#peer, span)
-    if (timeoutMs > 0) task.arm(timeoutMs, this.#stage.self)
-    this.#stage.began(task)
+    if (timeoutMs > 0) task.arm(timeoutMs, this.#dispatcher.self)
+    this.#dispatcher.began(task)
     return task
   }
 
   #spanOf(functionId: string, kind: CallKind, trace: unknown): TraceSpan | undefined {
     const from = isTrace(trace) ? trace : undefined
-    if (trace !== undefined && from === undefined) this.#stage.malformedTrace()
+    if (trace !== undefined && from === undefined) this.#dispatcher.malformedTrace()
     if (tracing === undefined || isBuiltin(functionId)) return undefined
-    return servedSpan(tracing, functionId, kind, this.#stage.self, this.#peer, from)
+    return servedSpan(tracing, functionId, kind, this.#dispatcher.self, this.#peer, from)
   }
 
   /** Starts a call, or lets it wait for its turn; one above the limit is refused at once. */
   #perform(task: Task, args: readonly unknown[]): void {
-    if (!this.#share.spent || this.#tasks.size >= MAX_TASKS_PER_PEER) return this.#start(task, args)
+    if (!this.#slice.spent || this.#tasks.size >= MAX_TASKS_PER_PEER) return this.#start(task, args)
     this.#tasks.set(task.id, task)
     this.#waiting.push({ task, args })
   }
 
   #startWaiting(): void {
-    while (!this.#share.spent) {
+    while (!this.#slice.spent) {
       const next = this.#waiting.shift()
       if (next === undefined) return
       this.#tasks.delete(next.task.id)
@@ -182,7 +188,7 @@ export class ServedLane {
   }
 
   #start(task: Task, args: readonly unknown[]): void {
-    this.#share.began(task.span === undefined ? this.#run(task, args) : task.span.run(() => this.#run(task, args)))
+    this.#slice.began(task.span === undefined ? this.#run(task, args) : task.span.run(() => this.#run(task, args)))
   }
 
   /**
@@ -194,7 +200,7 @@ export class ServedLane {
     let later: boolean
     try {
       this.#assertStartable(task)
-      const { call } = this.#stage.admit(task.functionId, 'value', this.#peer)
+      const { call } = this.#dispatcher.admit(task.functionId, 'value', this.#peer)
       value = task.run(call, ...args)
       later = isThenable(value)
       if (later && !(value instanceof Promise)) value = task.run(async () => await value)
@@ -219,7 +225,7 @@ export class ServedLane {
     try {
       this.#assertStartable(task)
       this.#tasks.set(task.id, task)
-      const { arrivals } = this.#stage
+      const { arrivals } = this.#dispatcher
       const perform = async (ready: ReadyRequest): Promise<unknown> => await this.#performReady(task, ready)
       const run = async (): Promise<unknown> => await withArguments(request, arrivals, this.#peer, task, perform)
       this.#replies.succeed(task, await (task.span === undefined ? run() : task.span.run(run)))
@@ -229,11 +235,11 @@ export class ServedLane {
   }
 
   async #performReady(task: Task, request: ReadyRequest): Promise<unknown> {
-    const stage = this.#stage
+    const dispatcher = this.#dispatcher
     if (request.kind === 'relay')
-      return await stage.relays.perform(this.#peer, request, task, this.#acquaintance.seesStacks)
-    const admit = ({ functionId, kind }: CallRequest): ExposedFunction => stage.admit(functionId, kind, this.#peer)
-    if (request.kind !== 'value') return await performStreaming(request, admit, stage.arrivals, this.#peer, task)
+      return await dispatcher.relays.perform(this.#peer, request, task, this.#peerAuth.seesStacks)
+    const admit = ({ functionId, kind }: CallRequest): ExposedFunction => dispatcher.admit(functionId, kind, this.#peer)
+    if (request.kind !== 'value') return await performStreaming(request, admit, dispatcher.arrivals, this.#peer, task)
     const exposed = admit(request)
     return await task.run(async () => await exposed.call(...request.args))
   }
@@ -242,8 +248,8 @@ export class ServedLane {
     task.throwIfCancelled()
     const load = this.#tasks.size
     if (load < MAX_TASKS_PER_PEER) return
-    this.#stage.refused()
-    throw new LimitExceeded('MAX_TASKS_PER_PEER', `${load} calls of one caller run in ${this.#stage.self.name}`)
+    this.#dispatcher.refused()
+    throw new LimitExceeded('MAX_TASKS_PER_PEER', `${load} calls of one caller run in ${this.#dispatcher.self.name}`)
   }
 }
 

@@ -4,15 +4,15 @@ import { threadCpuUsage } from '../../node/system/node-compat.ts'
 /** Milliseconds per event-loop turn in which one lane may start calls. A running call is never interrupted. */
 export const MAX_TURN_MS = 4
 /** Async calls started per turn: the initial limit, before their cost is measured, and the highest limit. */
-const FIRST_WAITING = 32
-const MAX_WAITING = 512
+const INITIAL_ASYNC_CALLS = 32
+const MAX_ASYNC_CALLS = 512
 /** Fast calls between clock reads. A read costs about 2 % of a call. */
-const CALLS_PER_LOOK = 8
+const CALLS_PER_CLOCK_READ = 8
 /** After this many milliseconds of a turn, the clock is read after every call. */
 const QUICK_MS = 1
 
 /** Milliseconds after its last call for which another lane counts as active. */
-const TALKING_MS = 1
+const ACTIVE_MS = 1
 
 /** Tracks which lane started a call last, and when. */
 export class LatestCalls {
@@ -56,13 +56,13 @@ export class TurnShare {
   #yielding = false
   /** This lane yields to active lanes until this time. */
   #yieldsUntil = 0
-  #unlooked = 0
-  #perLook = CALLS_PER_LOOK
+  #sinceClockRead = 0
+  #perClockRead = CALLS_PER_CLOCK_READ
   /** Async calls started in this turn, and in the latest batch. */
-  #waiting = 0
-  #together = 0
+  #asyncCalls = 0
+  #batchSize = 0
   #last: Moment | undefined
-  #maxWaiting = FIRST_WAITING
+  #maxAsyncCalls = INITIAL_ASYNC_CALLS
 
   /**
    * @param now returns the timestamp of the current batch
@@ -81,15 +81,15 @@ export class TurnShare {
   }
 
   /** Records that a call has started. */
-  began(goesOn: boolean): void {
+  began(isAsync: boolean): void {
     const now = this.#now()
     this.#latest.note(this, now.at)
-    if (goesOn) this.#count(now)
-    if (++this.#unlooked < this.#perLook) return
-    this.#unlooked = 0
+    if (isAsync) this.#count(now)
+    if (++this.#sinceClockRead < this.#perClockRead) return
+    this.#sinceClockRead = 0
     const since = this.#since ?? now.at
     const took = performance.now() - since
-    this.#perLook = took < QUICK_MS ? CALLS_PER_LOOK : 1
+    this.#perClockRead = took < QUICK_MS ? CALLS_PER_CLOCK_READ : 1
     if (took < QUICK_MS) return
     this.#awaitTurn(since)
     if (took >= MAX_TURN_MS) this.#spent = true
@@ -98,16 +98,16 @@ export class TurnShare {
   #count(now: Moment): void {
     if (now !== this.#last) {
       this.#last = now
-      this.#together = 0
+      this.#batchSize = 0
     }
-    this.#together += 1
+    this.#batchSize += 1
     // A batch of one call needs no limit.
-    if (this.#together === 1) return
-    if (this.#together === 2) {
+    if (this.#batchSize === 1) return
+    if (this.#batchSize === 2) {
       this.#awaitTurn(now.at)
       queueMicrotask(this.#onAwaited)
     }
-    if (++this.#waiting >= this.#maxWaiting) this.#spent = true
+    if (++this.#asyncCalls >= this.#maxAsyncCalls) this.#spent = true
   }
 
   /**
@@ -115,10 +115,10 @@ export class TurnShare {
    * would include other processes' work and throttle the lane unfairly.
    */
   #measure(): void {
-    const began = processorMs()
+    const began = cpuMs()
     process.nextTick(() => {
-      const fitting = Math.floor((this.#together * MAX_TURN_MS) / (processorMs() - began))
-      this.#maxWaiting = Math.max(1, Math.min(fitting, 2 * this.#maxWaiting, MAX_WAITING))
+      const fitting = Math.floor((this.#batchSize * MAX_TURN_MS) / (cpuMs() - began))
+      this.#maxAsyncCalls = Math.max(1, Math.min(fitting, 2 * this.#maxAsyncCalls, MAX_ASYNC_CALLS))
     })
   }
 
@@ -129,23 +129,23 @@ export class TurnShare {
   }
 
   #endTurn(): void {
-    this.#waiting = 0
+    this.#asyncCalls = 0
     if (!this.#spent) {
       this.#since = undefined
       return
     }
     const now = performance.now()
-    let heardUntil = now
+    let readUntil = now
     if (!this.#yielding) {
       const took = now - this.#since!
       // Many fast calls can spend a slice by count alone. No yield is needed then.
       this.#yieldsUntil = took < MAX_TURN_MS / 2 ? now : now + MAX_TURN_MS
       // Calls that other peers sent during this slice have not been read yet.
-      heardUntil = this.#since!
+      readUntil = this.#since!
     }
-    this.#yielding = now < this.#yieldsUntil && heardUntil - this.#latest.ofOthers(this) < TALKING_MS
+    this.#yielding = now < this.#yieldsUntil && readUntil - this.#latest.ofOthers(this) < ACTIVE_MS
     if (this.#yielding) {
-      setTimeout(this.#onTurn, TALKING_MS)
+      setTimeout(this.#onTurn, ACTIVE_MS)
       return
     }
     this.#spent = false
@@ -156,7 +156,7 @@ export class TurnShare {
 }
 
 /** CPU time used by this thread. */
-function processorMs(): number {
+function cpuMs(): number {
   const { user, system } = threadCpuUsage()
   return (user + system) / 1_000
 }

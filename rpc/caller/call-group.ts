@@ -2,23 +2,23 @@ import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 
 /** The calls of one portal, which are cancelled and awaited together. */
 export class CallGroup extends CancelScope {
-  #underWay = 0
+  #active = 0
   #idle: PromiseWithResolvers<void> | undefined
 
   enter(): void {
-    this.#underWay += 1
+    this.#active += 1
   }
 
   leave(): void {
-    this.#underWay -= 1
-    if (this.#underWay > 0 || this.#idle === undefined) return
+    this.#active -= 1
+    if (this.#active > 0 || this.#idle === undefined) return
     this.#idle.resolve()
     this.#idle = undefined
   }
 
   /** Resolves when no call is active. */
   async idle(): Promise<void> {
-    if (this.#underWay === 0) return
+    if (this.#active === 0) return
     this.#idle ??= Promise.withResolvers<void>()
     await this.#idle.promise
   }

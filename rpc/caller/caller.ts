@@ -51,8 +51,8 @@ export class Caller {
   readonly #stats: Stats
   readonly #lanes: Lanes
   readonly #cancelledHere = new Set<string>()
-  readonly #obituaries = new Obituaries()
-  readonly #ahead: WiresAhead
+  readonly #exitReports = new Obituaries()
+  readonly #preopened: WiresAhead
   /** Called when an actor does not acknowledge its cancel. Resolves once the shutdown has been handed over. */
   onUnheardCancel: ((actor: ActorRef, why: string) => Promise<void>) | undefined
   readonly #connecting = new Places(
@@ -62,23 +62,23 @@ export class Caller {
   )
 
   /** @param callee serves this actor's calls to itself */
-  constructor(host: CallingHost, self: ActorRef, callee: Callee, kinship: Kinship, owners: WireOwners, stats: Stats) {
+  constructor(host: CallingHost, self: ActorRef, callee: Callee, treeAuth: Kinship, owners: WireOwners, stats: Stats) {
     this.#host = host
-    this.#ahead = new WiresAhead(host, owners)
+    this.#preopened = new WiresAhead(host, owners)
     this.self = self
     this.#callee = callee
     this.#owners = owners
     this.#stats = stats
     this.#lanes = new Lanes({
-      kinship,
+      treeAuth,
       stats,
-      obituaries: this.#obituaries,
+      exitReports: this.#exitReports,
       openWire: async (target, protocol) => await this.openWire(target, protocol),
       openPart: async (target, scope) => await this.openPart(target, scope),
       explainLoss: (id) => host.liveness.explainLoss(id),
     })
     const move = (peer: string): void =>
-      void outsideScopes(async () => await Promise.all([this.#ahead.move(peer), this.#lanes.move(peer)]))
+      void outsideScopes(async () => await Promise.all([this.#preopened.move(peer), this.#lanes.move(peer)]))
     host.ends.onDirect(move)
     host.surplus.moveBy([LANE_PROTOCOL], ({ remotePeer }) => move(remotePeer.toString()))
   }
@@ -104,7 +104,7 @@ export class Caller {
    */
   async relay(root: Target, ids: readonly string[], call: RelayedCall): Promise<Outcome[]> {
     const scope = currentScope()
-    const lane = await this.#laneInTurn(root, scope)
+    const lane = await this.#laneThrottled(root, scope)
     const turn = lane.relays.take(scope)
     if (turn !== undefined) await turn
     try {
@@ -122,12 +122,12 @@ export class Caller {
   async callInTurn(target: Target, { functionId, args, timeoutMs }: RelayedCall): Promise<unknown> {
     return await atMost(timeoutMs, async () => {
       const scope = currentScope()
-      await this.#laneInTurn(target, scope)
+      await this.#laneThrottled(target, scope)
       return await this.call(target, functionId, args, scope)
     })
   }
 
-  async #laneInTurn(target: Target, scope: CancelScope): Promise<Lane> {
+  async #laneThrottled(target: Target, scope: CancelScope): Promise<Lane> {
     const lane = this.#lanes.get(target.id)
     if (lane?.live === true) return lane
     const turn = this.#connecting.take(scope)
@@ -168,7 +168,7 @@ export class Caller {
   /** A child is forgotten after its exit. The exit of any other actor is not seen here. */
   #noteCancel(id: string): void {
     this.#cancelledHere.add(id)
-    this.#obituaries.unlessExpected(id, () => this.#cancelledHere.delete(id))
+    this.#exitReports.unlessExpected(id, () => this.#cancelledHere.delete(id))
   }
 
   /** Whether a child of this process was asked to end through a portal of this process. */
@@ -220,13 +220,13 @@ export class Caller {
 
   /** Pre-opens a lane to a future actor, so that the first call skips protocol negotiation. */
   expect(id: string): void {
-    outsideScopes(() => this.#ahead.open(id))
+    outsideScopes(() => this.#preopened.open(id))
   }
 
   /** Registers a child's exit report, so that failed calls can say how the child died. */
   explainDeath(id: string, death: Promise<ActorDied | undefined>): void {
     void death.then(this.#host.liveness.assumeAlive(id))
-    this.#obituaries.expect(id, death, () => this.#cancelledHere.delete(id))
+    this.#exitReports.expect(id, death, () => this.#cancelledHere.delete(id))
   }
 
   /** The calls that have no outcome yet. */
@@ -296,8 +296,8 @@ export class Caller {
   /** Opens a stream. @throws ActorDied if the actor is unreachable */
   async openWire(target: Target, protocol: string, scope?: CancelScope): Promise<Wire> {
     if (target.id === this.self.id) return this.#loopback(protocol)
-    const ahead = protocol === LANE_PROTOCOL ? await this.#ahead.take(target.id) : undefined
-    if (ahead !== undefined) return ahead
+    const preopened = protocol === LANE_PROTOCOL ? await this.#preopened.take(target.id) : undefined
+    if (preopened !== undefined) return preopened
     for (let attempt = 1; ; attempt++) {
       let connection: Connection | undefined
       try {
@@ -308,20 +308,20 @@ export class Caller {
         scope?.throwIfCancelled()
         // The connection was closing. Another may be open, or can be dialled.
         if (attempt < MAX_OPENING_ATTEMPTS && connection !== undefined && connection.status !== 'open') continue
-        throw await this.#refusal(target, connection, cause)
+        throw await this.#openError(target, connection, cause)
       }
     }
   }
 
-  async #refusal(target: Target, connection: Connection | undefined, cause: unknown): Promise<Error> {
+  async #openError(target: Target, connection: Connection | undefined, cause: unknown): Promise<Error> {
     if (cause instanceof Error && cause.name === 'TooManyOutboundProtocolStreamsError')
       return new LimitExceeded(
         'MAX_STREAMS_PER_PEER',
         `${MAX_STREAMS_PER_PEER} streaming calls to ${target.name} are open: end or leave some of them`,
       )
     // An actor stops listening before it exits, so wait briefly for its exit report.
-    await this.#obituaries.of(target.id)
-    const end = this.#obituaries.endOf(target.id)
+    await this.#exitReports.of(target.id)
+    const end = this.#exitReports.endOf(target.id)
     if (end !== undefined) return ended(target, end.death, end.death ?? cause)
     const how = connection?.status === 'open' ? 'it is connected, but refused the stream' : 'it cannot be reached'
     const hint = this.#host.liveness.explainLoss(target.id)

@@ -7,10 +7,10 @@ export const MAX_CALLS_IN_FLIGHT = 4_096
 export class CallsInFlight {
   readonly #requests = new Map<number, PendingCall>()
   /** Control requests do not count against the limit. */
-  #places = 0
+  #calls = 0
 
   get full(): boolean {
-    return this.#places >= MAX_CALLS_IN_FLIGHT
+    return this.#calls >= MAX_CALLS_IN_FLIGHT
   }
 
   get size(): number {
@@ -19,7 +19,7 @@ export class CallsInFlight {
 
   add(call: PendingCall): void {
     this.#requests.set(call.id, call)
-    if (call.kind !== undefined) this.#places += 1
+    if (call.kind !== undefined) this.#calls += 1
   }
 
   get(id: number): PendingCall | undefined {
@@ -31,7 +31,7 @@ export class CallsInFlight {
     const call = this.#requests.get(id)
     if (call === undefined) return undefined
     this.#requests.delete(id)
-    if (call.kind !== undefined) this.#places -= 1
+    if (call.kind !== undefined) this.#calls -= 1
     return call
   }
 
@@ -42,7 +42,7 @@ export class CallsInFlight {
   clear(): PendingCall[] {
     const calls = [...this.#requests.values()]
     this.#requests.clear()
-    this.#places = 0
+    this.#calls = 0
     return calls
   }
 }

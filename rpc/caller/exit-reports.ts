@@ -2,10 +2,10 @@ import type { ActorDied } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 
 /** Milliseconds that a closed lane waits for an exit report, and that `of` still returns it after the exit. */
-const OBITUARY_MS = 500
+const EXIT_REPORT_MS = 500
 
 /** Exits remembered. The oldest is evicted first. */
-const MAX_OBITUARIES = 1_000
+const MAX_EXIT_REPORTS = 1_000
 
 /** Records how this actor's children ended, so that failed calls can report the cause. */
 export class Obituaries {
@@ -21,8 +21,8 @@ export class Obituaries {
     }
     void death.then((how) => {
       this.#ended.set(id, how)
-      if (this.#ended.size > MAX_OBITUARIES) this.#ended.delete(this.#ended.keys().next().value!)
-      setTimeout(forget, OBITUARY_MS).unref()
+      if (this.#ended.size > MAX_EXIT_REPORTS) this.#ended.delete(this.#ended.keys().next().value!)
+      setTimeout(forget, EXIT_REPORT_MS).unref()
     })
   }
 
@@ -30,7 +30,7 @@ export class Obituaries {
   unlessExpected(id: string, onForget: () => void): void {
     setTimeout(() => {
       if (!this.#deaths.has(id)) onForget()
-    }, OBITUARY_MS).unref()
+    }, EXIT_REPORT_MS).unref()
   }
 
   /** Returns the recorded exit, if any. `death` is undefined after a requested exit. */
@@ -48,7 +48,7 @@ export class Obituaries {
     const death = this.#deaths.get(id)
     if (death === undefined) return undefined
     const late = Promise.withResolvers<undefined>()
-    const timer = new LoopTimer(OBITUARY_MS, () => late.resolve(undefined))
+    const timer = new LoopTimer(EXIT_REPORT_MS, () => late.resolve(undefined))
     try {
       return await Promise.race([death, late.promise])
     } finally {

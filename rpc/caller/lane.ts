@@ -66,7 +66,7 @@ export class Lane implements CallCarrier {
   readonly openings: Places
   /** Limits concurrent broadcast relays on the peer. */
   readonly relays: Places
-  readonly #acquaintance: Acquaintance
+  readonly #peerAuth: Acquaintance
   readonly stats: Stats
   readonly #nextId: () => number
   readonly #onClose: () => Promise<ActorDied | undefined>
@@ -74,7 +74,7 @@ export class Lane implements CallCarrier {
   readonly #explainLoss: () => string
   readonly #reader = new LaneFrameReader()
   readonly #inFlight = new CallsInFlight()
-  readonly #line = new CallQueue()
+  readonly #queue = new CallQueue()
   readonly #opened = Promise.withResolvers<void>()
   #frames: FrameStream | undefined
   #traffic: PeerTraffic | undefined
@@ -90,12 +90,12 @@ export class Lane implements CallCarrier {
     this.#openPart = openPart
     this.#explainLoss = explainLoss
     this.peer = peer
-    this.#acquaintance = acquaintance
+    this.#peerAuth = acquaintance
     this.stats = stats
     this.#nextId = nextId
     this.#onClose = onClose
-    this.openings = before?.openings ?? new Places(MAX_STREAMS_OPENING, MAX_CALLS_WAITING, () => this.#full())
-    this.relays = before?.relays ?? new Places(MAX_RELAYS_PER_PEER, MAX_CALLS_WAITING, () => this.#full())
+    this.openings = before?.openings ?? new Places(MAX_STREAMS_OPENING, MAX_CALLS_WAITING, () => this.#queueFullError())
+    this.relays = before?.relays ?? new Places(MAX_RELAYS_PER_PEER, MAX_CALLS_WAITING, () => this.#queueFullError())
     // Queued calls are rejected directly, so this promise may have no other handler.
     this.#opened.promise.catch(() => {})
   }
@@ -106,7 +106,7 @@ export class Lane implements CallCarrier {
 
   /** Whether failures that are sent to the peer carry stacks. */
   get peerSeesStacks(): boolean {
-    return this.#acquaintance.seesStacks
+    return this.#peerAuth.seesStacks
   }
 
   /** Whether the stream is open. */
@@ -129,7 +129,7 @@ export class Lane implements CallCarrier {
     })
     this.#frames = frames
     this.#traffic = wire.traffic
-    frames.sendSoon([KINSHIP, 0, this.#acquaintance.proof])
+    frames.sendSoon([KINSHIP, 0, this.#peerAuth.proof])
     this.#opened.resolve()
     this.#pump()
   }
@@ -139,7 +139,7 @@ export class Lane implements CallCarrier {
     if (this.#closed) return
     this.#closed = true
     this.#opened.reject(error)
-    for (const call of this.#line.clear()) call.reject(error)
+    for (const call of this.#queue.clear()) call.reject(error)
     this.openings.admitAll()
   }
 
@@ -150,7 +150,7 @@ export class Lane implements CallCarrier {
   }
 
   close(): void {
-    if (this.#frames === undefined) this.fail(this.#gone(undefined, false))
+    if (this.#frames === undefined) this.fail(this.#lostError(undefined, false))
     else this.#frames.close()
   }
 
@@ -158,10 +158,10 @@ export class Lane implements CallCarrier {
   send(call: PendingCall): void {
     if (call.settled) return
     call.waitFor(this)
-    if (this.#closed) call.reject(this.#gone(undefined, false))
-    else if (this.#line.size === 0 && this.#ready()) this.#transmit(call)
-    else if (this.#line.offer(call)) this.#awaitRoom()
-    else call.reject(this.#full())
+    if (this.#closed) call.reject(this.#lostError(undefined, false))
+    else if (this.#queue.size === 0 && this.#ready()) this.#transmit(call)
+    else if (this.#queue.offer(call)) this.#awaitRoom()
+    else call.reject(this.#queueFullError())
   }
 
   /**
@@ -197,19 +197,19 @@ export class Lane implements CallCarrier {
   }
 
   withdraw(call: PendingCall): void {
-    this.#line.leave(call)
+    this.#queue.leave(call)
   }
 
   /** Lists the sent and queued calls. */
   *underWay(): Generator<CallMade> {
-    for (const calls of [this.#inFlight.all(), this.#line.members()])
+    for (const calls of [this.#inFlight.all(), this.#queue.members()])
       for (const { functionId, began } of calls)
         if (began !== undefined) yield { functionId, actor: this.peer, since: began.at }
   }
 
   /** Sends a control request, bypassing the call queue. @throws ActorDied if the lane is not open */
   ask(what: string, frame: (id: number) => unknown[]): PendingCall {
-    if (this.#closed || this.#frames === undefined) throw this.#gone(undefined, false)
+    if (this.#closed || this.#frames === undefined) throw this.#lostError(undefined, false)
     const call = new PendingCall(what, [])
     call.outcome.catch(() => {})
     const id = this.#nextId()
@@ -244,12 +244,12 @@ export class Lane implements CallCarrier {
   }
 
   #pump(): void {
-    while (this.#line.size > 0 && !this.#closed && this.#ready()) this.#transmit(this.#line.shift()!)
+    while (this.#queue.size > 0 && !this.#closed && this.#ready()) this.#transmit(this.#queue.shift()!)
     this.#awaitRoom()
   }
 
   #awaitRoom(): void {
-    if (this.#draining || this.#line.size === 0) return
+    if (this.#draining || this.#queue.size === 0) return
     const room = this.#frames?.drained()
     if (room === undefined) return
     this.#draining = true
@@ -280,7 +280,7 @@ export class Lane implements CallCarrier {
         return
       }
       case KINSHIP_BACK:
-        this.#acquaintance.hear(reply.proof)
+        this.#peerAuth.hear(reply.proof)
         return
       case REFUSAL:
         this.#refusal = new ProtocolError(
@@ -314,14 +314,14 @@ export class Lane implements CallCarrier {
   /** Removes the call that a reply is for, and sends queued calls into the free slot. */
   #take(id: number): PendingCall | undefined {
     const call = this.#inFlight.take(id)
-    if (this.#line.size > 0) this.#pump()
+    if (this.#queue.size > 0) this.#pump()
     if (this.#retired) this.#endIfDone()
     return call
   }
 
   /** Closing any earlier would make the callee cancel the calls that still run. */
   #endIfDone(): void {
-    if (this.#line.size === 0 && this.#inFlight.size === 0) this.close()
+    if (this.#queue.size === 0 && this.#inFlight.size === 0) this.close()
   }
 
   #onFramesClose(frames: FrameStream, error: Error | undefined): void {
@@ -332,19 +332,19 @@ export class Lane implements CallCarrier {
 
   #rejectAll(death: ActorDied | undefined, unsent: number, cause: Error | undefined): void {
     for (const call of this.#inFlight.clear())
-      call.reject(death ?? this.#refusal ?? this.#gone(cause, call.batch < unsent))
-    for (const call of this.#line.clear()) call.reject(this.#gone(death ?? cause, false))
+      call.reject(death ?? this.#refusal ?? this.#lostError(cause, call.batch < unsent))
+    for (const call of this.#queue.clear()) call.reject(this.#lostError(death ?? cause, false))
     if (!this.#replaced) this.openings.admitAll()
   }
 
-  #full(): LimitExceeded {
+  #queueFullError(): LimitExceeded {
     return new LimitExceeded(
       'MAX_CALLS_WAITING',
       `the queue of calls to ${this.peer.name} is full: await some calls before you make more`,
     )
   }
 
-  #gone(cause: Error | undefined, mayHaveRun: boolean): ActorDied {
+  #lostError(cause: Error | undefined, mayHaveRun: boolean): ActorDied {
     const how = mayHaveRun ? 'the call may have run' : 'the call was not sent'
     return new ActorDied(this.peer, `its connection is gone; ${how}${this.#explainLoss()}`, {
       cause,

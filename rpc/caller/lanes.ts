@@ -13,9 +13,9 @@ import type { CallMade } from '../stats/active-calls.ts'
 import type { Wire } from '../wire/wire.ts'
 
 export interface LanesOptions {
-  readonly kinship: Kinship
+  readonly treeAuth: Kinship
   readonly stats: Stats
-  readonly obituaries: Obituaries
+  readonly exitReports: Obituaries
   /** Opens a stream. @throws ActorDied if the actor is unreachable */
   readonly openWire: (target: Target, protocol: string) => Promise<Wire>
   readonly openPart: (target: Target, scope: CancelScope) => Promise<PartWire>
@@ -94,16 +94,16 @@ export class Lanes {
 
   #add(target: Target, before?: Lane): Lane {
     const { name, id } = target
-    const { kinship, stats, obituaries, openPart, explainLoss } = this.#options
+    const { treeAuth, stats, exitReports, openPart, explainLoss } = this.#options
     const lane = new Lane({
       peer: { name, id },
       before,
       nextId: this.#nextId,
-      acquaintance: kinship.meet(id),
+      acquaintance: treeAuth.meet(id),
       stats,
       onClose: async () => {
         this.#forget(lane)
-        return await obituaries.of(id)
+        return await exitReports.of(id)
       },
       openPart: async (scope) => await openPart(target, scope),
       explainLoss: () => explainLoss(id),
@@ -114,7 +114,7 @@ export class Lanes {
 
   async #open(lane: Lane, target: Target): Promise<void> {
     // A dial to a silent host would time out long after the actor is known to be gone.
-    this.#options.obituaries.onDeath(target.id, (death) => {
+    this.#options.exitReports.onDeath(target.id, (death) => {
       if (lane.live) return
       this.#forget(lane)
       lane.fail(ended(target, death, death))

@@ -56,10 +56,10 @@ export class PendingCall extends CancelListener implements RunningCall {
   #began: Moment | undefined
   readonly #settle = Promise.withResolvers<unknown>()
   readonly #scope: CancelScope | undefined
-  #carrier: CallCarrier | undefined
+  #lane: CallCarrier | undefined
   #group: CallGroup | undefined
-  #membership: Membership | undefined
-  #bounds: Bounds | undefined
+  #groupLink: GroupLink | undefined
+  #limiter: CallLimiter | undefined
   #sending: PromiseWithResolvers<void> | undefined
   #reason: Cancelled | undefined
   #timer: LoopTimer | undefined
@@ -95,38 +95,38 @@ export class PendingCall extends CancelListener implements RunningCall {
   /** The earliest deadline, on this process's clock, or `Infinity`. */
   get deadline(): number {
     const above = this.#scope === undefined ? Number.POSITIVE_INFINITY : this.#scope.deadline
-    return this.#bounds === undefined ? above : Math.min(above, this.#bounds.deadline)
+    return this.#limiter === undefined ? above : Math.min(above, this.#limiter.deadline)
   }
 
   /** Describes the call in error messages. */
   get doing(): string {
-    return `calling ${this.functionId}${this.#carrier === undefined ? '' : ` in ${this.#carrier.peer.name}`}`
+    return `calling ${this.functionId}${this.#lane === undefined ? '' : ` in ${this.#lane.peer.name}`}`
   }
 
   /** Applies a signal and a timeout. */
   bound(limits: CallLimits): void {
-    this.#bounds = new Bounds(limits)
-    this.#bounds.arm(this, limits)
+    this.#limiter = new CallLimiter(limits)
+    this.#limiter.arm(this, limits)
   }
 
   /** Adds the call to a group, which can cancel and await it. */
   join(group: CallGroup): void {
     this.#group = group
     group.enter()
-    group.link((this.#membership = new Membership(this)))
+    group.link((this.#groupLink = new GroupLink(this)))
   }
 
   /** Assigns the call to a lane and counts it as started. */
-  waitFor(carrier: CallCarrier): void {
-    this.#carrier = carrier
+  waitFor(lane: CallCarrier): void {
+    this.#lane = lane
     if (this.#began !== undefined) return
-    this.#began = carrier.stats.now()
-    carrier.stats.made.begin()
+    this.#began = lane.stats.now()
+    lane.stats.made.begin()
   }
 
   /** Records that the request was written to a batch. */
-  sent(carrier: CallCarrier, id: number, batch: number): void {
-    this.#carrier = carrier
+  sent(lane: CallCarrier, id: number, batch: number): void {
+    this.#lane = lane
     this.id = id
     this.batch = batch
     this.args = NO_ARGUMENTS
@@ -151,12 +151,12 @@ export class PendingCall extends CancelListener implements RunningCall {
     this.#reason = reason
     this.#cut ||= cut
     if (this.id === 0) {
-      this.#carrier?.withdraw(this)
+      this.#lane?.withdraw(this)
       this.#fail(reason)
     } else if (this.#outOfTime) this.#fail(reason)
     else {
       this.#timer = new LoopTimer(ackMs, () => this.#fail(reason))
-      this.#carrier?.sendCancel(this, reason)
+      this.#lane?.sendCancel(this, reason)
     }
   }
 
@@ -184,10 +184,10 @@ export class PendingCall extends CancelListener implements RunningCall {
       this.#timer = new LoopTimer(DEADLINE_SKEW_MS, () => this.#fail(error))
       return
     }
-    const echo =
+    const isOwnCancel =
       this.#reason !== undefined &&
       ((error instanceof ActorDied && !this.#cut) || (error instanceof RemoteActorError && isCancel(error.cause)))
-    this.#fail(echo ? this.#reason : error)
+    this.#fail(isOwnCancel ? this.#reason : error)
   }
 
   /** The trace context to send. Overridden when tracing is on. */
@@ -206,9 +206,9 @@ export class PendingCall extends CancelListener implements RunningCall {
     if (this.#settled) return
     const outcome = this.#reason !== undefined && isEcho(error, this.#reason) ? 'cancelled' : 'failed'
     this.#end(outcome)
-    if (this.kind === 'value' && this.#carrier !== undefined) noteInterrupted(error, this.doing)
+    if (this.kind === 'value' && this.#lane !== undefined) noteInterrupted(error, this.doing)
     this.#sending?.reject(error)
-    const explained = this.#bounds === undefined ? error : this.#bounds.explain(error)
+    const explained = this.#limiter === undefined ? error : this.#limiter.explain(error)
     this.told(outcome, explained)
     if (isOfOneCall(explained)) this.#settle.resolve(raiseAtCallSite(explained))
     else this.#settle.reject(explained)
@@ -216,19 +216,19 @@ export class PendingCall extends CancelListener implements RunningCall {
 
   #end(outcome: CallOutcome): void {
     this.#settled = true
-    if (this.#began !== undefined) this.#carrier?.stats.madeEnded(this.#began, outcome)
+    if (this.#began !== undefined) this.#lane?.stats.madeEnded(this.#began, outcome)
     this.unlink()
     this.#timer?.stop()
-    if (this.#bounds !== undefined) this.#bounds.lift()
+    if (this.#limiter !== undefined) this.#limiter.disarm()
     if (this.#group !== undefined) {
-      this.#membership?.unlink()
+      this.#groupLink?.unlink()
       this.#group.leave()
     }
   }
 }
 
 /** Forwards a group's cancel to one call. */
-class Membership extends CancelListener {
+class GroupLink extends CancelListener {
   readonly #call: PendingCall
 
   constructor(call: PendingCall) {
@@ -242,7 +242,7 @@ class Membership extends CancelListener {
 }
 
 /** Enforces one call's signal and timeout, and maps their cancel to the signal's reason or DeadlineExceeded. */
-class Bounds {
+class CallLimiter {
   readonly deadline: number
   readonly #signal: AbortSignal | undefined
   #call: PendingCall | undefined
@@ -265,7 +265,7 @@ class Bounds {
     )
   }
 
-  lift(): void {
+  disarm(): void {
     stopTimer(this.#timer)
     this.#signal?.removeEventListener('abort', this.#onAbort)
   }

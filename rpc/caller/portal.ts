@@ -54,8 +54,8 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   readonly #options: CallOptions
   readonly #result: (() => Result) | undefined
   /** The signal and timeout of the options, if there are any. */
-  readonly #bounds: CallLimits | undefined
-  readonly #life: CallGroup
+  readonly #limits: CallLimits | undefined
+  readonly #calls: CallGroup
 
   /** @param result returns the outcome of a one-shot's main task */
   constructor(caller: Caller, target: Target, result?: () => Result, shared?: Portal<Result>, options?: CallOptions) {
@@ -64,8 +64,8 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     this.#result = result
     this.#options = options ?? {}
     const { signal, timeout } = this.#options
-    this.#bounds = signal === undefined && timeout === undefined ? undefined : { signal, timeout }
-    this.#life = shared === undefined ? new CallGroup() : shared.#life
+    this.#limits = signal === undefined && timeout === undefined ? undefined : { signal, timeout }
+    this.#calls = shared === undefined ? new CallGroup() : shared.#calls
   }
 
   /** Error text for an attempt to send a portal as a value. */
@@ -255,14 +255,14 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 
   /** Cancels this portal's calls in flight and waits for them to end. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#life.cancel(new Cancelled('the caller', 'the portal was disposed'))
-    await this.#life.idle()
+    this.#calls.cancel(new Cancelled('the caller', 'the portal was disposed'))
+    await this.#calls.idle()
   }
 
   /** The hot path: one object, one promise and no `await`. */
   #call(functionId: string, args: readonly unknown[]): Promise<unknown> {
     try {
-      this.#life.throwIfCancelled()
+      this.#calls.throwIfCancelled()
       const scope = currentScope()
       if (scope.cancelled) {
         noteInterrupted(scope.reason, this.#calling(functionId))
@@ -277,9 +277,9 @@ export class Portal<Result = unknown> implements AsyncDisposable {
           ? new PendingCall(functionId, values, 'value', scope)
           : new TracedCall(this.#span(tracing, functionId, 'value'), functionId, values, scope)
       call.waitFor(lane)
-      call.join(this.#life)
+      call.join(this.#calls)
       scope.link(call)
-      if (this.#bounds !== undefined) call.bound(this.#bounds)
+      if (this.#limits !== undefined) call.bound(this.#limits)
       lane.send(call)
       return call.outcome
     } catch (error) {
@@ -326,8 +326,8 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   }
 
   #open(functionId: string): CallScope {
-    this.#life.throwIfCancelled()
-    return new CallScope(currentScope(), this.#life, this.#options, this.#calling(functionId))
+    this.#calls.throwIfCancelled()
+    return new CallScope(currentScope(), this.#calls, this.#options, this.#calling(functionId))
   }
 
   #calling(functionId: string): string {
@@ -336,19 +336,19 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 
   /** Makes disposal wait until the returned function is called. */
   #tracked(scope: CallScope): () => void {
-    this.#life.enter()
+    this.#calls.enter()
     return () => {
       scope.close()
-      this.#life.leave()
+      this.#calls.leave()
     }
   }
 
   async #track<T>(work: Promise<T>): Promise<T> {
-    this.#life.enter()
+    this.#calls.enter()
     try {
       return await work
     } finally {
-      this.#life.leave()
+      this.#calls.leave()
     }
   }
 }

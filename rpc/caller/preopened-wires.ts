@@ -5,7 +5,7 @@ import type { WireOwners } from '../wire/wire-owners.ts'
 import { libp2pWire, type Wire } from '../wire/wire.ts'
 
 /** Timeout for pre-opening a wire. */
-const AHEAD_MS = 5_000
+const PREOPEN_TIMEOUT_MS = 5_000
 
 /** Lane streams opened before the first call, to processes that are about to become actors. */
 export class WiresAhead {
@@ -50,7 +50,7 @@ export class WiresAhead {
   }
 
   async #open(id: string): Promise<Wire | undefined> {
-    const signal = loopTimeout(AHEAD_MS)
+    const signal = loopTimeout(PREOPEN_TIMEOUT_MS)
     try {
       const connection = await this.#host.reach(id, [], signal)
       return libp2pWire(await connection.newStream(LANE_PROTOCOL, { signal }), this.#owners.of(id))

@@ -80,19 +80,19 @@ export async function openRemoteContext(
       channel.abort(error)
     },
   )
-  let told: unknown
-  const tell = async (): Promise<unknown> => {
+  let reported: unknown
+  const reportResult = async (): Promise<unknown> => {
     try {
       return await result
     } catch (error) {
-      told = error
+      reported = error
       throw error
     }
   }
   /** The outcome of the call, when there is one, explains a broken stream better than the stream can. */
   const explain = async (error: unknown): Promise<unknown> => {
-    if (error instanceof ProtocolError) await tell()
-    told = error
+    if (error instanceof ProtocolError) await reportResult()
+    reported = error
     return error
   }
   const value = await started.promise
@@ -101,7 +101,7 @@ export async function openRemoteContext(
     stream: () => channelStream(channel, explain),
     result: async () => {
       try {
-        return await tell()
+        return await reportResult()
       } catch (error) {
         throw atCallSite(error)
       }
@@ -113,7 +113,7 @@ export async function openRemoteContext(
         await result
       } catch (error) {
         // A cancelled scope reports its own cancel.
-        if (error !== left && error !== told && !scope.cancelled) throw atCallSite(error)
+        if (error !== left && error !== reported && !scope.cancelled) throw atCallSite(error)
       } finally {
         channel.close()
       }

@@ -24,14 +24,15 @@ export async function retrying(
     } catch (error) {
       if (!(error instanceof ActorDied)) throw error
       mayHaveRun ||= error.mayHaveRun
-      if (attempts === MAX_CALL_ATTEMPTS || scope.cancelled || !again(error)) throw summed(error, attempts, mayHaveRun)
+      if (attempts === MAX_CALL_ATTEMPTS || scope.cancelled || !again(error))
+        throw finalError(error, attempts, mayHaveRun)
     }
     await pause(scope, RETRY_BACKOFF_MS * 2 ** (attempts - 1))
   }
 }
 
 /** An earlier attempt may have run even if the last one was not sent. */
-function summed(last: ActorDied, attempts: number, mayHaveRun: boolean): ActorDied {
+function finalError(last: ActorDied, attempts: number, mayHaveRun: boolean): ActorDied {
   if (attempts === 1 || mayHaveRun === last.mayHaveRun) return last
   const how = `the last of ${attempts} attempts was not sent, but the call may have run`
   return new ActorDied(last.actor, how, { cause: last, mayHaveRun, lost: last.lost })

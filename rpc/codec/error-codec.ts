@@ -118,17 +118,17 @@ function sentStack(wire: unknown): string {
 function encodeThrown(thrown: unknown, depth: number, budget: Budget, stack?: string): EncodedThrown {
   if (!isError(thrown)) {
     const sent = budget.props ? portable(thrown, depth, budget) : undefined
-    return sent ?? { value: words(() => describeError(thrown), budget) }
+    return sent ?? { value: safeText(() => describeError(thrown), budget) }
   }
   budget.errors -= 1
   const error: EncodedError = {
     classes: classChain(thrown),
-    name: words(() => thrown.name, budget),
-    message: words(() => thrown.message, budget),
+    name: safeText(() => thrown.name, budget),
+    message: safeText(() => thrown.message, budget),
     props: budget.props ? ownProperties(thrown, depth, budget) : {},
   }
   if (!isPlain(error.message)) error.exactMessage = new Uint8Array(Buffer.from(error.message, 'utf16le'))
-  if (budget.stacks) error.stack = words(() => stack ?? thrown.stack ?? '', budget)
+  if (budget.stacks) error.stack = safeText(() => stack ?? thrown.stack ?? '', budget)
   if (depth >= budget.depth) return { error }
   const cause = attempt(() => thrown.cause)
   if (cause !== undefined && budget.errors > 0) error.cause = encodeThrown(cause, depth + 1, budget)
@@ -163,7 +163,7 @@ function decodeThrown(wire: unknown, depth: number, budget: Pick<Budget, 'errors
   const error = instance(Class, message, sent)
   if (classes[0] !== undefined && errorClass(classes[0]) === undefined) unknownClasses.set(error, classes)
   for (const [key, value] of Object.entries(record(encoded['props'])).slice(0, MAX_ERROR_PARTS))
-    if (!SPOKEN_FOR.has(key)) define(error, key, value, true)
+    if (!RESERVED_KEYS.has(key)) define(error, key, value, true)
   // A class that is unknown here, and did not set a name of its own, is still told apart by its class name.
   const name = sent === 'Error' && Class === Error ? (classes[0] ?? sent) : sent
   if (error.name !== name) define(error, 'name', name, false)
@@ -206,7 +206,7 @@ function classChain(error: Error): string[] {
 
 const SUPPRESSION = ['error', 'suppressed'] as const
 // msgpackr uses `__keys__` internally.
-const SPOKEN_FOR = new Set(['name', 'message', 'stack', 'cause', '__proto__', '__keys__'])
+const RESERVED_KEYS = new Set(['name', 'message', 'stack', 'cause', '__proto__', '__keys__'])
 /** Properties that callers branch on. They are sent even if a getter or the prototype provides them. */
 const CODES = ['code', 'errno', 'status', 'statusCode']
 
@@ -215,7 +215,7 @@ function ownProperties(error: Error, depth: number, budget: Budget): Record<stri
   // A DOMException derives its code from its name.
   const codes = attempt(() => (error instanceof DOMException ? [] : CODES.filter((key) => key in error))) ?? []
   for (const key of [...new Set([...Object.keys(error), ...codes])].slice(0, MAX_ERROR_PARTS)) {
-    if (SPOKEN_FOR.has(key)) continue
+    if (RESERVED_KEYS.has(key)) continue
     const value = attempt(() => (error as unknown as Record<string, unknown>)[key])
     // `encodeThrown` handles this array.
     if (key === 'errors' && Array.isArray(value)) continue
@@ -231,7 +231,7 @@ function ownProperties(error: Error, depth: number, budget: Budget): Record<stri
 function portable(value: unknown, depth: number, budget: Budget): { value: unknown } | undefined {
   const encodeInner = (error: Error): unknown =>
     depth >= budget.depth || budget.errors <= 0
-      ? words(() => describeError(error), budget)
+      ? safeText(() => describeError(error), budget)
       : new ErrorValue(encodeThrown(error, depth + 1, budget))
   return attempt(() => ({ value: replaceErrors(transferable(value, 'error'), encodeInner) }))
 }
@@ -245,7 +245,7 @@ function attempt<T>(read: () => T): T | undefined {
   }
 }
 
-function words(read: () => unknown, budget: Budget): string {
+function safeText(read: () => unknown, budget: Budget): string {
   return attempt(() => String(read()))?.slice(0, budget.text) ?? ''
 }
 

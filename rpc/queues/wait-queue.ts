@@ -8,13 +8,13 @@ export const MAX_WAITERS = 10_000
 /** A bounded FIFO queue of waiters. A cancelled waiter is removed immediately. */
 export class TurnLine {
   readonly #maxWaiting: number
-  readonly #refusal: () => Error
+  readonly #overflowError: () => Error
   readonly #waiting = new WaitingLine<PromiseWithResolvers<void>>()
 
   /** @param overflowError creates the error to throw when `maxWaiting` callers already wait */
-  constructor(maxWaiting: number, refusal: () => Error) {
+  constructor(maxWaiting: number, overflowError: () => Error) {
     this.#maxWaiting = maxWaiting
-    this.#refusal = refusal
+    this.#overflowError = overflowError
   }
 
   get length(): number {
@@ -28,7 +28,7 @@ export class TurnLine {
    * @throws Error the overflow error if the queue is full
    */
   async wait(scope: CancelScope = currentScope()): Promise<void> {
-    if (this.#waiting.size >= this.#maxWaiting) throw this.#refusal()
+    if (this.#waiting.size >= this.#maxWaiting) throw this.#overflowError()
     scope.throwIfCancelled()
     const turn = Promise.withResolvers<void>()
     this.#waiting.push(turn)

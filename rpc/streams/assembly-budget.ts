@@ -8,7 +8,7 @@ interface Waiting {
 
 interface Account {
   free: number
-  readonly line: Waiting[]
+  readonly queue: Waiting[]
 }
 
 /** Reserves memory from one peer's budget. Returns a function that releases it. */
@@ -29,26 +29,26 @@ export class AssemblyBudget {
 
   /** `granted` may run synchronously. The returned function frees the bytes or withdraws the request. */
   #reserve(peer: string, bytes: number, granted: () => void): () => void {
-    const account = this.#accounts.get(peer) ?? { free: MAX_ASSEMBLING_BYTES, line: [] }
+    const account = this.#accounts.get(peer) ?? { free: MAX_ASSEMBLING_BYTES, queue: [] }
     this.#accounts.set(peer, account)
     const waiting: Waiting = { bytes, granted }
-    account.line.push(waiting)
+    account.queue.push(waiting)
     let held = true
     this.#admit(account)
     return () => {
       if (!held) return
       held = false
-      const at = account.line.indexOf(waiting)
-      if (at >= 0) account.line.splice(at, 1)
+      const at = account.queue.indexOf(waiting)
+      if (at >= 0) account.queue.splice(at, 1)
       else account.free += bytes
       this.#admit(account)
-      if (account.free === MAX_ASSEMBLING_BYTES && account.line.length === 0) this.#accounts.delete(peer)
+      if (account.free === MAX_ASSEMBLING_BYTES && account.queue.length === 0) this.#accounts.delete(peer)
     }
   }
 
   #admit(account: Account): void {
-    for (let first = account.line[0]; first !== undefined && first.bytes <= account.free; first = account.line[0]) {
-      account.line.shift()
+    for (let first = account.queue[0]; first !== undefined && first.bytes <= account.free; first = account.queue[0]) {
+      account.queue.shift()
       account.free -= first.bytes
       first.granted()
     }

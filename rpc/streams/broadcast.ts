@@ -27,7 +27,7 @@ export interface RelayedCall {
   readonly timeoutMs: number
 }
 
-export interface RelayLine {
+export interface BroadcastRelayOptions {
   readonly self: ActorRef
   /** Calls a descendant, with a limit on concurrent dials. Returns `undefined` for any other peer. */
   call(peerId: string, call: RelayedCall): Promise<unknown> | undefined
@@ -40,11 +40,11 @@ export interface RelayLine {
  * allow-list.
  */
 export class RelayDesk {
-  readonly #line: RelayLine
+  readonly #options: BroadcastRelayOptions
   readonly #running = new Map<string, number>()
 
-  constructor(line: RelayLine) {
-    this.#line = line
+  constructor(options: BroadcastRelayOptions) {
+    this.#options = options
   }
 
   /**
@@ -58,8 +58,11 @@ export class RelayDesk {
     const { targets, call } = readRelay(request)
     const running = this.#running.get(peer) ?? 0
     if (running >= MAX_RELAYS_PER_PEER) {
-      this.#line.refused()
-      throw new LimitExceeded('MAX_RELAYS_PER_PEER', `${running} relays of one caller run in ${this.#line.self.name}`)
+      this.#options.refused()
+      throw new LimitExceeded(
+        'MAX_RELAYS_PER_PEER',
+        `${running} relays of one caller run in ${this.#options.self.name}`,
+      )
     }
     this.#running.set(peer, running + 1)
     try {
@@ -68,7 +71,7 @@ export class RelayDesk {
       )
       // If the relay was cancelled, the outcomes only reflect that cancel.
       task.throwIfCancelled()
-      return outcomes.map((outcome) => encodeOutcome(outcome, this.#line.self, stacks))
+      return outcomes.map((outcome) => encodeOutcome(outcome, this.#options.self, stacks))
     } finally {
       const left = (this.#running.get(peer) ?? 1) - 1
       if (left > 0) this.#running.set(peer, left)
@@ -77,9 +80,9 @@ export class RelayDesk {
   }
 
   async #callOne(id: string, call: RelayedCall): Promise<unknown> {
-    const outcome = this.#line.call(id, call)
+    const outcome = this.#options.call(id, call)
     if (outcome !== undefined) return await outcome
-    const how = `${this.#line.self.name} no longer has it in its tree; the call was not sent`
+    const how = `${this.#options.self.name} no longer has it in its tree; the call was not sent`
     throw new ActorDied({ name: 'an actor', id }, how, { mayHaveRun: false })
   }
 }

@@ -48,10 +48,10 @@ export class Channel implements CountedStream {
   #of: StreamOf | undefined
   #sendEnded = false
   /** Whether END was sent. This lags `#sendEnded` while a large item is being sent. */
-  #endSaid = false
+  #endSent = false
   #failure: Error | undefined
   #closed = false
-  #greeted = false
+  #helloReceived = false
 
   /** @param reserve the memory budget for the peer's large items */
   constructor(wire: Wire, events: ChannelEvents = {}, reserve: Reserve = new AssemblyBudget().of('')) {
@@ -180,7 +180,7 @@ export class Channel implements CountedStream {
     if (this.#sendEnded || this.#closed) return
     this.#sendEnded = true
     this.#sender.finish(() => {
-      this.#endSaid = true
+      this.#endSent = true
       this.#frames.send(frame())
       this.#closeWhenDone()
     })
@@ -221,8 +221,9 @@ export class Channel implements CountedStream {
         this.#events.onStarted?.(frame.value)
         return
       default:
-        if (this.#greeted || this.#events.onHello === undefined) throw new ProtocolError('received an unexpected HELLO')
-        this.#greeted = true
+        if (this.#helloReceived || this.#events.onHello === undefined)
+          throw new ProtocolError('received an unexpected HELLO')
+        this.#helloReceived = true
         this.#events.onHello(frame.id, frame.part)
     }
   }
@@ -233,7 +234,7 @@ export class Channel implements CountedStream {
   }
 
   #closeWhenDone(): void {
-    if (this.#endSaid && this.#receiver.ended) this.#frames.close()
+    if (this.#endSent && this.#receiver.ended) this.#frames.close()
   }
 
   #onClose(error: Error | undefined): void {

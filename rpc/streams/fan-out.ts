@@ -81,7 +81,7 @@ export function fanOut<T>(source: AsyncIterable<T>, options: FanOutOptions = {})
   const { buffer = FAN_OUT_BUFFER } = readOptions('fanOut', options, FAN_OUT_OPTIONS)
   if (typeof (source as Partial<AsyncIterable<T>> | undefined)?.[Symbol.asyncIterator] !== 'function')
     throw new InvalidArgument(`fanOut takes an async iterable, got ${inspect(source, { depth: 0 })}`)
-  return new SharedSource(source, buffer)
+  return new BufferedFanOut(source, buffer)
 }
 
 interface Slot<T> {
@@ -90,7 +90,7 @@ interface Slot<T> {
   left: number
 }
 
-class SharedSource<T> implements FanOut<T> {
+class BufferedFanOut<T> implements FanOut<T> {
   readonly #source: AsyncIterable<T>
   readonly #buffer: number
   readonly #ring: Slot<T>[] = []

@@ -40,7 +40,7 @@ export class ItemSender {
   readonly #frames: FrameStream
   readonly #assertOpen: () => void
   readonly #traffic: Readonly<PeerTraffic>
-  readonly #turns = streamTurns('sends wait on one stream')
+  readonly #waiters = streamTurns('sends wait on one stream')
   readonly #flushLater = (): void => this.#flush()
   #creditItems = WINDOW_ITEMS
   #creditBytes = WINDOW_BYTES
@@ -50,7 +50,7 @@ export class ItemSender {
   #finished = false
   #unpaced = 0
   #callsSeen: number
-  #sentInCalm = CALM_BYTES
+  #bytesSinceCall = CALM_BYTES
   #turn: Promise<void> | undefined
   /** The transfer of a large item. Other sends wait for it. */
   #pieces: Promise<void> | undefined
@@ -112,14 +112,14 @@ export class ItemSender {
       throw new ProtocolError('more credits were granted than the window has')
     this.#creditItems += items
     this.#creditBytes += bytes
-    if (this.#pieces === undefined) this.#turns.wake()
+    if (this.#pieces === undefined) this.#waiters.wake()
     else this.#pieceCredit?.resolve()
   }
 
   /** Wakes all waiting sends, which then see that the stream is closed. */
   close(): void {
     this.#batch = []
-    this.#turns.wakeAll()
+    this.#waiters.wakeAll()
     this.#pieceCredit?.resolve()
   }
 
@@ -137,25 +137,25 @@ export class ItemSender {
     const { calls } = this.#traffic
     if (calls !== this.#callsSeen) {
       this.#callsSeen = calls
-      this.#sentInCalm = 0
+      this.#bytesSinceCall = 0
     }
-    return this.#sentInCalm < CALM_BYTES ? WINDOW_BYTES - SHARED_WINDOW_BYTES : 0
+    return this.#bytesSinceCall < CALM_BYTES ? WINDOW_BYTES - SHARED_WINDOW_BYTES : 0
   }
 
   #isFree(): boolean {
-    return this.#turns.length === 0 && this.#hasCredits()
+    return this.#waiters.length === 0 && this.#hasCredits()
   }
 
   async #sendLater(transmit: () => Promise<void> | undefined): Promise<void> {
     // The receiver cannot return credits for batched items until they are sent.
     this.#flush()
     do {
-      await this.#turns.wait()
+      await this.#waiters.wait()
       this.#assertSendable()
     } while (!this.#hasCredits())
     const room = transmit()
     // One woken sender wakes the next while there are credits left, so sends leave in the order they came.
-    if (this.#hasCredits()) this.#turns.wake()
+    if (this.#hasCredits()) this.#waiters.wake()
     await room
   }
 
@@ -185,7 +185,7 @@ export class ItemSender {
     if (body.byteLength > MAX_PIECE_BYTES) {
       this.#pieces = this.#sendPieces(body).finally(() => {
         this.#pieces = undefined
-        this.#turns.wake()
+        this.#waiters.wake()
       })
       this.#pieces.catch(() => {})
       return untilCancelled(currentScope(), this.#pieces)
@@ -237,7 +237,7 @@ export class ItemSender {
 
   #pace(bytes: number): Promise<void> | undefined {
     this.#unpaced += bytes
-    this.#sentInCalm += bytes
+    this.#bytesSinceCall += bytes
     if (this.#unpaced < SEND_BYTES) return this.#room()
     this.#unpaced = 0
     this.#frames.flush()

@@ -124,7 +124,7 @@ export function parseRequest(frame: unknown): LaneRequest {
     }
     case CANCEL:
     case CANCEL_ACTOR:
-      return { type, id, by: words(a), why: words(b) }
+      return { type, id, by: readText(a), why: readText(b) }
     case DESCRIBE:
     case STATS:
       return { type, id }
@@ -143,7 +143,7 @@ export function parseReply(frame: unknown): LaneReply {
   if (type === LARGE_OUTCOME) return { type, id }
   if (type === FAILURE) return { type, id, failure: a as EncodedFailure, source: isCount(b) ? b : undefined }
   if (type === KINSHIP_BACK) return { type, id, proof: a }
-  if (type === REFUSAL) return { type, id, why: words(a) }
+  if (type === REFUSAL) return { type, id, why: readText(a) }
   throw new ProtocolError(`lane replies of type ${showType(type)} are unknown to this version`)
 }
 
@@ -202,7 +202,7 @@ function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0
 }
 
-function words(value: unknown): string {
+function readText(value: unknown): string {
   if (typeof value === 'string') return value.slice(0, MAX_WORDS)
   throw new ProtocolError('a text field of a frame is not a string')
 }

@@ -26,7 +26,7 @@ export class Kinship {
   readonly #self: string
   readonly #treeKey: Uint8Array
   readonly #policy: StackPolicy
-  readonly #relatives = new Map<string, Uint8Array>()
+  readonly #peerKeys = new Map<string, Uint8Array>()
 
   /** @param self this actor's peer id */
   constructor(self: string, treeKey: Uint8Array, policy: StackPolicy) {
@@ -39,16 +39,16 @@ export class Kinship {
 
   /** Treats a peer of another tree as part of this one, using a key that only this actor and that tree know. */
   relate(peer: string, key: Uint8Array): void {
-    this.#relatives.set(peer, key)
+    this.#peerKeys.set(peer, key)
   }
 
   unrelate(peer: string): void {
-    this.#relatives.delete(peer)
+    this.#peerKeys.delete(peer)
   }
 
   /** Creates the authentication state for a new lane. The peer starts out unverified. */
   meet(peer: string): Acquaintance {
-    const key = this.#relatives.get(peer) ?? this.#treeKey
+    const key = this.#peerKeys.get(peer) ?? this.#treeKey
     return new Acquaintance(proof(key, this.#self, peer), proof(key, peer, this.#self), this.#policy)
   }
 }
@@ -63,7 +63,7 @@ export class Acquaintance {
   readonly proof: Uint8Array
   readonly #expected: Uint8Array
   readonly #policy: StackPolicy
-  #kin = false
+  #sameTree = false
 
   constructor(proof: Uint8Array, expected: Uint8Array, policy: StackPolicy) {
     this.proof = proof
@@ -73,17 +73,17 @@ export class Acquaintance {
 
   /** Whether the peer has proved that it belongs to this actor's tree. */
   get kin(): boolean {
-    return this.#kin
+    return this.#sameTree
   }
 
   /** Whether failures that are sent to the peer carry stacks. */
   get seesStacks(): boolean {
-    return this.#policy === 'mesh' || (this.#policy === 'tree' && this.#kin)
+    return this.#policy === 'mesh' || (this.#policy === 'tree' && this.#sameTree)
   }
 
   /** Checks the peer's proof, which is untrusted input. A wrong proof changes nothing. */
   hear(proof: unknown): void {
     if (proof instanceof Uint8Array && proof.byteLength === this.#expected.byteLength)
-      this.#kin ||= timingSafeEqual(proof, this.#expected)
+      this.#sameTree ||= timingSafeEqual(proof, this.#expected)
   }
 }

@@ -14,7 +14,7 @@ export const REFUSED_STREAMS_PER_STRIKE = 128
 /** Peers tracked at a time. The least recent offender is evicted first. */
 export const MAX_WATCHED_PEERS = 1_024
 
-interface Conduct {
+interface PeerStrikes {
   /** Time of each strike, from `performance.now()`. */
   strikes: number[]
   refusedStreams: number
@@ -30,7 +30,7 @@ export class Misconduct {
   onBreach: ((peer: string, error: ProtocolError) => void) | undefined
   readonly #drop: CallingHost['drop']
   readonly #stats: Stats
-  readonly #peers = new Map<string, Conduct>()
+  readonly #peers = new Map<string, PeerStrikes>()
   readonly #log = areaLog('rpc')
 
   constructor(drop: CallingHost['drop'], stats: Stats) {
@@ -42,7 +42,7 @@ export class Misconduct {
     this.#stats.protocolErrors += 1
     this.#log.debug(`${peer.slice(-8)} broke the protocol: ${describeError(error)}`)
     this.onBreach?.(peer, error)
-    this.#strike(peer, this.#conductOf(peer), error)
+    this.#strike(peer, this.#historyOf(peer), error)
   }
 
   /** Drops a peer immediately because it opened too many streams at once. */
@@ -50,26 +50,26 @@ export class Misconduct {
     this.#stats.protocolErrors += 1
     const error = new ProtocolError('the peer opened too many streams at once')
     this.onBreach?.(peer, error)
-    this.#expel(peer, error)
+    this.#ban(peer, error)
   }
 
   /** Records a stream that was refused because the peer is at its limit. */
   streamRefused(peer: string): void {
     this.#stats.streamsRefused += 1
-    const conduct = this.#conductOf(peer)
-    conduct.refusedStreams += 1
-    if (conduct.refusedStreams % REFUSED_STREAMS_PER_STRIKE !== 0) return
-    this.#strike(peer, conduct, new ProtocolError(`${conduct.refusedStreams} streams were opened above the limits`))
+    const history = this.#historyOf(peer)
+    history.refusedStreams += 1
+    if (history.refusedStreams % REFUSED_STREAMS_PER_STRIKE !== 0) return
+    this.#strike(peer, history, new ProtocolError(`${history.refusedStreams} streams were opened above the limits`))
   }
 
-  #strike(peer: string, conduct: Conduct, error: ProtocolError): void {
+  #strike(peer: string, history: PeerStrikes, error: ProtocolError): void {
     const now = performance.now()
-    conduct.strikes = conduct.strikes.filter((at) => now - at < STRIKES_WINDOW_MS)
-    conduct.strikes.push(now)
-    if (conduct.strikes.length > MAX_STRIKES) this.#expel(peer, error)
+    history.strikes = history.strikes.filter((at) => now - at < STRIKES_WINDOW_MS)
+    history.strikes.push(now)
+    if (history.strikes.length > MAX_STRIKES) this.#ban(peer, error)
   }
 
-  #expel(peer: string, error: ProtocolError): void {
+  #ban(peer: string, error: ProtocolError): void {
     this.#peers.delete(peer)
     this.#stats.peersDropped += 1
     this.#log.warn(
@@ -78,13 +78,13 @@ export class Misconduct {
     this.#drop(peer, error, BAN_MS)
   }
 
-  #conductOf(peer: string): Conduct {
-    const conduct = this.#peers.get(peer) ?? { strikes: [], refusedStreams: 0 }
+  #historyOf(peer: string): PeerStrikes {
+    const history = this.#peers.get(peer) ?? { strikes: [], refusedStreams: 0 }
     // Re-insert to keep the map in least-recently-used order.
     this.#peers.delete(peer)
-    this.#peers.set(peer, conduct)
+    this.#peers.set(peer, history)
     const [first] = this.#peers.keys()
     if (this.#peers.size > MAX_WATCHED_PEERS) this.#peers.delete(first!)
-    return conduct
+    return history
   }
 }

@@ -8,20 +8,20 @@ export const MAX_PEERS_IN_TRAFFIC = 1_024
 
 /** Creates each peer's {@link WireOwner}. */
 export class WireOwners {
-  readonly #misconduct: Misconduct
+  readonly #violations: Misconduct
   readonly #stats: Stats
   readonly #isAlive: (peer: string) => boolean
   readonly #traffic = new Map<string, PeerTraffic>()
 
-  constructor(misconduct: Misconduct, stats: Stats, isAlive: (peer: string) => boolean = () => false) {
+  constructor(violations: Misconduct, stats: Stats, isAlive: (peer: string) => boolean = () => false) {
     this.#isAlive = isAlive
-    this.#misconduct = misconduct
+    this.#violations = violations
     this.#stats = stats
   }
 
   of(peer: string): WireOwner {
     return {
-      blame: (error: ProtocolError) => this.#misconduct.breach(peer, error),
+      blame: (error: ProtocolError) => this.#violations.breach(peer, error),
       stats: this.#stats,
       traffic: this.#trafficOf(peer),
       isPeerAlive: () => this.#isAlive(peer),

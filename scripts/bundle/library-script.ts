@@ -13,9 +13,9 @@ type Import = Extract<Statement, { type: 'ImportDeclaration' }>
 const SCRIPT = 'library.js'
 const MODULE = 'library.mjs'
 /** The parameters that the module passes to the script. */
-const GIVEN = ['$meta', '$import', '$builtin', '$modules'] as const
+const PARAMETERS = ['$meta', '$import', '$builtin', '$modules'] as const
 /** Node stores strings of at least this length outside V8's heap. The script is padded to it to keep the heap small. */
-const OUTSIDE_LENGTH = 0xfb_ee9
+const EXTERNAL_STRING_LENGTH = 0xfb_ee9
 /** The function that returns a chunk's imports from the library. */
 const PART = '$part'
 
@@ -39,14 +39,14 @@ export function libraryScript(): Plugin {
         const names = importsFrom(MODULE, chunk.code)
         if (names.length === 0) continue
         if (chunk.moduleIds.length > 0) for (const name of names) passedOn.set(name, chunk.fileName)
-        chunk.code = takingPart(chunk.code, parts.push(names) - 1)
+        chunk.code = withPartImport(chunk.code, parts.push(names) - 1)
       }
       const { script, module, changing } = scriptOf(toAscii(library.code), parts)
       // Imports become copies, so a chunk would miss later assignments to an exported `let`.
       for (const [name, fileName] of passedOn)
         if (changing.has(name)) throw new Error(`${fileName} imports '${changing.get(name)}', which changes`)
       library.code = module
-      this.emitFile({ type: 'asset', fileName: SCRIPT, source: script.padEnd(OUTSIDE_LENGTH) })
+      this.emitFile({ type: 'asset', fileName: SCRIPT, source: script.padEnd(EXTERNAL_STRING_LENGTH) })
     },
   }
 }
@@ -88,7 +88,7 @@ function scriptOf(code: string, parts: readonly (readonly string[])[]): LibraryS
   // Exports are built per chunk on demand. One object with all of them costs 2 ms per start, which uses only a tenth.
   const takers = parts.map((names) => `()=>[${names.map((name) => exported.get(name)).join()}]`)
   const result = `const $parts=[${takers.join()}];return part=>$parts[part]()`
-  const script = `(function(${GIVEN.join()}){'use strict';const ${given.join()};${edited(code, edits)}\n${result}})`
+  const script = `(function(${PARAMETERS.join()}){'use strict';const ${given.join()};${edited(code, edits)}\n${result}})`
   // Compile now, so that syntax errors fail the build.
   void new Script(script, { filename: SCRIPT })
   return {
@@ -150,7 +150,7 @@ function declarationsOf({ specifiers }: Import, source: string, builtin: boolean
 }
 
 /** Rewrites a chunk's library import as a call to `$part`. */
-function takingPart(code: string, part: number): string {
+function withPartImport(code: string, part: number): string {
   const edits: Edit[] = []
   for (const statement of parseAst(code).body) {
     if (statement.type !== 'ImportDeclaration' || !statement.source.value.endsWith(`/${MODULE}`)) continue

@@ -39,7 +39,7 @@ export interface RecordingOptions {
 }
 
 /** Interval between snapshots. */
-const LOOK_MS = 100
+const SNAPSHOT_MS = 100
 /** Time between SIGTERM and SIGKILL. */
 const END_MS = 10_000
 
@@ -67,7 +67,7 @@ export async function recordTerminal(options: RecordingOptions): Promise<Recordi
   const tooLate = setTimeout(() => child.kill('SIGKILL'), limitMs + END_MS)
   const frames: Frame[] = []
   let before = ''
-  const look = (): void => {
+  const snapshot = (): void => {
     const lines = screenOf(terminal)
     const now = JSON.stringify(lines)
     if (now === before) return
@@ -78,8 +78,8 @@ export async function recordTerminal(options: RecordingOptions): Promise<Recordi
     let over = false
     const untilOver = ended.then(() => (over = true))
     while (!over) {
-      await Promise.race([delay(LOOK_MS), untilOver])
-      look()
+      await Promise.race([delay(SNAPSHOT_MS), untilOver])
+      snapshot()
     }
     await ended
     return { columns, rows, frames, length: performance.now() - start }
