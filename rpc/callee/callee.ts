@@ -3,7 +3,7 @@ import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.t
 import { isEcho } from '../../node/scopes/cancellation-errors.ts'
 import { type ActorRef, type Cancelled, InvalidArgument, LimitExceeded, NotExposed } from '../../node/errors/errors.ts'
 import { describeLookalike } from '../../node/input/names.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { waitAtMost } from '../queues/wait-at-most.ts'
 import type { RelayDesk } from '../streams/broadcast.ts'
 import { type Builtins, isBuiltin } from '../functions/builtins.ts'
 import {
@@ -19,10 +19,9 @@ import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import { ServedLane } from './served-lane.ts'
 import type { Stage } from './dispatcher.ts'
 import { Task } from './task.ts'
-import type { CallCounter, CallOutcome, Moment, Stats } from '../stats/stats.ts'
+import type { CallServed, CallCounter, CallOutcome, Moment, Stats } from '../stats/stats.ts'
 import { StreamArrivals } from '../streams/stream-arrivals.ts'
 import { LatestCalls } from './time-slice.ts'
-import type { CallServed } from '../stats/active-calls.ts'
 import type { Wire } from '../wire/wire.ts'
 
 /** Open lanes per peer; the oldest is closed first. A peer needs more than one only while it reconnects. */
@@ -171,10 +170,7 @@ export class Callee {
     const read = Promise.all(all.map(async (lane) => await lane.ended))
     for (const lane of all) lane.close()
     this.#arrivals.close()
-    const late = Promise.withResolvers<void>()
-    const timer = new LoopTimer(readMs, late.resolve)
-    await Promise.race([read, late.promise])
-    timer.stop()
+    await waitAtMost(readMs, read)
   }
 
   /** Evicts the oldest lane, which most likely belongs to a connection that died unnoticed. */

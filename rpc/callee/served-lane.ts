@@ -28,7 +28,7 @@ import type { Stage } from './dispatcher.ts'
 import { performStreaming } from './streaming-task.ts'
 import { Task, TracedTask } from './task.ts'
 import { TurnShare } from './time-slice.ts'
-import type { CallServed } from '../stats/active-calls.ts'
+import type { CallServed } from '../stats/stats.ts'
 import { WaitingLine } from '../queues/fifo.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
 

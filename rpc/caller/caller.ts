@@ -8,7 +8,6 @@ import { MAX_STREAMS_PER_PEER } from '../../node/network/libp2p-node.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import { type PartWire, startCall } from '../streams/argument-pumps.ts'
-import { cancelActor, describeActor, readStats } from './control-requests.ts'
 import {
   atMost,
   MAX_CONNECTING,
@@ -28,10 +27,9 @@ import { openStream } from '../wire/open-stream.ts'
 import { awaitOutcome } from './pending-call.ts'
 import { Places } from '../queues/semaphore.ts'
 import { type FunctionDescription, LANE_PROTOCOL, STREAM_PROTOCOL } from '../wire/protocol.ts'
-import type { Stats } from '../stats/stats.ts'
+import type { CallMade, Stats } from '../stats/stats.ts'
 import type { Target } from './target.ts'
 import { WiresAhead } from './preopened-wires.ts'
-import type { CallMade } from '../stats/active-calls.ts'
 import type { WireOwners } from '../wire/wire-owners.ts'
 import { libp2pWire, memoryWires, type Wire } from '../wire/wire.ts'
 
@@ -157,7 +155,7 @@ export class Caller {
     const lane = await Promise.race([this.#openLaneTo(target, scope), late.promise]).finally(() => opening.stop())
     const { name, id } = target
     this.#noteCancel(id)
-    const { outcome } = cancelActor(lane, new Cancelled(this.self.name, why))
+    const { outcome } = lane.cancelActor(new Cancelled(this.self.name, why))
     // The timer outlives a cancelled caller, because the actor must still be stopped.
     const timer = new LoopTimer(ackMs, () => void giveUp({ name, id }, ackMs))
     const acknowledged = Promise.race([outcome, late.promise]).finally(() => timer.stop())
@@ -180,7 +178,7 @@ export class Caller {
     const scope = currentScope()
     try {
       const lane = await this.#openLaneTo(target, scope)
-      return await untilCancelled(scope, describeActor(lane))
+      return await untilCancelled(scope, lane.describe())
     } catch (error) {
       noteInterrupted(error, `asking ${target.name} what it serves`)
       throw error
@@ -190,7 +188,7 @@ export class Caller {
   async stats(target: Target): Promise<ActorStats> {
     const scope = currentScope()
     const lane = await this.#openLaneTo(target, scope)
-    return await untilCancelled(scope, readStats(lane))
+    return await untilCancelled(scope, lane.readStats())
   }
 
   /** Pings connected actors. Returns the round-trip milliseconds of each one that replies in time. */

@@ -1,5 +1,5 @@
 import type { ActorDied } from '../../node/errors/errors.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { waitAtMost } from '../queues/wait-at-most.ts'
 
 /** Milliseconds that a closed lane waits for an exit report, and that `of` still returns it after the exit. */
 const EXIT_REPORT_MS = 500
@@ -46,13 +46,6 @@ export class Obituaries {
   /** Waits briefly for the exit report. Returns `undefined` if the actor is not a child or no report arrives. */
   async of(id: string): Promise<ActorDied | undefined> {
     const death = this.#deaths.get(id)
-    if (death === undefined) return undefined
-    const late = Promise.withResolvers<undefined>()
-    const timer = new LoopTimer(EXIT_REPORT_MS, () => late.resolve(undefined))
-    try {
-      return await Promise.race([death, late.promise])
-    } finally {
-      timer.stop()
-    }
+    return death === undefined ? undefined : await waitAtMost(EXIT_REPORT_MS, death)
   }
 }

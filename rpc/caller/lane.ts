@@ -1,3 +1,4 @@
+import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied, type ActorRef, Cancelled, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import { tracing } from '../../node/scopes/tracing.ts'
@@ -15,7 +16,10 @@ import { Places } from '../queues/semaphore.ts'
 import {
   type CallKind,
   CANCEL,
+  CANCEL_ACTOR,
+  DESCRIBE,
   FAILURE,
+  type FunctionDescription,
   KINSHIP,
   KINSHIP_BACK,
   LARGE_OUTCOME,
@@ -24,12 +28,12 @@ import {
   parseReply,
   REFUSAL,
   RESULT,
+  STATS,
   type StreamArgument,
 } from '../wire/protocol.ts'
 import { sendRequest, transferableArguments } from './request.ts'
-import type { Stats } from '../stats/stats.ts'
+import type { CallMade, Stats } from '../stats/stats.ts'
 import { RequestInTrace } from './traced-call.ts'
-import type { CallMade } from '../stats/active-calls.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
 
 /**
@@ -207,8 +211,21 @@ export class Lane implements CallCarrier {
         if (began !== undefined) yield { functionId, actor: this.peer, since: began.at }
   }
 
+  /** Asks the whole actor to end. The outcome is its acknowledgement. */
+  cancelActor({ by, why }: Cancelled): PendingCall {
+    return this.#request('CANCEL_ACTOR', (id) => [CANCEL_ACTOR, id, by.slice(0, MAX_WORDS), why.slice(0, MAX_WORDS)])
+  }
+
+  async describe(): Promise<FunctionDescription[]> {
+    return (await this.#request('DESCRIBE', (id) => [DESCRIBE, id]).outcome) as FunctionDescription[]
+  }
+
+  async readStats(): Promise<ActorStats> {
+    return (await this.#request('STATS', (id) => [STATS, id]).outcome) as ActorStats
+  }
+
   /** Sends a control request, bypassing the call queue. @throws ActorDied if the lane is not open */
-  ask(what: string, frame: (id: number) => unknown[]): PendingCall {
+  #request(what: string, frame: (id: number) => unknown[]): PendingCall {
     if (this.#closed || this.#frames === undefined) throw this.#lostError(undefined, false)
     const call = new PendingCall(what, [])
     call.outcome.catch(() => {})

@@ -8,8 +8,7 @@ import type { Kinship } from '../wire/tree-auth.ts'
 import { Lane } from './lane.ts'
 import type { Obituaries } from './exit-reports.ts'
 import { LANE_PROTOCOL } from '../wire/protocol.ts'
-import type { Stats } from '../stats/stats.ts'
-import type { CallMade } from '../stats/active-calls.ts'
+import type { CallMade, Stats } from '../stats/stats.ts'
 import type { Wire } from '../wire/wire.ts'
 
 export interface LanesOptions {

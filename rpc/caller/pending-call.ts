@@ -186,7 +186,8 @@ export class PendingCall extends CancelListener implements RunningCall {
     }
     const isOwnCancel =
       this.#reason !== undefined &&
-      ((error instanceof ActorDied && !this.#cut) || (error instanceof RemoteActorError && isCancel(error.cause)))
+      ((error instanceof ActorDied && !this.#cut) ||
+        (error instanceof RemoteActorError && error.cause instanceof Cancelled))
     this.#fail(isOwnCancel ? this.#reason : error)
   }
 
@@ -293,12 +294,12 @@ async function raiseAtCallSite(error: Error): Promise<never> {
   throw atCallSite(error)
 }
 
-export function isCancel(error: unknown): error is Cancelled {
-  return error instanceof Cancelled
-}
-
 function isDeadline(error: unknown): boolean {
-  return error instanceof RemoteActorError && isCancel(error.cause) && error.cause.cause instanceof DeadlineExceeded
+  return (
+    error instanceof RemoteActorError &&
+    error.cause instanceof Cancelled &&
+    error.cause.cause instanceof DeadlineExceeded
+  )
 }
 
 /** Waits for a call in the current scope; a cancel of the scope reaches the remote task. */

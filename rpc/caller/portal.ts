@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { Cancelled, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { Cancelled, GreenroomError, InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
 import { filterByName } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions } from '../../node/input/read-options.ts'
@@ -11,17 +11,15 @@ import { builtinId, isBuiltin } from '../functions/builtins.ts'
 import { CallGroup } from './call-group.ts'
 import { CALL_OPTIONS, type CallOptions } from './call-options.ts'
 import { CallScope } from './call-scope.ts'
-import { callSpan, traced } from '../stats/call-span.ts'
+import { callSpan, endWithCall, traced } from '../stats/call-span.ts'
 import { atCallSite } from './call-site.ts'
 import type { ContextFunction, Invoked, RunResult } from './call-types.ts'
 import type { Caller } from './caller.ts'
 import type { Target } from './target.ts'
 import type { ChannelEvents } from '../streams/channel.ts'
 import { decode, encode } from '../codec/codec.ts'
-import { type AnyFunction, checkFunctionId, exposedFunction } from '../functions/exposed.ts'
-import { firstAnswer } from './first-reply.ts'
+import { type AnyFunction, checkFunctionId, exposedFunction, type KnownFunction } from '../functions/exposed.ts'
 import { openCall, type OpenedCall } from './open-call.ts'
-import { openContextInSpan, openStreamInSpan } from './opening-span.ts'
 import { type CallLimits, PendingCall } from './pending-call.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import { type OpenedContext, openRemoteContext, type RemoteContext } from './remote-context.ts'
@@ -30,7 +28,6 @@ import { RemoteStream } from './remote-stream.ts'
 import { transferableArguments } from './request.ts'
 import { retrying } from './retry.ts'
 import { isStream } from '../streams/stream-sources.ts'
-import { unknownFunction } from './unknown-function.ts'
 import { TracedCall } from './traced-call.ts'
 
 /** Milliseconds within which an actor acknowledges that it was cancelled. */
@@ -99,7 +96,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     const exposed = exposedFunction(fn)
     if (exposed.kind === 'stream') return this.stream(exposed.id, ...args) as RunResult<F>
     const outcome = this.#call(exposed.id, args)
-    return (exposed.givesValues ? outcome : firstAnswer(exposed, outcome)) as RunResult<F>
+    return (exposed.givesValues ? outcome : withIterationError(exposed, outcome)) as RunResult<F>
   }
 
   /** Calls a function by `namespace#name`, untyped: for tools and callers that do not have the module. */
@@ -356,4 +353,58 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 function hasStream(args: readonly unknown[]): boolean {
   for (let i = 0; i < args.length; i++) if (isStream(args[i])) return true
   return false
+}
+
+/** Functions that an error lists. */
+const LISTED_FUNCTIONS = 32
+
+/** Creates an error that lists the available functions. */
+function unknownFunction(name: string, functionId: string, known: readonly FunctionDescription[]): NotExposed {
+  const listed = known.slice(0, LISTED_FUNCTIONS).map(({ id, kind }) => (kind === 'stream' ? `${id} (a stream)` : id))
+  const more = known.length > listed.length ? ` and ${known.length - listed.length} more` : ''
+  const there = known.length === 0 ? 'it exposes nothing' : `it exposes ${listed.join(', ')}${more}`
+  return new NotExposed(functionId, `${name} does not expose ${functionId}: ${there}`)
+}
+
+/**
+ * Makes a call's promise fail clearly in a `for await` loop.
+ *
+ * A plain function that returns an async iterator has the same type as an `async function*`, so such a loop compiles.
+ * It then throws the call's error. The wrapper is skipped once the function has returned a value.
+ */
+function withIterationError(exposed: KnownFunction, outcome: Promise<unknown>): Promise<unknown> {
+  const answer = outcome.then((value) => {
+    exposed.givesValues = true
+    return value
+  })
+  // oxlint-disable-next-line require-yield
+  const iterate = async function* (): AsyncGenerator<never> {
+    await answer
+    throw new InvalidArgument(`${exposed.id} returns a value, not a stream: await the call`)
+  }
+  return Object.defineProperty(answer, Symbol.asyncIterator, { value: iterate })
+}
+
+/** Opens a stream in a span that ends when the stream closes. */
+function openStreamInSpan(
+  span: TraceSpan,
+  scope: CallScope,
+  open: (events: ChannelEvents) => Promise<OpenedCall>,
+): Promise<OpenedCall> {
+  const gone = Promise.withResolvers<void>()
+  const opened = span.run(() => open({ onClose: () => gone.resolve() }))
+  void endWithCall(span, opened, gone.promise, (error) => scope.explain(error))
+  return opened
+}
+
+/** Opens a context in a span that ends with the call. */
+async function openContextInSpan(
+  span: TraceSpan,
+  scope: CallScope,
+  open: () => Promise<OpenedContext>,
+): Promise<OpenedContext> {
+  const opening = span.run(open)
+  const opened = opening.then(({ opened: call }) => call)
+  void endWithCall(span, opened, Promise.resolve(), (error) => scope.explain(error))
+  return await opening
 }

@@ -1,3 +1,4 @@
+import type { ActorRef } from '../../node/errors/errors.ts'
 import type { ActorStats, CallStats, FunctionStats } from '../../node/actor/actor-stats.ts'
 import { LatencyHistogram } from './latency-histogram.ts'
 
@@ -221,4 +222,27 @@ function readFunction({ id, kind, calls }: CountedFunction): FunctionStats {
   const { latency, ...counts } = calls.read()
   const { buckets: _, ...summary } = latency
   return { id, kind, ...counts, latency: summary }
+}
+
+/** An outgoing call that has no outcome yet. */
+export interface CallMade {
+  readonly functionId: string
+  readonly actor: ActorRef
+  /** On the clock of `performance.now()`. */
+  readonly since: number
+}
+
+/** An incoming call that is running. */
+export interface CallServed {
+  readonly functionId: string
+  /** Peer id of the caller. */
+  readonly peer: string
+  /** On the clock of `performance.now()`. */
+  readonly since: number
+}
+
+/** The calls of one actor that have not ended. */
+export interface UnderWay {
+  readonly made: CallMade[]
+  readonly served: CallServed[]
 }

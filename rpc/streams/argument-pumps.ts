@@ -1,7 +1,7 @@
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { isEcho } from '../../node/scopes/cancellation-errors.ts'
 import { type ActorRef, Cancelled, type RemoteActorError } from '../../node/errors/errors.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { waitAtMost } from '../queues/wait-at-most.ts'
 import { Channel } from './channel.ts'
 import { encodeFailure } from '../codec/error-codec.ts'
 import { PART_FIRST_ARGUMENT, type StreamArgument } from '../wire/protocol.ts'
@@ -69,7 +69,7 @@ export async function leaveArguments(args: readonly unknown[]): Promise<void> {
 }
 
 async function leaveAll(sources: readonly StreamSource[]): Promise<void> {
-  await bounded(sources.map(async (source) => await source.leave().catch(() => {})))
+  await waitAtMost(SOURCE_RETURN_MS, Promise.all(sources.map(async (source) => await source.leave().catch(() => {}))))
 }
 
 /** A call whose outcome waits a bounded time for its streaming arguments to close. */
@@ -112,7 +112,7 @@ class CallWithSources implements RunningCall {
   async #stopPumps(): Promise<void> {
     const over = new Cancelled('the callee', 'the call that reads this argument has ended')
     for (const pump of this.#pumps) pump.stop(over)
-    await bounded(this.#pumps.map(async ({ left }) => await left))
+    await waitAtMost(SOURCE_RETURN_MS, Promise.all(this.#pumps.map(async ({ left }) => await left)))
   }
 
   /** Restores the original error if the failure came from one of the caller's arguments. */
@@ -226,15 +226,5 @@ class ArgumentPump {
   #noteCleanUp(error: unknown): void {
     if (isEcho(error, this.#scope.reason) || isEcho(error, this.source.scope?.reason)) return
     this.cleanUpFailure ??= { error }
-  }
-}
-
-async function bounded(work: readonly Promise<unknown>[]): Promise<void> {
-  const late = Promise.withResolvers<void>()
-  const timer = new LoopTimer(SOURCE_RETURN_MS, late.resolve)
-  try {
-    await Promise.race([Promise.all(work), late.promise])
-  } finally {
-    timer.stop()
   }
 }

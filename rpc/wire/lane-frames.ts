@@ -1,6 +1,6 @@
 import type { FrameStream } from './frame-stream.ts'
 import type { FrameWriter } from './frame-writer.ts'
-import { CALL, type CallKind, RESULT, type StreamArgument } from './protocol.ts'
+import { CALL, type CallKind, isCount, RESULT, type StreamArgument } from './protocol.ts'
 import { ValueGraph } from '../codec/encode-graph.ts'
 
 // Fast path for the most common lane frames: calls and results with primitive values. It needs no intermediate arrays
@@ -173,10 +173,6 @@ export class LaneFrameReader {
     this.#lastFunction = bytes.slice(start, at)
     return true
   }
-}
-
-function isCount(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0
 }
 
 /** Reads one primitive. Returns {@link OTHER} for any other value and for truncated input. */

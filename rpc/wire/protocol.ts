@@ -198,7 +198,7 @@ function fields(frame: unknown): readonly unknown[] {
   throw new ProtocolError('a frame is not an array')
 }
 
-function isCount(value: unknown): value is number {
+export function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0
 }
 

@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { ActorDied, Cancelled, DeadlineExceeded, ProtocolError, RemoteActorError } from '../../../node/errors/errors.ts'
-import { cancelActor, describeActor } from '../../../rpc/caller/control-requests.ts'
 import { MAX_CALLS_WAITING, MAX_WAITING_BYTES } from '../../../rpc/caller/call-queue.ts'
 import { encodeFailure } from '../../../rpc/codec/error-codec.ts'
 import { Stats } from '../../../rpc/stats/stats.ts'
@@ -196,7 +195,7 @@ describe('failures', () => {
     const results = await within('all calls', Promise.allSettled(calls.map(async (call) => await call.outcome)))
     for (const result of results) expect(result).toMatchObject({ reason: { code: 'ACTOR_DIED', actor: gretchen } })
     await expect(start()).rejects.toBeInstanceOf(ActorDied)
-    await expect(describeActor(lane)).rejects.toBeInstanceOf(ActorDied)
+    await expect(lane.describe()).rejects.toBeInstanceOf(ActorDied)
   })
 
   test('whoever saw the peer die says how', async () => {
@@ -376,8 +375,8 @@ describe('MAX_CALLS_IN_FLIGHT', () => {
 
 test('the whole actor can be asked to end, and what it serves can be asked for', async () => {
   const { lane, reply, sent } = open()
-  const ending = cancelActor(lane, new Cancelled('donny', 'the scene is over'))
-  const described = describeActor(lane)
+  const ending = lane.cancelActor(new Cancelled('donny', 'the scene is over'))
+  const described = lane.describe()
   await Promise.resolve()
   expect(sent()).toEqual([
     [CANCEL_ACTOR, 1, 'donny', 'the scene is over'],
