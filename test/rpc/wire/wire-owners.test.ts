@@ -13,18 +13,18 @@ import { framed } from '../fixtures/frames.ts'
 import { RecordingWire } from '../fixtures/recording-wire.ts'
 
 const stats = new Stats()
-const misconduct = new Misconduct(() => {}, stats)
-const kinship = new Kinship('donny', new Uint8Array(32), 'tree')
+const violations = new Misconduct(() => {}, stats)
+const treeAuth = new Kinship('donny', new Uint8Array(32), 'tree')
 
 describe('the traffic of a peer', () => {
   test('is one for all wires to it, and not that of another', () => {
-    const owners = new WireOwners(misconduct, stats)
+    const owners = new WireOwners(violations, stats)
     expect(owners.of('walter').traffic).toBe(owners.of('walter').traffic)
     expect(owners.of('walter').traffic).not.toBe(owners.of('maude').traffic)
   })
 
   test('is known of MAX_PEERS_IN_TRAFFIC peers, the first one met begins anew', () => {
-    const owners = new WireOwners(misconduct, stats)
+    const owners = new WireOwners(violations, stats)
     const [first, second] = [owners.of('0').traffic, owners.of('1').traffic]
     for (let peer = 2; peer <= MAX_PEERS_IN_TRAFFIC; peer++) owners.of(String(peer))
     expect(owners.of('1').traffic).toBe(second)
@@ -36,7 +36,7 @@ describe('the traffic of a peer', () => {
     const lane = new Lane({
       peer: { name: 'gretchen', id: 'gretchen' },
       stats,
-      acquaintance: kinship.meet('gretchen'),
+      acquaintance: treeAuth.meet('gretchen'),
       nextId: () => 1,
       onClose: async () => await Promise.resolve(undefined),
       openPart: async () => await Promise.reject(new Error('no part is opened here')),
@@ -54,8 +54,8 @@ describe('the traffic of a peer', () => {
     const callee = new Callee({
       self: { name: 'donny', id: 'donny' },
       scope: new CancelScope(),
-      misconduct,
-      kinship,
+      violations,
+      treeAuth,
       stats,
       builtins: new Builtins(),
       relays: new RelayDesk({ self: { name: 'donny', id: 'donny' }, call: () => undefined, refused: () => {} }),
