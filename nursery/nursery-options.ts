@@ -1,4 +1,4 @@
-import { checkMetadata, type Metadata, METADATA_OPTIONS, type MetadataOptions } from '../discovery/records/metadata.ts'
+import { checkMetadata, METADATA_OPTIONS, type MetadataOptions } from '../discovery/records/metadata.ts'
 import { checkActorName } from '../node/input/actor-name.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
@@ -10,13 +10,14 @@ import { transferable } from '../rpc/codec/transferable.ts'
 import { type ActorStdio, checkStdio, STDIO } from './process/actor-output.ts'
 import { BOOT_TIMEOUT_MS } from './process/actor-process.ts'
 import { type ActorLimits, checkLimits, LIMIT_OPTIONS } from './process/limits.ts'
-import { type HostChoice, hostSelection, type HostSelection } from './placement/host-choice.ts'
+import { type HostChoice, hostSelection } from './placement/host-choice.ts'
 import {
   type Backoff,
   BACKOFF_MAX_MS,
   BACKOFF_MS,
   MAX_RESTARTS,
   type Restart,
+  type RestartLimits,
   RESTART_WINDOW_MS,
   RESTARTS,
   RESTARTS_BOUND,
@@ -24,6 +25,7 @@ import {
   type Strategy,
 } from './supervision/restart-policy.ts'
 import { type StartMethod, startMethodType } from './events/start-method.ts'
+import type { ActorSpec } from './process/actor-spec.ts'
 
 /** Default grace period of a root's child: the time from cancel to SIGTERM. */
 export const CANCEL_GRACE_MS = 1_000
@@ -164,31 +166,10 @@ export const ACTOR_OPTIONS: OptionTypes<ActorOptions> = {
 const ONE_SHOT_OPTIONS: OptionTypes<OneShotOptions> = { name: option.checkedBy(checkActorName), ...CHILD_OPTIONS }
 
 /** Validated nursery options, with defaults filled in. */
-export interface NurserySettings {
+export interface NurserySettings extends RestartLimits {
   readonly strategy: Strategy
-  readonly maxRestarts: number
-  readonly withinMs: number
-  readonly backoff: Required<Backoff>
   readonly graceMs: number
   readonly bootTimeoutMs: number
-}
-
-/** A child's validated options, with defaults filled in. Every restart uses the same spec. */
-export interface ActorSpec {
-  readonly name: string
-  readonly modules: readonly (ExposedModule | string)[]
-  readonly statespace: Record<string, unknown>
-  readonly metadata: Metadata
-  readonly logLevel: LogLevel
-  readonly graceMs: number
-  /** The grace period after a cancel, if shorter than the one after a normal end. */
-  readonly cancelGraceMs?: number
-  readonly bootTimeoutMs: number
-  readonly startMethod: StartMethod
-  readonly stdio: ActorStdio
-  readonly limits: ActorLimits
-  /** The hosts that it may run on, or `undefined` for a child of this process. */
-  readonly on: HostSelection | undefined
 }
 
 /**

@@ -12,13 +12,13 @@ import { RemoteStream } from '../rpc/caller/remote-stream.ts'
 import { isStream } from '../rpc/streams/stream-sources.ts'
 import { transferable } from '../rpc/codec/transferable.ts'
 import type { ActorExit, ActorProcess } from './process/actor-process.ts'
+import type { ActorSpec } from './process/actor-spec.ts'
 import { type ActorRuntime, currentRuntime, type LiveNursery } from './runtime/actor-runtime.ts'
-import { Family } from './task-group.ts'
+import { Family, untilEnded } from './task-group.ts'
 import { MainTasks } from './main-tasks.ts'
 import {
   ACTOR_OPTIONS,
   type ActorOptions,
-  type ActorSpec,
   actorSpec,
   checkRestart,
   defaultGrace,
@@ -36,7 +36,6 @@ import { SupervisedActor } from './supervision/supervised-actor.ts'
 import { SupervisedTask } from './supervision/supervised-task.ts'
 import { Supervisor } from './supervision/supervisor.ts'
 import { unfinishedIn, warnIfCancelIgnored } from './runtime/unfinished-work.ts'
-import { untilEnded } from './until-ended.ts'
 
 /** Extra time for a cancelled call's outcome to arrive after its actor was killed. */
 const LATE_OUTCOME_MS = 1_000

@@ -97,6 +97,11 @@ function isTold(value: Record<string, unknown> | undefined): value is Record<str
   return typeof value['at'] === 'number' && typeof value['seq'] === 'number' && isRef(value['actor'])
 }
 
+/** Copies only the name and id. */
+export function refOf({ name, id }: ActorRef): ActorRef {
+  return { name, id }
+}
+
 export function isRef(value: unknown): value is ActorRef {
   if (typeof value !== 'object' || value === null) return false
   const { name, id } = value as Record<string, unknown>

@@ -21,7 +21,7 @@ import { type ActorTree, TREE_TIMEOUT_MS } from '../events/actor-tree.ts'
 import { TREE_OPTIONS, type TreeOptions } from './describe-tree.ts'
 import { followMesh, type FollowRequest, RECALLED_MS } from './follow-mesh.ts'
 import type { ActOutcome, EventOptions, Gap, LogOptions, MeshEvent, MeshObserver, MeshTrees } from './mesh-observer.ts'
-import { MAX_NAMED_ACTORS, MAX_RECALLED_ITEMS } from '../events/observed.ts'
+import { MAX_NAMED_ACTORS, MAX_RECALLED_ITEMS, refOf } from '../events/observed.ts'
 import { LOG_LEVEL_OPTIONS } from './set-log-level.ts'
 import { sideBySide } from '../runtime/map-concurrently.ts'
 import { isSilence, type Vantage } from './observer-connection.ts'
@@ -55,13 +55,11 @@ export class VantageObserver implements MeshObserver {
   }
 
   get self(): ActorRef {
-    const { name, id } = this.#vantage.self
-    return { name, id }
+    return refOf(this.#vantage.self)
   }
 
   get gate(): ActorRef {
-    const { name, id } = this.#vantage.gate
-    return { name, id }
+    return refOf(this.#vantage.gate)
   }
 
   async snapshot(options: SnapshotOptions = {}): Promise<DiscoverySnapshot> {
@@ -216,8 +214,4 @@ export class VantageObserver implements MeshObserver {
 function refusalIn(error: unknown): unknown {
   const cause = error instanceof RemoteActorError ? error.cause : undefined
   return cause instanceof GreenroomError ? new GreenroomError(cause.code, cause.message, { cause }) : error
-}
-
-function refOf({ name, id }: ActorRef): ActorRef {
-  return { name, id }
 }

@@ -147,8 +147,7 @@ async function describeChild(page: ChildPage, bounds: TreeBounds): Promise<Child
     name: brief(name),
     id,
     kind,
-    // It may have ended a moment ago.
-    outcome: outcome === 'starting' || outcome === 'restarting' ? outcome : 'running',
+    outcome: page.state,
     pid,
     host,
     startMethod,

@@ -16,6 +16,7 @@ import {
   type ObserveRequest,
   readObserved,
   sizeOf,
+  refOf,
 } from '../events/observed.ts'
 import { OBSERVED_AT_ONCE } from '../events/observed-queue.ts'
 import type { Vantage } from './observer-connection.ts'
@@ -290,8 +291,4 @@ class Following {
 /** Removes duplicates. The audit event for stopping a root is stored by that root and by others. */
 function withoutCopies(items: readonly Observed[]): Observed[] {
   return [...new Map(items.map((item) => [keyOf(item) ?? item, item])).values()]
-}
-
-function refOf({ name, id }: ActorRef): ActorRef {
-  return { name, id }
 }

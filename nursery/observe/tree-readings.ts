@@ -5,6 +5,7 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ActorVitals } from '../events/actor-vitals.ts'
 import { readVitalsOf } from './read-vitals.ts'
+import { sideBySide } from '../runtime/map-concurrently.ts'
 
 /** Maximum descendants included in a root's metrics, oldest first. The rest are only counted. */
 export const MAX_SCRAPED_ACTORS = 256
@@ -25,14 +26,13 @@ export interface TreeReadings {
 export async function readTreeOf(runtime: ActorRuntime): Promise<TreeReadings> {
   const { scope, self, discovery } = runtime
   const below: ActorRecord[] = []
-  let tooMany = 0
+  let silent = 0
   for (const record of discovery.state.registry.actors()) {
     if (record.root !== self.id || record.peerId === self.id) continue
     if (below.length < MAX_SCRAPED_ACTORS) below.push(record)
-    else tooMany += 1
+    else silent += 1
   }
   const readings = [await readVitalsOf(runtime, 0)]
-  let silent = tooMany
   const until = performance.now() + SCRAPE_MS
   const ask = async (record: ActorRecord): Promise<void> => {
     const ms = Math.min(SCRAPE_ACTOR_MS, until - performance.now())
@@ -44,10 +44,6 @@ export async function readTreeOf(runtime: ActorRuntime): Promise<TreeReadings> {
       silent += 1
     }
   }
-  const waiting = below.values()
-  const askSome = async (): Promise<void> => {
-    for (const record of waiting) await ask(record)
-  }
-  await scope.run(async () => await Promise.all(Array.from({ length: ASKED_AT_ONCE }, askSome)))
+  await scope.run(async () => await sideBySide(below, ASKED_AT_ONCE, ask))
   return { readings, silent }
 }

@@ -6,7 +6,7 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { ActorProcess } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
-import type { ChildMessage } from '../process/boot-message.ts'
+import type { ChildMessage, Question } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents } from '../process/carrier.ts'
 import { type ChildPage, whyCancelled } from '../events/report.ts'
 import { makeBootMessage } from '../runtime/make-boot-message.ts'
@@ -15,7 +15,6 @@ import { LOST_GRACE_MS, SILENCE_CAUSES } from './placement-times.ts'
 import {
   ACCEPTED,
   type Answered,
-  type Asked,
   BEAT,
   BEAT_BACK,
   END,
@@ -229,7 +228,7 @@ export class Guest {
   }
 
   /** Negates the owner's request numbers, so that they cannot collide with this host's. */
-  #pass(message: Asked): void {
+  #pass(message: Question): void {
     this.#carrier?.send('request' in message ? { ...message, request: -message.request } : message)
   }
 

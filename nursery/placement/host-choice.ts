@@ -6,6 +6,7 @@ import { FIND_OPTIONS, type FindOptions, selectionOf, type Where } from '../../d
 import { InvalidArgument, showActor } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions } from '../../node/input/read-options.ts'
+import type { HostSelection } from '../process/actor-spec.ts'
 
 /** The group of all roots with `allowSpawn`. */
 export const HOSTS_GROUP = 'greenroom:hosts'
@@ -16,13 +17,6 @@ const MAX_SHOWN_HOSTS = 8
 
 /** Selects a host peer by name, by peer id (a portal to it works too), or with a `where` filter. */
 export type HostChoice = string | { readonly id: string } | { readonly where: Where; readonly name?: string }
-
-/** Which host peers an actor may be placed on. */
-export interface HostSelection {
-  readonly matches: (record: ActorRecord) => boolean
-  /** A description for messages, such as `a host named 'alpha'`. */
-  readonly words: string
-}
 
 /** Parses the `on` option. @throws InvalidArgument naming the invalid entry */
 export function hostSelection(on: HostChoice | readonly HostChoice[]): HostSelection {

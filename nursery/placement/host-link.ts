@@ -12,7 +12,6 @@ import { LATE_END_MS, type PlacementTimes, SILENCE_CAUSES } from './placement-ti
 import {
   ACCEPTED,
   type Answered,
-  type Asked,
   BEAT,
   BEAT_BACK,
   END,
@@ -29,6 +28,7 @@ import {
   TOLD,
   type Told,
 } from './spawn-protocol.ts'
+import type { Question } from '../process/boot-message.ts'
 
 /** A host counts as dead after this many consecutive refused dials. */
 export const HOST_REFUSALS = 3
@@ -113,7 +113,7 @@ export class HostLink {
   }
 
   /** Drops the message while the host is unreachable. Every requester has its own timeout. */
-  pass(message: Asked): void {
+  pass(message: Question): void {
     this.#send([PASS, message])
   }
 

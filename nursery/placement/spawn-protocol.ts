@@ -4,7 +4,7 @@ import type { LogLevel } from '../../node/actor/log.ts'
 import type { EncodedFailure } from '../../rpc/codec/error-codec.ts'
 import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
 import { MAX_WORDS } from '../../rpc/wire/protocol.ts'
-import type { ChildMessage, Question } from '../process/boot-message.ts'
+import { type ChildMessage, isQuestion, type Question } from '../process/boot-message.ts'
 import type { ActorLimits } from '../process/limits.ts'
 import type { StepName } from '../events/report.ts'
 import type { StartMethod } from '../events/start-method.ts'
@@ -91,7 +91,7 @@ export type OwnerFrame =
   | { readonly type: typeof RESUME; readonly placement: string; readonly heard: number }
   | { readonly type: typeof END; readonly by: string; readonly why: string; readonly isNormal: boolean }
   | { readonly type: typeof BEAT_BACK; readonly beat: number }
-  | { readonly type: typeof PASS; readonly message: Asked }
+  | { readonly type: typeof PASS; readonly message: Question }
 
 export type HostFrame =
   | { readonly type: typeof ACCEPTED; readonly pid: number }
@@ -101,10 +101,8 @@ export type HostFrame =
   | { readonly type: typeof PASSED; readonly message: Answered }
   | { readonly type: typeof OUTPUT; readonly fd: 1 | 2; readonly bytes: Uint8Array }
 
-/** The IPC messages that a host relays between owner and actor. It handles all others itself. */
-export type Asked = Question
+/** The actor's IPC messages that a host relays to the owner. It handles all others itself. */
 export type Answered = Extract<ChildMessage, { type: 'described' | 'recalled' | 'observed' | 'heard' }>
-const QUESTIONS: readonly string[] = ['describe', 'observe', 'recall', 'taken', 'logLevel'] satisfies Asked['type'][]
 
 /** @throws ProtocolError if the frame is malformed */
 export function parseOwnerFrame(frame: unknown): OwnerFrame {
@@ -181,11 +179,11 @@ function told(value: unknown): Told {
   throw new ProtocolError('a TOLD frame has the wrong shape')
 }
 
-function asked(value: unknown): Asked {
-  const { type, request } = object(value)
-  if (!QUESTIONS.includes(String(type))) throw new ProtocolError('a PASS frame has an unknown request type')
+function asked(value: unknown): Question {
+  const { request } = object(value)
+  if (!isQuestion(value as Question)) throw new ProtocolError('a PASS frame has an unknown request type')
   if (request !== undefined) count(request)
-  return value as Asked
+  return value as Question
 }
 
 function answered(value: unknown): Answered {

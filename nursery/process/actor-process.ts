@@ -22,7 +22,6 @@ import type { StartMethod } from '../events/start-method.ts'
 import { OwnLadder } from './shutdown-escalation.ts'
 import { LatestWins } from './latest-wins.ts'
 import type { StepName } from '../events/report.ts'
-import type { ExitKind } from '../supervision/restart-policy.ts'
 import { hasStopSignal, SAME_SIGNAL_MS } from './stop-signal.ts'
 import { compilerAdvice } from '../child/typescript-imports.ts'
 
@@ -51,6 +50,9 @@ export interface ProcessEvents {
   /** Whether the owner is stopping, and will therefore stop this child. */
   isOwnerStopping?(): boolean
 }
+
+/** `normal`: ended by itself without an error. `shutdown`: ended on request. `abnormal`: anything else. */
+export type ExitKind = 'normal' | 'shutdown' | 'abnormal'
 
 /** How a process ended. */
 export interface ActorExit {

@@ -111,7 +111,7 @@ const QUESTIONS: Record<Question['type'], true> = {
 }
 
 export function isQuestion(message: ParentMessage): message is Question {
-  return message.type in QUESTIONS
+  return Object.hasOwn(QUESTIONS, message.type)
 }
 
 /** From child to parent. */

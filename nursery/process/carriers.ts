@@ -11,13 +11,12 @@ export type CarrierStarter = Pick<Carriers, 'start' | 'tell' | 'warmUp' | 'refil
 
 /** Starts processes, warm processes and threads for an actor's children. */
 export class Carriers {
-  readonly #pool: () => WarmPool
-  #filled: WarmPool | undefined
+  readonly #pool: WarmPool
   readonly #started = new Set<Carrier>()
 
   /** @param prepare returns the first message for a warm process */
   constructor(prepare: () => Omit<PrepareMessage, 'type'>, warmActors: number) {
-    this.#pool = () => new WarmPool(warmActors, () => ({ type: 'prepare', ...prepare() }))
+    this.#pool = new WarmPool(warmActors, () => ({ type: 'prepare', ...prepare() }))
   }
 
   /** `warm` falls back to a new process if none is idle. */
@@ -36,33 +35,31 @@ export class Carriers {
   /** Sends a message to all children and warm processes. */
   tell(message: ParentMessage): void {
     for (const carrier of this.#started) carrier.send(message)
-    this.#filled?.tell(message)
+    this.#pool.tell(message)
   }
 
   #begin(method: StartMethod, options: CarrierOptions, events: CarrierEvents): Carrier {
     if (method === 'thread') return startThread(options, events)
-    const warm = method === 'warm' && !isInspected(options.name) ? this.#filled?.take(events) : undefined
+    const warm = method === 'warm' && !isInspected(options.name) ? this.#pool.take(events) : undefined
     return warm ?? startProcess(options, events)
   }
 
   /** Fills the warm pool now. */
   warmUp(): void {
-    this.#filled ??= this.#pool()
-    this.#filled.fill()
+    this.#pool.fill()
   }
 
   /** Fills the warm pool after a short delay. */
   refill(): void {
-    this.#filled ??= this.#pool()
-    this.#filled.refill()
+    this.#pool.refill()
   }
 
   /** Number of idle warm processes. */
   get waiting(): number {
-    return this.#filled?.waiting ?? 0
+    return this.#pool.waiting
   }
 
   async close(): Promise<void> {
-    await this.#filled?.close()
+    await this.#pool.close()
   }
 }

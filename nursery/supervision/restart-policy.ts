@@ -2,6 +2,7 @@
  * Pure restart decisions: which children restart, in what order, how often and when. Terms and rules follow
  * Erlang/OTP's `supervisor`, with backoff added.
  */
+import type { ExitKind } from '../process/actor-process.ts'
 
 /** `one-cancels-all` never restarts; the others are Erlang's. */
 export const STRATEGIES = ['one-cancels-all', 'one-for-one', 'one-for-all', 'rest-for-one'] as const
@@ -11,9 +12,6 @@ export type RestartStrategy = Exclude<Strategy, 'one-cancels-all'>
 /** `permanent`: always restarted; `transient`: unless it ended normally or was asked to end; `temporary`: never. */
 export const RESTARTS = ['permanent', 'transient', 'temporary'] as const
 export type Restart = (typeof RESTARTS)[number]
-
-/** `normal`: ended by itself without an error. `shutdown`: ended on request. `abnormal`: anything else. */
-export type ExitKind = 'normal' | 'shutdown' | 'abnormal'
 
 /** Default number of restarts within {@link RESTART_WINDOW_MS}. */
 export const MAX_RESTARTS = 3
@@ -66,6 +64,13 @@ export function countRestart(
 ): readonly number[] | undefined {
   const recent = past.filter((at) => now - at <= withinMs)
   return recent.length >= max ? undefined : [...recent, now]
+}
+
+/** How often and how soon a supervisor may restart its children. */
+export interface RestartLimits {
+  readonly maxRestarts: number
+  readonly withinMs: number
+  readonly backoff: Required<Backoff>
 }
 
 /** Exponential backoff between restarts. */

@@ -1,15 +1,15 @@
 import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { Cancelled, describeDeath, describeError, TooManyRestarts } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import type { NurserySettings } from '../nursery-options.ts'
+import type { ExitKind } from '../process/actor-process.ts'
 import type { ChildPage } from '../events/report.ts'
 import {
   affected,
   backoffMs,
   countRestart,
-  type ExitKind,
   nextAttempt,
   type Restart,
+  type RestartLimits,
   type RestartStrategy,
   shouldRestart,
 } from './restart-policy.ts'
@@ -55,7 +55,7 @@ interface Slot {
 export interface SupervisorOptions {
   /** Name of the supervising actor, for cancellation reasons. */
   readonly actor: string
-  readonly settings: NurserySettings & { readonly strategy: RestartStrategy }
+  readonly settings: RestartLimits & { readonly strategy: RestartStrategy }
   /** Called once when no more restarts are allowed. */
   readonly onGiveUp: (error: TooManyRestarts) => void
   /** Called with each error that a child throws while the nursery shuts down. */

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
+import type { ExitKind } from '../../../nursery/process/actor-process.ts'
 import {
   affected,
   backoffMs,
   countRestart,
-  type ExitKind,
   nextAttempt,
   type Restart,
   RESTARTS,

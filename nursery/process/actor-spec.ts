@@ -1,0 +1,32 @@
+import type { Metadata } from '../../discovery/records/metadata.ts'
+import type { ActorRecord } from '../../discovery/records/record.ts'
+import type { LogLevel } from '../../node/actor/log.ts'
+import type { ExposedModule } from '../../rpc/functions/exposed.ts'
+import type { StartMethod } from '../events/start-method.ts'
+import type { ActorStdio } from './actor-output.ts'
+import type { ActorLimits } from './limits.ts'
+
+/** A child's validated options, with defaults filled in. Every restart uses the same spec. */
+export interface ActorSpec {
+  readonly name: string
+  readonly modules: readonly (ExposedModule | string)[]
+  readonly statespace: Record<string, unknown>
+  readonly metadata: Metadata
+  readonly logLevel: LogLevel
+  readonly graceMs: number
+  /** The grace period after a cancel, if shorter than the one after a normal end. */
+  readonly cancelGraceMs?: number
+  readonly bootTimeoutMs: number
+  readonly startMethod: StartMethod
+  readonly stdio: ActorStdio
+  readonly limits: ActorLimits
+  /** The hosts that it may run on, or `undefined` for a child of this process. */
+  readonly on: HostSelection | undefined
+}
+
+/** Which host peers an actor may be placed on. */
+export interface HostSelection {
+  readonly matches: (record: ActorRecord) => boolean
+  /** A description for messages, such as `a host named 'alpha'`. */
+  readonly words: string
+}
