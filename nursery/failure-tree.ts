@@ -36,16 +36,16 @@ function describeFailure({ error, by }: Failure): string {
 function describe(error: unknown, depth: number): string {
   try {
     if (error instanceof RemoteActorError) {
-      const way = error.path.length > 1 ? ` (by way of ${error.path.slice(1).join(', ')})` : ''
-      return `${showActor(error.origin)}${way} raised ${describe(error.cause, depth)}`
+      const route = error.path.length > 1 ? ` (by way of ${error.path.slice(1).join(', ')})` : ''
+      return `${showActor(error.origin)}${route} raised ${describe(error.cause, depth)}`
     }
     const text = describeError(error)
     if (!isError(error) || depth >= MAX_TREE_CAUSES) return text
     if (isSuppressed(error))
       return `${text}\nraised ${describe(error.error, depth + 1)}\nwhile ending after ${describe(error.suppressed, depth + 1)}`
     // Skip a cause that the message already quotes.
-    const said = error.cause === undefined || text.includes(describeError(error.cause))
-    return said ? text : `${text}\ncaused by ${describe(error.cause, depth + 1)}`
+    const isQuoted = error.cause === undefined || text.includes(describeError(error.cause))
+    return isQuoted ? text : `${text}\ncaused by ${describe(error.cause, depth + 1)}`
   } catch {
     return describeError(error)
   }

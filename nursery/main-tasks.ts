@@ -15,34 +15,34 @@ export const LINGER_MS = 5_000
 /** Tracks the main tasks of one nursery's one-shots, and stops each actor after its task. */
 export class MainTasks {
   readonly #runtime: ActorRuntime
-  readonly #family: Family
+  readonly #group: Family
   readonly #scope: CancelScope
   readonly #running = new Set<Promise<unknown>>()
 
   /** @param scope the nursery's scope */
-  constructor(runtime: ActorRuntime, family: Family, scope: CancelScope) {
+  constructor(runtime: ActorRuntime, group: Family, scope: CancelScope) {
     this.#runtime = runtime
-    this.#family = family
+    this.#group = group
     this.#scope = scope
   }
 
   /** Resolves when the one-shot has exited. @throws ActorDied unless the death already failed its main task */
-  async supervise(process: ActorProcess, id: string, main: Promise<unknown>, page: ChildPage): Promise<void> {
+  async supervise(process: ActorProcess, id: string, main: Promise<unknown>, recorder: ChildPage): Promise<void> {
     this.#running.add(main)
     let outcome: { error: unknown; counts: boolean } | undefined
     try {
       await main
     } catch (error) {
-      outcome = { error, counts: !this.#isOwnRequest(id, error) && !this.#family.isEcho(error) }
-      if (outcome.counts) this.#family.fail(error)
+      outcome = { error, counts: !this.#isOwnRequest(id, error) && !this.#group.isEcho(error) }
+      if (outcome.counts) this.#group.fail(error)
     } finally {
       this.#running.delete(main)
     }
-    await this.#stay(process)
+    await this.#linger(process)
     const { death } = await process.end(new Cancelled(this.#runtime.actor.name, 'its main task is done'))
-    if (outcome?.counts) page.end('failed', describeError(outcome.error))
-    else if (death !== undefined) page.end('failed', describeDeath(death, page.name))
-    else page.end(outcome === undefined ? 'done' : 'cancelled')
+    if (outcome?.counts) recorder.end('failed', describeError(outcome.error))
+    else if (death !== undefined) recorder.end('failed', describeDeath(death, recorder.name))
+    else recorder.end(outcome === undefined ? 'done' : 'cancelled')
     // A death also fails the main task. Report it only once.
     if (death !== undefined && !outcome?.counts) throw death
   }
@@ -53,7 +53,7 @@ export class MainTasks {
     return cut && this.#runtime.rpc.hasCancelled(id)
   }
 
-  async #stay(process: ActorProcess): Promise<void> {
+  async #linger(process: ActorProcess): Promise<void> {
     const over = Promise.withResolvers<void>()
     const timer = new LoopTimer(LINGER_MS, over.resolve)
     const unlink = this.#scope.onCancel(() => over.resolve())

@@ -127,16 +127,16 @@ export async function openNursery<T>(
   const runtime = currentRuntime()
   const { depth, graceMs } = runtime.options
   const settings = nurserySettings(options, depth, graceMs)
-  const block = new Block(runtime, new CancelScope(currentScope()), settings)
+  const block = new NurseryBlock(runtime, new CancelScope(currentScope()), settings)
   return await runtime.track(block, async () => await block.run(body))
 }
 
-class Block implements Nursery, LiveNursery {
+class NurseryBlock implements Nursery, LiveNursery {
   readonly #runtime: ActorRuntime
   readonly scope: CancelScope
   readonly #settings: NurserySettings
   readonly books: Books
-  readonly #family: Family
+  readonly #group: Family
   readonly #supervisor: Supervisor | undefined
   readonly #unread = new Set<RemoteStream<unknown>>()
   readonly #mainTasks: MainTasks
@@ -148,8 +148,8 @@ class Block implements Nursery, LiveNursery {
     this.scope = scope
     this.#settings = settings
     this.books = new Books(runtime.actor.name, (fact) => runtime.events.emit(fact))
-    this.#family = new Family(runtime.actor.name, scope, (id) => runtime.children.find(id)?.endedFor)
-    this.#mainTasks = new MainTasks(runtime, this.#family, scope)
+    this.#group = new Family(runtime.actor.name, scope, (id) => runtime.children.find(id)?.endedFor)
+    this.#mainTasks = new MainTasks(runtime, this.#group, scope)
     // The nursery waits for its actors to shut down anyway, so let its calls wait as long for clean-up errors.
     scope.onCancel(() => {
       scope.ackMs = Math.min(MAX_TIMEOUT_MS, settings.graceMs * 1.25 + LATE_OUTCOME_MS)
@@ -202,17 +202,17 @@ class Block implements Nursery, LiveNursery {
     try {
       value = await this.scope.run(async () => await body(this))
     } catch (error) {
-      this.#family.fail(error, 'the block')
+      this.#group.fail(error, 'the block')
     }
     this.runningBody = undefined
     // Drain unread streams, or their producers would wait for ever.
-    for (const stream of this.#unread) this.#family.adopt(drain(stream))
-    await this.#family.gone()
+    for (const stream of this.#unread) this.#group.adopt(drain(stream))
+    await this.#group.gone()
     unwatch()
     unlink?.()
     this.scope.close()
     this.books.close()
-    this.#family.throwFailures()
+    this.#group.throwFailures()
     if (this.scope.reason !== this.#ownCancel) await this.scope.checkpoint()
     return value as T
   }
@@ -224,44 +224,44 @@ class Block implements Nursery, LiveNursery {
   }
 
   start<T>(task: () => T | Promise<T>, options: TaskOptions = {}): LocalTask<T> {
-    this.#family.assertOpen()
+    this.#group.assertOpen()
     checkBody('start', task)
     const { restart } = readOptions('start', options, TASK_OPTIONS)
     checkRestart(restart, this.#settings.strategy)
     const name = task.name === '' ? 'task' : task.name
-    const page = this.books.open('task', name)
+    const recorder = this.books.open('task', name)
     if (restart !== undefined && this.#supervisor !== undefined) {
-      const supervised = new SupervisedTask(name, task, restart, page, this.scope)
-      this.#family.adopt(this.#supervisor.add(supervised).then(async ({ done }) => await done))
-      return { result: () => this.#family.share(untilEnded(supervised.result, name)) }
+      const supervised = new SupervisedTask(name, task, restart, recorder, this.scope)
+      this.#group.adopt(this.#supervisor.add(supervised).then(async ({ done }) => await done))
+      return { result: () => this.#group.share(untilEnded(supervised.result, name)) }
     }
     const running = this.scope.run(async () => await task())
-    page.up()
-    this.#family.adopt(running, `task ${name}`)
+    recorder.up()
+    this.#group.adopt(running, `task ${name}`)
     running.then(
-      () => page.end('done'),
-      (error: unknown) => this.#write(page, error),
+      () => recorder.end('done'),
+      (error: unknown) => this.#recordEnd(recorder, error),
     )
-    return { result: () => this.#family.share(untilEnded(running, name)) }
+    return { result: () => this.#group.share(untilEnded(running, name)) }
   }
 
   async startActor(name: string, given: ActorOptions = {}): Promise<Portal<never>> {
     const options = readOptions('startActor', given, ACTOR_OPTIONS)
     if (options.on !== undefined) await preparePlacing()
     if (this.scope.cancelled) await this.scope.checkpoint()
-    this.#family.assertOpen()
+    this.#group.assertOpen()
     checkRestart(options.restart, this.#settings.strategy)
     const spec = actorSpec(name, options, this.#settings, this.#runtime.options.startMethod)
-    const page = this.books.open('actor', name)
+    const recorder = this.books.open('actor', name)
     if (this.#supervisor !== undefined) {
-      const actor = new SupervisedActor(this.#runtime, spec, options.restart ?? 'permanent', page, (id, exit) =>
-        this.#gone(id, exit),
+      const actor = new SupervisedActor(this.#runtime, spec, options.restart ?? 'permanent', recorder, (id, exit) =>
+        this.#onActorExit(id, exit),
       )
       const adding = this.#supervisor.add(actor)
       // The process exists by now, so a scope that was already cancelled stops it too.
       const unlink = currentScope().onCancel((reason) => void actor.stop(reason).catch(() => {}))
       // Track the child from the start. A failed start is thrown only to the caller.
-      this.#family.adopt(
+      this.#group.adopt(
         adding.then(
           async ({ done }) => await done,
           () => {},
@@ -270,8 +270,8 @@ class Block implements Nursery, LiveNursery {
       await adding.finally(unlink)
       return this.#runtime.rpc.portal<never>(actor)
     }
-    const { process, target } = await this.#boot(spec, page)
-    this.#family.adopt(this.#superviseDaemon(process, page))
+    const { process, target } = await this.#boot(spec, recorder)
+    this.#group.adopt(this.#superviseDaemon(process, recorder))
     return this.#runtime.rpc.portal<never>(target)
   }
 
@@ -285,19 +285,19 @@ class Block implements Nursery, LiveNursery {
     for (const [i, arg] of args.entries()) if (!isStream(arg)) transferable(arg, `args[${i}]`)
     if (options.on !== undefined) await preparePlacing()
     if (this.scope.cancelled) await this.scope.checkpoint()
-    this.#family.assertOpen()
+    this.#group.assertOpen()
     const spec = actorSpec(name, { ...options, modules: [module] }, this.#settings, this.#runtime.options.startMethod)
-    const page = this.books.open('one-shot', name)
+    const recorder = this.books.open('one-shot', name)
     const { depth, graceMs } = this.#runtime.options
     // With a grace period of 0 a cancel kills the actor, but a normal end still needs time to clean up.
     const ownEndMs = spec.graceMs === 0 ? defaultGrace(depth, graceMs) : spec.graceMs
-    const { process, target } = await this.#boot(spec, page, ownEndMs).catch(async (error: unknown) => {
+    const { process, target } = await this.#boot(spec, recorder, ownEndMs).catch(async (error: unknown) => {
       await leaveArguments(args)
       throw error
     })
     const result = this.scope.run(() => this.#runtime.rpc.portal(target).run(fn, ...args))
     const main: Promise<unknown> = result instanceof RemoteStream ? result.finished() : result
-    this.#family.adopt(this.#mainTasks.supervise(process, target.id, main, page))
+    this.#group.adopt(this.#mainTasks.supervise(process, target.id, main, recorder))
     if (result instanceof RemoteStream) this.#unread.add(result)
     return this.#runtime.rpc.portal(target, () => {
       if (!(result instanceof RemoteStream)) return untilEnded(result, name) as RunResult<F>
@@ -309,43 +309,43 @@ class Block implements Nursery, LiveNursery {
   /** Registers the child before the first await, so that a cancel at any moment reaches it. */
   async #boot(
     spec: ActorSpec,
-    page: ChildPage,
+    recorder: ChildPage,
     graceMs = spec.graceMs,
   ): Promise<{ process: ActorProcess; target: Target }> {
-    const process = spawnActor(this.#runtime, { ...spec, graceMs, cancelGraceMs: spec.graceMs }, page)
+    const process = spawnActor(this.#runtime, { ...spec, graceMs, cancelGraceMs: spec.graceMs }, recorder)
     const end = (reason: Cancelled): void => void process.end(reason, spec.graceMs)
     const unlink = this.scope.onCancel(end)
-    this.#family.adopt(process.exited.then(unlink))
+    this.#group.adopt(process.exited.then(unlink))
     const unlinkCaller = currentScope().onCancel(end)
     try {
-      const target = await untilReady(this.#runtime, process, page)
-      this.#family.adopt(process.exited.then((exit) => this.#gone(target.id, exit)))
+      const target = await untilReady(this.#runtime, process, recorder)
+      this.#group.adopt(process.exited.then((exit) => this.#onActorExit(target.id, exit)))
       // Fail at once, without waiting for the crashed actor's clean-up.
-      void process.crashed.then((death) => this.#family.fail(death))
+      void process.crashed.then((death) => this.#group.fail(death))
       await assertKept(process)
       return { process, target }
     } catch (error) {
-      this.#write(page, error instanceof Cancelled ? undefined : error)
+      this.#recordEnd(recorder, error instanceof Cancelled ? undefined : error)
       throw error
     } finally {
       unlinkCaller()
     }
   }
 
-  async #superviseDaemon(process: ActorProcess, page: ChildPage): Promise<void> {
+  async #superviseDaemon(process: ActorProcess, recorder: ChildPage): Promise<void> {
     const { death } = await process.exited
-    this.#write(page, death)
+    this.#recordEnd(recorder, death)
     if (death !== undefined) throw death
   }
 
-  #gone(id: string, { kind }: ActorExit): void {
-    if (kind === 'shutdown') this.#family.ended(id)
+  #onActorExit(id: string, { kind }: ActorExit): void {
+    if (kind === 'shutdown') this.#group.ended(id)
   }
 
   #supervise(): Supervisor | undefined {
     const { strategy } = this.#settings
     if (strategy === 'one-cancels-all') return undefined
-    const fail = (error: unknown): void => this.#family.fail(error)
+    const fail = (error: unknown): void => this.#group.fail(error)
     const settings = { ...this.#settings, strategy }
     const supervisor = new Supervisor({
       actor: this.#runtime.actor.name,
@@ -353,13 +353,13 @@ class Block implements Nursery, LiveNursery {
       onGiveUp: fail,
       onFailure: fail,
     })
-    this.scope.onCancel((reason) => this.#family.adopt(supervisor.close(reason)))
+    this.scope.onCancel((reason) => this.#group.adopt(supervisor.close(reason)))
     return supervisor
   }
 
-  #write(page: ChildPage, error: unknown): void {
-    if (error === undefined || this.#family.isEcho(error)) page.end('cancelled')
-    else page.end('failed', describeDeath(error, page.name))
+  #recordEnd(recorder: ChildPage, error: unknown): void {
+    if (error === undefined || this.#group.isEcho(error)) recorder.end('cancelled')
+    else recorder.end('failed', describeDeath(error, recorder.name))
   }
 }
 

@@ -28,13 +28,13 @@ export async function preparePlacing(): Promise<void> {
  * @param avoid peer id of a host that was just lost
  * @throws InvalidArgument if the tree would be too deep
  */
-export function spawnActor(runtime: ActorRuntime, spec: ActorSpec, page: ChildPage, avoid?: string): ActorProcess {
-  const span = spawnSpan(spec, runtime.self, page.restartCount)
+export function spawnActor(runtime: ActorRuntime, spec: ActorSpec, recorder: ChildPage, avoid?: string): ActorProcess {
+  const span = spawnSpan(spec, runtime.self, recorder.restartCount)
   const process =
     spec.on === undefined
-      ? spawnHere(runtime, spec, page, span?.trace)
-      : spawnElsewhere(runtime, spec, page, span?.trace, avoid)
-  page.spawned(process)
+      ? spawnLocal(runtime, spec, recorder, span?.trace)
+      : spawnRemote(runtime, spec, recorder, span?.trace, avoid)
+  recorder.spawned(process)
   void process.ready.then(
     () => runtime.children.add(process),
     () => {},
@@ -43,7 +43,12 @@ export function spawnActor(runtime: ActorRuntime, spec: ActorSpec, page: ChildPa
   return process
 }
 
-function spawnHere(runtime: ActorRuntime, spec: ActorSpec, page: ChildPage, trace: string | undefined): ActorProcess {
+function spawnLocal(
+  runtime: ActorRuntime,
+  spec: ActorSpec,
+  recorder: ChildPage,
+  trace: string | undefined,
+): ActorProcess {
   const { self, options: own, carriers } = runtime
   const { name, startMethod, stdio, limits } = spec
   if (own.depth + 1 > MAX_DEPTH)
@@ -59,13 +64,13 @@ function spawnHere(runtime: ActorRuntime, spec: ActorSpec, page: ChildPage, trac
     (events) => carriers.start(startMethod, { name, stdio, limits }, events),
     makeBootMessage(runtime, {
       ...requestFrom(runtime, spec),
-      modules: spec.modules.map(known),
+      modules: spec.modules.map(requireExposed),
       trace,
       answer: startMethod === 'warm' ? runtime.discovery.answerAhead() : undefined,
     }),
     spec,
     startMethod,
-    { ...eventsOf(runtime, page), onGone: (id) => runtime.discovery.childEnded(id) },
+    { ...eventsOf(runtime, recorder), onGone: (id) => runtime.discovery.childEnded(id) },
   )
   if (startMethod === 'warm') {
     const refill = (): void => carriers.refill()
@@ -76,10 +81,10 @@ function spawnHere(runtime: ActorRuntime, spec: ActorSpec, page: ChildPage, trac
 }
 
 /** The remote actor gets a new tree key, so that its host cannot read this tree's error stacks. */
-function spawnElsewhere(
+function spawnRemote(
   runtime: ActorRuntime,
   spec: ActorSpec,
-  page: ChildPage,
+  recorder: ChildPage,
   trace: string | undefined,
   avoid: string | undefined,
 ): ActorProcess {
@@ -90,17 +95,17 @@ function spawnElsewhere(
     makeBootMessage(runtime, { ...requestFrom(runtime, spec), treeKey, trace }),
     spec,
     'process',
-    eventsOf(runtime, page),
+    eventsOf(runtime, recorder),
   )
 }
 
-function eventsOf(runtime: ActorRuntime, page: ChildPage): ProcessEvents {
+function eventsOf(runtime: ActorRuntime, recorder: ChildPage): ProcessEvents {
   return {
     // A remote actor's host announces its exit to the mesh.
     onGone: () => {},
     isOwnerStopping: () => runtime.scope.cancelled,
-    onStep: (step, why) => page.step(step, why),
-    onAskedToEnd: (reason) => page.askedToEnd(whyCancelled(reason)),
+    onStep: (step, why) => recorder.step(step, why),
+    onAskedToEnd: (reason) => recorder.askedToEnd(whyCancelled(reason)),
     onObserved: (items) => runtime.observation.fromBelow(items),
   }
 }
@@ -118,7 +123,7 @@ function requestFrom({ options: own }: ActorRuntime, spec: ActorSpec): BootReque
   }
 }
 
-function known(module: ExposedModule | string): ExposedModule {
+function requireExposed(module: ExposedModule | string): ExposedModule {
   if (typeof module !== 'string') return module
   throw new InvalidArgument(
     `module '${module}' is a string, which works only with the 'on' option: pass the module returned by expose()`,
@@ -135,7 +140,7 @@ function inherited({ version }: Metadata): Metadata {
  *
  * @throws BootFailed or Cancelled, only after the process has exited
  */
-export async function untilReady(runtime: ActorRuntime, process: ActorProcess, page: ChildPage): Promise<Target> {
+export async function untilReady(runtime: ActorRuntime, process: ActorProcess, recorder: ChildPage): Promise<Target> {
   const wait = beginWait(`starting ${process.name}`)
   const target = await process.ready
     .catch(async (error: unknown) => {
@@ -146,7 +151,7 @@ export async function untilReady(runtime: ActorRuntime, process: ActorProcess, p
     .finally(() => endWait(wait))
   // A warm actor reports ready before its parent has its record.
   if (process.startMethod === 'warm') await Promise.race([runtime.discovery.met(target.id), process.exited])
-  page.up(target.id)
+  recorder.up(target.id)
   runtime.rpc.explainDeath(
     target.id,
     process.exited.then(({ death }) => death),

@@ -21,9 +21,9 @@ export class Family {
   readonly #children = new Set<Promise<unknown>>()
   readonly #failures: Failure[] = []
   /** Thrown primitives that were passed to a waiter, which may rethrow them. */
-  readonly #told = new Set<unknown>()
+  readonly #shared = new Set<unknown>()
   /** Ids of actors that exited because the nursery was cancelled. */
-  readonly #endedHere = new Set<string>()
+  readonly #cancelledActors = new Set<string>()
   readonly #endedFor: (id: string) => Cancelled | undefined
   #open = true
 
@@ -57,7 +57,7 @@ export class Family {
   /** Passes a child's outcome to a waiter. If the waiter rethrows the error, it counts only once. */
   share<T>(outcome: Promise<T>): Promise<T> {
     outcome.catch((error: unknown) => {
-      if (!isObject(error) && this.#failures.some((failure) => failure.error === error)) this.#told.add(error)
+      if (!isObject(error) && this.#failures.some((failure) => failure.error === error)) this.#shared.add(error)
     })
     return outcome
   }
@@ -76,12 +76,12 @@ export class Family {
   #isPartOf(error: unknown, other: unknown): boolean {
     if (other instanceof TooManyRestarts && other.cause === error) return true
     // Two tasks may independently throw equal strings or numbers.
-    return error === other && (isObject(error) || this.#told.has(error))
+    return error === other && (isObject(error) || this.#shared.has(error))
   }
 
   /** Records that an actor exited on request. */
   ended(id: string): void {
-    if (this.#scope.cancelled) this.#endedHere.add(id)
+    if (this.#scope.cancelled) this.#cancelledActors.add(id)
   }
 
   /** Whether an error only reflects this nursery's cancellation, directly or through the actors that it stopped. */
@@ -92,7 +92,7 @@ export class Family {
 
   #isOwnCancel(error: unknown, reason: Cancelled): boolean {
     if (isReason(error, reason)) return true
-    if (error instanceof ActorDied) return this.#endedHere.has(error.actor.id)
+    if (error instanceof ActorDied) return this.#cancelledActors.has(error.actor.id)
     if (!(error instanceof RemoteActorError)) return false
     const { cause } = error
     if (cause instanceof Cancelled) return cause.by === reason.by && cause.why === reason.why
@@ -101,7 +101,7 @@ export class Family {
 
   /** A call to a cancelled actor can fail before that actor's process has exited. */
   #endsWithIt(id: string, reason: Cancelled): boolean {
-    return this.#endedHere.has(id) || this.#endedFor(id) === reason
+    return this.#cancelledActors.has(id) || this.#endedFor(id) === reason
   }
 
   /** Waits for all children, including any started meanwhile, then closes the group. */

@@ -17,7 +17,7 @@ export class PassingUp {
   readonly #send: (items: Observed[]) => void
   readonly #queue = new ObservedQueue()
   /** Set while a batch is unacknowledged. */
-  #untaken: NodeJS.Timeout | undefined
+  #ackTimer: NodeJS.Timeout | undefined
   #timer: NodeJS.Timeout | undefined
 
   constructor(observation: Observation, send: (items: Observed[]) => void) {
@@ -30,16 +30,16 @@ export class PassingUp {
     this.#observation.passUp(wish, (item) => {
       this.#queue.push(item)
       // Do not delay events: the actor may be killed, and its last events matter most.
-      if ('event' in item) this.#flush()
-      else this.#timer ??= setTimeout(() => this.#flush(), PASS_UP_MS).unref()
+      if ('event' in item) this.#sendBatch()
+      else this.#timer ??= setTimeout(() => this.#sendBatch(), PASS_UP_MS).unref()
     })
   }
 
   /** Called when the parent acknowledges the last batch. */
   taken(): void {
-    clearTimeout(this.#untaken)
-    this.#untaken = undefined
-    if (!this.#queue.isEmpty) this.#timer ??= setTimeout(() => this.#flush(), PASS_UP_MS).unref()
+    clearTimeout(this.#ackTimer)
+    this.#ackTimer = undefined
+    if (!this.#queue.isEmpty) this.#timer ??= setTimeout(() => this.#sendBatch(), PASS_UP_MS).unref()
   }
 
   /** Sends the whole queue now. Used before the actor exits or answers a history request. */
@@ -49,11 +49,11 @@ export class PassingUp {
     while (!this.#queue.isEmpty) this.#send(this.#queue.take())
   }
 
-  #flush(): void {
+  #sendBatch(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined
-    if (this.#untaken !== undefined || this.#queue.isEmpty) return
-    this.#untaken = setTimeout(() => this.taken(), UNTAKEN_MS).unref()
+    if (this.#ackTimer !== undefined || this.#queue.isEmpty) return
+    this.#ackTimer = setTimeout(() => this.taken(), UNTAKEN_MS).unref()
     this.#send(this.#queue.take())
   }
 }

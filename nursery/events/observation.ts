@@ -19,14 +19,14 @@ export const MAX_OBSERVERS = 64
 /** A running child actor that can be observed. */
 export interface Observable {
   /** Sets which items the child forwards. */
-  observe(wish: Wish): void
+  observe(filter: Wish): void
   /** Returns the recent history of the child and its descendants. @throws Error on timeout */
   recall(bounds: RecallBounds): Promise<readonly Observed[]>
 }
 
 /** An observer, or the parent. */
 interface Sink {
-  readonly wish: Wish
+  readonly filter: Wish
   /** Whether to include descendants. */
   readonly below: boolean
   push(item: Observed): void
@@ -40,18 +40,18 @@ const NOTHING = unionOf([])
  */
 export class Observation {
   readonly #events: ActorEvents
-  readonly #book: LogBook
+  readonly #logs: LogBook
   readonly #sinks = new Set<Sink>()
   readonly #children = new Set<Observable>()
   #parent: Sink | undefined
   #unlisten: (() => void) | undefined
   #unread: (() => void) | undefined
   /** The filter last sent to the children. */
-  #asked: Wish = NOTHING
+  #childFilter: Wish = NOTHING
 
-  constructor(events: ActorEvents, book: LogBook) {
+  constructor(events: ActorEvents, logs: LogBook) {
     this.#events = events
-    this.#book = book
+    this.#logs = logs
   }
 
   /** Number of observers, not counting the parent. */
@@ -62,21 +62,21 @@ export class Observation {
   /** Adds a running child. Returns a function that removes it. */
   add(child: Observable): () => void {
     this.#children.add(child)
-    if (isSomething(this.#asked)) child.observe(this.#asked)
+    if (isSomething(this.#childFilter)) child.observe(this.#childFilter)
     return () => this.#children.delete(child)
   }
 
   /** Distributes items that a child forwarded. */
-  fromBelow(told: readonly unknown[]): void {
-    const items = readBelow(told)
+  fromBelow(received: readonly unknown[]): void {
+    const items = readChildItems(received)
     for (const sink of this.#sinks)
-      if (sink.below) for (const item of items) if (isWanted(item, sink.wish)) sink.push(item)
+      if (sink.below) for (const item of items) if (isWanted(item, sink.filter)) sink.push(item)
   }
 
   /** Sets the parent's filter. An empty filter unsubscribes the parent. */
-  passUp(wish: Wish, push: (item: Observed) => void): void {
+  passUp(filter: Wish, push: (item: Observed) => void): void {
     if (this.#parent !== undefined) this.#sinks.delete(this.#parent)
-    this.#parent = isSomething(wish) ? { wish, below: true, push } : undefined
+    this.#parent = isSomething(filter) ? { filter, below: true, push } : undefined
     if (this.#parent !== undefined) this.#sinks.add(this.#parent)
     this.#update()
   }
@@ -86,14 +86,14 @@ export class Observation {
    *
    * @throws LimitExceeded above {@link MAX_OBSERVERS}
    */
-  observe(wish: Wish, below: boolean): ObservedQueue {
+  observe(filter: Wish, below: boolean): ObservedQueue {
     if (this.observers >= MAX_OBSERVERS)
       throw new LimitExceeded('MAX_OBSERVERS', `this actor already has ${MAX_OBSERVERS} observers: close one first`)
     const queue = new ObservedQueue(() => {
       this.#sinks.delete(sink)
       this.#update()
     })
-    const sink: Sink = { wish, below, push: (item) => queue.push(item) }
+    const sink: Sink = { filter, below, push: (item) => queue.push(item) }
     this.#sinks.add(sink)
     this.#update()
     return queue
@@ -103,41 +103,41 @@ export class Observation {
   async recall(bounds: RecallBounds, alsoBelow = true): Promise<Observed[]> {
     const own: Observed[] = [
       ...(bounds.events ? this.#events.recent().map((event) => ({ event })) : []),
-      ...this.#book.recent().map((line) => ({ line })),
+      ...this.#logs.recent().map((line) => ({ line })),
     ].filter((item) => isWanted(item, bounds))
     const children = alsoBelow ? [...this.#children] : []
     const share = { ...bounds, timeoutMs: bounds.timeoutMs * 0.75 }
     const others = await Promise.all(
       children.map(async (child) => await child.recall(share).catch((): readonly Observed[] => [])),
     )
-    return latestOf([...own, ...readBelow(others.flat())], bounds.items)
+    return latestOf([...own, ...readChildItems(others.flat())], bounds.items)
   }
 
   #update(): void {
-    const wishes = [...this.#sinks]
-    const own = unionOf(wishes.map(({ wish }) => wish))
-    if (own.events) this.#unlisten ??= this.#events.listen((event) => this.#tell({ event }))
+    const sinks = [...this.#sinks]
+    const own = unionOf(sinks.map(({ filter }) => filter))
+    if (own.events) this.#unlisten ??= this.#events.listen((event) => this.#dispatch({ event }))
     else {
       this.#unlisten?.()
       this.#unlisten = undefined
     }
-    if (own.level !== 'silent') this.#unread ??= this.#book.read((line) => this.#tell({ line }))
+    if (own.level !== 'silent') this.#unread ??= this.#logs.read((line) => this.#dispatch({ line }))
     else {
       this.#unread?.()
       this.#unread = undefined
     }
-    const asked = unionOf(wishes.filter(({ below }) => below).map(({ wish }) => wish))
-    if (isDeepStrictEqual(asked, this.#asked)) return
-    this.#asked = asked
-    for (const child of this.#children) child.observe(asked)
+    const childFilter = unionOf(sinks.filter(({ below }) => below).map(({ filter }) => filter))
+    if (isDeepStrictEqual(childFilter, this.#childFilter)) return
+    this.#childFilter = childFilter
+    for (const child of this.#children) child.observe(childFilter)
   }
 
-  #tell(item: Observed): void {
-    for (const sink of this.#sinks) if (isWanted(item, sink.wish)) sink.push(item)
+  #dispatch(item: Observed): void {
+    for (const sink of this.#sinks) if (isWanted(item, sink.filter)) sink.push(item)
   }
 }
 
 /** Validates a child's items. Drops discovery events, because the parent sees those itself. */
-function readBelow(told: readonly unknown[]): Observed[] {
-  return told.flatMap((item) => readObserved(item) ?? []).filter((item) => !('discovery' in item))
+function readChildItems(received: readonly unknown[]): Observed[] {
+  return received.flatMap((item) => readObserved(item) ?? []).filter((item) => !('discovery' in item))
 }

@@ -51,16 +51,16 @@ export function isSomething({ events, level }: Wish): boolean {
 }
 
 /** Returns a filter that passes every item that any of the given filters passes. */
-export function unionOf(wishes: readonly Wish[]): Wish {
-  const ranks = wishes.map(({ level }) => LOG_LEVELS.indexOf(level))
+export function unionOf(filters: readonly Wish[]): Wish {
+  const ranks = filters.map(({ level }) => LOG_LEVELS.indexOf(level))
   const rank = Math.min(LOG_LEVELS.indexOf('silent'), ...ranks)
-  const actors = namesOf(wishes.map((wish) => wish.actors))
+  const actors = namesOf(filters.map((filter) => filter.actors))
   // Following one actor's log and all actors' events must not make every actor forward its log.
   const lineActors = namesOf(
-    wishes.filter((wish) => wish.level !== 'silent').map((wish) => wish.lineActors ?? wish.actors),
+    filters.filter((filter) => filter.level !== 'silent').map((filter) => filter.lineActors ?? filter.actors),
   )
   return {
-    events: wishes.some(({ events }) => events),
+    events: filters.some(({ events }) => events),
     level: LOG_LEVELS[rank] ?? 'silent',
     ...(actors === undefined ? {} : { actors }),
     ...(actors === undefined && lineActors !== undefined && lineActors.length > 0 ? { lineActors } : {}),
@@ -77,13 +77,13 @@ function namesOf(lists: readonly (readonly string[] | undefined)[]): string[] | 
 export function readObserved(item: unknown): Observed | undefined {
   if (typeof item !== 'object' || item === null) return undefined
   const { event, line, discovery, missed } = item as Record<string, Record<string, unknown> | undefined>
-  if (isTold(event)) {
+  if (hasHeader(event)) {
     const { child, target, why, what } = event
     const about = event['type'] === 'act' ? target : child
     if (!isRef(about) || !isText(why, MAX_EVENT_TEXT) || !isText(what, MAX_EVENT_TEXT)) return undefined
     return { event: event as unknown as ActorEvent }
   }
-  if (isTold(line)) {
+  if (hasHeader(line)) {
     const isLine = typeof line['text'] === 'string' && isText(line['text'], MAX_LINE_TEXT)
     return isLine && LOG_LEVELS.includes(line['level'] as LogLevel) ? { line: line as unknown as LogLine } : undefined
   }
@@ -92,7 +92,7 @@ export function readObserved(item: unknown): Observed | undefined {
   return Number.isSafeInteger(missed) && Number(missed) > 0 ? { missed: Number(missed) } : undefined
 }
 
-function isTold(value: Record<string, unknown> | undefined): value is Record<string, unknown> {
+function hasHeader(value: Record<string, unknown> | undefined): value is Record<string, unknown> {
   if (typeof value !== 'object' || value === null) return false
   return typeof value['at'] === 'number' && typeof value['seq'] === 'number' && isRef(value['actor'])
 }
@@ -132,7 +132,7 @@ function isAboutOne(event: DiscoveryEvent, actors: readonly string[]): boolean {
   return about !== undefined && isOneOf(about, actors)
 }
 
-export function isOneOf({ name, id }: ActorRef, actors: readonly string[]): boolean {
+function isOneOf({ name, id }: ActorRef, actors: readonly string[]): boolean {
   return includesName(actors, name) || actors.includes(id)
 }
 
@@ -157,14 +157,16 @@ export function keyOf(item: Observed): string | undefined {
 
 /** Estimates an item's size in characters. */
 export function sizeOf(item: Observed): number {
-  if ('line' in item) return SMALL + item.line.text.length
-  if (!('event' in item)) return SMALL
+  if ('line' in item) return ITEM_OVERHEAD + item.line.text.length
+  if (!('event' in item)) return ITEM_OVERHEAD
   const { event } = item
-  return SMALL + ('why' in event ? (event.why?.length ?? 0) : 0) + ('what' in event ? (event.what?.length ?? 0) : 0)
+  return (
+    ITEM_OVERHEAD + ('why' in event ? (event.why?.length ?? 0) : 0) + ('what' in event ? (event.what?.length ?? 0) : 0)
+  )
 }
 
 /** Estimated size of an item without its free text. */
-const SMALL = 200
+const ITEM_OVERHEAD = 200
 
 export function timeOf(item: Observed): number {
   if ('event' in item) return item.event.at

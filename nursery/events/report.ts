@@ -70,7 +70,7 @@ export interface NurseryReport {
 }
 
 type Outcome = ChildReport['outcome']
-type Tell = (fact: ActorFact) => void
+type Emit = (fact: ActorFact) => void
 
 /** An ended child's report, with its error or cancellation reason. */
 export interface EndedPage {
@@ -90,17 +90,17 @@ export class ChildPage {
   #pid: number | undefined
   #host: ActorRef | undefined
   #startMethod: StartMethod | undefined
-  #carried: Describable | undefined
+  #process: Describable | undefined
   #endedAt: number | undefined
   #outcome: Outcome = 'starting'
   #error: string | undefined
   #asked: string | undefined
-  readonly #tell: Tell
+  readonly #emit: Emit
 
-  constructor(kind: ChildReport['kind'], name: string, tell: Tell = () => {}) {
+  constructor(kind: ChildReport['kind'], name: string, emit: Emit = () => {}) {
     this.#kind = kind
     this.#name = name
-    this.#tell = tell
+    this.#emit = emit
   }
 
   get name(): string {
@@ -136,22 +136,22 @@ export class ChildPage {
 
   /** The process or thread that it runs in, unless it is a task or has ended. */
   get carried(): Describable | undefined {
-    return this.#carried
+    return this.#process
   }
 
   spawned(carried: Describable): void {
     this.#pid = carried.pid
     this.#startMethod = carried.startMethod
-    this.#carried = carried
+    this.#process = carried
   }
 
   up(id = ''): void {
     this.#id = id
-    this.#pid = this.#carried?.pid
-    this.#host = this.#carried?.host
+    this.#pid = this.#process?.pid
+    this.#host = this.#process?.host
     this.#outcome = 'running'
     if (this.#kind === 'task') return
-    this.#tell({
+    this.#emit({
       type: 'spawned',
       child: this.#child,
       kind: this.#kind,
@@ -168,32 +168,32 @@ export class ChildPage {
 
   /** Records a cancel that did not come from the child's nursery. */
   askedToEnd(why: string): void {
-    this.#asked = brief(why)
+    this.#asked = truncate(why)
   }
 
   step(step: StepName, why: string): void {
-    keepLatest(this.#steps, { step, at: Date.now(), why: brief(why) })
-    if (step === 'cancel') this.#asked = brief(why)
-    else this.#tell({ type: 'forced', child: this.#child, signal: step, why: eventText(why) })
+    keepLatest(this.#steps, { step, at: Date.now(), why: truncate(why) })
+    if (step === 'cancel') this.#asked = truncate(why)
+    else this.#emit({ type: 'forced', child: this.#child, signal: step, why: eventText(why) })
   }
 
   restart(why: string, delayMs: number): void {
     this.#restartCount += 1
     this.#outcome = 'restarting'
-    keepLatest(this.#restarts, { at: Date.now(), why: brief(why), delayMs: Math.round(delayMs) })
+    keepLatest(this.#restarts, { at: Date.now(), why: truncate(why), delayMs: Math.round(delayMs) })
     this.#asked = undefined
-    this.#tell({ type: 'restarting', child: this.#child, why: eventText(why), delayMs: Math.round(delayMs) })
+    this.#emit({ type: 'restarting', child: this.#child, why: eventText(why), delayMs: Math.round(delayMs) })
   }
 
   end(outcome: 'done' | 'cancelled' | 'failed', error?: string): void {
     if (this.#endedAt !== undefined) return
     this.#endedAt = Date.now()
-    this.#carried = undefined
+    this.#process = undefined
     this.#outcome = outcome
-    this.#error = error === undefined ? undefined : brief(error)
+    this.#error = error === undefined ? undefined : truncate(error)
     // Tasks are too numerous to emit an event for each.
     if (this.#kind === 'task' && outcome !== 'failed') return
-    this.#tell({ type: 'ended', child: this.#child, kind: this.#kind, outcome, why: this.why })
+    this.#emit({ type: 'ended', child: this.#child, kind: this.#kind, outcome, why: this.why })
   }
 
   read(): ChildReport {
@@ -219,38 +219,38 @@ export class ChildPage {
 export class Books {
   readonly #actor: string
   readonly startedAt = Date.now()
-  readonly #pages = new Set<ChildPage>()
-  readonly #tell: Tell
+  readonly #children = new Set<ChildPage>()
+  readonly #emit: Emit
   #forgotten = 0
   #endedAt: number | undefined
 
-  constructor(actor: string, tell: Tell = () => {}) {
+  constructor(actor: string, emit: Emit = () => {}) {
     this.#actor = actor
-    this.#tell = tell
+    this.#emit = emit
   }
 
   open(kind: ChildReport['kind'], name: string): ChildPage {
-    const page = new ChildPage(kind, name, this.#tell)
-    if (this.#pages.size >= MAX_REPORTED_CHILDREN) {
-      const oldest = this.#pages.values().find(({ ended }) => ended)
+    const child = new ChildPage(kind, name, this.#emit)
+    if (this.#children.size >= MAX_REPORTED_CHILDREN) {
+      const oldest = this.#children.values().find(({ ended }) => ended)
       this.#forgotten += 1
       // The report is full of live children, so omit the new one.
-      if (oldest === undefined) return page
-      this.#pages.delete(oldest)
+      if (oldest === undefined) return child
+      this.#children.delete(oldest)
     }
-    this.#pages.add(page)
-    return page
+    this.#children.add(child)
+    return child
   }
 
   /** Returns the live children, in start order. */
   alive(): ChildPage[] {
-    return [...this.#pages].filter(({ ended }) => !ended)
+    return [...this.#children].filter(({ ended }) => !ended)
   }
 
   /** Returns the ended children still on record, latest first. */
   ended(most: number): EndedPage[] {
-    const last = [...this.#pages].filter(({ ended }) => ended).sort((a, b) => b.endedAt - a.endedAt)
-    return last.slice(0, most).map((page) => ({ report: page.read(), why: page.why }))
+    const last = [...this.#children].filter(({ ended }) => ended).sort((a, b) => b.endedAt - a.endedAt)
+    return last.slice(0, most).map((child) => ({ report: child.read(), why: child.why }))
   }
 
   close(): void {
@@ -262,7 +262,7 @@ export class Books {
       actor: this.#actor,
       startedAt: this.startedAt,
       endedAt: this.#endedAt,
-      children: [...this.#pages].map((page) => page.read()),
+      children: [...this.#children].map((child) => child.read()),
       forgotten: this.#forgotten,
     }
   }
@@ -306,6 +306,6 @@ function keepLatest<T>(list: T[], entry: T): void {
   if (list.length > MAX_REPORTED_STEPS) list.shift()
 }
 
-function brief(text: string): string {
+function truncate(text: string): string {
   return text.length > MAX_REPORTED_TEXT ? `${text.slice(0, MAX_REPORTED_TEXT - 1)}…` : text
 }

@@ -44,47 +44,47 @@ const END_OPTIONS = { reason: option.string(MAX_REASON) }
 
 /** Implements MeshObserver by calling actors' built-in functions. */
 export class VantageObserver implements MeshObserver {
-  readonly #vantage: Vantage
+  readonly #connection: Vantage
 
-  constructor(vantage: Vantage) {
-    this.#vantage = vantage
+  constructor(connection: Vantage) {
+    this.#connection = connection
   }
 
   get mesh(): string {
-    return this.#vantage.mesh
+    return this.#connection.mesh
   }
 
   get self(): ActorRef {
-    return refOf(this.#vantage.self)
+    return refOf(this.#connection.self)
   }
 
   get gate(): ActorRef {
-    return refOf(this.#vantage.gate)
+    return refOf(this.#connection.gate)
   }
 
   async snapshot(options: SnapshotOptions = {}): Promise<DiscoverySnapshot> {
-    return await this.#vantage.look(readOptions('snapshot', options, SNAPSHOT_OPTIONS))
+    return await this.#connection.look(readOptions('snapshot', options, SNAPSHOT_OPTIONS))
   }
 
   async members(options: FindOptions = {}): Promise<MemberSnapshot[]> {
-    return selectMembers(await this.#vantage.members(), options)
+    return selectMembers(await this.#connection.members(), options)
   }
 
   async bans(): Promise<BannedMember[]> {
-    const roots = (await this.#vantage.members()).filter(({ parent }) => parent === null)
-    const { gate } = this.#vantage
+    const roots = (await this.#connection.members()).filter(({ parent }) => parent === null)
+    const { gate } = this.#connection
     // Only roots store bans.
     const root = roots.find(({ id }) => id === gate.id) ?? roots[0] ?? gate
     return (await failAfter(ACT_TIMEOUT_MS, async () => await this.#ask(root, 'bans'))) as BannedMember[]
   }
 
   portal(member: Target): Portal {
-    return this.#vantage.portal(member)
+    return this.#connection.portal(member)
   }
 
   async trees(options: TreeOptions = {}): Promise<MeshTrees> {
     const { timeoutMs = TREE_TIMEOUT_MS } = readOptions('trees', options, TREE_OPTIONS)
-    const roots = (await this.#vantage.members()).filter(({ parent }) => parent === null)
+    const roots = (await this.#connection.members()).filter(({ parent }) => parent === null)
     const trees: ActorTree[] = []
     const silent: { actor: ActorRef; why: string }[] = []
     const ask = async (root: MemberSnapshot): Promise<ActorTree> =>
@@ -114,7 +114,7 @@ export class VantageObserver implements MeshObserver {
       follow,
       ...(actors === undefined ? {} : { actors }),
     }
-    return followMesh(this.#vantage, request, (followed): MeshEvent | undefined => {
+    return followMesh(this.#connection, request, (followed): MeshEvent | undefined => {
       if ('gap' in followed) return followed.gap
       const { item, from } = followed
       if ('event' in item) return item.event
@@ -133,7 +133,7 @@ export class VantageObserver implements MeshObserver {
       follow,
       ...(actors === undefined ? {} : { actors }),
     }
-    return followMesh(this.#vantage, request, (followed): LogLine | Gap | undefined => {
+    return followMesh(this.#connection, request, (followed): LogLine | Gap | undefined => {
       if ('gap' in followed) return followed.gap
       return 'line' in followed.item ? followed.item.line : undefined
     })
@@ -142,7 +142,7 @@ export class VantageObserver implements MeshObserver {
   async setLogLevel(level: LogLevel, options: FindOptions & { readonly forMs?: number } = {}): Promise<ActOutcome[]> {
     const { forMs, where } = readOptions('setLogLevel', options, { ...FIND_OPTIONS, ...LOG_LEVEL_OPTIONS })
     checkLogLevel(level)
-    const members = await this.#vantage.members()
+    const members = await this.#connection.members()
     const chosen =
       where === undefined ? members.filter(({ parent }) => parent === null) : selectMembers(members, { where })
     return await sideBySide(chosen, MAX_ASKED_AT_ONCE, async (member): Promise<ActOutcome> => {
@@ -158,7 +158,7 @@ export class VantageObserver implements MeshObserver {
   async cancel(member: MemberSnapshot, options: { readonly reason?: string } = {}): Promise<void> {
     const { reason } = readOptions('cancel', options, END_OPTIONS)
     try {
-      await this.#vantage.portal(member).cancelActor(reason === undefined ? {} : { reason })
+      await this.#connection.portal(member).cancelActor(reason === undefined ? {} : { reason })
     } catch (error) {
       if (!isSilence(error) || member.parent === null) throw error
       await this.#endByParent(member, false, reason)
@@ -181,7 +181,7 @@ export class VantageObserver implements MeshObserver {
   }
 
   async leave(): Promise<void> {
-    await this.#vantage.close()
+    await this.#connection.close()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -189,7 +189,7 @@ export class VantageObserver implements MeshObserver {
   }
 
   async #endByParent(member: MemberSnapshot, force: boolean, reason: string | undefined): Promise<void> {
-    const parent = (await this.#vantage.members()).find(({ id }) => id === member.parent)
+    const parent = (await this.#connection.members()).find(({ id }) => id === member.parent)
     if (parent === undefined)
       throw new GreenroomError('NOT_ENDED', `cannot stop ${member.name}: its parent has left the mesh`)
     try {
@@ -202,11 +202,11 @@ export class VantageObserver implements MeshObserver {
   }
 
   async #act(target: Target, what: 'setLogLevel' | 'endChild' | 'kill', ...args: unknown[]): Promise<unknown> {
-    return await this.#ask(target, what, ...args, this.#vantage.self.name)
+    return await this.#ask(target, what, ...args, this.#connection.self.name)
   }
 
   async #ask(target: Target, what: Parameters<typeof builtinId>[0], ...args: unknown[]): Promise<unknown> {
-    return await this.#vantage.portal(target).call(builtinId(what), ...args)
+    return await this.#connection.portal(target).call(builtinId(what), ...args)
   }
 }
 

@@ -95,11 +95,11 @@ export async function describeActor(runtime: ActorRuntime, bounds: TreeBounds): 
 function waitsOf({ rpc }: ActorRuntime): Wait[] {
   const since = wallClock()
   const calls = rpc.underWay().made.map((call): Wait => ({
-    what: brief(`calling ${call.functionId} in ${call.actor.name}`),
+    what: truncate(`calling ${call.functionId} in ${call.actor.name}`),
     since: since(call.since),
     actor: { name: call.actor.name, id: call.actor.id },
   }))
-  const waits = namedWaits().map((wait): Wait => ({ what: brief(wait.what), since: since(wait.since) }))
+  const waits = namedWaits().map((wait): Wait => ({ what: truncate(wait.what), since: since(wait.since) }))
   return [...calls, ...waits].toSorted((a, b) => a.since - b.since)
 }
 
@@ -109,7 +109,7 @@ function servesOf({ rpc, discovery }: ActorRuntime): ServedCall[] {
     .underWay()
     .served.map((call): ServedCall => {
       const name = discovery.state.registry.get(call.peer)?.name ?? ''
-      return { functionId: brief(call.functionId), caller: { name, id: call.peer }, since: since(call.since) }
+      return { functionId: truncate(call.functionId), caller: { name, id: call.peer }, since: since(call.since) }
     })
     .toSorted((a, b) => a.since - b.since)
 }
@@ -133,46 +133,46 @@ async function describeNurseries(nurseries: readonly LiveNursery[], bounds: Tree
     chosen.map(async ({ nursery: { books, scope }, shown, ended, leftOut }) => ({
       since: books.startedAt,
       cancelled: cancelOf(scope.reason),
-      children: await Promise.all(shown.map(async (page) => await describeChild(page, below))),
+      children: await Promise.all(shown.map(async (recorder) => await describeChild(recorder, below))),
       ended: ended.map(describeEnded),
       leftOut,
     })),
   )
 }
 
-async function describeChild(page: ChildPage, bounds: TreeBounds): Promise<ChildTree> {
-  const { name, id, kind, outcome, pid, host, startMethod, startedAt, restartCount, restarts } = page.read()
+async function describeChild(recorder: ChildPage, bounds: TreeBounds): Promise<ChildTree> {
+  const { name, id, kind, outcome, pid, host, startMethod, startedAt, restartCount, restarts } = recorder.read()
   const last = restarts.at(-1)
   const child: ChildTree = {
-    name: brief(name),
+    name: truncate(name),
     id,
     kind,
-    outcome: page.state,
+    outcome: recorder.state,
     pid,
     host,
     startMethod,
     since: startedAt,
     restarts: restartCount,
-    ...(last === undefined ? {} : { lastRestart: { ...last, why: brief(last.why) } }),
+    ...(last === undefined ? {} : { lastRestart: { ...last, why: truncate(last.why) } }),
   }
-  if (page.carried === undefined || outcome !== 'running') return child
+  if (recorder.carried === undefined || outcome !== 'running') return child
   try {
-    return { ...child, actor: await page.carried.describe(bounds) }
+    return { ...child, actor: await recorder.carried.describe(bounds) }
   } catch (error) {
-    return { ...child, silent: brief(error instanceof Error ? error.message : String(error)) }
+    return { ...child, silent: truncate(error instanceof Error ? error.message : String(error)) }
   }
 }
 
 function describeEnded({ report, why }: EndedPage): EndedChild {
   const { name, id, kind, startedAt, endedAt = startedAt, outcome, restartCount } = report
   return {
-    name: brief(name),
+    name: truncate(name),
     id,
     kind,
     since: startedAt,
     endedAt,
     outcome: outcome === 'done' || outcome === 'cancelled' ? outcome : 'failed',
-    why: why === undefined ? undefined : brief(why),
+    why: why === undefined ? undefined : truncate(why),
     restarts: restartCount,
   }
 }
@@ -183,9 +183,9 @@ export function boundsBelow({ timeoutMs, ...others }: TreeBounds): TreeBounds {
 }
 
 function cancelOf(reason: Cancelled | undefined): string | undefined {
-  return reason === undefined ? undefined : brief(whyCancelled(reason))
+  return reason === undefined ? undefined : truncate(whyCancelled(reason))
 }
 
-function brief(text: string): string {
+function truncate(text: string): string {
   return text.length > MAX_TREE_TEXT ? `${text.slice(0, MAX_TREE_TEXT - 1)}…` : text
 }

@@ -32,10 +32,10 @@ export const MAX_TELLERS = 3
 
 /** Keys in `#recalling` besides root ids: the member list, and the discovery history of the gate and oldest roots. */
 const MEMBERS = 'members'
-const NEWS = 'news'
-const OLDEST_NEWS = 'oldest news'
+const GATE_HISTORY = 'news'
+const OLDEST_HISTORY = 'oldest news'
 /** Selects only a root's discovery events. */
-const OF_MESH = { events: false, level: 'silent', below: false, discovery: true } as const
+const DISCOVERY_ONLY = { events: false, level: 'silent', below: false, discovery: true } as const
 
 /** An observed item with its source, or a gap. */
 export type Followed = { readonly from: ActorRef; readonly item: Observed } | { readonly gap: Gap }
@@ -53,23 +53,23 @@ export interface FollowRequest extends Omit<ObserveRequest, 'below'> {
  * @param read maps an item to the value to yield, or to `undefined` to skip it
  */
 export function followMesh<T>(
-  vantage: Vantage,
+  connection: Vantage,
   request: FollowRequest,
   read: (followed: Followed) => T | undefined,
 ): AsyncGenerator<T, void> {
-  const following = new Following(vantage, request)
-  const items = following.items(read)
+  const follower = new MeshFollower(connection, request)
+  const items = follower.items(read)
   const leave = items.return.bind(items)
   // `return()` queues behind a pending `next()`, so wake the generator first.
   items.return = async (value) => {
-    following.leave()
+    follower.leave()
     return await leave(value)
   }
   return items
 }
 
-class Following {
-  readonly #vantage: Vantage
+class MeshFollower {
+  readonly #connection: Vantage
   readonly #request: FollowRequest
   readonly #scope: CancelScope
   readonly #queue = new LossyQueue<Followed>((followed) => ('item' in followed ? sizeOf(followed.item) : 0))
@@ -80,19 +80,19 @@ class Following {
   #gatePump: Promise<void> = Promise.resolve()
   readonly #recalled: Observed[] = []
   /** The gate's discovery history. */
-  #news: News | undefined
+  #gateHistory: News | undefined
   /** Discovery histories of the oldest roots, oldest first. `undefined` until a root answers. */
-  #told: (News | undefined)[] = []
+  #oldestHistories: (News | undefined)[] = []
   /** Sources whose history has not arrived yet. */
   #recalling: Set<string> | undefined
   #allRecalled = Promise.withResolvers<void>()
   #failure: { readonly error: unknown } | undefined
   #left = false
 
-  constructor(vantage: Vantage, request: FollowRequest) {
-    this.#vantage = vantage
+  constructor(connection: Vantage, request: FollowRequest) {
+    this.#connection = connection
     this.#request = request
-    this.#scope = new CancelScope(vantage.scope)
+    this.#scope = new CancelScope(connection.scope)
   }
 
   leave(): void {
@@ -101,18 +101,18 @@ class Following {
   }
 
   async *items<T>(read: (followed: Followed) => T | undefined): AsyncGenerator<T, void> {
-    const give = (followed: readonly Followed[]): T[] => followed.flatMap((one) => read(one) ?? [])
+    const select = (followed: readonly Followed[]): T[] => followed.flatMap((one) => read(one) ?? [])
     try {
       currentScope().throwIfCancelled()
       this.#scope.throwIfCancelled()
       await this.#begin()
-      yield* give(await this.#past())
+      yield* select(await this.#past())
       while (this.#request.follow && !this.#left) {
         await untilCancelled(this.#scope, this.#queue.untilSomething())
         if (this.#failure !== undefined) throw this.#failure.error
         const { missed, items } = this.#queue.take(OBSERVED_AT_ONCE)
-        if (missed > 0) yield* give([{ gap: { at: Date.now(), type: 'lagged', missed, actor: undefined } }])
-        yield* give(items)
+        if (missed > 0) yield* select([{ gap: { at: Date.now(), type: 'lagged', missed, actor: undefined } }])
+        yield* select(items)
       }
     } finally {
       this.#scope.cancel('the observer stopped following')
@@ -123,30 +123,30 @@ class Following {
 
   async #begin(): Promise<void> {
     const { recent, discovery, follow } = this.#request
-    if (recent > 0) this.#recalling = new Set(discovery ? [MEMBERS, NEWS] : [MEMBERS])
-    const heard = Promise.withResolvers<void>()
+    if (recent > 0) this.#recalling = new Set(discovery ? [MEMBERS, GATE_HISTORY] : [MEMBERS])
+    const subscribed = Promise.withResolvers<void>()
     // Subscribe before listing the members, so that no join in between is missed.
     if (follow || (recent > 0 && discovery))
-      this.#gatePump = this.#scope.run(async () => await this.#hearGate(heard.resolve))
+      this.#gatePump = this.#scope.run(async () => await this.#followGate(subscribed.resolve))
     // A history-only request cannot miss anything, so it need not wait.
-    if (!follow) heard.resolve()
-    await untilCancelled(currentScope(), Promise.race([heard.promise, this.#gatePump]))
+    if (!follow) subscribed.resolve()
+    await untilCancelled(currentScope(), Promise.race([subscribed.promise, this.#gatePump]))
     if (this.#failure !== undefined) throw this.#failure.error
-    const roots = await this.#meetMembers()
+    const roots = await this.#addCurrentRoots()
     if (recent > 0 && discovery) {
-      this.#recalling?.add(OLDEST_NEWS)
+      this.#recalling?.add(OLDEST_HISTORY)
       this.#pumps.set(
-        OLDEST_NEWS,
-        this.#scope.run(async () => await this.#hearOldest(roots.slice(0, MAX_TELLERS))),
+        OLDEST_HISTORY,
+        this.#scope.run(async () => await this.#readOldestHistories(roots.slice(0, MAX_TELLERS))),
       )
     }
     this.#recall(MEMBERS, [])
   }
 
   /** Subscribes to all current roots and returns them, oldest first. */
-  async #meetMembers(): Promise<Target[]> {
-    const roots = (await this.#vantage.members()).filter(({ parent }) => parent === null)
-    for (const { name, id, addresses } of roots) this.#meet({ name, id, addresses })
+  async #addCurrentRoots(): Promise<Target[]> {
+    const roots = (await this.#connection.members()).filter(({ parent }) => parent === null)
+    for (const { name, id, addresses } of roots) this.#addRoot({ name, id, addresses })
     return roots
   }
 
@@ -161,18 +161,23 @@ class Following {
     }
     this.#recalling = undefined
     // Fall back to the gate's history if none of the oldest roots answered.
-    const told = this.#told.some((news) => news !== undefined) ? this.#told : [this.#news]
-    const story = storyOf(told.flatMap((news) => news ?? []))
-    const ofMesh = [...story.keys()].filter((item) => isWanted(item, this.#request))
+    const histories = this.#oldestHistories.some((history) => history !== undefined)
+      ? this.#oldestHistories
+      : [this.#gateHistory]
+    const sources = storyOf(histories.flatMap((history) => history ?? []))
+    const ofMesh = [...sources.keys()].filter((item) => isWanted(item, this.#request))
     const past = withoutCopies([...this.#recalled.splice(0), ...ofMesh])
-    return latestOf(past, this.#request.recent).map((item) => ({ from: story.get(item) ?? this.#vantage.gate, item }))
+    return latestOf(past, this.#request.recent).map((item) => ({
+      from: sources.get(item) ?? this.#connection.gate,
+      item,
+    }))
   }
 
-  #meet(root: Target): void {
+  #addRoot(root: Target): void {
     this.#live.set(root.id, root)
     if (this.#pumps.has(root.id) || this.#pumps.size >= MAX_FOLLOWED_ROOTS) return
     this.#recalling?.add(root.id)
-    const pump = this.#scope.run(async () => await this.#hearRoot(root))
+    const pump = this.#scope.run(async () => await this.#followRoot(root))
     this.#pumps.set(
       root.id,
       pump.finally(() => this.#pumps.delete(root.id)),
@@ -180,26 +185,26 @@ class Following {
   }
 
   /** Follows the gate's discovery events. Switches to another root if the gate stops answering. */
-  async #hearGate(onHeard: () => void): Promise<void> {
+  async #followGate(onSubscribed: () => void): Promise<void> {
     const { follow, actors } = this.#request
     while (!this.#scope.cancelled) {
-      const { gate } = this.#vantage
-      const recent = this.#recalling?.has(NEWS) === true ? this.#request.recent : 0
+      const { gate } = this.#connection
+      const recent = this.#recalling?.has(GATE_HISTORY) === true ? this.#request.recent : 0
       try {
-        for await (const batch of this.#observe(gate, { ...OF_MESH, recent, ...(actors && { actors }) })) {
-          onHeard()
-          if (this.#recalling?.has(NEWS) === true) {
-            this.#news ??= { from: gate, items: batch }
-            this.#recall(NEWS, [])
-          } else for (const item of batch) this.#onNews(gate, item)
+        for await (const batch of this.#observe(gate, { ...DISCOVERY_ONLY, recent, ...(actors && { actors }) })) {
+          onSubscribed()
+          if (this.#recalling?.has(GATE_HISTORY) === true) {
+            this.#gateHistory ??= { from: gate, items: batch }
+            this.#recall(GATE_HISTORY, [])
+          } else for (const item of batch) this.#onDiscovery(gate, item)
           if (!follow) return
         }
         throw new ActorDied(gate, 'its event stream ended')
       } catch (error) {
         if (this.#scope.cancelled) return
         try {
-          this.#vantage.leaveGate(gate, error)
-          await this.#meetMembers()
+          this.#connection.leaveGate(gate, error)
+          await this.#addCurrentRoots()
         } catch (cause) {
           this.#fail(cause)
           return
@@ -209,36 +214,36 @@ class Following {
   }
 
   /** Reads the discovery history of the oldest roots, because the gate may have joined recently. */
-  async #hearOldest(roots: readonly Target[]): Promise<void> {
-    const hear = async (from: Target, rank: number): Promise<void> => {
+  async #readOldestHistories(roots: readonly Target[]): Promise<void> {
+    const read = async (from: Target, rank: number): Promise<void> => {
       try {
         // Request it unfiltered: it shows whether that root was ever declared dead.
-        for await (const items of this.#observe(from, { ...OF_MESH, recent: MAX_KEPT_NEWS })) {
-          this.#told[rank] = { from, items }
+        for await (const items of this.#observe(from, { ...DISCOVERY_ONLY, recent: MAX_KEPT_NEWS })) {
+          this.#oldestHistories[rank] = { from, items }
           return
         }
       } catch {
         // The subscription to this root's tree reports the gap.
       }
     }
-    this.#told = roots.map(() => undefined)
-    await Promise.all(roots.map(hear))
-    this.#recall(OLDEST_NEWS, [])
+    this.#oldestHistories = roots.map(() => undefined)
+    await Promise.all(roots.map(read))
+    this.#recall(OLDEST_HISTORY, [])
   }
 
-  #onNews(gate: Target, item: Observed): void {
+  #onDiscovery(gate: Target, item: Observed): void {
     if (!('discovery' in item)) return
     const { discovery: event } = item
-    if (event.type === 'up' && event.actor.parent === undefined) this.#meet(event.actor)
+    if (event.type === 'up' && event.actor.parent === undefined) this.#addRoot(event.actor)
     if (event.type === 'down') this.#live.delete(event.actor.id)
     if (this.#request.discovery && isWanted(item, this.#request)) this.#queue.push({ from: gate, item })
   }
 
   /** Follows a root's tree for as long as the root is a member. */
-  async #hearRoot(root: Target): Promise<void> {
+  async #followRoot(root: Target): Promise<void> {
     const { events, level, recent, actors } = this.#request
     const request = { events, level, below: true, discovery: false, ...(actors === undefined ? {} : { actors }) }
-    let said = ''
+    let lastError = ''
     for (let past = recent; this.#live.has(root.id); past = 0) {
       try {
         let first = true
@@ -246,15 +251,15 @@ class Following {
           if (first && this.#recalling !== undefined) this.#recall(root.id, batch)
           else for (const item of batch) this.#take(root, item)
           first = false
-          said = ''
+          lastError = ''
         }
         throw new ActorDied(root, 'its event stream ended')
       } catch (error) {
         this.#recall(root.id, [])
         if (this.#scope.cancelled || !this.#live.has(root.id)) return
         const why = describeError(error)
-        if (why !== said) this.#queue.push({ gap: { at: Date.now(), type: 'silent', actor: refOf(root), why } })
-        said = why
+        if (why !== lastError) this.#queue.push({ gap: { at: Date.now(), type: 'silent', actor: refOf(root), why } })
+        lastError = why
         try {
           await sleep(OBSERVE_AGAIN_MS)
         } catch {
@@ -265,7 +270,7 @@ class Following {
   }
 
   async *#observe(target: Target, request: ObserveRequest): AsyncGenerator<readonly Observed[]> {
-    for await (const batch of this.#vantage.portal(target).stream(builtinId('observe'), request))
+    for await (const batch of this.#connection.portal(target).stream(builtinId('observe'), request))
       yield Array.isArray(batch) ? batch.flatMap((item) => readObserved(item) ?? []) : []
   }
 

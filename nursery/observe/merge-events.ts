@@ -13,15 +13,15 @@ export interface News {
  * The oldest root that was never declared dead is preferred, because a frozen or partitioned root sees events late or
  * never. Events from before the preferred root's history come from the oldest root.
  */
-export function storyOf(news: readonly News[]): Map<Observed, Target> {
-  const [oldest] = news
+export function storyOf(histories: readonly News[]): Map<Observed, Target> {
+  const [oldest] = histories
   if (oldest === undefined) return new Map()
-  const teller = news.find(({ items }) => !items.some(isAccusation)) ?? oldest
-  const [first] = teller.items
+  const preferred = histories.find(({ items }) => !items.some(isAccusation)) ?? oldest
+  const [first] = preferred.items
   const before = first === undefined ? oldest.items : oldest.items.filter((item) => timeOf(item) < timeOf(first))
   return new Map([
     ...before.map((item) => [item, oldest.from] as const),
-    ...teller.items.map((item) => [item, teller.from] as const),
+    ...preferred.items.map((item) => [item, preferred.from] as const),
   ])
 }
 

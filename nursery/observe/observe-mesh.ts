@@ -58,7 +58,7 @@ export async function observeMesh(options: ObserveOptions = {}): Promise<MeshObs
   options = readOptions('observeMesh', options, OBSERVE_OPTIONS)
   const { name = ownName() } = options
   const runtime = options.mesh === undefined && options.join === undefined ? runtimeHere() : undefined
-  if (runtime !== undefined) return new VantageObserver(new Vantage(placeOf(runtime)))
+  if (runtime !== undefined) return new VantageObserver(new Vantage(connectionOptionsOf(runtime)))
   return await outsideScopes(async () => await observeFromOutside(options, name))
 }
 
@@ -70,7 +70,7 @@ function runtimeHere(): ActorRuntime | undefined {
   }
 }
 
-function placeOf({ options, self, rpc }: ActorRuntime): ConstructorParameters<typeof Vantage>[0] {
+function connectionOptionsOf({ options, self, rpc }: ActorRuntime): ConstructorParameters<typeof Vantage>[0] {
   return {
     mesh: options.mesh,
     self,
@@ -105,7 +105,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
     .filter(({ peerId }) => ledger.banOf(peerId) === undefined)
     .map(({ peerId, addrs }) => ({ name: 'a root', id: peerId, addresses: addrs }))
   const identity = await openIdentity()
-  const host = keepsUp(await startCallingHost({ identity, secret: secrets }), secrets, files)
+  const host = withSecretRenewal(await startCallingHost({ identity, secret: secrets }), secrets, files)
   const scope = new CancelScope()
   const self: Target = { name, id: identity.peerId, addresses: [] }
   const rpc = await startRpc({
@@ -127,9 +127,9 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   try {
     const others = [...entries, ...elsewhere]
     const gate = await firstToAnswer(rpc, others, mesh)
-    const vantage = new Vantage({ mesh, self, gate, others, portal: (target) => rpc.portal(target), close })
-    host.liveness.follow(vantage)
-    return new VantageObserver(vantage)
+    const connection = new Vantage({ mesh, self, gate, others, portal: (target) => rpc.portal(target), close })
+    host.liveness.follow(connection)
+    return new VantageObserver(connection)
   } catch (error) {
     await close()
     throw error
@@ -137,7 +137,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
 }
 
 /** Observers are not notified of a secret rotation, so reread the stored secrets when a dial fails or a member asks. */
-function keepsUp(host: CallingHost, secrets: MeshSecrets, files: MeshFiles): CallingHost {
+function withSecretRenewal(host: CallingHost, secrets: MeshSecrets, files: MeshFiles): CallingHost {
   // Keep the current secrets if the file cannot be read.
   const renew = async (): Promise<void> => secrets.set(await files.readSecrets().catch(() => secrets.valid()))
   void host.former.renewBy(renew)
@@ -168,8 +168,8 @@ async function firstToAnswer(rpc: Rpc, roots: readonly Target[], mesh: string): 
     const tried = roots.slice(at, at + MAX_GATES_TRIED)
     try {
       return await Promise.any(
-        tried.map(async (root, place) => {
-          await delay(place * HEAD_START_MS, undefined, { signal: found.signal })
+        tried.map(async (root, rank) => {
+          await delay(rank * HEAD_START_MS, undefined, { signal: found.signal })
           await rpc.reach(root)
           found.abort()
           return root

@@ -11,7 +11,7 @@ export const GATE_TIMEOUT_MS = 5_000
 /** Maximum fallback roots to remember. */
 export const MAX_OTHER_GATES = 16
 
-export interface Place {
+export interface ObserverConnectionOptions {
   readonly mesh: string
   readonly self: ActorRef
   /** The actor that is asked for the state of the mesh. */
@@ -29,19 +29,19 @@ export class Vantage {
   readonly self: ActorRef
   /** The scope of the observer's background work. `close` cancels it. */
   readonly scope = new CancelScope()
-  readonly #place: Place
+  readonly #options: ObserverConnectionOptions
   #gate: Target
   readonly #others = new Map<string, Target>()
   /** The actors below roots, as last listed. */
   #children = new Set<string>()
   #refreshing = false
 
-  constructor(place: Place) {
-    this.mesh = place.mesh
-    this.self = place.self
-    this.#place = place
-    this.#gate = place.gate
-    this.#remember(place.others ?? [])
+  constructor(options: ObserverConnectionOptions) {
+    this.mesh = options.mesh
+    this.self = options.self
+    this.#options = options
+    this.#gate = options.gate
+    this.#remember(options.others ?? [])
   }
 
   get gate(): Target {
@@ -50,7 +50,7 @@ export class Vantage {
 
   portal(target: Target): Portal {
     const { name, id, addresses } = target
-    return this.#place.portal({ name, id, addresses })
+    return this.#options.portal({ name, id, addresses })
   }
 
   /** @throws GreenroomError `MESH_UNREACHABLE` if no known root answers */
@@ -62,7 +62,7 @@ export class Vantage {
         return (await answer) as DiscoverySnapshot
       } catch (error) {
         if (!(isSilence(error) || isEnding(error)) || gate.id === this.self.id) throw error
-        if (this.#gate === gate) this.#useAnother(error)
+        if (this.#gate === gate) this.#failOver(error)
       }
     }
   }
@@ -95,16 +95,16 @@ export class Vantage {
 
   /** Switches from an unresponsive gate to another root. @throws GreenroomError `MESH_UNREACHABLE` */
   leaveGate(gate: Target, cause: unknown): void {
-    if (this.#gate === gate) this.#useAnother(cause)
+    if (this.#gate === gate) this.#failOver(cause)
   }
 
   async close(): Promise<void> {
     this.scope.cancel('the observer has left')
-    await this.#place.close()
+    await this.#options.close()
     this.scope.close()
   }
 
-  #useAnother(cause: unknown): void {
+  #failOver(cause: unknown): void {
     const [next] = this.#others.values()
     if (next === undefined)
       throw new GreenroomError('MESH_UNREACHABLE', `no root of mesh '${this.mesh}' answers any more`, { cause })

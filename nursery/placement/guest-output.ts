@@ -7,7 +7,7 @@ import { MAX_OUTPUT_PIECE } from './spawn-protocol.ts'
 export const MAX_HELD_OUTPUT = 256 * 1024
 
 /** A destination for output. `drained` is set while it is full. */
-export interface OutputWay {
+export interface OutputSink {
   send(fd: 1 | 2, bytes: Uint8Array): void
   readonly drained: Promise<void> | undefined
 }
@@ -19,7 +19,7 @@ export class GuestOutput {
   readonly #ended: Promise<void>
   #heldBytes = 0
   #lostBytes = 0
-  #way: OutputWay | undefined
+  #sink: OutputSink | undefined
   #paused = false
 
   constructor(stdout: Readable, stderr: Readable) {
@@ -28,12 +28,12 @@ export class GuestOutput {
   }
 
   /** Sends buffered and future output to the sink. Without a sink, output is buffered. */
-  goBy(way: OutputWay | undefined): void {
-    this.#way = way
-    if (way === undefined) return this.#resume()
-    for (const [fd, bytes] of this.#held.splice(0)) way.send(fd, bytes)
+  setSink(sink: OutputSink | undefined): void {
+    this.#sink = sink
+    if (sink === undefined) return this.#resume()
+    for (const [fd, bytes] of this.#held.splice(0)) sink.send(fd, bytes)
     if (this.#lostBytes > 0)
-      way.send(2, Buffer.from(`\n${this.#lostBytes} bytes of output were lost while the owner was unreachable\n`))
+      sink.send(2, Buffer.from(`\n${this.#lostBytes} bytes of output were lost while the owner was unreachable\n`))
     this.#heldBytes = 0
     this.#lostBytes = 0
   }
@@ -59,7 +59,7 @@ export class GuestOutput {
   }
 
   #pass(fd: 1 | 2, bytes: Uint8Array): void {
-    if (this.#way === undefined) {
+    if (this.#sink === undefined) {
       if (this.#heldBytes + bytes.byteLength > MAX_HELD_OUTPUT) this.#lostBytes += bytes.byteLength
       else {
         this.#held.push([fd, bytes])
@@ -67,8 +67,8 @@ export class GuestOutput {
       }
       return
     }
-    this.#way.send(fd, bytes)
-    const { drained } = this.#way
+    this.#sink.send(fd, bytes)
+    const { drained } = this.#sink
     if (drained === undefined || this.#paused) return
     this.#paused = true
     for (const source of this.#sources) source.pause()

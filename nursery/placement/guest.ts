@@ -30,7 +30,7 @@ import {
 /** Maximum lifecycle events sent, and kept for replay, per hosted actor. The exit is always sent. */
 export const MAX_TOLD = 64
 
-export interface GuestOptions {
+export interface HostedActorOptions {
   readonly runtime: ActorRuntime
   readonly placement: string
   /** Peer id of the actor whose nursery owns this one. */
@@ -38,7 +38,7 @@ export interface GuestOptions {
   readonly order: SpawnOrder
   /** The URLs of its modules on this host. */
   readonly urls: readonly string[]
-  readonly page: ChildPage
+  readonly recorder: ChildPage
   /** Called when the process has exited. */
   onExit(): void
   /** Called when the owner has received every event, or the wait for it has expired. */
@@ -51,10 +51,10 @@ const log = areaLog('nursery')
 export class Guest {
   readonly placement: string
   readonly owner: string
-  readonly #options: GuestOptions
+  readonly #options: HostedActorOptions
   readonly #process: ActorProcess
-  readonly #told: Told[] = []
-  readonly #beats: NodeJS.Timeout
+  readonly #events: Told[] = []
+  readonly #heartbeatTimer: NodeJS.Timeout
   readonly #since = performance.now()
   #carrier: Carrier | undefined
   #output: GuestOutput | undefined
@@ -64,11 +64,11 @@ export class Guest {
   #isUp = false
   #ownerWasThere: boolean
   #exited = false
-  #forgetting: NodeJS.Timeout | undefined
+  #releaseTimer: NodeJS.Timeout | undefined
 
   /** @param stream the stream that carried the spawn request */
-  constructor(options: GuestOptions, stream: FrameStream) {
-    const { runtime, order, urls, page } = options
+  constructor(options: HostedActorOptions, stream: FrameStream) {
+    const { runtime, order, urls, recorder } = options
     this.#options = options
     this.placement = options.placement
     this.owner = options.owner
@@ -87,21 +87,21 @@ export class Guest {
       'process',
       {
         onStep: (step, why) => {
-          page.step(step, why)
-          this.#tell({ type: 'step', step, why })
+          recorder.step(step, why)
+          this.#emit({ type: 'step', step, why })
         },
-        onAskedToEnd: (reason) => page.askedToEnd(whyCancelled(reason)),
+        onAskedToEnd: (reason) => recorder.askedToEnd(whyCancelled(reason)),
         // Observed items go straight to the owner.
         onObserved: () => {},
         onGone: (id) => runtime.discovery.childEnded(id),
       },
     )
-    page.spawned(this.#process)
+    recorder.spawned(this.#process)
     log.info(`starting '${name}' for ${owner.name} (…${this.owner.slice(-8)}), process ${this.#process.pid ?? 'none'}`)
     this.#stream = stream
     this.#send([ACCEPTED, this.#process.pid ?? 0])
-    this.#goBy(stream)
-    this.#beats = setInterval(() => this.#beat(), order.beatMs)
+    this.#sendOutputTo(stream)
+    this.#heartbeatTimer = setInterval(() => this.#heartbeat(), order.beatMs)
     void this.#follow()
   }
 
@@ -114,12 +114,12 @@ export class Guest {
     const before = this.#stream
     this.#stream = stream
     before?.abort(new Error('its owner has opened another stream'))
-    for (let number = heard + 1; number <= this.#told.length; number++)
-      this.#send([TOLD, number, this.#told[number - 1]])
-    this.#goBy(stream)
+    for (let number = heard + 1; number <= this.#events.length; number++)
+      this.#send([TOLD, number, this.#events[number - 1]])
+    this.#sendOutputTo(stream)
   }
 
-  hear(frame: OwnerFrame): void {
+  receive(frame: OwnerFrame): void {
     switch (frame.type) {
       case BEAT_BACK:
         this.#answered = Math.max(this.#answered, Math.min(frame.beat, this.#elapsed))
@@ -136,10 +136,10 @@ export class Guest {
   }
 
   /** Called when a stream has closed. */
-  left(stream: FrameStream): void {
+  detach(stream: FrameStream): void {
     if (this.#stream !== stream) return
     this.#stream = undefined
-    this.#output?.goBy(undefined)
+    this.#output?.setSink(undefined)
     if (this.#exited) this.forget()
     else if (!this.#isUp) this.giveUp('the connection to its owner was lost while it was starting')
     else this.checkOwner()
@@ -158,17 +158,17 @@ export class Guest {
   giveUp(why: string, maxGraceMs = LOST_GRACE_MS): void {
     if (this.#exited) return
     const { runtime, order } = this.#options
-    if (!this.#told.some(({ type }) => type === 'givenUp')) {
+    if (!this.#events.some(({ type }) => type === 'givenUp')) {
       log.warn(`stopping '${order.name}', hosted for ${order.owner.name}: ${why}`)
-      this.#tell({ type: 'givenUp', why })
+      this.#emit({ type: 'givenUp', why })
     }
     void this.#process.end(new Cancelled(runtime.actor.name, why), Math.min(order.graceMs, maxGraceMs))
   }
 
   /** Stops waiting for the owner and releases the placement. */
   forget(): void {
-    clearTimeout(this.#forgetting)
-    clearInterval(this.#beats)
+    clearTimeout(this.#releaseTimer)
+    clearInterval(this.#heartbeatTimer)
     const stream = this.#stream
     this.#stream = undefined
     stream?.close()
@@ -203,12 +203,12 @@ export class Guest {
     switch (message.type) {
       case 'ready':
         this.#isUp = true
-        this.#tell(message)
+        this.#emit(message)
         break
       case 'bootFailed':
       case 'crashed':
       case 'cancelled':
-        this.#tell(message)
+        this.#emit(message)
         break
       case 'described':
       case 'recalled':
@@ -233,29 +233,29 @@ export class Guest {
   }
 
   async #follow(): Promise<void> {
-    const { runtime, page } = this.#options
+    const { runtime, recorder } = this.#options
     const target = await this.#process.ready.catch(() => undefined)
     if (target !== undefined) {
-      page.up(target.id)
+      recorder.up(target.id)
       runtime.children.addGuest(this.#process)
     }
     const { kind, death } = await this.#process.exited
-    if (kind === 'abnormal') page.end('failed', death === undefined ? undefined : describeError(death))
-    else page.end(kind === 'normal' ? 'done' : 'cancelled')
+    if (kind === 'abnormal') recorder.end('failed', death === undefined ? undefined : describeError(death))
+    else recorder.end(kind === 'normal' ? 'done' : 'cancelled')
   }
 
   /** Sends the remaining output, then the exit. */
   async #finish(how: string, code: number | null): Promise<void> {
     this.#exited = true
     await this.#output?.rest()
-    this.#tell({ type: 'exited', how, code })
-    clearInterval(this.#beats)
+    this.#emit({ type: 'exited', how, code })
+    clearInterval(this.#heartbeatTimer)
     // An unreachable owner may reconnect to receive the exit.
-    this.#forgetting = setTimeout(() => this.forget(), this.#options.order.lostAfterMs)
+    this.#releaseTimer = setTimeout(() => this.forget(), this.#options.order.lostAfterMs)
     this.#options.onExit()
   }
 
-  #beat(): void {
+  #heartbeat(): void {
     const { beatMs, lostAfterMs, owner } = this.#options.order
     const now = this.#elapsed
     if (now - this.#answered > lostAfterMs)
@@ -278,14 +278,14 @@ export class Guest {
     this.#answered = Math.max(this.#answered, beat)
   }
 
-  #tell(event: Told): void {
-    if (this.#told.length >= MAX_TOLD && event.type !== 'exited') return
-    this.#told.push(event)
-    this.#send([TOLD, this.#told.length, event])
+  #emit(event: Told): void {
+    if (this.#events.length >= MAX_TOLD && event.type !== 'exited') return
+    this.#events.push(event)
+    this.#send([TOLD, this.#events.length, event])
   }
 
-  #goBy(stream: FrameStream): void {
-    this.#output?.goBy({
+  #sendOutputTo(stream: FrameStream): void {
+    this.#output?.setSink({
       send: (fd, bytes) => this.#send([OUTPUT, fd, bytes]),
       get drained() {
         return stream.drained()

@@ -39,7 +39,7 @@ export interface LinkEvents {
   onAccepted(pid: number): void
   /** The host did not start the actor. `unreachable` means that it gave no definite answer. */
   onRefused(code: RefusalCode | 'unreachable', why: string): void
-  onTold(event: Told): void
+  onEvent(event: Told): void
   onPassed(message: Answered): void
   onOutput(fd: 1 | 2, bytes: Uint8Array): void
   /** The host is lost. @param goneInMs time until the actor is certain to have exited, unless the host is frozen */
@@ -90,9 +90,9 @@ export class HostLink {
   #stream: FrameStream | undefined
   #state: 'dialling' | 'asked' | 'accepted' | 'over' = 'dialling'
   #reconnecting = false
-  #heardAt = 0
-  #lookedAt = 0
-  #heard = 0
+  #receivedAt = 0
+  #checkedAt = 0
+  #lastEvent = 0
   #end: readonly [type: typeof END, by: string, why: string, isNormal: boolean] | undefined
   #watch: NodeJS.Timeout | undefined
   #wake: (() => void) | undefined
@@ -101,7 +101,7 @@ export class HostLink {
   constructor(options: LinkOptions, events: LinkEvents) {
     this.#options = options
     this.#events = events
-    void outsideScopes(async () => await this.#ask())
+    void outsideScopes(async () => await this.#requestSpawn())
   }
 
   /** Asks the host to end the actor, now or as soon as it is reached again. */
@@ -117,7 +117,7 @@ export class HostLink {
     this.#send([PASS, message])
   }
 
-  async #ask(): Promise<void> {
+  async #requestSpawn(): Promise<void> {
     const { order, placement, times } = this.#options
     try {
       const wire = await this.#open()
@@ -127,8 +127,8 @@ export class HostLink {
       }
       this.#attach(wire)
       this.#state = 'asked'
-      this.#heardAt = this.#lookedAt = performance.now()
-      this.#watch = setInterval(() => this.#look(), times.beatMs)
+      this.#receivedAt = this.#checkedAt = performance.now()
+      this.#watch = setInterval(() => this.#checkSilence(), times.beatMs)
       this.#send([SPAWN, placement, order])
     } catch (error) {
       this.#refuse('unreachable', whyUnreachable(error))
@@ -147,7 +147,7 @@ export class HostLink {
   #attach(wire: Wire): void {
     const stream: FrameStream = new FrameStream(wire, {
       onFrame: (frame) => {
-        if (this.#stream === stream) this.#hear(frame)
+        if (this.#stream === stream) this.#receive(frame)
       },
       onClose: () => {
         if (this.#stream !== stream) return
@@ -166,9 +166,9 @@ export class HostLink {
     }
   }
 
-  #hear(wire: unknown): void {
+  #receive(wire: unknown): void {
     const frame = parseHostFrame(wire)
-    this.#heardAt = performance.now()
+    this.#receivedAt = performance.now()
     switch (frame.type) {
       case ACCEPTED:
         if (this.#state !== 'asked') return
@@ -184,10 +184,10 @@ export class HostLink {
         this.#send([BEAT_BACK, frame.beat])
         return
       case TOLD:
-        if (frame.number !== this.#heard + 1) return
-        this.#heard = frame.number
+        if (frame.number !== this.#lastEvent + 1) return
+        this.#lastEvent = frame.number
         if (frame.event.type === 'exited') this.#finish()
-        this.#events.onTold(frame.event)
+        this.#events.onEvent(frame.event)
         return
       case PASSED:
         this.#events.onPassed(frame.message)
@@ -198,14 +198,14 @@ export class HostLink {
   }
 
   /** Probes or gives up on a host that has been silent for too long. */
-  #look(): void {
+  #checkSilence(): void {
     const { times, host, lostEndMs } = this.#options
     const now = performance.now()
     // Heartbeats that came while this process was blocked have not been read yet.
-    const blockedMs = now - this.#lookedAt - times.beatMs
-    if (blockedMs >= BLOCKED_MS) this.#heardAt = Math.min(now, this.#heardAt + blockedMs)
-    this.#lookedAt = now
-    const silentMs = now - this.#heardAt
+    const blockedMs = now - this.#checkedAt - times.beatMs
+    if (blockedMs >= BLOCKED_MS) this.#receivedAt = Math.min(now, this.#receivedAt + blockedMs)
+    this.#checkedAt = now
+    const silentMs = now - this.#receivedAt
     if (silentMs > times.lostAfterMs)
       this.#lose(
         `nothing was received from its host ${host.name} for ${times.lostAfterMs} ms (${SILENCE_CAUSES})`,
@@ -235,7 +235,7 @@ export class HostLink {
         if (this.#isOver) return wire.abort(new Error('the placement was abandoned'))
         this.#reconnecting = false
         this.#attach(wire)
-        this.#send([RESUME, placement, this.#heard])
+        this.#send([RESUME, placement, this.#lastEvent])
         if (this.#end !== undefined) this.#send(this.#end)
         return
       } catch (error) {

@@ -64,9 +64,9 @@ class Hosting {
   readonly #runtime: ActorRuntime
   readonly #settings: Required<HostingOptions>
   /** By the number that the owner gave: those whose process is there, and those whose end has not been heard yet. */
-  readonly #guests = new Map<string, Guest>()
+  readonly #placements = new Map<string, Guest>()
   readonly #running = new Set<Guest>()
-  #silent = 0
+  #idleStreams = 0
   #block: Block | undefined
 
   constructor(runtime: ActorRuntime, settings: Required<HostingOptions>) {
@@ -79,54 +79,54 @@ class Hosting {
     const { discovery, scope } = this.#runtime
     const unlisten = discovery.onEvent((event) => {
       if (event.type !== 'down' && event.type !== 'up') return
-      for (const guest of this.#guests.values()) if (guest.owner === event.record.peerId) guest.checkOwner()
+      for (const hosted of this.#placements.values()) if (hosted.owner === event.record.peerId) hosted.checkOwner()
     })
     scope.onCancel((reason) => {
       unlisten()
-      for (const guest of this.#guests.values()) {
-        if (this.#running.has(guest))
-          guest.giveUp(`its host is leaving (${reason.by}: ${reason.why})`, HOST_STOP_GRACE_MS)
-        else guest.forget()
+      for (const hosted of this.#placements.values()) {
+        if (this.#running.has(hosted))
+          hosted.giveUp(`its host is leaving (${reason.by}: ${reason.why})`, HOST_STOP_GRACE_MS)
+        else hosted.forget()
       }
     })
     discovery.metadata.join(HOSTS_GROUP)
   }
 
   accept(wire: Wire, peer: string): void {
-    if (this.#silent >= MAX_SILENT_SPAWNS)
+    if (this.#idleStreams >= MAX_SILENT_SPAWNS)
       return wire.abort(new Error('too many spawn streams have not sent a request'))
-    let guest: Guest | undefined
-    let said = false
-    this.#silent += 1
-    const speak = (): void => {
-      if (said) return
-      said = true
-      this.#silent -= 1
+    let hosted: Guest | undefined
+    let hasRequest = false
+    this.#idleStreams += 1
+    const stopWaiting = (): void => {
+      if (hasRequest) return
+      hasRequest = true
+      this.#idleStreams -= 1
       timer.stop()
     }
     const stream: FrameStream = new FrameStream(wire, {
       onFrame: (bytes) => {
         const frame = parseOwnerFrame(bytes)
-        if (guest !== undefined) return guest.hear(frame)
-        speak()
-        guest = outsideScopes(() => this.#meet(frame, peer, stream))
+        if (hosted !== undefined) return hosted.receive(frame)
+        stopWaiting()
+        hosted = outsideScopes(() => this.#onFirstFrame(frame, peer, stream))
       },
       onClose: () => {
-        speak()
-        guest?.left(stream)
+        stopWaiting()
+        hosted?.detach(stream)
       },
     })
     const abort = (): void => stream.abort(new Error('no spawn request arrived in time'))
     const timer = new LoopTimer(SPAWN_WAIT_MS, abort, wire.isPeerAlive)
   }
 
-  #meet(frame: OwnerFrame, peer: string, stream: FrameStream): Guest | undefined {
+  #onFirstFrame(frame: OwnerFrame, peer: string, stream: FrameStream): Guest | undefined {
     if (frame.type === SPAWN) return this.#admit(frame.placement, frame.order, peer, stream)
     if (frame.type === RESUME) {
-      const guest = this.#guests.get(frame.placement)
-      if (guest?.owner === peer) {
-        guest.attach(stream, frame.heard)
-        return guest
+      const hosted = this.#placements.get(frame.placement)
+      if (hosted?.owner === peer) {
+        hosted.attach(stream, frame.heard)
+        return hosted
       }
     }
     // Whoever ends what is not there has its wish.
@@ -139,7 +139,7 @@ class Hosting {
     const { scope, actor } = this.#runtime
     const refuseHere = (code: RefusalCode, why: string): undefined => refuse(stream, code, why)
     if (scope.cancelled) return refuseHere('leaving', 'it is leaving the mesh')
-    if (this.#guests.has(placement)) return refuseHere('invalid', 'this placement id is already in use')
+    if (this.#placements.has(placement)) return refuseHere('invalid', 'this placement id is already in use')
     if (this.#running.size >= maxActors) return refuseHere('full', `it already hosts ${maxActors} actors (maxActors)`)
     const ofPeer = [...this.#running].filter(({ owner }) => owner === peer).length
     if (ofPeer >= maxActorsPerPeer)
@@ -150,13 +150,13 @@ class Hosting {
       code = 'module'
       const urls = order.modules.map(({ name }) => resolveModule(name, directory))
       code = 'invalid'
-      return this.#take(placement, peer, stream, order, urls)
+      return this.#start(placement, peer, stream, order, urls)
     } catch (error) {
       return refuseHere(code, `${actor.name}: ${describeError(error).replace(/^InvalidArgument: /, '')}`)
     }
   }
 
-  #take(
+  #start(
     placement: string,
     owner: string,
     stream: FrameStream,
@@ -164,29 +164,29 @@ class Hosting {
     urls: readonly string[],
   ): Guest {
     const { live, empty } = this.#open()
-    const guest: Guest = new Guest(
+    const hosted: Guest = new Guest(
       {
         runtime: this.#runtime,
         placement,
         owner,
         order,
         urls,
-        page: live.books.open('actor', order.name),
+        recorder: live.books.open('actor', order.name),
         onExit: () => {
-          this.#running.delete(guest)
+          this.#running.delete(hosted)
           if (this.#running.size === 0) {
             this.#block = undefined
             empty.resolve()
           }
-          if (this.#runtime.scope.cancelled) guest.forget()
+          if (this.#runtime.scope.cancelled) hosted.forget()
         },
-        onForgotten: () => void this.#guests.delete(placement),
+        onForgotten: () => void this.#placements.delete(placement),
       },
       stream,
     )
-    this.#guests.set(placement, guest)
-    this.#running.add(guest)
-    return guest
+    this.#placements.set(placement, hosted)
+    this.#running.add(hosted)
+    return hosted
   }
 
   /** The root waits for them as for the children of a nursery. */

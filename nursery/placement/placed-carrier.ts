@@ -129,7 +129,7 @@ export class PlacedCarrier implements Carrier, Ladder {
     const tried: string[] = []
     for (const host of hosts) {
       if (this.#reason !== undefined) break
-      const attempt = await this.#ask(host, order)
+      const attempt = await this.#tryHost(host, order)
       if (attempt === 'settled') return
       tried.push(`${showActor({ name: host.name, id: host.peerId })}: ${attempt.failed}`)
       if (attempt.final) break
@@ -139,7 +139,7 @@ export class PlacedCarrier implements Carrier, Ladder {
     this.#exit('it was not started', null)
   }
 
-  async #ask(record: ActorRecord, order: SpawnOrder): Promise<Attempt> {
+  async #tryHost(record: ActorRecord, order: SpawnOrder): Promise<Attempt> {
     const { runtime } = this.#options
     const host = targetOf(record)
     const outcome = Promise.withResolvers<Attempt>()
@@ -173,7 +173,7 @@ export class PlacedCarrier implements Carrier, Ladder {
           this.#link = undefined
           outcome.resolve({ failed: why, final: code === 'module' || code === 'invalid' })
         },
-        onTold: (event) => {
+        onEvent: (event) => {
           if (event.type === 'exited') forget()
           if (event.type === 'givenUp' && mayMove()) {
             hostsEnd = `it stopped the actor: ${event.why}`
@@ -181,7 +181,7 @@ export class PlacedCarrier implements Carrier, Ladder {
           }
           if (event.type === 'exited' && hostsEnd !== undefined && mayMove())
             return outcome.resolve({ failed: hostsEnd, final: false })
-          this.#hear(event)
+          this.#onEvent(event)
           isUp ||= event.type === 'ready'
           if (isUp || event.type === 'exited') outcome.resolve('settled')
         },
@@ -205,7 +205,7 @@ export class PlacedCarrier implements Carrier, Ladder {
     return await outcome.promise
   }
 
-  #hear(event: Told): void {
+  #onEvent(event: Told): void {
     const host = this.#host?.name ?? ''
     switch (event.type) {
       case 'step':
@@ -218,7 +218,7 @@ export class PlacedCarrier implements Carrier, Ladder {
         this.#exit(`${event.how} (on ${host})`, event.code)
         return
       case 'ready':
-        this.#meet(event.target.name, event.target.id)
+        this.#onReady(event.target.name, event.target.id)
         this.#events.onMessage(event)
         return
       default:
@@ -227,7 +227,7 @@ export class PlacedCarrier implements Carrier, Ladder {
   }
 
   /** Registers the actor's tree key, so that it and its owner exchange error stacks. */
-  #meet(name: string, id: string): void {
+  #onReady(name: string, id: string): void {
     const { runtime, spec } = this.#options
     if (name !== spec.name || id === runtime.self.id)
       throw new ProtocolError('the host started a different actor from the one requested')

@@ -15,20 +15,20 @@ import { checkModuleName } from './module-name.ts'
  */
 export function resolveModule(name: string, directory: string): string {
   checkModuleName(name)
-  const places = name.startsWith('./') ? [join(directory, name)] : placesOf(name, directory)
-  const file = places.find(isFile) ?? (name.startsWith('./') ? undefined : resolvedByNode(name, directory))
+  const candidates = name.startsWith('./') ? [join(directory, name)] : candidatePaths(name, directory)
+  const file = candidates.find(isFile) ?? (name.startsWith('./') ? undefined : resolvedByNode(name, directory))
   if (file !== undefined) return pathToFileURL(file).href
-  throw new InvalidArgument(`module '${name}' was not found: looked for ${places.join(', ')}`)
+  throw new InvalidArgument(`module '${name}' was not found: looked for ${candidates.join(', ')}`)
 }
 
-function placesOf(name: string, directory: string): string[] {
+function candidatePaths(name: string, directory: string): string[] {
   const [, packageName = name, path = ''] = /^((?:@[^/]+\/)?[^/]+)\/(.+)$/.exec(name) ?? []
-  const places: string[] = []
+  const candidates: string[] = []
   const own = packageAround(directory)
-  if (own?.name === packageName) places.push(join(own.folder, path))
+  if (own?.name === packageName) candidates.push(join(own.folder, path))
   for (let folder = directory; ; folder = dirname(folder)) {
-    places.push(join(folder, 'node_modules', packageName, path))
-    if (dirname(folder) === folder) return places
+    candidates.push(join(folder, 'node_modules', packageName, path))
+    if (dirname(folder) === folder) return candidates
   }
 }
 

@@ -113,11 +113,11 @@ export function parseOwnerFrame(frame: unknown): OwnerFrame {
     case RESUME:
       return { type, placement: placementId(a), heard: count(b) }
     case END:
-      return { type, by: words(a), why: words(b), isNormal: c === true }
+      return { type, by: text(a), why: text(b), isNormal: c === true }
     case BEAT_BACK:
       return { type, beat: count(a) }
     case PASS:
-      return { type, message: asked(a) }
+      return { type, message: parseRequest(a) }
     default:
       throw new ProtocolError(`spawn frames of type ${typeof type === 'number' ? type : typeof type} are unknown`)
   }
@@ -130,13 +130,13 @@ export function parseHostFrame(frame: unknown): HostFrame {
     case ACCEPTED:
       return { type, pid: count(a) }
     case REFUSED:
-      return { type, code: REFUSAL_CODES.includes(String(a)) ? (a as RefusalCode) : 'invalid', why: words(b) }
+      return { type, code: REFUSAL_CODES.includes(String(a)) ? (a as RefusalCode) : 'invalid', why: text(b) }
     case BEAT:
       return { type, beat: count(a) }
     case TOLD:
-      return { type, number: count(a), event: told(b) }
+      return { type, number: count(a), event: parseEvent(b) }
     case PASSED:
-      return { type, message: answered(a) }
+      return { type, message: parseReply(a) }
     case OUTPUT:
       if ((a === 1 || a === 2) && b instanceof Uint8Array && b.byteLength <= MAX_OUTPUT_PIECE)
         return { type, fd: a, bytes: b }
@@ -146,7 +146,7 @@ export function parseHostFrame(frame: unknown): HostFrame {
   }
 }
 
-function told(value: unknown): Told {
+function parseEvent(value: unknown): Told {
   const event = object(value)
   const { type } = event
   switch (type) {
@@ -154,39 +154,39 @@ function told(value: unknown): Told {
       const { name, id, addresses } = object(event['target'])
       if (!Array.isArray(addresses) || addresses.length > MAX_PLACED_ADDRESSES)
         throw new ProtocolError('the address list of an actor is missing or too long')
-      return { type, target: { name: words(name), id: words(id), addresses: addresses.map(words) } }
+      return { type, target: { name: text(name), id: text(id), addresses: addresses.map(text) } }
     }
     case 'bootFailed': {
-      const module = event['module'] === undefined ? undefined : words(event['module'])
+      const module = event['module'] === undefined ? undefined : text(event['module'])
       return { type, failure: event['failure'] as EncodedFailure, module }
     }
     case 'crashed':
       return { type, failure: event['failure'] as EncodedFailure }
     case 'cancelled':
-      return { type, by: words(event['by']), why: words(event['why']) }
+      return { type, by: text(event['by']), why: text(event['why']) }
     case 'step': {
       const { step } = event
-      if (step === 'cancel' || step === 'SIGTERM' || step === 'SIGKILL') return { type, step, why: words(event['why']) }
+      if (step === 'cancel' || step === 'SIGTERM' || step === 'SIGKILL') return { type, step, why: text(event['why']) }
       break
     }
     case 'givenUp':
-      return { type, why: words(event['why']) }
+      return { type, why: text(event['why']) }
     case 'exited': {
       const { code } = event
-      if (code === null || typeof code === 'number') return { type, how: words(event['how']), code }
+      if (code === null || typeof code === 'number') return { type, how: text(event['how']), code }
     }
   }
   throw new ProtocolError('a TOLD frame has the wrong shape')
 }
 
-function asked(value: unknown): Question {
+function parseRequest(value: unknown): Question {
   const { request } = object(value)
   if (!isQuestion(value as Question)) throw new ProtocolError('a PASS frame has an unknown request type')
   if (request !== undefined) count(request)
   return value as Question
 }
 
-function answered(value: unknown): Answered {
+function parseReply(value: unknown): Answered {
   const { type, request, tree, items, what } = object(value)
   if (type === 'heard' && (what === 'observe' || what === 'logLevel')) return value as Answered
   if (type === 'described' && typeof object(tree)['pid'] === 'number' && count(request) >= 0) return value as Answered
@@ -217,7 +217,7 @@ function placementId(value: unknown): string {
   throw new ProtocolError('a placement id is missing or invalid')
 }
 
-function words(value: unknown): string {
+function text(value: unknown): string {
   if (typeof value === 'string') return value.slice(0, MAX_WORDS)
   throw new ProtocolError('a frame field must be a string')
 }

@@ -87,12 +87,12 @@ export class ActorProcess implements Describable, Observable {
   readonly #ready = Promise.withResolvers<Target>()
   readonly #crashed = Promise.withResolvers<ActorDied>()
   readonly #exited = Promise.withResolvers<ActorExit>()
-  readonly #ladder: Ladder
+  readonly #shutdown: Ladder
   readonly #events: ProcessEvents
   /** Known before the child is ready. */
   #peerId: string | undefined
   #target: Target | undefined
-  #asked = false
+  #isCancelled = false
   #stoppingSince: number | undefined
   #signalTimer: LoopTimer | undefined
   #obeysSignal = false
@@ -101,7 +101,7 @@ export class ActorProcess implements Describable, Observable {
   /** Set when the child crashes, is lost or is killed on request. */
   #death: ActorDied | undefined
   readonly #bootTimer: LoopTimer
-  readonly #questions = new Map<number, PromiseWithResolvers<unknown>>()
+  readonly #requests = new Map<number, PromiseWithResolvers<unknown>>()
   #lastRequest = 0
   readonly #settings = {
     observe: new LatestWins((message) => this.#carrier.send(message)),
@@ -135,10 +135,10 @@ export class ActorProcess implements Describable, Observable {
       onStep,
       onLost: (how, cause) => this.#lose(how, cause),
     })
-    this.#ladder = this.#carrier.ladder ?? new OwnLadder(this.name, this.#carrier, graceMs, onStep)
+    this.#shutdown = this.#carrier.ladder ?? new OwnLadder(this.name, this.#carrier, graceMs, onStep)
     this.#bootTimer = new LoopTimer(bootTimeoutMs, () => {
       this.#failBoot(`it was not ready within ${bootTimeoutMs} ms`)
-      this.#ladder.kill(`it was not ready within ${bootTimeoutMs} ms`)
+      this.#shutdown.kill(`it was not ready within ${bootTimeoutMs} ms`)
     })
     try {
       this.#carrier.send(boot)
@@ -168,13 +168,13 @@ export class ActorProcess implements Describable, Observable {
   end(reason: Cancelled, atMostMs?: number): Promise<ActorExit> {
     this.#endedFor ??= reason
     this.#stoppingSince ??= performance.now()
-    if (atMostMs !== undefined) this.#ladder.hurry(atMostMs)
+    if (atMostMs !== undefined) this.#shutdown.hurry(atMostMs)
     if (this.#death !== undefined) return this.exited
-    if (!this.#asked) {
+    if (!this.#isCancelled) {
       if (this.#target === undefined) this.#ready.reject(reason)
-      this.#ladder.end(reason, this.#target !== undefined)
+      this.#shutdown.end(reason, this.#target !== undefined)
     }
-    this.#asked = true
+    this.#isCancelled = true
     return this.exited
   }
 
@@ -185,8 +185,8 @@ export class ActorProcess implements Describable, Observable {
    */
   destroy(by: string, why: string): Promise<ActorExit> {
     const how = `it was killed by ${by}: ${why}`
-    if (!this.#asked) this.#death ??= new ActorDied(this.#ref(), (this.#killed = how))
-    this.#ladder.kill(`${by}: ${why}`)
+    if (!this.#isCancelled) this.#death ??= new ActorDied(this.#ref(), (this.#killed = how))
+    this.#shutdown.kill(`${by}: ${why}`)
     return this.exited
   }
 
@@ -228,12 +228,12 @@ export class ActorProcess implements Describable, Observable {
   }
 
   async #ask(timeoutMs: number, question: (request: number) => ParentMessage): Promise<unknown> {
-    if (this.#questions.size >= MAX_DESCRIPTIONS)
+    if (this.#requests.size >= MAX_DESCRIPTIONS)
       throw new LimitExceeded('MAX_DESCRIPTIONS', `it has not answered the last ${MAX_DESCRIPTIONS} requests`)
     const request = ++this.#lastRequest
     const answer = Promise.withResolvers<unknown>()
     // Keep the entry after a timeout, so that the limit counts every unanswered request.
-    this.#questions.set(request, answer)
+    this.#requests.set(request, answer)
     const late = `it has not answered within ${Math.round(timeoutMs)} ms`
     const timer = new LoopTimer(timeoutMs, () => answer.reject(new GreenroomError('ACTOR_TOO_SLOW', late)))
     if (this.#carrier.gone) answer.reject(new GreenroomError('ACTOR_DIED', 'it has ended'))
@@ -266,18 +266,18 @@ export class ActorProcess implements Describable, Observable {
           cause,
           module: message.module,
         })
-        this.#ladder.descend()
+        this.#shutdown.descend()
         return
       }
       case 'crashed':
-        this.#crash(asThrownThere(decodeFailure(message.failure)))
+        this.#crash(unwrapFailure(decodeFailure(message.failure)))
         return
       case 'signalled':
         this.#onSignalled()
         return
       case 'writing':
         // The child is only waiting for its output to be read. Killing it would lose that output.
-        this.#ladder.stop()
+        this.#shutdown.stop()
         return
       case 'prepared':
         return
@@ -296,27 +296,27 @@ export class ActorProcess implements Describable, Observable {
         return
       case 'cancelled':
         log.debug(`${this.name} ends: cancelled by ${message.by}: ${message.why}`)
-        if (!this.#asked) this.#events.onAskedToEnd(new Cancelled(message.by, message.why))
-        this.#asked = true
-        this.#ladder.descend()
+        if (!this.#isCancelled) this.#events.onAskedToEnd(new Cancelled(message.by, message.why))
+        this.#isCancelled = true
+        this.#shutdown.descend()
     }
   }
 
   /** The child got SIGTERM. If this process gets it too, the tree stops in its usual order; otherwise the child stops alone. */
   #onSignalled(): void {
     if (this.#carrier.gone) return
-    if (this.#obeysSignal) return this.#ladder.kill('it received a second SIGTERM')
+    if (this.#obeysSignal) return this.#shutdown.kill('it received a second SIGTERM')
     this.#signalTimer ??= new LoopTimer(SAME_SIGNAL_MS, () => {
       if (hasStopSignal() || this.#events.isOwnerStopping?.() === true) return
       this.#obeysSignal = true
       this.#carrier.send({ type: 'obeySignal' })
-      this.#ladder.descend()
+      this.#shutdown.descend()
     })
   }
 
   #answered(request: number, answer: unknown): void {
-    this.#questions.get(request)?.resolve(answer)
-    this.#questions.delete(request)
+    this.#requests.get(request)?.resolve(answer)
+    this.#requests.delete(request)
   }
 
   /** The child is already cleaning up. Start the grace period in case it hangs. */
@@ -324,7 +324,7 @@ export class ActorProcess implements Describable, Observable {
     if (this.#death !== undefined) return
     this.#death = new ActorDied(this.#ref(), `${describeError(thrown)} (uncaught)`, { cause: thrown })
     this.#crashed.resolve(this.#death)
-    this.#ladder.descend()
+    this.#shutdown.descend()
   }
 
   /** The remote host is unreachable or has abandoned the actor, and stops it without the owner's request. */
@@ -346,16 +346,16 @@ export class ActorProcess implements Describable, Observable {
 
   #onExit(how: string, code: number | null): void {
     if (this.#peerId !== undefined) this.#events.onGone(this.#peerId)
-    this.#ladder.stop()
+    this.#shutdown.stop()
     this.#signalTimer?.stop()
-    for (const { reject } of this.#questions.values()) reject(new GreenroomError('ACTOR_DIED', 'it has ended'))
-    this.#questions.clear()
+    for (const { reject } of this.#requests.values()) reject(new GreenroomError('ACTOR_DIED', 'it has ended'))
+    this.#requests.clear()
     const death = this.#death
     const crash = death === undefined ? '' : ` (${describeError(death.cause)})`
     this.#failBoot(`${how} before it was ready${crash}`, death === undefined ? {} : { cause: death.cause })
     if (death !== undefined) {
       this.#exited.resolve({ kind: 'abnormal', death })
-    } else if (this.#asked) {
+    } else if (this.#isCancelled) {
       this.#exited.resolve({ kind: 'shutdown', death: undefined })
     } else {
       this.#exited.resolve({ kind: code === 0 ? 'normal' : 'abnormal', death: new ActorDied(this.#ref(), how) })
@@ -364,6 +364,6 @@ export class ActorProcess implements Describable, Observable {
 }
 
 /** Unwraps the actor's own error. An error that came from a further actor stays wrapped. */
-function asThrownThere(failure: RemoteActorError): unknown {
+function unwrapFailure(failure: RemoteActorError): unknown {
   return failure.path.length > 1 ? failure : failure.cause
 }

@@ -10,24 +10,24 @@ export const SAY_AGAIN_MS = 5_000
 export class LatestWins {
   readonly #send: (message: ParentMessage) => void
   #waiting: ParentMessage | undefined
-  #unheard: NodeJS.Timeout | undefined
+  #ackTimer: NodeJS.Timeout | undefined
 
   constructor(send: (message: ParentMessage) => void) {
     this.#send = send
   }
 
   say(message: ParentMessage): void {
-    if (this.#unheard !== undefined) {
+    if (this.#ackTimer !== undefined) {
       this.#waiting = message
       return
     }
-    this.#unheard = setTimeout(() => this.heard(), SAY_AGAIN_MS).unref()
+    this.#ackTimer = setTimeout(() => this.heard(), SAY_AGAIN_MS).unref()
     this.#send(message)
   }
 
   heard(): void {
-    clearTimeout(this.#unheard)
-    this.#unheard = undefined
+    clearTimeout(this.#ackTimer)
+    this.#ackTimer = undefined
     const waiting = this.#waiting
     this.#waiting = undefined
     if (waiting !== undefined) this.say(waiting)

@@ -6,7 +6,7 @@ import { childEntry } from './child-entry.ts'
 import type { ActorLimits } from './limits.ts'
 
 /** Options that children do not inherit: entry point, test runner, debugger, and env files (already loaded). */
-const ABOUT_ITSELF = /^(-e|-p|-pe|--(inspect|watch|test|eval|print|input-type|env-file).*)$/
+const NOT_INHERITED = /^(-e|-p|-pe|--(inspect|watch|test|eval|print|input-type|env-file).*)$/
 /** Options whose value Node resolves against the working directory at startup. */
 const LOADS_FILE = /^(?:-r|--(?:require|import|(?:experimental-)?loader|experimental-config-file|openssl-config))=(.+)/
 
@@ -26,7 +26,7 @@ export function nodeOptions(name: string, limits: ActorLimits): string[] {
   const ownHeap = options.findLastIndex(([option]) => option === heapOption(ownLimits))
   const inherited = options.filter(
     ([option = '', value], index) =>
-      index !== ownHeap && !ABOUT_ITSELF.test(option) && !(option === '--import' && isBundle(value)),
+      index !== ownHeap && !NOT_INHERITED.test(option) && !(option === '--import' && isBundle(value)),
   )
   const heap = heapOption(limits)
   return [

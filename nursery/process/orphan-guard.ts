@@ -3,7 +3,7 @@ import { hasSignals } from '../../node/system/platform.ts'
 import { type ActorLimits, LIMIT_CHECK_MS, LIMIT_SIGNALS } from './limits.ts'
 
 /** File descriptor of a child's first guard socket. 0 to 2 are the standard streams, and 3 is the IPC channel. */
-export const FIRST_LIFELINE_FD = 4
+const FIRST_GUARD_FD = 4
 /** Time for clean-up after an ancestor dies, before the actor kills itself. */
 export const ORPHAN_GRACE_MS = 400
 /** Maximum depth of an actor tree. Each level inherits one more file descriptor. */
@@ -31,7 +31,7 @@ export function lifelinesForChild(): ('pipe' | number)[] {
  * @param onOrphaned called on the main thread, {@link ORPHAN_GRACE_MS} before the process is killed
  */
 export function holdLifelines(count: number, limits: ActorLimits, onOrphaned: () => void): void {
-  inherited = Array.from({ length: count }, (_, i) => FIRST_LIFELINE_FD + i)
+  inherited = Array.from({ length: count }, (_, i) => FIRST_GUARD_FD + i)
   const signals = hasSignals ? LIMIT_SIGNALS : { memoryMb: 'SIGKILL', cpuSeconds: 'SIGKILL' }
   const worker = new Worker(WATCHER, {
     eval: true,
@@ -56,21 +56,21 @@ const usedSeconds = () => {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1e6
 }
-const look = () => {
+const checkLimits = () => {
   if (process.memoryUsage.rss() > memoryMb * 2 ** 20) process.kill(process.pid, workerData.signals.memoryMb)
   if (usedSeconds() > cpuSeconds) process.kill(process.pid, workerData.signals.cpuSeconds)
 }
-if (memoryMb !== undefined || cpuSeconds !== undefined) setInterval(look, workerData.checkMs)
+if (memoryMb !== undefined || cpuSeconds !== undefined) setInterval(checkLimits, workerData.checkMs)
 let orphaned = false
 for (const fd of workerData.fds) {
-  const lifeline = new Socket({ fd, readable: true, writable: false })
-  lifeline.on('error', () => {})
-  lifeline.on('close', () => {
+  const socket = new Socket({ fd, readable: true, writable: false })
+  socket.on('error', () => {})
+  socket.on('close', () => {
     if (orphaned) return
     orphaned = true
     setTimeout(() => process.kill(process.pid, 'SIGKILL'), workerData.graceMs)
     parentPort.postMessage('orphaned')
   })
-  lifeline.resume()
+  socket.resume()
 }
 `

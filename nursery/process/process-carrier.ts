@@ -36,12 +36,12 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
       cwd,
     })
   } catch (error) {
-    return refused(error as Error, events)
+    return failedCarrier(error as Error, events)
   }
   let passed: Promise<void> | undefined
   if (typeof stdio === 'function') stdio(child.stdout!, child.stderr!)
   else if (stdio !== 'inherit') passed = passOutput(name, stdio, child.stdout!, child.stderr!)
-  const carrier = carry(child, limits, events, passed)
+  const carrier = carrierOf(child, limits, events, passed)
   const directory = workingDirectory()
   if (cwd !== undefined && cwd !== directory) carrier.send({ type: 'surroundings', directory, variables: {} })
   // Set the priority before the child creates threads, so that they inherit it.
@@ -57,7 +57,7 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
 }
 
 /** @param passed resolves when all output is forwarded; the exit is reported after that */
-function carry(
+function carrierOf(
   child: ChildProcess,
   limits: ActorLimits,
   first: CarrierEvents,
@@ -76,10 +76,10 @@ function carry(
     for (const stream of child.stdio) if (stream !== child.stdout && stream !== child.stderr) stream?.destroy()
     const how =
       signal === null ? `exited with code ${code}${hasStarted ? '' : startupAdvice()}` : `was killed by ${signal}`
-    const tell = (): void => events.onExit(overLimit(limits, signal, code) ?? `its process ${how}`, code)
-    if (passed === undefined) return tell()
-    for (const stream of [child.stdout, child.stderr]) leaveWhenSilent(stream as Socket)
-    void passed.then(tell)
+    const reportExit = (): void => events.onExit(overLimit(limits, signal, code) ?? `its process ${how}`, code)
+    if (passed === undefined) return reportExit()
+    for (const stream of [child.stdout, child.stderr]) closeWhenIdle(stream as Socket)
+    void passed.then(reportExit)
   })
   return {
     pid: child.pid,
@@ -102,16 +102,16 @@ function carry(
 }
 
 /** Closes an exited child's pipe once it is idle, because a subprocess may hold it open. */
-function leaveWhenSilent(pipe: Socket): void {
+function closeWhenIdle(pipe: Socket): void {
   pipe.setTimeout(OUTPUT_REST_MS, () => {
     if (pipe.readableLength === 0) pipe.destroy()
     // Buffered output is waiting for this process's reader.
-    else leaveWhenSilent(pipe)
+    else closeWhenIdle(pipe)
   })
 }
 
 /** A dead carrier for when `spawn` throws instead of emitting an error, as with an oversized environment. */
-function refused(error: Error, events: CarrierEvents): Carrier {
+function failedCarrier(error: Error, events: CarrierEvents): Carrier {
   queueMicrotask(() => {
     events.onError(error)
     events.onExit('it was not started', null)

@@ -15,7 +15,7 @@ export class OwnLadder implements Ladder {
   readonly #onStep: (step: StepName, why: string) => void
   #graceMs: number
   #timer: NodeJS.Timeout | undefined
-  #descending: 'no' | 'grace' | 'force' = 'no'
+  #phase: 'no' | 'grace' | 'force' = 'no'
 
   constructor(name: string, carrier: Carrier, graceMs: number, onStep: (step: StepName, why: string) => void) {
     this.#name = name
@@ -35,11 +35,11 @@ export class OwnLadder implements Ladder {
   }
 
   descend(): void {
-    if (this.#carrier.gone || this.#descending !== 'no') return
-    this.#descending = 'grace'
+    if (this.#carrier.gone || this.#phase !== 'no') return
+    this.#phase = 'grace'
     const graceMs = this.#graceMs
     this.#stepAfter(graceMs, 'SIGTERM', `it has not ended within ${graceMs} ms`, () => {
-      this.#descending = 'force'
+      this.#phase = 'force'
       const quarterMs = Math.ceil(this.#graceMs / 4)
       this.#stepAfter(quarterMs, 'SIGKILL', `it has not ended within ${quarterMs} ms of SIGTERM`)
     })
@@ -52,9 +52,9 @@ export class OwnLadder implements Ladder {
   hurry(graceMs: number): void {
     if (graceMs >= this.#graceMs) return
     this.#graceMs = graceMs
-    if (this.#descending !== 'grace') return
+    if (this.#phase !== 'grace') return
     clearTimeout(this.#timer)
-    this.#descending = 'no'
+    this.#phase = 'no'
     this.descend()
   }
 

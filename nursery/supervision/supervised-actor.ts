@@ -19,7 +19,7 @@ export const EXIT_NOTICE_MS = 500
 /** A supervised actor across all its restarts. Portals target this object, so they follow each new incarnation. */
 export class SupervisedActor implements Supervised, Target, Comeback {
   readonly restart: Restart
-  readonly page: ChildPage
+  readonly recorder: ChildPage
   readonly #runtime: ActorRuntime
   readonly #spec: ActorSpec
   readonly #onGone: (id: string, exit: ActorExit) => void
@@ -40,14 +40,14 @@ export class SupervisedActor implements Supervised, Target, Comeback {
     runtime: ActorRuntime,
     spec: ActorSpec,
     restart: Restart,
-    page: ChildPage,
+    recorder: ChildPage,
     onGone: (id: string, exit: ActorExit) => void,
   ) {
     this.#runtime = runtime
     this.#onGone = onGone
     this.#spec = restart === 'temporary' ? spec : { ...spec, statespace: snapshot(spec.statespace) }
     this.restart = restart
-    this.page = page
+    this.recorder = recorder
   }
 
   get name(): string {
@@ -96,7 +96,7 @@ export class SupervisedActor implements Supervised, Target, Comeback {
   }
 
   willEnd(id: string): void {
-    if (this.id === id) this.#next ??= settlement()
+    if (this.id === id) this.#next ??= deferred()
   }
 
   /** A remote actor's exit is certain only when its host reports it or has timed out. */
@@ -109,12 +109,12 @@ export class SupervisedActor implements Supervised, Target, Comeback {
   async start(onExit: (exit: ChildExit) => void): Promise<void> {
     this.#stopping = false
     this.#isDown = false
-    const process = spawnActor(this.#runtime, this.#spec, this.page, this.#lostHost)
+    const process = spawnActor(this.#runtime, this.#spec, this.recorder, this.#lostHost)
     this.#process = process
-    const target = await untilReady(this.#runtime, process, this.page)
+    const target = await untilReady(this.#runtime, process, this.recorder)
     this.#target = target
     void process.exited.then((exit) => {
-      this.#next ??= settlement()
+      this.#next ??= deferred()
       this.#isDown = true
       this.#lostHost = exit.death?.lost === true ? process.host?.id : undefined
       this.#onGone(target.id, exit)
@@ -133,10 +133,10 @@ export class SupervisedActor implements Supervised, Target, Comeback {
 
   finished(exit: ChildExit): void {
     const how = exit.kind === 'abnormal' ? describeDeath(exit.error, this.name) : 'it has ended'
-    this.#next ??= settlement()
+    this.#next ??= deferred()
     this.#next.reject(new ActorDied(this, `${how}, and it is not restarted`, { cause: exit.error }))
-    if (exit.kind === 'abnormal') this.page.end('failed', how)
-    else this.page.end(exit.kind === 'normal' ? 'done' : 'cancelled')
+    if (exit.kind === 'abnormal') this.recorder.end('failed', how)
+    else this.recorder.end(exit.kind === 'normal' ? 'done' : 'cancelled')
   }
 }
 
@@ -145,7 +145,7 @@ function toExit({ kind, death }: ActorExit): ChildExit {
 }
 
 /** A deferred promise that may reject without a handler. */
-function settlement(): PromiseWithResolvers<void> {
+function deferred(): PromiseWithResolvers<void> {
   const settled = Promise.withResolvers<void>()
   settled.promise.catch(() => {})
   return settled

@@ -9,7 +9,7 @@ import type { ChildExit, Supervised } from './supervisor.ts'
 export class SupervisedTask<T> implements Supervised {
   readonly name: string
   readonly restart: Restart
-  readonly page: ChildPage
+  readonly recorder: ChildPage
   readonly #task: () => T | Promise<T>
   readonly #outer: CancelScope
   readonly #result = Promise.withResolvers<T>()
@@ -19,12 +19,12 @@ export class SupervisedTask<T> implements Supervised {
   #run: Promise<ChildExit> | undefined
 
   /** @param outer the nursery's scope. The task inherits its deadline, but only the supervisor cancels the task. */
-  constructor(name: string, task: () => T | Promise<T>, restart: Restart, page: ChildPage, outer: CancelScope) {
+  constructor(name: string, task: () => T | Promise<T>, restart: Restart, recorder: ChildPage, outer: CancelScope) {
     this.name = name
     this.#outer = outer
     this.#task = task
     this.restart = restart
-    this.page = page
+    this.recorder = recorder
     this.#result.promise.catch(() => {})
   }
 
@@ -40,7 +40,7 @@ export class SupervisedTask<T> implements Supervised {
     const run = Promise.withResolvers<ChildExit>()
     // Set this first: the task may cancel its nursery synchronously, which then waits for this run.
     this.#run = run.promise
-    this.page.up()
+    this.recorder.up()
     run.resolve(this.#perform(scope))
     void run.promise.then((exit) => {
       if (!scope.cancelled) onExit(exit)
@@ -48,15 +48,15 @@ export class SupervisedTask<T> implements Supervised {
   }
 
   async stop(reason: Cancelled): Promise<void> {
-    this.page.step('cancel', `${reason.by}: ${reason.why}`)
+    this.recorder.step('cancel', `${reason.by}: ${reason.why}`)
     this.#scope.cancel(reason)
     const exit = await this.#run
     if (exit?.kind === 'abnormal') throw exit.error
   }
 
   finished(exit: ChildExit): void {
-    if (exit.kind === 'abnormal') this.page.end('failed', describeError(exit.error))
-    else this.page.end(exit.kind === 'normal' ? 'done' : 'cancelled')
+    if (exit.kind === 'abnormal') this.recorder.end('failed', describeError(exit.error))
+    else this.recorder.end(exit.kind === 'normal' ? 'done' : 'cancelled')
     if (this.#last !== undefined && 'value' in this.#last) this.#result.resolve(this.#last.value)
     else this.#result.reject(this.#last === undefined ? this.#scope.reason : this.#last.error)
   }

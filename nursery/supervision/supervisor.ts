@@ -25,7 +25,7 @@ export interface ChildExit {
 export interface Supervised {
   readonly name: string
   readonly restart: Restart
-  readonly page: ChildPage
+  readonly recorder: ChildPage
   /** Resolves if the child is cancelled while it waits for a restart. */
   readonly givenUp?: Promise<void>
   /** Whether `givenUp` has resolved. */
@@ -49,7 +49,7 @@ interface Slot {
   startedAt: number
   attempt: number
   /** Serialises this child's restarts under `one-for-one`. */
-  line: Promise<void>
+  queue: Promise<void>
 }
 
 export interface SupervisorOptions {
@@ -72,7 +72,7 @@ export class Supervisor {
   readonly #slots: Slot[] = []
   readonly #closing = Promise.withResolvers<void>()
   #restarts: readonly number[] = []
-  #line = Promise.resolve()
+  #queue = Promise.resolve()
   #reason: Cancelled | undefined
   #gaveUp = false
 
@@ -94,7 +94,7 @@ export class Supervisor {
       incarnation: 0,
       startedAt: 0,
       attempt: 0,
-      line: Promise.resolve(),
+      queue: Promise.resolve(),
     }
     this.#slots.push(slot)
     try {
@@ -113,11 +113,11 @@ export class Supervisor {
     this.#closing.resolve()
     const all = this.#slots.toReversed()
     // Children that are still starting have nothing to clean up, so stop them at once.
-    const starting = new Map(all.filter(isStarting).map((slot) => [slot, this.#stopForGood(slot, reason)]))
-    for (const slot of all) await (starting.get(slot) ?? this.#stopForGood(slot, reason))
+    const starting = new Map(all.filter(isStarting).map((slot) => [slot, this.#stopFinally(slot, reason)]))
+    for (const slot of all) await (starting.get(slot) ?? this.#stopFinally(slot, reason))
   }
 
-  async #stopForGood(slot: Slot, reason: Cancelled): Promise<void> {
+  async #stopFinally(slot: Slot, reason: Cancelled): Promise<void> {
     if (slot.state === 'finished') return
     try {
       if (slot.state !== 'down') await slot.child.stop(reason)
@@ -164,8 +164,8 @@ export class Supervisor {
       if (slot.incarnation === incarnation && slot.state === 'down') await this.#restart(slot, exit)
     }
     // Children that are independent of each other do not wait for each other's backoff.
-    if (this.#options.settings.strategy === 'one-for-one') slot.line = slot.line.then(handle)
-    else this.#line = this.#line.then(handle)
+    if (this.#options.settings.strategy === 'one-for-one') slot.queue = slot.queue.then(handle)
+    else this.#queue = this.#queue.then(handle)
   }
 
   /** Restarts a child and its group. Retries until all are running, the limit is reached or the nursery closes. */
@@ -187,7 +187,7 @@ export class Supervisor {
       const delayMs = backoffMs(slot.attempt, firstMs, maxMs, Math.random())
       const why = whyRestarted(slot.child, how)
       log.warn(`${slot.child.name} is restarted in ${Math.round(delayMs)} ms: ${why}`)
-      slot.child.page.restart(why, delayMs)
+      slot.child.recorder.restart(why, delayMs)
       const known = this.#slots.filter(({ state }) => state !== 'new')
       const group = affected(settings.strategy, known, slot)
       await this.#stopForRestart(group.stop, new Cancelled(actor, `it is restarted with ${slot.child.name}`), delayMs)
@@ -203,7 +203,7 @@ export class Supervisor {
         await slot.child.stop(reason).catch((error: unknown) => {
           log.warn(`${slot.child.name} failed while stopping for a restart: ${describeError(error)}`)
         })
-        if (slot.restart !== 'temporary') slot.child.page.restart(reason.why, delayMs)
+        if (slot.restart !== 'temporary') slot.child.recorder.restart(reason.why, delayMs)
       }
       if (slot.state !== 'finished') slot.state = 'down'
       if (slot.restart === 'temporary') this.#finish(slot, { kind: 'shutdown' })
@@ -260,7 +260,7 @@ export class Supervisor {
   }
 }
 
-function whyRestarted({ name, page: { asked } }: Supervised, { kind, error }: ChildExit): string {
+function whyRestarted({ name, recorder: { asked } }: Supervised, { kind, error }: ChildExit): string {
   if (kind === 'abnormal') return describeDeath(error, name)
   return kind === 'shutdown' && asked !== undefined ? `it was asked to end by ${asked}` : `it ended (${kind})`
 }
