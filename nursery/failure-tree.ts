@@ -36,7 +36,7 @@ function describeFailure({ error, by }: Failure): string {
 function describe(error: unknown, depth: number): string {
   try {
     if (error instanceof RemoteActorError) {
-      const route = error.path.length > 1 ? ` (by way of ${error.path.slice(1).join(', ')})` : ''
+      const route = error.path.length > 1 ? ` (via ${error.path.slice(1).join(', ')})` : ''
       return `${showActor(error.origin)}${route} raised ${describe(error.cause, depth)}`
     }
     const text = describeError(error)

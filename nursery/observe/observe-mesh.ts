@@ -83,7 +83,7 @@ function connectionOptionsOf({ options, self, rpc }: ActorRuntime): ConstructorP
 async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: string): Promise<MeshObserver> {
   const { mesh, hints, places } = await findSeeds(readJoinTarget(named, join))
   if (mesh === undefined)
-    throw new InvalidArgument("which mesh is to be observed? give observeMesh() a 'mesh', or set GREENROOM_MESH")
+    throw new InvalidArgument("no mesh to observe: pass 'mesh' to observeMesh(), or set GREENROOM_MESH")
   // Opening an unknown mesh would create it, and this machine could then not join the real one.
   if (hints.length === 0 && (await secretHere(mesh)) === undefined) throw unreachable(mesh, 0)
   const files = await openMesh(mesh)
@@ -182,13 +182,13 @@ async function firstToAnswer(rpc: Rpc, roots: readonly Target[], mesh: string): 
   if (failures.some(isSecretRefused))
     throw new GreenroomError(
       'SECRET_CHANGED',
-      `mesh '${mesh}' cannot be reached from here: who answers has another secret than this machine, it has changed since: ${newInvitationAdvice(mesh)}`,
+      `mesh '${mesh}' cannot be reached from here: the mesh secret has changed and this machine has an old one: ${newInvitationAdvice(mesh)}`,
       { cause: failures.find(isSecretRefused) },
     )
   throw unreachable(mesh, roots.length, failures[0])
 }
 
 function unreachable(mesh: string, roots: number, cause?: unknown): GreenroomError {
-  const what = roots === 0 ? 'no program of it is known on this machine' : `none of ${roots} roots answers`
+  const what = roots === 0 ? 'this machine knows of no running member' : `none of ${roots} roots answers`
   return new GreenroomError('MESH_UNREACHABLE', `mesh '${mesh}' cannot be reached from here: ${what}`, { cause })
 }

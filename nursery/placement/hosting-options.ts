@@ -5,22 +5,22 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 
-/** Actors that one host peer runs for others, and for each of them, unless told otherwise. */
+/** Default limits on hosted actors, in total and per owner. */
 export const MAX_PLACED_ACTORS = 64
 export const MAX_PLACED_ACTORS_PER_PEER = 32
-/** The most that either may be set to. */
+/** Upper bound of both limits. */
 export const PLACED_ACTORS_BOUND = 4_096
 
-/** What a host peer starts for others. */
+/** Options for `allowSpawn`, which lets other members start actors on this host. */
 export interface HostingOptions {
   /**
-   * Where modules are looked for: paths below it, the package around it, and the packages that are installed for it; default
-   * the working directory.
+   * The directory that module names are resolved from. Members can load files below it, its enclosing package and the
+   * packages installed for it. Default: the working directory.
    */
   readonly directory?: string
-  /** Actors at a time, 1 to 4,096; default 64. */
+  /** Maximum hosted actors at a time, 1 to 4,096. Default 64. */
   readonly maxActors?: number
-  /** Actors at a time for each actor that asks, 1 to 4,096; default 32. */
+  /** Maximum hosted actors per owner, 1 to 4,096. Default 32, or `maxActors` if that is lower. */
   readonly maxActorsPerPeer?: number
 }
 
@@ -30,7 +30,7 @@ const HOSTING_OPTIONS: OptionTypes<HostingOptions> = {
   maxActorsPerPeer: option.integer(1, PLACED_ACTORS_BOUND),
 }
 
-/** @throws InvalidArgument naming the option that cannot be used */
+/** Validates `allowSpawn` and fills in defaults. @throws InvalidArgument naming the invalid option */
 export function hostingSettings(options: boolean | HostingOptions | undefined): Required<HostingOptions> | undefined {
   if (options === undefined || options === false) return undefined
   if (options !== true && (typeof options !== 'object' || options === null))

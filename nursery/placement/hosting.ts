@@ -22,14 +22,14 @@ import {
 } from './spawn-protocol.ts'
 import { HOST_STOP_GRACE_MS } from './placement-times.ts'
 
-/** Milliseconds in which whoever opens a stream has to say what for. */
+/** Timeout for the first frame of a spawn stream. */
 export const SPAWN_WAIT_MS = 5_000
-/** Streams that have not said so yet, over all peers; one more is refused. */
+/** Maximum streams, across all peers, that have not sent a first frame. Further streams are refused. */
 export const MAX_SILENT_SPAWNS = 256
 
 const hostings = new WeakMap<ActorRuntime, Hosting>()
 
-/** Lets this root start actors for others, and says so to the mesh. */
+/** Starts accepting spawn requests in this root, and joins the group of hosts. */
 export async function openHosting(runtime: ActorRuntime, settings: Required<HostingOptions>): Promise<void> {
   const hosting = new Hosting(runtime, settings)
   hostings.set(runtime, hosting)
@@ -45,7 +45,7 @@ export async function openHosting(runtime: ActorRuntime, settings: Required<Host
   hosting.watch()
 }
 
-/** A way to this very process: libp2p does not dial its own node. */
+/** An in-memory stream to this root's own hosting, because libp2p cannot dial its own node. */
 export async function wireToOwnHosting(runtime: ActorRuntime): Promise<Wire> {
   const hosting = hostings.get(runtime)
   if (hosting === undefined) throw new Error('this root does not host actors (allowSpawn is off)')
@@ -59,11 +59,11 @@ interface Block {
   readonly empty: PromiseWithResolvers<void>
 }
 
-/** What a root runs for others: it admits, and refuses above its bounds. All of it ends with the root. */
+/** Accepts or refuses spawn requests, and tracks the hosted actors. They all end with this root. */
 class Hosting {
   readonly #runtime: ActorRuntime
   readonly #settings: Required<HostingOptions>
-  /** By the number that the owner gave: those whose process is there, and those whose end has not been heard yet. */
+  /** By placement id. An exited actor stays until its owner has received the exit. */
   readonly #placements = new Map<string, Guest>()
   readonly #running = new Set<Guest>()
   #idleStreams = 0
@@ -74,7 +74,7 @@ class Hosting {
     this.#settings = settings
   }
 
-  /** Hears who ends, this root included. */
+  /** Stops hosted actors when their owner dies or this root is cancelled. */
   watch(): void {
     const { discovery, scope } = this.#runtime
     const unlisten = discovery.onEvent((event) => {
@@ -129,7 +129,7 @@ class Hosting {
         return hosted
       }
     }
-    // Whoever ends what is not there has its wish.
+    // END for an unknown placement needs no refusal: the actor is already gone.
     if (frame.type !== END) refuse(stream, 'unknown', 'this host has no such placement for this owner')
     return undefined
   }
@@ -189,7 +189,7 @@ class Hosting {
     return hosted
   }
 
-  /** The root waits for them as for the children of a nursery. */
+  /** Tracks the hosted actors as a nursery, so that the root waits for them. */
   #open(): Block {
     if (this.#block !== undefined) return this.#block
     const scope: CancelScope = this.#runtime.scope
