@@ -15,7 +15,7 @@ process.on('worker', (worker: Worker) => {
   worker.once('exit', () => threads.delete(threadId))
 })
 
-/** Whether what carried an actor is still there: its process, or its thread of this process. */
+/** Whether an actor's process, or its thread in this process, is still running. */
 export function isUp({ pid, threadId }: CarriedBy): boolean {
   return pid === process.pid ? threads.has(threadId) : isAlive(pid)
 }

@@ -5,10 +5,10 @@ import { deadline } from './headroom.ts'
 import { rootsLeft } from './runtime-dir.ts'
 
 /**
- * Ends every test of the file, or of the `describe` block, with the law of this project: no child process, no timer,
- * socket or file handle beyond those at the start, no root in the test's runtime directory.
+ * After each test of the file or `describe` block, asserts that it leaked no child process, timer, socket or file
+ * handle, and left no root in its runtime directory.
  *
- * @param ms milliseconds on an idle machine in which everything has to be gone; default 3,000
+ * @param ms time allowed for clean-up on an idle machine; default 3,000
  */
 export function expectNothingLeft(ms = 3_000): void {
   let check: (() => Promise<void>) | undefined
@@ -19,9 +19,9 @@ export function expectNothingLeft(ms = 3_000): void {
 }
 
 /**
- * Remembers what this process holds now; the returned function waits until it holds no more than that.
+ * Records this process's open resources. The returned function waits until no others are open.
  *
- * @throws Error naming what is left
+ * @throws Error naming the leaked resources
  */
 export function watchLeftovers(ms = 3_000): () => Promise<void> {
   const expectNoneHeld = watchHeld(deadline(ms))

@@ -1,7 +1,7 @@
 import { expect } from 'vitest'
 import { within } from './within.ts'
 
-/** What a piece of work fails with; a failure of the test when it succeeds, or does not settle in time. */
+/** Returns the promise's rejection. Fails the test if it resolves or times out. */
 export async function failureOf(work: Promise<unknown>, ms = 10_000): Promise<unknown> {
   return await within(
     'the failure',

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 const IDLE_SPAWN_MS = 45
 /** Milliseconds that {@link cpuLoop} takes there. */
 const IDLE_LOOP_MS = 50
-/** Deadlines grow by this much at most: a machine that is slower still is not fit to run these tests. */
+/** Maximum factor applied to deadlines. A slower machine cannot run these tests. */
 const MAX_HEADROOM = 10
 
 let measured: number | undefined

@@ -9,24 +9,23 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { type StackPolicy, TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
 
-/** An actor without a process: a libp2p host of its own with both sides of calling on it. */
+/** An actor inside the test process: a libp2p host with the RPC layer on it. */
 export interface InProcessActor {
   readonly name: string
   readonly id: string
-  /** Where others reach it. */
   readonly target: Target
   readonly host: Host
   readonly rpc: Rpc
-  /** What it serves runs below this scope. */
+  /** The parent scope of incoming calls. */
   readonly scope: CancelScope
-  /** The cancels that others asked of the whole actor. */
+  /** The `cancelActor` requests received. */
   readonly cancels: readonly Cancelled[]
   portalTo(other: { readonly target: Target }): Portal
-  /** Ends it as a killed process would: its connections break, nothing is said. */
+  /** Simulates a kill: drops the connections without notice. */
   die(): Promise<void>
 }
 
-/** What the actors of one tree share. */
+/** Settings shared by the actors of one tree. */
 export interface Tree {
   readonly treeKey: Uint8Array
   readonly stacks: StackPolicy
@@ -40,16 +39,16 @@ export function newTree(stacks: StackPolicy = 'tree'): Tree {
 export interface InProcessMesh extends AsyncDisposable {
   readonly secret: Uint8Array
   readonly actors: readonly InProcessActor[]
-  /** Another host of the mesh without calls on it, for peers that misbehave. */
+  /** Starts a host with the mesh secret but no RPC layer, to act as a misbehaving peer. */
   rawHost(): Promise<Host>
 }
 
 /**
- * Starts actors `a`, `b`, `c`… on loopback, real libp2p between them.
+ * Starts actors `a`, `b`, `c`… on loopback, connected by real libp2p.
  *
- * @param modules what every one of them serves
+ * @param modules served by every actor
  * @param count 1 to 26; default 2
- * @param trees which tree each actor belongs to, and who sees its stacks; default one tree
+ * @param trees assigned to the actors round-robin; default one tree
  */
 export async function meshInProcess(
   modules: readonly ExposedModule[],

@@ -11,7 +11,7 @@ export interface ProgramOptions {
   /** Added to this process's environment; `undefined` removes a variable. */
   readonly env?: Readonly<Record<string, string | undefined>>
   readonly cwd?: string
-  /** What stands before the command line, so that it runs on another host. */
+  /** A command prefix, such as one that enters a network namespace. */
   readonly command?: readonly string[]
   /** Options of node itself, before the file. */
   readonly nodeArgs?: readonly string[]
@@ -36,7 +36,7 @@ export interface Program extends AsyncDisposable {
   waitForExit(ms?: number): Promise<ProgramExit>
   /** Writes a line to its standard input. */
   type(line: string): void
-  /** Nothing more is typed. */
+  /** Closes its standard input. */
   endInput(): void
   /** Sends a signal to this process alone; default SIGKILL. */
   kill(signal?: NodeJS.Signals): void
@@ -138,6 +138,6 @@ function stopWithTest(stop: () => Promise<void>): void {
   try {
     onTestFinished(stop)
   } catch {
-    // started by a hook, which disposes of it itself
+    // Not inside a test. The hook that started the program must dispose of it.
   }
 }

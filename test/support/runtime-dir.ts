@@ -7,17 +7,14 @@ const PREFIX = 'greenroom-test-'
 const VARIABLE = 'XDG_RUNTIME_DIR'
 const STATE_VARIABLE = 'XDG_STATE_HOME'
 
-/** A runtime directory of a test's own. */
+/** A temporary runtime directory for one test. */
 export interface RuntimeDir extends Disposable {
   readonly path: string
   /** The rendezvous files of running roots, as paths below the directory. */
   roots(): string[]
 }
 
-/**
- * Makes an empty runtime directory, with a state directory in it, and names both in the environment, which children
- * inherit, until it is disposed.
- */
+/** Creates empty runtime and state directories, and points the XDG variables at them until disposal. */
 export function makeRuntimeDir(): RuntimeDir {
   const before = process.env[VARIABLE]
   const stateBefore = process.env[STATE_VARIABLE]
@@ -55,7 +52,7 @@ export function useRuntimeDir(): { readonly path: string } {
   }
 }
 
-/** The root files of the current runtime directory, when a test made it: others' programs may use the system's. */
+/** Lists the root files in the test's runtime directory. Ignores a system directory, which other programs may use. */
 export function rootsLeft(): string[] {
   const path = process.env[VARIABLE]
   return path !== undefined && path.startsWith(join(tmpdir(), PREFIX)) ? rootsIn(path) : []

@@ -2,10 +2,10 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 
-/** Bytes of a secret that nobody may see in a row. */
+/** This many consecutive bytes of a secret count as a leak. */
 const PART = 8
 
-/** How a secret could be written down: whole or in part, as text, or as bytes and numbers are printed. */
+/** Returns the encodings in which a secret, or a part of it, might leak. */
 export function formsOf(secret: Buffer): string[] {
   const whole = [secret.toString('latin1'), secret.toString('base64'), secret.toString('base64url')]
   const parts = Array.from({ length: secret.length / PART }, (_, i) => secret.subarray(i * PART, (i + 1) * PART))
@@ -20,20 +20,20 @@ export function formsOf(secret: Buffer): string[] {
   ]
 }
 
-/** What of an invitation would let somebody in, in parts. */
+/** Splits an invitation into fragments to search for. */
 export function partsOf(invitation: string): string[] {
   const inside = invitation.trim().slice('greenroom:'.length)
   return Array.from({ length: Math.floor(inside.length / 24) }, (_, i) => inside.slice(i * 24, (i + 1) * 24))
 }
 
-/** @throws Error naming where it was found, and in which form */
+/** @throws Error naming the place and encoding of a leaked secret */
 export function expectKept(secrets: readonly string[], places: ReadonlyMap<string, string>): void {
   for (const [place, text] of places)
     for (const [i, secret] of secrets.entries())
       if (text.includes(secret)) throw new Error(`${place} has form ${i} of what is secret: ${around(text, secret)}`)
 }
 
-/** What others of this machine can read of processes: command lines, and environments as far as they are told. */
+/** Reads the command lines or environments of processes from /proc. */
 export function shownOf(pids: readonly number[], files: readonly ('cmdline' | 'environ')[]): Map<string, string> {
   const shown = new Map<string, string>()
   for (const pid of pids)
@@ -41,13 +41,13 @@ export function shownOf(pids: readonly number[], files: readonly ('cmdline' | 'e
       try {
         shown.set(`/proc/${pid}/${file}`, readFileSync(`/proc/${pid}/${file}`, 'latin1'))
       } catch {
-        // it has ended meanwhile
+        // The process has exited.
       }
     }
   return shown
 }
 
-/** All below a directory that somebody else could get at: by what it may be read, and its path. */
+/** Lists the mode and path of each entry under `directory` whose mode is not 0700 (folders) or 0600 (files). */
 export function openToOthers(directory: string): string[] {
   const all = [
     directory,

@@ -1,6 +1,6 @@
 import { within } from './within.ts'
 
-/** What is told until a condition holds; following is left then. */
+/** Collects items until `enough` holds, then closes the generator. */
 export async function toldUntil<T>(
   items: AsyncGenerator<T, void>,
   enough: (all: readonly T[]) => boolean,

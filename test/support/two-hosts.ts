@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { type Host, startHost } from '../../node/network/host.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 
-/** Two hosts of one mesh without anything on them, which stop when the test leaves its block. */
+/** Starts two bare libp2p hosts with the same mesh secret. Disposal stops them. */
 export async function twoHosts(): Promise<{ here: Host; there: Host } & AsyncDisposable> {
   const secret = new Uint8Array(randomBytes(32))
   const here = await startHost({ identity: await openIdentity(), secret })

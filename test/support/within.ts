@@ -1,9 +1,9 @@
 import { deadline } from './headroom.ts'
 
 /**
- * Settles like the promise, or fails readably when it has not settled in time: nothing of this project ever hangs.
+ * Settles like the promise, or rejects with a readable error on timeout.
  *
- * @param what what is waited for, in words
+ * @param what a description for the error
  * @param ms milliseconds on an idle machine, scaled by the headroom; default 5,000
  */
 export async function within<T>(what: string, promise: PromiseLike<T>, ms = 5_000): Promise<T> {

@@ -3,10 +3,10 @@ import type { Member } from './member.ts'
 import type { Sight } from './sight.ts'
 
 /**
- * Waits until members see exactly the same: these actors, one digest, and one of them, or nobody, as the arbiter.
+ * Waits until all members report the same actors, registry digest and arbiter.
  *
- * @param names of all actors that are alive, in any order
- * @param ms on an idle machine
+ * @param names the names of all live actors, in any order
+ * @param ms timeout on an idle machine
  */
 export async function expectAgreement(
   members: readonly Member[],
@@ -49,7 +49,7 @@ export function namesIn({ actors }: Sight): string {
     .join(' ')
 }
 
-/** Every member finds every name, and whoever is found answers. */
+/** Asserts that every member can find and call every named actor. */
 export async function expectFoundEverywhere(members: readonly Member[], names: readonly string[]): Promise<void> {
   for (const member of members) {
     for (const name of names) {

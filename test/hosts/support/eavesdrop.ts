@@ -4,12 +4,12 @@ import { createInterface } from 'node:readline'
 import { within } from '../../support/within.ts'
 import type { Host } from './network.ts'
 
-/** What was said to everybody of a local network by multicast DNS. */
+/** Captured multicast DNS packets. */
 export interface Ear extends AsyncDisposable {
   readonly heard: readonly { readonly from: string; readonly bytes: Buffer }[]
 }
 
-/** Listens on a host to what everybody hears. */
+/** Captures multicast DNS packets on a host. */
 export async function eavesdrop(host: Host): Promise<Ear> {
   const script = `const socket = require('node:dgram').createSocket({ type: 'udp4', reuseAddr: true })
     socket.on('message', (bytes, { address }) => console.log(address + ' ' + bytes.toString('hex')))

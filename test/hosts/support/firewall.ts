@@ -1,17 +1,17 @@
 import { spawnSync } from 'node:child_process'
 import type { Host } from './network.ts'
 
-/** Milliseconds that a command of the system may take. */
+/** Timeout for a system command. */
 const COMMAND_MS = 10_000
 
-/** Why ports of hosts cannot be closed here; undefined when they can. @param host any one */
+/** Returns why nftables cannot be used, or undefined if it can. @param host any host */
 export function whyNoFirewall(host: Host): string | undefined {
   const { error, status, stderr } = nft(host, 'list ruleset\n')
   if (error !== undefined) return `nftables is not there (${error.message})`
   return status === 0 ? undefined : `nftables does not work here: ${stderr.trim()}`
 }
 
-/** Drops whatever comes to a host from outside, but for what it asked for itself and connections to one port. */
+/** Drops all inbound traffic except replies and connections to `port`. */
 export function openOnly(host: Host, port: number): void {
   const { status, stderr } = nft(
     host,
@@ -28,15 +28,15 @@ export function openOnly(host: Host, port: number): void {
 }
 
 export interface Translation {
-  /** What becomes of who comes unasked; default `drop`. */
+  /** The action for unsolicited inbound connections. Default `drop`. */
   readonly strangers?: 'drop' | 'reject with tcp reset'
-  /** Whether others see the port that a connection is made from, as far as it is free, or any one; default `kept`. */
+  /** Whether source ports are preserved where possible, or randomised. Default `kept`. */
   readonly ports?: 'kept' | 'random'
-  /** A port at which strangers reach a host behind it all the same. */
+  /** A port forwarded to a host behind the router. */
   readonly open?: { readonly port: number; readonly to: Host }
 }
 
-/** Lets a router translate addresses, as those of homes do, and let nobody in who was not asked. */
+/** Makes a router a NAT that blocks unsolicited inbound connections, like a home router. */
 export function translate(router: Host, { strangers = 'drop', ports = 'kept', open }: Translation = {}): void {
   const { status, stderr } = nft(
     router,

@@ -12,15 +12,15 @@ import { connect, type Socket } from 'node:net'
 import { deriveFrom } from '../../../node/network/security/mesh-secrets.ts'
 import { within } from '../../support/within.ts'
 
-/** What a stranger got out of an open port. */
+/** The data that a non-member obtained from an open port. */
 export interface Loot {
-  /** All that came, as it came. */
+  /** All bytes received. */
   readonly received: Buffer
-  /** What the other side said of itself in its half of the handshake; nothing when it hung up before. */
+  /** The responder's handshake payload. Empty if it closed the connection first. */
   readonly opened: Buffer
 }
 
-/** Milliseconds in which the other side has to hang up. */
+/** Timeout for the responder to answer or close the connection. */
 const PATIENCE_MS = 10_000
 const HEADER = '/multistream/1.0.0'
 const NOISE = '/greenroom/noise/1'
@@ -34,7 +34,7 @@ export async function askForProtocols(port: number, address: string): Promise<Bu
   const refusal = Promise.withResolvers<void>()
   socket.on('error', refusal.reject).on('data', (bytes: Buffer) => {
     heard.push(bytes)
-    // of what comes after the list
+    // The refusal of '/nothing' marks the end of the list.
     if (Buffer.concat(heard).includes(message('na'))) refusal.resolve()
   })
   for (const word of [HEADER, 'ls', '/nothing']) socket.write(message(word))
@@ -44,9 +44,9 @@ export async function askForProtocols(port: number, address: string): Promise<Bu
 }
 
 /**
- * Begins a handshake without the secret, with an offer of secrets made up or recorded from a member. When it is let go on to Noise
- * XX, it reads what the other side says in it without being able to verify it: the key of that message comes from the keys
- * exchanged, which the secret has no part in. Then it goes on as if it were a member.
+ * Starts a handshake without the mesh secret, using a forged or replayed secret offer. If the responder continues with
+ * Noise XX, decrypts its message without authenticating it: that key depends on the key exchange, not on the secret.
+ * Then sends a forged final message.
  */
 export async function intrude(port: number, address: string, offer: Buffer): Promise<Loot> {
   const socket = connect(port, address)
@@ -55,7 +55,6 @@ export async function intrude(port: number, address: string, offer: Buffer): Pro
   const all = heardUntilClosed(socket, message(HEADER), message(NOISE), offer, framed(hello))
   const answer = message(HEADER).length + message(NOISE).length
   const said = await within('its half of the handshake, or its end', nextFrame(socket, answer), PATIENCE_MS)
-  // the last message of the handshake, as well as one can forge it
   if (said !== undefined) socket.write(framed(Buffer.alloc(48 + 16 + 64)))
   return {
     received: await within('it hangs up', all, PATIENCE_MS),
@@ -63,12 +62,12 @@ export async function intrude(port: number, address: string, offer: Buffer): Pro
   }
 }
 
-/** An offer of one secret that nobody has. */
+/** A secret offer made of random bytes. */
 export function forgedOffer(): Buffer {
   return Buffer.concat([Buffer.of(1), randomBytes(32)])
 }
 
-/** What somebody on the way has read of a member that knocked: the offer of its secret, which is in clear. */
+/** A member's secret offer as an eavesdropper sees it. Offers are not encrypted. */
 export function recordedOffer(secret: Uint8Array): Buffer {
   const nonce = randomBytes(16)
   const tag = createHmac('sha256', deriveFrom(secret, 'greenroom/offer/1')).update(nonce).digest().subarray(0, 16)
@@ -93,7 +92,7 @@ function mix(salt: Buffer, secret: Buffer): [Buffer, Buffer] {
   return [both.subarray(0, 32), both.subarray(32)]
 }
 
-/** ChaCha20 from its second block on, as in ChaCha20-Poly1305, whose tag is not looked at. */
+/** Decrypts ChaCha20-Poly1305 without checking the tag: ChaCha20 with the block counter at 1. */
 function decipher(key: Buffer, text: Buffer): Buffer {
   const iv = Buffer.alloc(16)
   iv.writeUInt32LE(1)
@@ -120,7 +119,7 @@ async function heardUntilClosed(socket: Socket, ...words: readonly Buffer[]): Pr
   return Buffer.concat(heard)
 }
 
-/** The first frame of Noise, which comes after some bytes of negotiation; undefined when it hangs up before. */
+/** The first Noise frame, after `after` bytes of negotiation. Undefined if the connection closes first. */
 async function nextFrame(socket: Socket, after: number): Promise<Buffer | undefined> {
   const frame = Promise.withResolvers<Buffer | undefined>()
   let heard = Buffer.alloc(0)

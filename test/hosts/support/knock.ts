@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import type { Host } from './network.ts'
 
-/** What a host learns when it knocks where nobody listens: a refusal came back, or nothing did, or there is no way. */
+/** Dials a closed port from a host. Returns the error code, or 'silence' on timeout. */
 export function knock(from: Host, address: string, port = 9): string {
   const script = `require('node:net').connect({ host: '${address}', port: ${port}, timeout: 500 })
     .on('timeout', () => { console.log('silence'); process.exit() }).on('error', ({ code }) => console.log(code))`

@@ -2,33 +2,33 @@ import type { Member } from './member.ts'
 import type { Consulted, Found, ReignSpan, Sight } from './sight.ts'
 import { awakeBetween } from './stalls.ts'
 
-/** Bounds of the laws, in milliseconds in which the root that is asked could run. */
+/** Time limits of the invariants in milliseconds, not counting time in which the queried root was stalled. */
 export interface LawBounds {
-  /** From the end of an actor to the last registry that shows it. */
+  /** How long a dead actor may stay in a registry. */
   readonly dead: number
-  /** From the freezing of a root to the last registry that shows it. */
+  /** How long a frozen root may stay in a registry. */
   readonly frozen: number
-  /** From the end of an arbiter to the last root that takes it for one. */
+  /** How long a root may still report a dead arbiter. */
   readonly deadArbiter: number
 }
 
-/** What is known of a root from outside. */
+/** The test's own knowledge of a root. */
 export type Observed = Readonly<
   Pick<Member, 'name' | 'id' | 'actors' | 'endedAt' | 'frozenAt' | 'awakeSince' | 'awake' | 'reigns' | 'stalls'>
 >
 
-/** What must hold at every moment while roots are killed and frozen; what did not is written down. */
+/** Checks invariants while roots are killed and frozen, and records violations. */
 export class Laws {
   readonly broken: string[] = []
-  /** How those fared that broke one. */
+  /** Diagnostics of the members that violated an invariant. */
   readonly conditions: string[] = []
-  /** Sights that missed an actor which was awake for long: no law, a measure of false alarms. */
+  /** How often a snapshot lacked a healthy root. This measures false alarms and is not a violation. */
   missed = 0
   looked = 0
-  /** Times that a member was asked by `findActor` and `getArbiter`. */
+  /** Number of `findActor` and `getArbiter` checks. */
   consulted = 0
   readonly #bounds: LawBounds
-  /** By peer id of a root or one of its actors: the root. */
+  /** Maps each actor's peer id to its root. */
   readonly #owners = new Map<string, Observed>()
   readonly #members: Observed[] = []
 
@@ -36,7 +36,7 @@ export class Laws {
     this.#bounds = bounds
   }
 
-  /** Takes a root that is ready, and its actors, under the laws. */
+  /** Adds a ready root and its actors to the checks. */
   add(member: Observed): void {
     this.#members.push(member)
     for (const id of [member.id, ...member.actors]) this.#owners.set(id, member)
@@ -67,7 +67,7 @@ export class Laws {
     if (arbiter !== undefined) this.#checkAlive(member, at, arbiter, 'is given as the arbiter', deadArbiter)
   }
 
-  /** Two leases that were valid at the same moment; call it at the end, when all reigns are known. */
+  /** Checks that no two arbiter leases overlapped. Call it at the end, when all leases are known. */
   checkReigns(): void {
     const reigns = this.#members.flatMap((member) => member.reigns.map((span) => ({ member, ...lived(member, span) })))
     for (const [i, a] of reigns.entries()) {
@@ -100,7 +100,7 @@ function conditionOf({ condition, suspects }: Sight): string {
   return `${condition}; suspects ${texts.join(', ') || 'nobody'}`
 }
 
-/** A process that is gone rules no more, whatever its lease said. */
+/** Cuts a lease short at its holder's exit. */
 function lived({ endedAt = Infinity }: Observed, { term, from, until }: ReignSpan): ReignSpan {
   return { term, from, until: Math.min(until, endedAt) }
 }

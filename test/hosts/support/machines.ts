@@ -9,24 +9,24 @@ import { type Program, type ProgramOptions, startProgram } from '../../support/p
 import { type Host, makeNetwork, type Network } from './network.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
-/** Milliseconds, on an idle machine, that a command of the command line may take. */
+/** Timeout for a greenroom command on an idle machine. */
 const COMMAND_MS = 20_000
 
-/** Hosts with files of their own, as machines have them; disposing ends what runs on them. */
+/** Hosts with separate runtime, state and config directories. Disposal kills their processes. */
 export interface Machines extends Disposable {
   readonly network: Network
   readonly hosts: readonly Host[]
-  /** Of files that go with them. */
+  /** A temporary directory, removed on disposal. */
   readonly directory: string
   /** Environment of programs on a host. */
   env(host: Host): Record<string, string | undefined>
   /** Starts a file of this project on a host. */
   start(host: Host, file: string, options?: ProgramOptions): Promise<Program>
-  /** The secret of a mesh, as a host keeps it. */
+  /** Reads the mesh secret stored on a host. */
   secretOf(host: Host, mesh: string): Buffer
-  /** Runs the greenroom command on a host; gives what it printed. @throws Error when it fails */
+  /** Runs the greenroom command on a host and returns its stdout. @throws Error if it fails */
   greenroom(host: Host, ...args: readonly string[]): Promise<string>
-  /** What a web service says to somebody on its own host. @param place port and path, such as `:8080/health` */
+  /** Returns the body of a GET to the host's loopback. @param place port and path, such as `:8080/health` */
   fetch(host: Host, place: string): string
 }
 

@@ -23,10 +23,10 @@ import {
 import type { Stall } from './stalls.ts'
 
 const program = fileURLToPath(new URL('../fixtures/member-program.ts', import.meta.url))
-/** Milliseconds, on an idle machine, until a member has to be up, and until it has to have answered. */
+/** Timeouts on an idle machine for a member to start and to answer. */
 const READY_MS = 20_000
 const ANSWER_MS = 10_000
-/** Milliseconds for a member that is not up to write what it has. */
+/** Time for a member that failed to start to print diagnostics. */
 const LAST_WORDS_MS = 1_000
 /** Lines of a member's own output that are kept for a failure. */
 const MAX_LINES = 200
@@ -77,7 +77,7 @@ export async function startMember(options: MemberOptions): Promise<Member> {
   return member
 }
 
-/** Lets the programs of several runtime directories belong to one mesh. */
+/** Writes the same mesh secret to several runtime directories. */
 export function shareSecret(mesh: string, runtimeDirs: readonly string[], secret: Uint8Array): void {
   for (const runtimeDir of runtimeDirs) {
     const directory = join(runtimeDir, `greenroom-${process.getuid?.()}`, mesh)
@@ -86,24 +86,24 @@ export function shareSecret(mesh: string, runtimeDirs: readonly string[], secret
   }
 }
 
-/** A root under test, as the test holds it. */
+/** The test's handle on a root process. */
 export class Member {
   readonly name: string
   id = ''
   addresses: readonly string[] = []
   /** Peer ids of its actors. */
   actors: readonly string[] = []
-  /** What it heard of others, in order. */
+  /** The up and down events that it reported, in order. */
   readonly heard: Heard[] = []
   /** When it was killed, or told to leave. */
   endedAt: number | undefined
-  /** Since when it has been stopped. */
+  /** When it was paused with SIGSTOP. */
   frozenAt: number | undefined
-  /** When it was last let go on; when it was ready, if never. */
+  /** When it was last resumed, or became ready. */
   awakeSince = 0
-  /** What it last said of its reigns. */
+  /** Its arbiter leases, from its last snapshot. */
   reigns: Sight['reigns'] = []
-  /** When it could not run lately, as it said with its last answer. */
+  /** Its recent stalls, from its last answer. */
   stalls: readonly Stall[] = []
   readonly #child: ChildProcess
   readonly #exited: Promise<unknown>
@@ -137,7 +137,7 @@ export class Member {
     return this.endedAt === undefined && this.frozenAt === undefined
   }
 
-  /** All that it wrote. */
+  /** Its recent stdout and stderr. */
   get output(): string {
     return this.#lines.join('')
   }
@@ -146,7 +146,7 @@ export class Member {
     try {
       await within(`${this.name} is up`, this.#ready.promise, READY_MS)
     } catch (cause) {
-      // its tree of actors says what it waits for
+      // SIGUSR2 prints the actor tree, which shows where the start is stuck.
       if (this.awake) {
         this.#child.kill('SIGUSR2')
         await delay(LAST_WORDS_MS)
@@ -174,12 +174,12 @@ export class Member {
     return (await this.#ask({ ask: 'wait', name, ms })) as Found
   }
 
-  /** Calls an actor that never answers; gives the code of the error with which the call ends. */
+  /** Makes a call that never returns, and returns the code of the error that ends it. */
   async call(name: string, ms: number): Promise<string | undefined> {
     return (await this.#ask({ ask: 'call', name }, ms)) as string | undefined
   }
 
-  /** How it is connected to another actor, in the order of the alphabet. */
+  /** Returns the kinds of its connections to another actor, sorted. */
   async ways(to: string): Promise<readonly Way[]> {
     return (await this.#ask({ ask: 'ways', to })) as readonly Way[]
   }
@@ -211,7 +211,7 @@ export class Member {
     await within(`the end of ${this.name}`, this.#exited)
   }
 
-  /** Ends it in order. */
+  /** Shuts the member down gracefully. */
   async leave(): Promise<void> {
     this.thaw()
     const asked = this.#ask({ ask: 'leave' }).catch(() => {})

@@ -6,11 +6,11 @@ import type { Host } from './network.ts'
 
 const program = fileURLToPath(new URL('../fixtures/name-server.ts', import.meta.url))
 
-/** A server of names on a host, which forgets them with the test. */
+/** A DNS server on a test host. */
 export interface NameServer extends AsyncDisposable {
-  /** What a name leads to from now on; nothing is remembered by those who ask. */
+  /** Sets the addresses of a name. Clients do not cache them. */
   lead(name: string, to: readonly string[]): Promise<void>
-  /** Questions that were answered so far. */
+  /** Returns the number of queries answered. */
   asked(): Promise<number>
 }
 

@@ -4,26 +4,26 @@ import { join } from 'node:path'
 import { ownStartTime, isRunning } from '../../../node/system/platform.ts'
 import { isAlive } from '../../support/process-watcher.ts'
 
-/** Namespaces of this project: owner's process id, when that process started, and the host's number. */
+/** Matches our namespace names: the owner's pid, its start time and the host number. */
 const NAME = /^greenroom-(\d+)-(\d+)-(\d+)$/
-/** Hosts of one network: each is a /24 of the range that RFC 2544 sets aside for tests of networks. */
+/** Maximum hosts in a network. Each gets a /24 of the range that RFC 2544 reserves for tests. */
 const MAX_HOSTS = 200
-/** Milliseconds that a command of the system may take. */
+/** Timeout for a system command. */
 const COMMAND_MS = 10_000
-/** The router and the computer in a home. */
+/** Addresses of a NAT router and the host behind it. */
 const HOME = ['192.168.1.1', '192.168.1.2'] as const
-/** Where files of a namespace's own are, by its name. */
+/** The directory of per-namespace configuration files. */
 const CONFIGURATION = '/etc/netns'
 
-/** A host of its own: its network, its address. Programs are started in it with {@link Host.command}. */
+/** A simulated host: one network namespace. Start programs in it with {@link Host.command}. */
 export interface Host {
   /** From 1. */
   readonly number: number
-  /** The one that it has now. */
+  /** The current IPv4 address. */
   readonly address: string
-  /** What to put before a command line, so that it runs in this host. */
+  /** The command prefix that runs a program on this host. */
   readonly command: readonly string[]
-  /** What the kernel counted in this host since it was made. */
+  /** Reads the host's kernel traffic counters. */
   traffic(): Traffic
 }
 
@@ -32,44 +32,44 @@ export interface Traffic {
   readonly receivedBytes: number
   readonly sentPackets: number
   readonly receivedPackets: number
-  /** Connections that were begun from here. */
+  /** Outbound TCP connection attempts. */
   readonly dials: number
-  /** Connections that are up, one end each. */
+  /** Established TCP sockets. */
   readonly connections: number
 }
 
 /**
- * Hosts on one machine: network namespaces around a router, which has no way out. Disposing ends every process in them and takes
- * them away; what a killed run has left goes when the next network is made.
+ * Network namespaces around a router with no outside route. Disposal kills their processes and removes them. Namespaces
+ * left by a killed run are removed when the next network is created.
  */
 export interface Network extends Disposable {
   readonly hosts: readonly Host[]
-  /** What to put before a command line, so that it runs in the router. */
+  /** The command prefix that runs a program on the router. */
   readonly router: readonly string[]
-  /** Loses every packet from one host to another, silently and in this direction alone. */
+  /** Silently drops all packets from one host to another, in that direction only. */
   cut(from: Host, to: Host): void
   /** Cuts both ways between every host of one side and every host of the other. */
   split(side: readonly Host[], other: readonly Host[]): void
-  /** Pulls a host's plug, or puts it back: neither end says goodbye, and others hear that it is unreachable. */
+  /** Sets a host's link down or up. Connections are not closed, and the router reports the host as unreachable. */
   plug(host: Host, state: 'up' | 'down'): void
   /** Sends SIGKILL to every process of a host. */
   killProcesses(host: Host): void
-  /** Takes a host's address away and gives it another one of its subnet, as a router does after a while. */
+  /** Moves a host to another address in its subnet, as a new DHCP lease would. */
   readdress(host: Host): void
-  /** Gives a host an interface more, to which nothing is connected, with an address. */
+  /** Adds an unconnected interface with the given address. */
   addInterface(host: Host, name: string, address: string): void
-  /** Gives two hosts a cable of their own: what they send each other passes no router any more. */
+  /** Links two hosts directly, bypassing the router. */
   wire(a: Host, b: Host): void
-  /** What a name stands for on a host; it replaces what it stood for before. */
+  /** Replaces a host's /etc/hosts with one that maps `name` to `addresses`. */
   name(on: Host, name: string, addresses: readonly string[]): void
   /**
-   * Makes a host the router of a home, and gives the computer in it. All such computers have the same address, as happens with
-   * routers of one make; who may come in is for `translate` to say.
+   * Makes a host a home router and returns a new host behind it. All such hosts have the same private address. Use
+   * `translate` to set up NAT.
    */
   behind(host: Host): Host
-  /** Takes all cuts back and all plugs in. */
+  /** Undoes all cuts and restores all links. */
   heal(): void
-  /** Lets the programs that are started on a host from now on ask a server for names. */
+  /** Sets the DNS server for programs started on `host` from now on. */
   askForNames(host: Host, server: Host): void
 }
 
@@ -85,7 +85,7 @@ export function whyNoNetwork(): string | undefined {
   }
 }
 
-/** How hosts are wired: each to a router, in a subnet of its own, or all to one switch, in one subnet, with a router as well. */
+/** `routed`: each host has its own subnet. `switched`: all hosts and the router share one subnet. */
 type Wiring = 'routed' | 'switched'
 
 /** @param count of hosts, 1 to 200 */
@@ -96,7 +96,7 @@ export function makeNetwork(count: number, wiring: Wiring = 'routed'): Network {
   return new Namespaces(count, wiring)
 }
 
-/** Its device. */
+/** The name of the bridge device. */
 const SWITCH = 'lan'
 
 let made = 0
@@ -195,7 +195,7 @@ class Namespaces implements Network {
   name(on: Host, name: string, addresses: readonly string[]): void {
     const directory = join(CONFIGURATION, this.#names[on.number] ?? '')
     mkdirSync(directory, { recursive: true })
-    // in place: programs of the host see this very file
+    // Write in place, because running programs have this file bind-mounted.
     writeFileSync(
       join(directory, 'hosts'),
       ['127.0.0.1 localhost', ...addresses.map((one) => `${one} ${name}`), ''].join('\n'),
@@ -229,7 +229,7 @@ class Namespaces implements Network {
   askForNames(host: Host, server: Host): void {
     const directory = join(CONFIGURATION, host.command.at(-1) ?? '')
     mkdirSync(directory, { recursive: true })
-    // `ip netns exec` puts it in the place of the machine's own
+    // `ip netns exec` mounts this over /etc/resolv.conf.
     writeFileSync(join(directory, 'resolv.conf'), `nameserver ${server.address}\noptions timeout:1 attempts:1\n`)
   }
 
@@ -238,7 +238,6 @@ class Namespaces implements Network {
     for (const name of this.#names) remove(name)
   }
 
-  /** A cable to the router or the switch, a subnet of its own, and the router as the way to everybody else. */
   #addSwitch(): void {
     run('ip', ['-n', this.#router, 'link', 'add', SWITCH, 'type', 'bridge'])
     run('ip', ['-n', this.#router, 'address', 'add', `${gatewayOf(0)}/24`, 'dev', SWITCH])
@@ -296,7 +295,7 @@ function trafficIn([program = '', ...args]: readonly string[]): Traffic {
   }
 }
 
-/** Takes away the namespaces of runs that were killed. */
+/** Removes the namespaces of killed runs. */
 function removeLeftovers(): void {
   for (const line of run('ip', ['netns', 'list']).split('\n')) {
     const [name = ''] = line.split(' ')
@@ -311,19 +310,19 @@ function killProcesses(name: string): void {
     try {
       if (isAlive(pid)) process.kill(pid, 'SIGKILL')
     } catch {
-      // it has ended meanwhile
+      // The process has exited.
     }
   }
 }
 
-/** Ends what runs in a namespace, then takes it away; its cable goes with it. */
+/** Kills a namespace's processes, then removes it with its veth pair. */
 function remove(name: string): void {
   killProcesses(name)
   spawnSync('ip', ['netns', 'del', name], { timeout: COMMAND_MS })
   rmSync(join(CONFIGURATION, name), { recursive: true, force: true })
 }
 
-/** The kernel says a moment later that a cable is in; until then the host's own programs do not see its address. */
+/** A link comes up after a short delay. Until then, programs on the host do not see its address. */
 function untilPluggedIn(name: string): void {
   const end = performance.now() + COMMAND_MS
   while (!run('ip', ['-n', name, '-o', 'link', 'show', 'eth0']).includes('state UP')) {

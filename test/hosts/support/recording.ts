@@ -10,13 +10,13 @@ export function whyNoRecording(): string | undefined {
   return error === undefined ? undefined : `tcpdump is not there (${error.message})`
 }
 
-/** What passes the network of a host, as it is on the cable. */
+/** A packet capture on a test host. */
 export interface Recording {
-  /** Ends it; gives the bytes of each direction of each connection, as they were sent. */
+  /** Stops the capture and returns the bytes of each direction of each connection. */
   stop(): Promise<Buffer[]>
 }
 
-/** Records all that comes to a host, or leaves it. @param file where tcpdump writes */
+/** Captures a host's TCP traffic. @param file where tcpdump writes */
 export async function record(host: Host, file: string): Promise<Recording> {
   const [ip = '', ...inHost] = host.command
   const options = ['-i', 'eth0', '-s', '0', '-U', '--immediate-mode', '-Z', 'root', '-w', file]
@@ -40,7 +40,7 @@ export async function record(host: Host, file: string): Promise<Recording> {
   }
 }
 
-/** Of a file of libpcap, link type Ethernet, whose packets are IPv4: each direction of each connection, put together. */
+/** Reassembles the TCP streams in a pcap file of IPv4 over Ethernet. */
 function streamsIn(pcap: Buffer): Buffer[] {
   if (pcap.readUInt32LE(0) !== 0xa1b2c3d4 || pcap.readUInt32LE(20) !== 1) throw new Error('this is no such recording')
   const streams = new Map<string, Map<number, Buffer>>()
@@ -62,11 +62,11 @@ function addPacket(streams: Map<string, Map<number, Buffer>>, frame: Buffer): vo
   const pieces = streams.get(ends) ?? new Map<number, Buffer>()
   streams.set(ends, pieces)
   const sequence = segment.readUInt32BE(4)
-  // of what was sent again, the longest
+  // Keep the longest of retransmitted segments.
   if ((pieces.get(sequence)?.length ?? 0) < payload.length) pieces.set(sequence, payload)
 }
 
-/** By sequence number, which may pass 2^32 on the way. */
+/** Joins segments by sequence number, allowing for wrap-around at 2^32. */
 function inOrder(pieces: ReadonlyMap<number, Buffer>): Buffer {
   const [first = 0] = pieces.keys()
   const offset = (sequence: number): number => (sequence - first + 2 ** 32 + 2 ** 31) % 2 ** 32

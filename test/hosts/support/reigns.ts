@@ -2,10 +2,10 @@ import type { Discovery } from '../../../discovery/shell/discovery.ts'
 import { monotonic } from './monotonic.ts'
 import type { ReignSpan } from './sight.ts'
 
-/** Milliseconds between two looks at the own lease. */
+/** Interval between checks of this process's lease. */
 const LOOK_MS = 25
 
-/** Writes down for which times this process held the lease of an arbiter. */
+/** Records the periods in which this process held the arbiter's lease. */
 export class Reigns {
   readonly #discovery: Discovery
   readonly #spans: { term: number; from: number; until: number }[] = []
@@ -34,7 +34,7 @@ export class Reigns {
     const now = monotonic()
     const last = this.#spans.at(-1)
     if (reign === undefined) {
-      // it may have given its office up before its lease ran out
+      // The arbiter may have resigned before its lease expired.
       if (last !== undefined) last.until = Math.min(last.until, now)
       return
     }

@@ -2,20 +2,20 @@ import type { StartMethod } from '../../../index.ts'
 import type { Stall } from './stalls.ts'
 import type { Talk } from './talk.ts'
 
-/** What a member sees at one moment; times are milliseconds of the machine's monotonic clock. */
+/** A snapshot of a member's view. Times are milliseconds on the machine's monotonic clock. */
 export interface Sight {
   readonly at: number
   readonly actors: readonly SeenActor[]
   readonly arbiter: { readonly id: string; readonly term: number } | null
   readonly digest: string
-  /** Whom it suspects, and for how many milliseconds. */
+  /** Suspected peers, with the duration of each suspicion. */
   readonly suspects: readonly { readonly id: string; readonly ms: number }[]
-  /** How it fares, in words, for who wonders why it sees what it sees. */
+  /** Diagnostic text for failure messages. */
   readonly condition: string
   /** Discovery streams that are up. */
   readonly neighbours: number
   readonly reigns: readonly ReignSpan[]
-  /** What it has sent to its neighbours so far. */
+  /** Discovery traffic sent so far. */
   readonly talk: Talk
 }
 
@@ -24,48 +24,47 @@ interface SeenActor {
   readonly name: string
 }
 
-/** A time for which a member held a valid lease. */
+/** A period in which a member held a valid arbiter lease. */
 export interface ReignSpan {
   readonly term: number
   readonly from: number
   readonly until: number
 }
 
-/** The end of an actor, or its appearance, as a member heard of it. */
+/** An up or down event that a member received. */
 export interface Heard {
   readonly type: 'up' | 'down'
   readonly id: string
   readonly at: number
 }
 
-/** What a test asks a member. */
+/** A request from the test to a member. */
 export type Question =
   | { readonly ask: 'sight' }
-  /** Asks `findActor` for a name and `getArbiter`, which may have none to give. */
+  /** Calls `findActor` and `getArbiter`. Either may find nothing. */
   | { readonly ask: 'consult'; readonly name: string }
-  /** Looks a name up, and calls what it finds. */
+  /** Looks up a name and calls that actor. */
   | { readonly ask: 'find'; readonly name: string }
-  /** Calls what never answers, and tells with which error that ends. */
+  /** Makes a call that never returns, and reports the error that ends it. */
   | { readonly ask: 'call'; readonly name: string }
   | { readonly ask: 'wait'; readonly name: string; readonly ms: number }
   | { readonly ask: 'start'; readonly name: string; readonly startMethod: StartMethod; readonly on?: string }
-  /** Makes an invitation; default by the addresses that the mesh has. */
+  /** Creates an invitation, by default with the mesh's own addresses. */
   | { readonly ask: 'invite'; readonly addresses?: readonly string[] }
-  /** Tells how it is connected to another actor. */
+  /** Reports the kinds of its connections to another actor. */
   | { readonly ask: 'ways'; readonly to: string }
   | { readonly ask: 'leave' }
 
-/** What the functions that programs use gave a member, and when. */
+/** The results of `findActor` and `getArbiter`, with their time. */
 export interface Consulted {
   readonly at: number
   readonly actor: string | undefined
   readonly arbiter: string | undefined
 }
 
-/** Whether a connection is direct or leads over a relay. */
 export type Way = 'direct' | 'relayed'
 
-/** Who was found, and who answered the call. */
+/** Peer ids of the actor that was found and of the actor that answered. */
 export interface Found {
   readonly id: string | undefined
   readonly answer: string | undefined
@@ -77,13 +76,13 @@ export interface Started {
   readonly at: number
 }
 
-/** From a member: the answer to a question, or what it heard by itself. */
+/** A message from a member to the test. */
 export type Said =
   | {
       readonly type: 'ready'
       readonly id: string
       readonly addresses: readonly string[]
-      /** Peer ids of the actors that it was planned to have. */
+      /** Peer ids of the actors in its plan. */
       readonly actors: readonly string[]
     }
   | { readonly type: 'heard'; readonly heard: Heard }
@@ -104,7 +103,7 @@ export interface MemberPlan {
   readonly join: readonly string[]
   /** Names of the declared electors; undefined for an elastic mesh. */
   readonly quorum: readonly string[] | undefined
-  /** What else it is started with, as `run` takes it. */
+  /** Further options for `run`. */
   readonly also: Readonly<Record<string, unknown>>
   /** Where an elector keeps its votes. */
   readonly stateDir: string

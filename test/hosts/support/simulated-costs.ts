@@ -2,7 +2,7 @@ import type { ProfileName } from '../../../discovery/records/profile.ts'
 import type { LawFamily } from '../../simulator/laws/law.ts'
 import { Simulation } from '../../simulator/simulation.ts'
 
-/** What a mesh costs: a second and root when nothing happens, and all in all when one more root joins. */
+/** Idle traffic per root per second, and the dials caused by one more root joining. */
 export interface Costs {
   readonly messages: number
   readonly bytes: number
@@ -16,7 +16,7 @@ export interface Costs {
 const START_MS = 500
 const SEED = 1
 
-/** The same mesh as on real hosts, in the simulator: all but the first root join by the first one. */
+/** Simulates the mesh of the real-host test, in which every root joins through the first. */
 export function simulatedCosts(count: number, profile: ProfileName, restMs: number, watchMs: number): Costs {
   const dials = new Map<string, number>()
   let messages = 0

@@ -1,17 +1,17 @@
 import { monotonic } from './monotonic.ts'
 
-/** Milliseconds between two looks at the clock. */
+/** Sampling interval. */
 const LOOK_MS = 20
-/** Milliseconds for which a stall is remembered: longer than any bound that counts them. */
+/** How long stalls are kept. It must exceed every bound that discounts them. */
 const KEPT_MS = 30_000
 
-/** A time for which a process did not run; milliseconds of the machine's monotonic clock. */
+/** A period in which a process did not run, in milliseconds on the machine's monotonic clock. */
 export interface Stall {
   readonly from: number
   readonly until: number
 }
 
-/** Writes down when this process could not run: it was stopped, or others had the processors. */
+/** Records when this process was paused or starved of CPU. */
 export class Stalls {
   readonly #spans: Stall[] = []
   #due = monotonic() + LOOK_MS
@@ -29,7 +29,7 @@ export class Stalls {
 
   #look(): void {
     const [now, used] = [monotonic(), usedMs()]
-    // what it did itself meanwhile is no excuse
+    // This thread's own CPU time does not count as a stall.
     const until = now - (used - this.#used)
     if (until - this.#due > LOOK_MS) this.#spans.push({ from: this.#due, until })
     this.#due = now + LOOK_MS
@@ -38,7 +38,7 @@ export class Stalls {
   }
 }
 
-/** Milliseconds between two moments in which there was no stall. */
+/** Milliseconds from `from` to `until`, minus stalls. */
 export function awakeBetween(from: number, until: number, stalls: readonly Stall[]): number {
   const stalled = stalls.reduce((sum, stall) => {
     return sum + Math.max(0, Math.min(until, stall.until) - Math.max(from, stall.from))
@@ -46,7 +46,7 @@ export function awakeBetween(from: number, until: number, stalls: readonly Stall
   return until - from - stalled
 }
 
-/** Milliseconds of processor time that this thread has used. */
+/** This thread's CPU time in milliseconds. */
 function usedMs(): number {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1_000

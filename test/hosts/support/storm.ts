@@ -3,9 +3,9 @@ import type { Laws } from './laws.ts'
 import type { Member } from './member.ts'
 import { monotonic } from './monotonic.ts'
 
-/** Roots that may be frozen, or starting again, at the same time. */
+/** Maximum roots frozen or restarting at once. */
 const MAX_AWAY = 4
-/** Milliseconds between two rounds of questions. */
+/** Interval between rounds of checks. */
 const LOOK_MS = 300
 
 export interface StormOptions {
@@ -13,19 +13,19 @@ export interface StormOptions {
   readonly laws: Laws
   readonly random: () => number
   readonly ms: number
-  /** Starts a root again, as another process, in the place of one that was killed. */
+  /** Starts a new process to replace a killed root. */
   readonly restart: (name: string) => Promise<Member>
 }
 
-/** What was done, in order; the same seed gives the same order as long as the mesh answers in the same order. */
+/** The injected faults, in order. A seed reproduces them if the mesh answers in the same order. */
 export interface Weather {
   readonly events: readonly string[]
   readonly looks: number
 }
 
 /**
- * Kills, freezes and thaws roots, and the arbiter above all, at random moments, while every root is asked what it sees. Ends with
- * everybody awake.
+ * Randomly kills, freezes and resumes roots, favouring the arbiter, while checking every root's view. All roots are
+ * running at the end.
  */
 export async function storm({ members, laws, random, ms, restart }: StormOptions): Promise<Weather> {
   const events: string[] = []
@@ -55,7 +55,7 @@ export async function storm({ members, laws, random, ms, restart }: StormOptions
   }
 
   const strike = (): void => {
-    // drawn in any case, so that the order of what follows depends on the seed alone
+    // Always draw both, so that later draws depend only on the seed.
     const [what, long] = [random(), 200 + random() ** 2 * 7_000]
     const awake = members.filter((member) => member.awake)
     if (members.length - awake.length >= MAX_AWAY) return
@@ -101,7 +101,7 @@ export async function storm({ members, laws, random, ms, restart }: StormOptions
   return { events, looks }
 }
 
-/** What a root says is judged by what it could know when it said it; one that was hit meanwhile owes no answer. */
+/** Checks a root's view. Skips a root that was killed or frozen during the request. */
 async function checkSight(member: Member, laws: Laws): Promise<void> {
   if (!member.awake) return
   const since = member.awakeSince
@@ -113,7 +113,7 @@ async function checkSight(member: Member, laws: Laws): Promise<void> {
   }
 }
 
-/** The same of what `findActor` and `getArbiter` give. */
+/** Like `checkSight`, for `findActor` and `getArbiter`. */
 async function checkConsulted(member: Member, name: string, laws: Laws): Promise<void> {
   if (!member.awake) return
   const since = member.awakeSince

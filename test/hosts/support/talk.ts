@@ -1,10 +1,10 @@
 import { Neighbours } from '../../../discovery/shell/neighbours.ts'
 import { encode } from '../../../rpc/codec/codec.ts'
 
-/** What a frame, yamux and noise put around a message, in bytes: 4 + 12 + 18; the simulator counts the same. */
+/** Bytes of frame, yamux and Noise overhead per message: 4 + 12 + 18. The simulator counts the same. */
 const FRAMING = 34
 
-/** What this process has sent to its neighbours in discovery. */
+/** Discovery traffic sent by this process. */
 export interface Talk {
   readonly messages: number
   readonly bytes: number
@@ -15,7 +15,7 @@ type Send = (this: Neighbours, peer: string, message: unknown) => void
 let messages = 0
 let bytes = 0
 
-/** Counts every message of discovery from now on; what travels is not changed. */
+/** Starts counting discovery messages, without changing them. */
 export function countTalk(): void {
   const plain = Object.getOwnPropertyDescriptor(Neighbours.prototype, 'send')?.value as Send
   Neighbours.prototype.send = function send(this: Neighbours, peer: string, message: unknown): void {
