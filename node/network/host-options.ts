@@ -3,7 +3,7 @@ import type { Door } from './security/join-endpoint.ts'
 import type { Identity } from './security/identity.ts'
 import type { MeshSecrets } from './security/mesh-secrets.ts'
 
-export type HostMetrics = NonNullable<Libp2pOptions['metrics']>
+type HostMetrics = NonNullable<Libp2pOptions['metrics']>
 export type Transport = NonNullable<Libp2pOptions['transports']>[number]
 
 /** How an actor's libp2p node is started. */
