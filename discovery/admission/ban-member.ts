@@ -75,7 +75,7 @@ function rootOf(member: string, seen: readonly ActorRef[]): ActorRef {
   const known = registry.get(member)
   if (known?.parent !== undefined)
     throw new InvalidArgument(
-      `'${known.name}' is an actor below '${registry.get(known.root)?.name ?? known.root}': whole programs are banned, by their root`,
+      `'${known.name}' is an actor below '${registry.get(known.root)?.name ?? known.root}': only roots can be banned, so ban its root`,
     )
   if (known !== undefined) return { id: member, name: known.name }
   if (isPeerId(member)) return seen.find(({ id }) => id === member) ?? { id: member, name: '' }
@@ -97,8 +97,8 @@ function only(member: string, all: readonly ActorRef[], what: string): ActorRef 
   throw new GreenroomError(
     'UNKNOWN_MEMBER',
     found.length === 0
-      ? `no ${what} ${shown} is known here: give its name, its peer id, or the last ${MIN_ID_CHARACTERS} characters of that or more`
-      : `${found.length} are meant by ${shown}: give the peer id, one of ${ids.slice(0, 8).join(', ')}`,
+      ? `no ${what} ${shown} is known here: give its name, its peer id, or at least the last ${MIN_ID_CHARACTERS} characters of the id`
+      : `${found.length} members match ${shown}: give the peer id, one of ${ids.slice(0, 8).join(', ')}`,
   )
 }
 

@@ -80,13 +80,13 @@ export function readInvitation(text: string): Invitation {
     throw bad(
       text.length > MAX_INVITATION_CHARACTERS
         ? `it has ${text.length} characters`
-        : 'it was cut or changed on its way: copy the whole line',
+        : 'it is truncated or altered: copy the whole line',
     )
   const value = decode(body)
-  if (!Array.isArray(value)) throw bad('it holds something else')
+  if (!Array.isArray(value)) throw bad('its content is malformed')
   const [version, mesh, id, expires, uses, mac, doorKey, addresses] = value as unknown[]
-  if (version !== VERSION) throw bad(`it is of version ${String(version)}: this greenroom reads version ${VERSION}`)
-  if (!isBytes(doorKey, KEY_BYTES) || !isAddresses(addresses)) throw bad('it holds something else')
+  if (version !== VERSION) throw bad(`it has version ${String(version)}: this greenroom reads version ${VERSION}`)
+  if (!isBytes(doorKey, KEY_BYTES) || !isAddresses(addresses)) throw bad('its content is malformed')
   return { ...readGrant([mesh, id, expires, uses, mac]), doorKey: new Uint8Array(doorKey), addresses }
 }
 
@@ -96,7 +96,7 @@ export function encodeGrant({ mesh, id, expires, uses, mac }: Grant): Uint8Array
 
 /** @throws GreenroomError `BAD_INVITATION` when the value is not a valid grant */
 export function readGrant(value: unknown): Grant {
-  if (!Array.isArray(value)) throw bad('it holds something else')
+  if (!Array.isArray(value)) throw bad('its content is malformed')
   const [mesh, id, expires, uses, mac] = value as unknown[]
   if (
     typeof mesh !== 'string' ||
@@ -107,7 +107,7 @@ export function readGrant(value: unknown): Grant {
     !isCount(uses, MAX_INVITATION_USES) ||
     !isBytes(mac, MAC_BYTES)
   )
-    throw bad('it holds something else')
+    throw bad('its content is malformed')
   return { mesh, id, expires: expires ?? undefined, uses: uses ?? undefined, mac: new Uint8Array(mac) }
 }
 
@@ -135,5 +135,5 @@ function derive(secret: Uint8Array, purpose: string): Uint8Array {
 }
 
 function bad(why: string): GreenroomError {
-  return new GreenroomError('BAD_INVITATION', `this is no invitation: ${why}`)
+  return new GreenroomError('BAD_INVITATION', `invalid invitation: ${why}`)
 }

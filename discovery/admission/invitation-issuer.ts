@@ -61,7 +61,7 @@ export class Invitations {
   /** Checks a grant and counts one use per peer. Returns the reason if it is refused. */
   async admit(grant: Grant, peer: string): Promise<Refusal | undefined> {
     if (grant.mesh !== this.#mesh || !isGenuine(this.#secret(), grant))
-      return 'it is not one of this mesh, or from before the secret of the mesh was changed: ask for a new one'
+      return 'it is for another mesh, or from before the secret of the mesh was changed: ask for a new one'
     if (grant.expires !== undefined && Date.now() >= grant.expires)
       return `it expired at ${new Date(grant.expires).toISOString()}: ask for a new one`
     return grant.uses === undefined ? undefined : await this.#count(nameOf(grant), grant.uses, peer)
@@ -79,7 +79,7 @@ export class Invitations {
 
   async #count(name: string, uses: number, peer: string): Promise<Refusal | undefined> {
     if (!this.#directories.some((directory) => existsSync(join(directory, name))))
-      return 'its uses are counted on the machine that made it: join by that one'
+      return 'its uses are counted on the machine that made it: join through that machine'
     const used = await this.#list(name)
     if (used.has(peer)) return undefined
     const places = await this.#open(name)
@@ -90,7 +90,7 @@ export class Invitations {
       for (const place of places) await syncDirectory(place)
       return undefined
     }
-    return `it was used ${uses === 1 ? 'already' : `${uses} times already, as often as it may be`}: ask for a new one`
+    return `it was used ${uses === 1 ? 'already' : `${uses} times already, which is its limit`}: ask for a new one`
   }
 
   /** Creates an invitation's directory in each writable folder, and returns their paths. */

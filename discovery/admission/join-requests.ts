@@ -43,8 +43,8 @@ export function gatehouse(ledger: Ledger, invitations: Invitations): Door {
     answer: async (asked, peer, key) => {
       const question = decode(asked)
       const refusal = await letIn(question, peer, key)
-      const what = isRenewal(question) ? 'for the newest secret' : 'with an invitation'
-      log.info(`${peer.slice(-8)} came ${what}: ${refusal ?? 'let in'}`)
+      const what = isRenewal(question) ? 'for the newest secret' : 'to join with an invitation'
+      log.info(`${peer.slice(-8)} asked ${what}: ${refusal ?? 'admitted'}`)
       if (refusal !== undefined) return encode(['refused', refusal]).slice()
       const { newest, rotation, words } = ledger
       return encode(['welcome', newest, packNews({ rotation, bans: words })]).slice()
@@ -66,14 +66,14 @@ export async function redeem(invitation: Invitation, identity: Identity, signal?
     signal?.throwIfAborted()
     throw new GreenroomError(
       'MESH_UNREACHABLE',
-      `nobody of mesh '${mesh}' let this machine in at ${addresses.join(', ')}: is a program of it running there ` +
-        `(greenroom up), can its port be reached from here, and is the invitation newer than its secret? ${describeError(cause)}`,
+      `no root of mesh '${mesh}' admitted this machine at ${addresses.join(', ')}: check that a root is running there ` +
+        `(greenroom up), that its port is reachable, and that the invitation is newer than the last secret rotation. ${describeError(cause)}`,
       { cause },
     )
   }
   const read = readAnswer(answer, mesh)
   if (typeof read !== 'string') return read
-  throw new GreenroomError('INVITATION_REFUSED', `mesh '${mesh}' does not take the invitation: ${read}`)
+  throw new GreenroomError('INVITATION_REFUSED', `mesh '${mesh}' refused the invitation: ${read}`)
 }
 
 /**
@@ -108,24 +108,24 @@ export async function renew({
     if (answer === undefined) continue
     const read = readAnswer(answer, mesh)
     if (typeof read !== 'string') return read
-    const message = `${peer.slice(-8)} of mesh '${mesh}' does not tell it: ${read}`
+    const message = `${peer.slice(-8)} of mesh '${mesh}' refused to send it: ${read}`
     // A root that accepts only a former secret is behind, or has a concurrent rotation.
     throw new GreenroomError(secret === ledger.newest ? 'RENEWAL_REFUSED' : 'NO_LATER_SECRET', message)
   }
   const cause = new AggregateError(failures)
   // A root that exited during a handshake only appeared to have another secret.
   if (!isSecretRefused(cause))
-    throw new GreenroomError('NOBODY_THERE', `${peer.slice(-8)} does not answer at its door`, { cause })
+    throw new GreenroomError('NOBODY_THERE', `${peer.slice(-8)} does not answer at its join endpoint`, { cause })
   throw new GreenroomError(
     'DOORS_SHUT',
-    `${peer.slice(-8)} does not open to any secret that this actor has had: when it is of the same mesh '${mesh}', the secret was changed too long ago, or too often: ${newInvitationAdvice(mesh)}`,
+    `${peer.slice(-8)} accepts none of this actor's secrets: if it is in mesh '${mesh}', the secret was changed too long ago, or too often: ${newInvitationAdvice(mesh)}`,
     { cause },
   )
 }
 
 /** Advice for a user whose machine missed a rotation. */
 export function newInvitationAdvice(mesh: string): string {
-  return `ask a member for a new invitation ('greenroom invite --mesh ${mesh}' there) and join by it here ('greenroom join <invitation>')`
+  return `ask a member for a new invitation ('greenroom invite --mesh ${mesh}' there) and use it here ('greenroom join <invitation>')`
 }
 
 /** Parses the join endpoint's response. A string is the reason for a refusal. */
@@ -134,7 +134,7 @@ function readAnswer(answer: Uint8Array, mesh: string): Welcome | string {
   const [outcome, told, news] = Array.isArray(value) ? (value as unknown[]) : []
   if (outcome === 'welcome' && told instanceof Uint8Array && told.byteLength === SECRET_BYTES)
     return { secret: new Uint8Array(told), ...unpackNews(news, mesh, Date.now()) }
-  return outcome === 'refused' ? String(told).slice(0, MAX_REFUSAL_CHARACTERS) : 'its answer makes no sense'
+  return outcome === 'refused' ? String(told).slice(0, MAX_REFUSAL_CHARACTERS) : 'its answer is malformed'
 }
 
 function isRenewal(question: unknown): question is [string, unknown] {

@@ -55,7 +55,7 @@ export class LedgerExchange {
   async listen(): Promise<void> {
     await this.#host.handle(LEDGER_PROTOCOL, (stream, peer) => {
       if (this.#answering >= MAX_EXCHANGES || this.#closing.signal.aborted) {
-        stream.abort(new Error(`${MAX_EXCHANGES} comparisons of ledgers are under way`))
+        stream.abort(new Error(`${MAX_EXCHANGES} ledger exchanges are already in progress`))
         return
       }
       this.#answering++
@@ -73,7 +73,8 @@ export class LedgerExchange {
       await this.#over(stream, peer, signal, async (frames, from) => {
         await frames.write(encodeSummary(summaryOf(this.#ledger)), { signal })
         const answer = decode((await frames.read({ signal })).subarray())
-        if (!Array.isArray(answer) || answer.length !== 2) throw new GreenroomError('BAD_LEDGER', 'the answer is none')
+        if (!Array.isArray(answer) || answer.length !== 2)
+          throw new GreenroomError('BAD_LEDGER', 'the ledger response is malformed')
         const theirs = readSummary(answer[0] as Uint8Array)
         const news = this.#newsFor(theirs, from)
         this.#hear(answer[1], theirs, from)
@@ -83,13 +84,13 @@ export class LedgerExchange {
       })
       return true
     } catch (error) {
-      areaLog('discovery').debug(`no comparison of ledgers with ${peer.slice(-8)}: ${describeError(error)}`)
+      areaLog('discovery').debug(`ledger exchange with ${peer.slice(-8)} failed: ${describeError(error)}`)
       return false
     }
   }
 
   close(): void {
-    this.#closing.abort(new Error('the actor ends'))
+    this.#closing.abort(new Error('the actor is shutting down'))
   }
 
   async #answer(stream: Stream, peer: string): Promise<void> {
@@ -104,7 +105,7 @@ export class LedgerExchange {
         await frames.write(encode('done').slice(), { signal })
       })
     } catch (error) {
-      areaLog('discovery').debug(`${peer.slice(-8)} compared no ledgers: ${describeError(error)}`)
+      areaLog('discovery').debug(`ledger exchange started by ${peer.slice(-8)} failed: ${describeError(error)}`)
     }
   }
 

@@ -27,7 +27,7 @@ export async function readLedger(path: string, mesh: string): Promise<Ledger | u
 /** Merges changes saved by other local programs, then saves the ledger. Returns whether there were any. */
 export async function keepLedger(path: string, ledger: Ledger): Promise<boolean> {
   const there = await readLedger(path, ledger.mesh).catch((error: unknown) => {
-    areaLog('discovery').warn(`a ledger is written anew: ${describeError(error)}`)
+    areaLog('discovery').warn(`overwriting an unreadable ledger: ${describeError(error)}`)
     return undefined
   })
   const news = there !== undefined && mergeLedger(ledger, there)
@@ -66,7 +66,7 @@ type Fields = Readonly<Record<string, unknown>>
 
 function contentOf(value: unknown, mesh: string): LedgerContent {
   const { version, secret, former, rotation, bans, known } = fieldsOf(value)
-  if (version !== VERSION) throw new Error(`it is of version ${String(version)}`)
+  if (version !== VERSION) throw new Error(`it has version ${String(version)}`)
   const read: SignedRotation | undefined = rotation === null ? undefined : readRotation(fieldsOf(rotation), mesh)
   return {
     secret: bytesIn(secret),

@@ -64,7 +64,7 @@ export function currentLedger(): LedgerKeeper {
   if (current !== undefined) return current
   throw new GreenroomError(
     'NO_LEDGER',
-    'the secret and the bans of a mesh are kept by the roots of a named one: call this in a program that has joined one with run() or joinMesh(), not in an actor below it',
+    "only a root of a named mesh can manage its secret and bans: call this in the program that passed 'mesh' to run() or joinMesh(), not in a child actor",
   )
 }
 
@@ -141,7 +141,7 @@ export class LedgerKeeper {
 
   async close(): Promise<void> {
     this.#uncurrent()
-    this.#closing.abort(new Error('the actor ends'))
+    this.#closing.abort(new Error('the actor is shutting down'))
     this.#exchange.close()
     this.#unlisten()
     clearTimeout(this.#round)
@@ -195,8 +195,7 @@ export class LedgerKeeper {
   #merge({ rotation, bans }: LedgerNews, from: Teller): void {
     const fresh = bans.filter((word) => this.ledger.mergeBan(word))
     const merged = rotation === undefined ? 'known' : this.ledger.mergeRotation(rotation, from, Date.now())
-    if (merged === 'refused')
-      this.#log.warn(`a change of the secret that ${from.id.slice(-8)} told of was not taken: it may not make one`)
+    if (merged === 'refused') this.#log.warn(`ignored an unauthorised secret rotation from ${from.id.slice(-8)}`)
     this.#onMerged(fresh, merged === 'taken')
   }
 
@@ -208,7 +207,7 @@ export class LedgerKeeper {
     this.#untold = setTimeout(() => {
       if (!this.ledger.isBehind(rotation)) return
       this.#log.warn(
-        `the secret of the mesh has changed, and nobody tells it to this actor, which was seen only after that: connections that are up go on, and new ones end with the former secret: ${newInvitationAdvice(this.ledger.mesh)}`,
+        `the secret of the mesh has changed, and this actor joined too late to receive it. It will lose access when the old secret expires: ${newInvitationAdvice(this.ledger.mesh)}`,
       )
     }, TOLD_WITHIN_MS)
     this.#untold.unref()
@@ -293,12 +292,12 @@ export class LedgerKeeper {
       const merged =
         answer.rotation === undefined ? 'known' : this.ledger.mergeRotation(answer.rotation, from, Date.now(), true)
       this.#onMerged(fresh, merged === 'taken')
-      if (merged !== 'taken') throw new Error(`what ${peer.slice(-8)} told is no later secret`)
+      if (merged !== 'taken') throw new Error(`${peer.slice(-8)} did not send a newer secret`)
       this.#renewPause = RENEW_PAUSE_MS
       this.#options.discovery.hint([{ peerId: peer, addrs, eager: true }])
     } catch (error) {
       if (this.#closing.signal.aborted) return
-      this.#log[this.#levelOf(error)](`the newest secret of the mesh was not to be had: ${describeError(error)}`)
+      this.#log[this.#levelOf(error)](`could not fetch the newest mesh secret: ${describeError(error)}`)
       this.#renewAt = performance.now() + this.#renewPause * (0.5 + Math.random())
       this.#renewPause = Math.min(2 * this.#renewPause, MAX_RENEW_PAUSE_MS)
     } finally {
@@ -331,7 +330,7 @@ export class LedgerKeeper {
           void this.#tellNeighbours()
         }
       } catch (error) {
-        this.#log.error(`bans and secret of the mesh could not be written down: ${describeError(error)}`)
+        this.#log.error(`bans and secret of the mesh could not be saved: ${describeError(error)}`)
       }
     }
     this.#kept = this.#kept.then(write)

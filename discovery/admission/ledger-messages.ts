@@ -34,14 +34,14 @@ export function encodeSummary({ rotation, bans }: LedgerSummary): Uint8Array {
 /** @throws GreenroomError `BAD_LEDGER` */
 export function readSummary(bytes: Uint8Array): LedgerSummary {
   const value = decode(bytes)
-  if (!Array.isArray(value) || value.length !== 3 || value[0] !== LAYOUT) throw bad('it is something else')
+  if (!Array.isArray(value) || value.length !== 3 || value[0] !== LAYOUT) throw bad('its format is unknown')
   const [, rotation, bans] = value as unknown[]
   if (!(bans instanceof Uint8Array) || bans.byteLength !== 32) throw bad('it has no digest')
   if (rotation === null) return { rotation: undefined, bans }
-  if (!Array.isArray(rotation)) throw bad('its rotation makes no sense')
+  if (!Array.isArray(rotation)) throw bad('its rotation is malformed')
   const [epoch, at, id] = rotation as unknown[]
   if (typeof epoch !== 'number' || typeof at !== 'number' || typeof id !== 'string')
-    throw bad('its rotation makes no sense')
+    throw bad('its rotation is malformed')
   return { rotation: { epoch, at, by: { id, name: '' } }, bans }
 }
 
@@ -52,7 +52,7 @@ export function packNews({ rotation, bans }: LedgerNews): unknown[] {
 
 /** @throws GreenroomError `BAD_LEDGER`, `BAD_BAN`, `BAD_ROTATION` */
 export function unpackNews(value: unknown, mesh: string, now: number): LedgerNews {
-  if (!Array.isArray(value) || value.length !== 2) throw bad('it is something else')
+  if (!Array.isArray(value) || value.length !== 2) throw bad('its format is unknown')
   const [rotation, bans] = value as unknown[]
   if (!Array.isArray(bans) || bans.length > MAX_BANS) throw bad('it has no list of bans')
   return {
@@ -64,15 +64,15 @@ export function unpackNews(value: unknown, mesh: string, now: number): LedgerNew
 function threeOf(value: unknown): [Uint8Array, Uint8Array, Uint8Array] {
   if (Array.isArray(value) && value.length === 3 && value.every((part) => part instanceof Uint8Array))
     return value as [Uint8Array, Uint8Array, Uint8Array]
-  throw bad('a signed part makes no sense')
+  throw bad('a signed part is malformed')
 }
 
 function twoOf(value: unknown): [Uint8Array, Uint8Array] {
   if (Array.isArray(value) && value.length === 2 && value.every((part) => part instanceof Uint8Array))
     return value as [Uint8Array, Uint8Array]
-  throw bad('a signed part makes no sense')
+  throw bad('a signed part is malformed')
 }
 
 function bad(why: string): GreenroomError {
-  return new GreenroomError('BAD_LEDGER', `this is nothing of a ledger: ${why}`)
+  return new GreenroomError('BAD_LEDGER', `invalid ledger message: ${why}`)
 }

@@ -160,7 +160,7 @@ export class Ledger {
     if (this.mergeBan(signed)) return signed
     throw new GreenroomError(
       'TOO_MANY_BANS',
-      `${MAX_BANS} members of mesh '${this.mesh}' are banned: take some back, or change the secret and then take all back`,
+      `${MAX_BANS} members of mesh '${this.mesh}' are banned: unban some, or rotate the secret and then unban all`,
     )
   }
 
@@ -186,7 +186,7 @@ export class Ledger {
   rotate(overlapMs: number, present: Iterable<string>, by: Ban['by'], identity: Identity, now: number): SignedRotation {
     if (!(Number.isInteger(overlapMs) && overlapMs >= MIN_OVERLAP_MS && overlapMs <= MAX_OVERLAP_MS))
       throw new InvalidArgument(
-        `the former secret of a mesh goes on for ${MIN_OVERLAP_MS} to ${MAX_OVERLAP_MS} ms, got ${String(overlapMs)}`,
+        `the overlap of the old secret must be ${MIN_OVERLAP_MS} to ${MAX_OVERLAP_MS} ms, got ${String(overlapMs)}`,
       )
     for (const peer of present) this.see(peer, now)
     const roster = [...this.#known.keys()].filter((peer) => this.banOf(peer) === undefined).slice(-MAX_ROSTER)

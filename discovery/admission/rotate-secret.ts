@@ -4,29 +4,30 @@ import { currentLedger, type Telling } from './ledger-keeper.ts'
 import { MAX_OVERLAP_MS, MIN_OVERLAP_MS, OVERLAP_MS } from './rotation.ts'
 
 export interface RotateOptions {
-  /** Milliseconds that the former secret goes on to open connections, 1 second to 1 hour; default 60,000. */
+  /** How long the old secret stays valid for new connections, in milliseconds: 1 second to 1 hour; default 60,000. */
   readonly overlapMs?: number
 }
 
 const ROTATE_OPTIONS: OptionTypes<RotateOptions> = { overlapMs: option.integer(MIN_OVERLAP_MS, MAX_OVERLAP_MS) }
 
-/** What became of a change of the secret. */
+/** The result of {@link rotateSecret}. */
 export interface RotatedSecret extends Telling {
   /** How often the secret of this mesh has changed. */
   readonly epoch: number
-  /** Until when the former secret opens connections here: milliseconds since 1970. */
+  /** When this root stops accepting the old secret, in milliseconds since the epoch. */
   readonly until: number
 }
 
 /**
- * Changes the secret of a named mesh while it runs: connections, calls and streams go on, and so do actors below every root.
+ * Replaces the secret of a running named mesh, without interrupting connections, calls, streams or actors. All earlier
+ * invitations become invalid.
  *
- * Roots tell each other. A root that was away gets the new secret at the door of another one within seven days, if it was seen by
- * that one, or by the one that changed the secret, before the change, and has kept its identity. Nobody is told who is banned, nor
- * who came with the former secret after the change: that one is cut off when the former secret ends, and needs a new invitation. Invitations that were made before are worth nothing afterwards.
+ * The new secret spreads from root to root. An offline root can fetch it from another within seven days, if it kept its
+ * identity and that root or this one saw it before the rotation. Banned members never get it. A root that joins with
+ * the old secret after the rotation is disconnected when the overlap ends, and needs a new invitation.
  *
  * @throws InvalidArgument when the overlap is out of bounds
- * @throws GreenroomError `NO_LEDGER` when this process is no root of a named mesh
+ * @throws GreenroomError `NO_LEDGER` outside a root of a named mesh
  * @example
  * ```ts
  * const { told, untold } = await rotateSecret()

@@ -5,11 +5,11 @@ import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { isSignedBy, SIGNATURE_BYTES, signBytes } from '../records/signing.ts'
 
-/** Members that the secret of a mesh is told to when it changes; those that were seen last, when there are more. */
+/** Maximum members on a rotation's roster. The most recently seen are kept. */
 export const MAX_ROSTER = 4_096
-/** Bytes of a rotation as it travels. */
+/** Maximum size of an encoded rotation. */
 export const MAX_ROTATION_BYTES = 512 * 1024
-/** Milliseconds that the former secret goes on to open connections, unless said otherwise. */
+/** Default time for which the old secret stays valid for new connections. */
 export const OVERLAP_MS = 60_000
 /** Bounds of that time, in milliseconds. */
 export const MIN_OVERLAP_MS = 1_000
@@ -26,12 +26,12 @@ const SECRET_BYTES = 32
 export interface Rotation {
   /** How often the secret has changed. */
   readonly epoch: number
-  /** Milliseconds since 1970 by the clock of whoever changed it. */
+  /** Milliseconds since the epoch, by the author's clock. */
   readonly at: number
   readonly overlapMs: number
   readonly by: { readonly id: string; readonly name: string }
   readonly secret: Uint8Array
-  /** Ids of the secrets before it, the last one first. */
+  /** Ids of the previous secrets, newest first. */
   readonly ancestors: readonly string[]
   /** Peer ids of the roots that may receive the new secret. */
   readonly roster: readonly string[]
@@ -86,17 +86,16 @@ export function openRotation(
   if (bytes.byteLength > MAX_ROTATION_BYTES || signature.byteLength !== SIGNATURE_BYTES || mac.byteLength !== 32)
     throw bad('its size is wrong')
   const value = decode(bytes)
-  if (!Array.isArray(value) || value.length !== 11) throw bad('it is something else')
+  if (!Array.isArray(value) || value.length !== 11) throw bad('its format is unknown')
   const [domain, layout, of, epoch, at, overlapMs, id, name, secret, ancestors, roster] = value as unknown[]
-  if (domain !== DOMAIN || layout !== LAYOUT || of !== mesh) throw bad('it is not of this mesh and version')
+  if (domain !== DOMAIN || layout !== LAYOUT || of !== mesh) throw bad('it is for another mesh or version')
   if (!isCount(epoch) || epoch < 1 || !isCount(at) || !isCount(overlapMs) || overlapMs > MAX_OVERLAP_MS)
-    throw bad('a number makes no sense')
+    throw bad('a number is malformed')
   if (at > now + MAX_SKEW_MS) throw new FutureRotation(at - now)
-  if (typeof id !== 'string' || typeof name !== 'string' || name.length > 256)
-    throw bad('it does not say by whom it is')
+  if (typeof id !== 'string' || typeof name !== 'string' || name.length > 256) throw bad('its author is malformed')
   if (!(secret instanceof Uint8Array) || secret.byteLength !== SECRET_BYTES) throw bad('it has no secret')
   if (!isTexts(ancestors, MAX_ANCESTORS, 32) || ancestors.length === 0 || !isTexts(roster, MAX_ROSTER, 128))
-    throw bad('a list makes no sense')
+    throw bad('a list is malformed')
   if (!isSignedBy(id, bytes, signature)) throw bad(`it is not signed by ${id}`)
   const rotation = { epoch, at, overlapMs, by: { id, name }, secret: new Uint8Array(secret), ancestors, roster }
   return { rotation, bytes, signature, mac }
@@ -127,5 +126,5 @@ function isTexts(value: unknown, most: number, longest: number): value is string
 }
 
 function bad(why: string): GreenroomError {
-  return new GreenroomError('BAD_ROTATION', `this is no change of the secret: ${why}`)
+  return new GreenroomError('BAD_ROTATION', `invalid secret rotation: ${why}`)
 }

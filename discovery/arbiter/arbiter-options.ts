@@ -43,20 +43,20 @@ export function checkArbiterOptions(
   )
   if (quorum === undefined) return undefined
   if (mesh === undefined)
-    throw new InvalidArgument(
-      "electors meet in a named mesh: give run() or joinMesh() a 'mesh' as well as arbiter.quorum",
-    )
+    throw new InvalidArgument("arbiter.quorum needs a named mesh: pass 'mesh' to run() or joinMesh()")
   return quorum
 }
 
 function checkQuorum(quorum: readonly string[] | number): void {
   if (typeof quorum === 'number') {
     if (Number.isInteger(quorum) && quorum >= 1 && quorum <= MAX_ELECTORS) return
-    throw new InvalidArgument(`arbiter.quorum is a whole number from 1 to ${MAX_ELECTORS}, or names, got ${quorum}`)
+    throw new InvalidArgument(
+      `arbiter.quorum must be a whole number from 1 to ${MAX_ELECTORS}, or names, got ${quorum}`,
+    )
   }
   if (!Array.isArray(quorum) || quorum.length === 0 || quorum.length > MAX_ELECTORS)
     throw new InvalidArgument(
-      `arbiter.quorum is a list of 1 to ${MAX_ELECTORS} names, or a number, got ${showGiven(quorum)}`,
+      `arbiter.quorum must be a list of 1 to ${MAX_ELECTORS} names, or a number, got ${showGiven(quorum)}`,
     )
   for (const name of quorum as string[]) checkActorName(name)
   const twice = (quorum as string[]).find((name, index) => quorum.indexOf(name) !== index)
@@ -65,7 +65,7 @@ function checkQuorum(quorum: readonly string[] | number): void {
 
 function checkStateDir(stateDir: string): void {
   if (typeof stateDir !== 'string' || stateDir === '')
-    throw new InvalidArgument(`arbiter.stateDir is the path of a directory, got ${showGiven(stateDir)}`)
+    throw new InvalidArgument(`arbiter.stateDir must be the path of a directory, got ${showGiven(stateDir)}`)
 }
 
 function fromEnvironment(): readonly string[] | number | undefined {

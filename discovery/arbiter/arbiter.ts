@@ -35,7 +35,7 @@ export interface ArbiterChange {
  * @example
  * ```ts
  * const { portal, term } = await getArbiter()
- * console.log(`${portal.name} rules in term ${term}`)
+ * console.log(`${portal.name} is the arbiter in term ${term}`)
  * ```
  */
 export async function getArbiter(): Promise<Arbiter> {

@@ -230,7 +230,7 @@ class HeldName implements Claim {
 function checkClaimName(name: string): void {
   if (typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= MAX_CLAIM_NAME_BYTES) return
   const shown = inspect(name, { depth: 0 }).slice(0, 64)
-  throw new InvalidArgument(`a claimed name is a string of 1 to ${MAX_CLAIM_NAME_BYTES} bytes, got ${shown}`)
+  throw new InvalidArgument(`a claimed name must be a string of 1 to ${MAX_CLAIM_NAME_BYTES} bytes, got ${shown}`)
 }
 
 function refusal(name: string, limit: ClaimLimit): LimitExceeded {
@@ -242,7 +242,7 @@ function refusal(name: string, limit: ClaimLimit): LimitExceeded {
 function showLoss(why: ClaimLoss, holder: ActorRef | undefined): string {
   switch (why) {
     case 'released':
-      return 'was given up'
+      return 'was released'
     case 'lease':
       return 'was lost: no arbiter has answered for the length of a lease'
     case 'fenced':

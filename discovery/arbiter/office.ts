@@ -83,7 +83,7 @@ export class HeldOffice implements Office {
   leave(): void {
     this.#unlisten()
     clearTimeout(this.#timer)
-    this.#lost.abort(new FencedOut(undefined, 'was left: the work that it was entered for is done'))
+    this.#lost.abort(new FencedOut(undefined, 'was released because its work has finished'))
   }
 
   /** Heartbeats extend the lease without an event, so it is checked again when it would have expired. */

@@ -40,7 +40,7 @@ import { onPreVote, onVote } from './election/voter.ts'
 export function step(state: CoreState, now: number, rng: () => number, input: Input): Effect[] {
   const turn: Turn = { state, now, rng, effects: [], review: false }
   if (input.type === 'start') {
-    if (state.own !== undefined) throw new TypeError("the core has had its 'start' already")
+    if (state.own !== undefined) throw new TypeError('the core has already been started')
     start(turn, input)
   } else {
     ownRecord(state)

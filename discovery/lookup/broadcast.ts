@@ -76,10 +76,10 @@ export async function broadcast<F extends AnyFunction>(
 ): Promise<BroadcastOutcome<Awaited<ReturnType<F>>>[]> {
   const { id: functionId, kind } = exposedFunction(fn)
   if (kind === 'stream')
-    throw new InvalidArgument(`${functionId} is a stream: a broadcast calls functions that give one value`)
+    throw new InvalidArgument(`${functionId} is a stream: a broadcast calls functions that return one value`)
   const { selection, timeoutMs } = readTo(to)
   for (const [index, arg] of args.entries())
-    if (isStream(arg)) throw new InvalidArgument(`args[${index}] streams, which a broadcast does not carry`)
+    if (isStream(arg)) throw new InvalidArgument(`args[${index}] is a stream, which a broadcast cannot send`)
   checkRelayed(args)
   const discovery = currentDiscovery()
   const { registry } = discovery.state
@@ -132,7 +132,7 @@ async function perform(
     for (const [index, outcome] of all.entries()) outcomes.set(ids[index]!, outcome)
   } catch (error) {
     const late = error instanceof DeadlineExceeded && timeoutMs > 0
-    const reason = late ? new DeadlineExceeded(timeoutMs, `calling ${call.functionId} by way of ${root.name}`) : error
+    const reason = late ? new DeadlineExceeded(timeoutMs, `calling ${call.functionId} through ${root.name}`) : error
     for (const id of ids) outcomes.set(id, { status: 'rejected', reason })
   }
 }
@@ -140,10 +140,12 @@ async function perform(
 function readTo(to: string | BroadcastTo): { readonly selection: Selection; readonly timeoutMs: number } {
   if (typeof to === 'string') return { selection: selectionOf(to), timeoutMs: 0 }
   if (typeof to !== 'object' || to === null)
-    throw new InvalidArgument(`a broadcast is to a name, or { name, group, where }, got ${inspect(to, { depth: 0 })}`)
+    throw new InvalidArgument(
+      `a broadcast's recipients must be a name or { name, group, where }, got ${inspect(to, { depth: 0 })}`,
+    )
   const { name, group, where, timeout = 0 } = readOptions('a broadcast', to, BROADCAST_OPTIONS)
   if (name === undefined && group === undefined && where === undefined)
-    throw new InvalidArgument('a broadcast needs a name, a group or a condition: whom is it for?')
+    throw new InvalidArgument('a broadcast needs a name, a group or a condition to select its recipients')
   const selection = selectionOf(name, where === undefined ? undefined : { where })
   return { selection: group === undefined ? selection : inGroup(selection, group), timeoutMs: timeout }
 }

@@ -19,7 +19,7 @@ import { type DiscoverySnapshot, SNAPSHOT_MEMBERS, SNAPSHOT_OPTIONS, type Snapsh
  * ```ts
  * const { members, arbiter } = discovery.snapshot()
  * for (const { name, status } of members) console.log(name, status)
- * console.log(arbiter?.name ?? 'nobody rules')
+ * console.log(arbiter?.name ?? 'no arbiter')
  * ```
  */
 function snapshot(options: SnapshotOptions = {}): DiscoverySnapshot {
@@ -46,7 +46,7 @@ function readCursor(after: string | undefined): Seniority | undefined {
   if (after === undefined) return undefined
   const [, inc, peerId] = (typeof after === 'string' ? /^(\d{1,16})\.(.{1,128})$/.exec(after) : null) ?? []
   if (inc === undefined || peerId === undefined)
-    throw new InvalidArgument(`after is the 'next' of a former snapshot, got ${inspect(after).slice(0, 64)}`)
+    throw new InvalidArgument(`after must be the 'next' of an earlier snapshot, got ${inspect(after).slice(0, 64)}`)
   return { inc: Number(inc), peerId }
 }
 

@@ -18,7 +18,10 @@ export interface Part {
 export function recipientsOf(registry: Registry, selection: Selection): readonly ActorRecord[] {
   const records = select(registry, selection)
   if (records.length <= MAX_BROADCAST_ACTORS) return records
-  throw new LimitExceeded('MAX_BROADCAST_ACTORS', `${records.length} actors are selected: narrow it by conditions`)
+  throw new LimitExceeded(
+    'MAX_BROADCAST_ACTORS',
+    `${records.length} actors are selected: narrow the selection with 'where'`,
+  )
 }
 
 /**

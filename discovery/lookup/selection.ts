@@ -69,7 +69,7 @@ export function selectionOf(nameOrOptions: string | FindOptions | undefined, opt
   if (where === everything) return { name, group: undefined, matches: ofName(name), words }
   if (typeof where === 'function') {
     const matches = (record: ActorRecord): boolean => ofName(name)(record) && where(infoOf(record))
-    return { name, group: undefined, matches, words: `${words} that a function chooses` }
+    return { name, group: undefined, matches, words: `${words} that matches a predicate` }
   }
   const { tests, group } = read(where)
   const shown = inspect(where, { depth: 1, maxArrayLength: 4, maxStringLength: 32, breakLength: Infinity })
@@ -107,7 +107,7 @@ type Test = (record: ActorRecord) => boolean
 
 function read(where: Conditions): { readonly tests: readonly Test[]; readonly group: string | undefined } {
   if (typeof where !== 'object' || where === null || Array.isArray(where))
-    throw new InvalidArgument(`where is an object of conditions or a function, got ${showGiven(where)}`)
+    throw new InvalidArgument(`where must be an object of conditions or a function, got ${showGiven(where)}`)
   const { tags, groups, modules, version, root, parent, ...others } = where
   for (const key of Object.keys(others))
     throw new InvalidArgument(
@@ -126,7 +126,8 @@ function read(where: Conditions): { readonly tests: readonly Test[]; readonly gr
     tests.push(hasAll(modules.map(namespaceOf), (record) => record.modules))
   }
   if (version !== undefined) {
-    if (typeof version !== 'string') throw new InvalidArgument(`where.version is a string, got ${showGiven(version)}`)
+    if (typeof version !== 'string')
+      throw new InvalidArgument(`where.version must be a string, got ${showGiven(version)}`)
     tests.push(({ meta }) => meta.version !== undefined && sameName(meta.version, version))
   }
   if (root !== undefined) {
@@ -150,16 +151,18 @@ function hasAll(wanted: readonly string[], of: (record: ActorRecord) => readonly
 function namespaceOf(module: ExposedModule | string, index: number): string {
   const namespace: unknown = typeof module === 'object' && module !== null ? module.namespace : module
   if (typeof namespace === 'string') return namespace
-  throw new InvalidArgument(`where.modules[${index}] is what expose() gives, or a namespace, got ${showGiven(module)}`)
+  throw new InvalidArgument(
+    `where.modules[${index}] must be a result of expose() or a namespace, got ${showGiven(module)}`,
+  )
 }
 
 function idOf(path: string, whose: string | { readonly id: string }): string {
   const id: unknown = typeof whose === 'object' && whose !== null ? whose.id : whose
   if (typeof id === 'string') return id
-  throw new InvalidArgument(`${path} is a peer id, or something that has one as 'id', got ${showGiven(whose)}`)
+  throw new InvalidArgument(`${path} must be a peer id or an object with an 'id', got ${showGiven(whose)}`)
 }
 
 function checkList(path: string, list: readonly unknown[], most: number): void {
-  if (!Array.isArray(list)) throw new InvalidArgument(`${path} is a list, got ${showGiven(list)}`)
+  if (!Array.isArray(list)) throw new InvalidArgument(`${path} must be a list, got ${showGiven(list)}`)
   if (list.length > most) throw new InvalidArgument(`${path} has ${list.length} entries, at most ${most} are allowed`)
 }

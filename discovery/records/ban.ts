@@ -41,7 +41,7 @@ export interface SignedBan {
 /** Signs a ban in the name of `ban.by.id`. @throws InvalidArgument when the reason is too long */
 export function signBan(ban: Ban, mesh: string, { privateKey }: Identity): SignedBan {
   if (typeof ban.why !== 'string' || ban.why.length > MAX_BAN_REASON)
-    throw new InvalidArgument(`the reason of a ban is a text of at most ${MAX_BAN_REASON} characters`)
+    throw new InvalidArgument(`a ban's reason must be a string of at most ${MAX_BAN_REASON} characters`)
   const { peer, name, banned, serial, at, by, why } = ban
   const bytes = encode([DOMAIN, LAYOUT, mesh, peer, name, banned, serial, at, by.id, by.name, why]).slice()
   return { ban, bytes, signature: signBytes(bytes, privateKey) }
@@ -51,13 +51,13 @@ export function signBan(ban: Ban, mesh: string, { privateKey }: Identity): Signe
 export function openBan(bytes: Uint8Array, signature: Uint8Array, mesh: string): SignedBan {
   if (bytes.byteLength > MAX_BAN_BYTES || signature.byteLength !== SIGNATURE_BYTES) throw bad('its size is wrong')
   const value = decode(bytes)
-  if (!Array.isArray(value) || value.length !== 11) throw bad('it is something else')
+  if (!Array.isArray(value) || value.length !== 11) throw bad('its format is unknown')
   const [domain, layout, of, peer, name, banned, serial, at, id, byName, why] = value as unknown[]
-  if (domain !== DOMAIN || layout !== LAYOUT || of !== mesh) throw bad('it is not of this mesh and version')
+  if (domain !== DOMAIN || layout !== LAYOUT || of !== mesh) throw bad('it is for another mesh or version')
   if (!isPeer(peer) || !isPeer(id) || !isName(name) || !isName(byName) || typeof banned !== 'boolean')
-    throw bad('a field makes no sense')
+    throw bad('a field is malformed')
   if (!isCount(serial) || !isCount(at) || typeof why !== 'string' || why.length > MAX_BAN_REASON)
-    throw bad('a field makes no sense')
+    throw bad('a field is malformed')
   if (!isSignedBy(id, bytes, signature)) throw bad(`it is not signed by ${id}`)
   return { ban: { peer, name, banned, serial, at, by: { id, name: byName }, why }, bytes, signature }
 }
@@ -90,5 +90,5 @@ function isCount(value: unknown): value is number {
 }
 
 function bad(why: string): GreenroomError {
-  return new GreenroomError('BAD_BAN', `this is no ban: ${why}`)
+  return new GreenroomError('BAD_BAN', `invalid ban: ${why}`)
 }

@@ -62,7 +62,7 @@ export function checkGroup(group: string, path = 'group'): string {
 }
 
 function checkWords(path: string, words: unknown, most: number, mostBytes: number): readonly string[] {
-  if (!Array.isArray(words)) throw new InvalidArgument(`${path} is a list of strings, got ${showGiven(words)}`)
+  if (!Array.isArray(words)) throw new InvalidArgument(`${path} must be a list of strings, got ${showGiven(words)}`)
   if (words.length > most) throw new InvalidArgument(`${path} has ${words.length} entries, at most ${most} are allowed`)
   for (let index = 0; index < words.length; index++) checkWord(`${path}[${index}]`, words[index], mostBytes)
   return [...new Set(words as readonly string[])].toSorted()
@@ -71,5 +71,5 @@ function checkWords(path: string, words: unknown, most: number, mostBytes: numbe
 function checkWord(path: string, word: unknown, mostBytes: number): string {
   if (typeof word === 'string' && word !== '' && word.isWellFormed() && Buffer.byteLength(word) <= mostBytes)
     return word
-  throw new InvalidArgument(`${path} is a string of 1 to ${mostBytes} bytes, got ${showGiven(word)}`)
+  throw new InvalidArgument(`${path} must be a string of 1 to ${mostBytes} bytes, got ${showGiven(word)}`)
 }

@@ -163,14 +163,14 @@ function decodeRecord(bytes: Uint8Array): ActorRecord {
 
 /** Ignores entries from later versions. They are still relayed, as part of the signed bytes. */
 function readMeta(entries: unknown): Metadata & Pick<ActorRecord, 'proof'> {
-  if (!Array.isArray(entries)) throw new BadRecord('meta is no list of entries')
+  if (!Array.isArray(entries)) throw new BadRecord('meta is not a list of entries')
   if (entries.length > recordLimits.metaEntries)
     throw new BadRecord(`meta has ${entries.length} entries, more than ${recordLimits.metaEntries}`)
   const meta: { tags?: readonly string[]; groups?: readonly string[]; version?: string; proof?: Uint8Array } = {}
   const seen = new Set<string>()
   for (const entry of entries as unknown[]) {
     if (!Array.isArray(entry) || entry.length !== 2 || typeof entry[0] !== 'string')
-      throw new BadRecord('meta has an entry that is no pair of a name and a value')
+      throw new BadRecord('meta has an entry that is not a pair of a name and a value')
     const [key, value] = entry as [string, unknown]
     if (seen.has(key)) throw new BadRecord(`meta has ${show(key)} twice`)
     seen.add(key)
@@ -199,7 +199,7 @@ function checkRecord(record: Unchecked): asserts record is ActorRecord {
   for (const field of ['inc', 'rev', 'seq'] as const) {
     const value = record[field]
     if (!Number.isSafeInteger(value) || (value as number) < 0) {
-      throw new BadRecord(`${field} is ${show(value)}, not a whole number from 0`)
+      throw new BadRecord(`${field} is ${show(value)}, not a non-negative integer`)
     }
   }
   if (record.status !== 'up' && record.status !== 'leaving' && record.status !== 'left') {
@@ -207,7 +207,7 @@ function checkRecord(record: Unchecked): asserts record is ActorRecord {
   }
   checkList('addrs', record.addrs, recordLimits.addrs, recordLimits.addrBytes)
   checkList('modules', record.modules, recordLimits.modules, recordLimits.moduleBytes)
-  if (typeof record.meta !== 'object' || record.meta === null) throw new BadRecord('meta is no object')
+  if (typeof record.meta !== 'object' || record.meta === null) throw new BadRecord('meta is not an object')
   const { tags, groups, version } = record.meta as { readonly [Field in keyof Metadata]: unknown }
   if (tags !== undefined) checkList('meta.tags', tags, MAX_TAGS, MAX_TAG_BYTES)
   if (groups !== undefined) checkList('meta.groups', groups, MAX_GROUPS, MAX_GROUP_BYTES)
@@ -223,7 +223,7 @@ function checkSize(bytes: Uint8Array, most: number = recordLimits.bytes): void {
 }
 
 function checkText(field: string, value: unknown, most: number, least = 1): asserts value is string {
-  if (typeof value !== 'string') throw new BadRecord(`${field} is ${show(value)}, not a text`)
+  if (typeof value !== 'string') throw new BadRecord(`${field} is ${show(value)}, not a string`)
   const length = Buffer.byteLength(value)
   if (length < least || length > most) throw new BadRecord(`${field} has ${length} bytes, not ${least} to ${most}`)
 }

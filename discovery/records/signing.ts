@@ -41,7 +41,7 @@ export function publicKeyIn(text: string): Uint8Array {
 function readKey(text: string): Uint8Array {
   const peerId = peerIdFromString(text)
   // Accept only the canonical form, so that one key cannot have two ids.
-  if (peerId.type !== 'Ed25519' || peerId.toString() !== text) throw new Error('it is no Ed25519 peer id')
+  if (peerId.type !== 'Ed25519' || peerId.toString() !== text) throw new Error('not a valid Ed25519 peer id')
   return peerId.publicKey.raw
 }
 

@@ -22,20 +22,20 @@ export async function openPrivateDirectory(path: string): Promise<string> {
   } catch (error) {
     if (codeOf(error) !== 'EEXIST') {
       throw unusable(
-        `${path} cannot be made`,
+        `${path} cannot be created`,
         error,
         `make ${dirname(path)} writable, or set XDG_RUNTIME_DIR and XDG_STATE_HOME to directories that are`,
       )
     }
   }
   const stat = await lstat(path).catch((error: unknown) => {
-    throw unusable(`${path} cannot be read`, error, `look at its permissions`)
+    throw unusable(`${path} cannot be read`, error, `check its permissions`)
   })
-  if (stat.isSymbolicLink()) throw unsafe(`${path} is a symbolic link`, 'put its target in its place')
+  if (stat.isSymbolicLink()) throw unsafe(`${path} is a symbolic link`, 'replace it with its target')
   if (!stat.isDirectory()) throw unsafe(`${path} is not a directory`, 'move it aside')
   checkOwner(path, stat)
   if (othersMay('use', stat)) {
-    throw unsafe(`${path} has mode ${showMode(stat.mode)}, so other users can get at it`, `run chmod 700 ${path}`)
+    throw unsafe(`${path} has mode ${showMode(stat.mode)}, so other users can access it`, `run chmod 700 ${path}`)
   }
   return path
 }
@@ -63,8 +63,8 @@ export async function readPrivateFile(path: string, mostBytes: number): Promise<
   const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(
     (error: unknown) => {
       if (codeOf(error) === 'ENOENT') return undefined
-      if (codeOf(error) === 'ELOOP') throw unsafe(`${path} is a symbolic link`, 'put its target in its place')
-      throw unusable(`${path} cannot be read`, error, 'look at its permissions')
+      if (codeOf(error) === 'ELOOP') throw unsafe(`${path} is a symbolic link`, 'replace it with its target')
+      throw unusable(`${path} cannot be read`, error, 'check its permissions')
     },
   )
   if (handle === undefined) return undefined
@@ -106,7 +106,7 @@ export async function keepOnce(path: string, make: () => Uint8Array, mostBytes: 
   }
   await syncDirectory(dirname(path))
   const stored = await readPrivateFile(path, mostBytes)
-  if (stored === undefined) throw unusable(`${path} vanished while it was made`, undefined, 'try again')
+  if (stored === undefined) throw unusable(`${path} was removed while it was being created`, undefined, 'try again')
   return stored
 }
 

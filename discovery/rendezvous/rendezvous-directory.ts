@@ -156,7 +156,7 @@ export class RendezvousDirectory {
       }
       await this.#remove(peerId, text)
     }
-    throw new GreenroomError('RENDEZVOUS_UNUSABLE', `${this.#file(peerId)} is replaced again and again by others`)
+    throw new GreenroomError('RENDEZVOUS_UNUSABLE', `${this.#file(peerId)} keeps being replaced by other processes`)
   }
 
   /** An entry's text: undefined if the file is missing, empty if it is unreadable or too large. */

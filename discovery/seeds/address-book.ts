@@ -71,7 +71,7 @@ export class AddressBook {
       try {
         await this.#write()
       } catch (error) {
-        areaLog('discovery').warn(`addresses of other roots could not be written down: ${describeError(error)}`)
+        areaLog('discovery').warn(`addresses of other roots could not be saved: ${describeError(error)}`)
       }
     })
   }

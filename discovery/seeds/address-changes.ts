@@ -65,7 +65,7 @@ export class AddressChanges {
     this.#missing = new Set(doubtful)
     if (gone.size > 0) {
       const count = this.#options.host.ends.abortStranded(gone)
-      this.#log.info(`this machine no longer has ${[...gone].join(', ')}: ${count} connections are ended`)
+      this.#log.info(`this machine no longer has ${[...gone].join(', ')}: closed ${count} connections`)
     }
     if (doubtful.length === 0) this.#tell()
   }

@@ -54,7 +54,9 @@ export class LanWatch {
     // Expected while the network is down. The next announcement retries.
     this.#mdns.on('warning', (error) => this.#log.debug(`multicast DNS: ${describeError(error)}`))
     this.#mdns.on('error', (error) =>
-      this.#log.warn(`nobody is found on the local network, multicast DNS does not work: ${describeError(error)}`),
+      this.#log.warn(
+        `cannot discover roots on the local network because multicast DNS failed: ${describeError(error)}`,
+      ),
     )
     this.#mdns.once('ready', () => this.#announce())
   }
@@ -75,7 +77,7 @@ export class LanWatch {
   async close(): Promise<void> {
     clearTimeout(this.#timer)
     if (!this.#closing.signal.aborted) this.#mdns.destroy(this.#closed.resolve)
-    this.#closing.abort(new Error('the actor ends'))
+    this.#closing.abort(new Error('the actor is shutting down'))
     await this.#closed.promise
   }
 

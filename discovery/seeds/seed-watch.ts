@@ -43,7 +43,7 @@ export class PlaceWatch {
   }
 
   close(): void {
-    this.#closing.abort(new Error('the actor ends'))
+    this.#closing.abort(new Error('the actor is shutting down'))
     clearTimeout(this.#timer)
   }
 
@@ -79,7 +79,7 @@ export class PlaceWatch {
     } catch (error) {
       // libp2p does not connect a host with itself.
       if (error instanceof Error && /dial self/i.test(error.message)) this.#met.set(address, host.peerId)
-      else this.#log.debug(`nobody of the mesh was met at ${address}: ${describeError(error)}`)
+      else this.#log.debug(`no root of the mesh answered at ${address}: ${describeError(error)}`)
     }
   }
 
@@ -93,7 +93,7 @@ export class PlaceWatch {
       const addresses = await resolve(host.value ?? '', family)
       return addresses.slice(0, MAX_PLACE_ADDRESSES).map((one) => `/ip${one.family}/${one.address}/tcp/${port.value}`)
     } catch (error) {
-      this.#log.warn(`${place} leads nowhere at the moment: ${describeError(error)}`)
+      this.#log.warn(`${place} cannot be resolved: ${describeError(error)}`)
       return []
     }
   }

@@ -5,12 +5,12 @@ export function describeElectorate(problem: ElectorateProblem, names: readonly s
   const who = names.map((name) => `'${name}'`).join(', ')
   switch (problem) {
     case 'differs':
-      return `${who} counts the votes of another electorate: give every root of the mesh the same arbiter.quorum`
+      return `${who} has a different electorate: give every root of the mesh the same arbiter.quorum`
     case 'crowded':
       return `more roots than arbiter.quorum declares want to be electors (${who}): start no more than that until they have met, or give arbiter.quorum their names`
     case 'doubled':
-      return `another root is called ${who} like this elector and takes its seat: the names of electors are used once`
+      return `another root is called ${who} like this elector and takes its seat: give each elector a unique name`
     case 'incomplete':
-      return `the electorate is not complete and has no arbiter: it waits for ${who === '' ? 'more electors' : who}, who must be there once`
+      return `the electorate is not complete and has no arbiter: it waits for ${who === '' ? 'more electors' : who}; all electors must be online together once`
   }
 }

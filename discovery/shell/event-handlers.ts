@@ -37,7 +37,8 @@ export class Consequences {
     else if (event.type === 'down') this.#onDown(event)
     else if (event.type === 'electorate') this.#log.error(describeElectorate(event.problem, event.names))
     else if (event.type === 'arbiter') this.#noteReign(event)
-    else if (event.type === 'conflict') this.#log.error('another process lives with the identity of this actor')
+    else if (event.type === 'conflict')
+      this.#log.error('another process is running with the identity of this actor: stop one of them')
     this.#log.trace(describe(event))
   }
 
@@ -58,7 +59,7 @@ export class Consequences {
   /** A dead program cannot remove its own entry from the rendezvous. */
   #forget(peerId: string): void {
     this.#options.rendezvous?.forget(peerId).catch((error: unknown) => {
-      this.#log.debug(`a stale rendezvous entry stays: ${describeError(error)}`)
+      this.#log.debug(`could not remove a stale rendezvous entry: ${describeError(error)}`)
     })
   }
 

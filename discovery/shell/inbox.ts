@@ -177,7 +177,7 @@ export class Intake {
     if (via === 'stream' && ++sender.excess % EXCESS_PER_STRIKE === 0)
       this.#options.onBreach(
         from,
-        new ProtocolError(`${sender.excess} messages came above ${MESSAGES_PER_SECOND} a second`),
+        new ProtocolError(`${sender.excess} messages exceeded the limit of ${MESSAGES_PER_SECOND} a second`),
       )
     return false
   }

@@ -121,7 +121,7 @@ export class Neighbours {
 
   /** Closes the streams to a peer, not the connection. */
   drop(peer: string): void {
-    for (const stream of this.#streams.get(peer) ?? []) stream.abort(new Error('it is no neighbour any more'))
+    for (const stream of this.#streams.get(peer) ?? []) stream.abort(new Error('the peer is no longer a neighbour'))
   }
 
   close(): void {
@@ -145,7 +145,8 @@ export class Neighbours {
     // On failure, keep the old streams.
     const opened = await openStream(this.#host, peer, [], loopTimeout(MOVE_MS)).catch(() => undefined)
     if (opened === undefined) return
-    if (!former.some((stream) => streams.has(stream))) return opened.abort(new Error('it is no neighbour any more'))
+    if (!former.some((stream) => streams.has(stream)))
+      return opened.abort(new Error('the peer is no longer a neighbour'))
     if (this.#add(opened, peer).closed) return
     for (const stream of former) {
       streams.delete(stream)

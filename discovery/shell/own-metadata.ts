@@ -43,7 +43,7 @@ export class OwnMetadata {
     const others = this.#memberships.get(group) ?? 0
     if (others === 0) {
       if (this.#memberships.size >= MAX_GROUPS)
-        throw new LimitExceeded('MAX_GROUPS', `'${group}' would be one group more than the ${MAX_GROUPS} of an actor`)
+        throw new LimitExceeded('MAX_GROUPS', `cannot join '${group}': this actor is already in ${MAX_GROUPS} groups`)
       this.#setGroups([...this.#memberships.keys(), group])
     }
     this.#memberships.set(group, others + 1)

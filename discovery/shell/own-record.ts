@@ -38,7 +38,7 @@ export class OwnRecord {
   /** Sets the addresses and returns whether they changed. @throws InvalidArgument when the list is empty */
   move(addresses: readonly string[]): boolean {
     const next = told(addresses)
-    if (next.length === 0) throw new InvalidArgument('addresses are empty: an actor is reached at one address at least')
+    if (next.length === 0) throw new InvalidArgument('addresses are empty: an actor needs at least one address')
     if (next.length === this.#addresses.length && next.every((address, index) => address === this.#addresses[index]))
       return false
     const before = this.#addresses

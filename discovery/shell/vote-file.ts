@@ -68,7 +68,7 @@ export async function openVoteFile({ mesh, name, stateDir = stateDirectory() }: 
     if (error instanceof GreenroomError && error.code.startsWith('VOTES_')) throw error
     throw new GreenroomError(
       'VOTES_UNUSABLE',
-      `the votes of elector '${name}' cannot be kept in ${stateDir}: ${describeError(error)}; give it a directory of this user by arbiter.stateDir or XDG_STATE_HOME`,
+      `the votes of elector '${name}' cannot be kept in ${stateDir}: ${describeError(error)}; set arbiter.stateDir or XDG_STATE_HOME to a directory that this user owns`,
       { cause: error },
     )
   }
@@ -126,10 +126,10 @@ function decode(bytes: Uint8Array, name: string, path: string): KeptVotes {
   if (sum !== checksum(body) || end !== '') throw corrupt(path, name, 'its checksum is wrong')
   const { version, elector, roll, settled, term, candidate } = JSON.parse(body) as Record<string, unknown>
   if (version !== 1) throw corrupt(path, name, `its version is ${JSON.stringify(version)}, this program knows 1`)
-  if (elector !== name) throw corrupt(path, name, `it is of elector ${JSON.stringify(elector)}`)
+  if (elector !== name) throw corrupt(path, name, `it belongs to elector ${JSON.stringify(elector)}`)
   const isRoll = Array.isArray(roll) && roll.length <= MAX_ELECTORS && roll.every((one) => typeof one === 'string')
   if (!isRoll || typeof settled !== 'boolean' || !isWhole(term) || !isCandidate(candidate)) {
-    throw corrupt(path, name, 'its fields are not those of a vote')
+    throw corrupt(path, name, 'its fields are malformed')
   }
   return { roll: roll as string[], settled, term, candidate }
 }

@@ -173,7 +173,7 @@ function readAnswer([number, outcome, detail]: unknown[]): Answer {
     case 'lost':
       return { id, outcome, holder: detail === null ? null : readPeerId('a holder', detail) }
     case 'full':
-      if (detail !== 'claims' && detail !== 'claimLine') throw new BadMessage(`a bound of claims is ${show(detail)}`)
+      if (detail !== 'claims' && detail !== 'claimLine') throw new BadMessage(`a claim limit is ${show(detail)}`)
       return { id, outcome, limit: detail }
     default:
       throw new BadMessage(`an answer's outcome is ${show(outcome)}`)

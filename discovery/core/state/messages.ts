@@ -108,7 +108,7 @@ export function* readMessage(
   value: unknown,
   open: (signed: SignedRecord) => ActorRecord,
 ): Generator<undefined, Message> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new BadMessage('it is no object')
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new BadMessage('it is not an object')
   const fields = value as Record<string, unknown>
   const type = fields['type']
   switch (type) {
@@ -194,7 +194,7 @@ function readFact(value: unknown, open: (signed: SignedRecord) => ActorRecord): 
   if (kind === 'record') {
     const [bytes, signature] = rest
     if (!(bytes instanceof Uint8Array) || !(signature instanceof Uint8Array)) {
-      throw new BadMessage('a record is no pair of bytes')
+      throw new BadMessage('a record is not a pair of byte arrays')
     }
     // Copy, because a view would keep the decoder's whole receive buffer alive.
     const signed = { bytes: new Uint8Array(bytes), signature: new Uint8Array(signature) }

@@ -23,7 +23,7 @@ export function readToken(value: unknown): Token {
 /** Reads a non-negative integer. @throws BadMessage */
 export function readNumber(field: string, value: unknown): number {
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {
-    throw new BadMessage(`${field} is ${show(value)}, not a whole number from 0`)
+    throw new BadMessage(`${field} is ${show(value)}, not a non-negative integer`)
   }
   return value
 }

@@ -213,7 +213,7 @@ describe('greenroom', () => {
     const { run } = machine('one')
     expect(await run('join', 'greenroom:nonsense')).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('cut or changed') as string,
+      stderr: expect.stringContaining('truncated or altered') as string,
     })
     expect(await run('join', '-')).toMatchObject({
       code: 1,
@@ -230,7 +230,7 @@ describe('greenroom', () => {
       const asked = await startProgram(command, { args, env: envOf(join(runtime.path, 'one')) })
       asked.type('\r\n  greenroom:nonsense')
       expect((await asked.waitForExit(20_000)).code).toBe(1)
-      expect(asked.stderr.join()).toContain('cut or changed')
+      expect(asked.stderr.join()).toContain('truncated or altered')
     }
   })
 

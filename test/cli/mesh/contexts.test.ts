@@ -91,7 +91,7 @@ describe('contexts', () => {
   test('are called by plain names, and are not more than 256', async () => {
     await expect(addContext('../x', 'kitchen', {})).rejects.toThrow('1 to 64 letters')
     await expect(addContext('x', 'no mesh', {})).rejects.toThrow('neither an invitation')
-    await expect(addContext('x', 'greenroom:nonsense', {})).rejects.toThrow('cut or changed')
+    await expect(addContext('x', 'greenroom:nonsense', {})).rejects.toThrow('truncated or altered')
     await expect(useContext('x', {})).rejects.toThrow("no context is called 'x'")
     const many = Array.from({ length: MAX_CONTEXTS + 1 }, (_, i) => [`c${i}`, 'mesh'] as const)
     expect(() => keepContexts({ current: undefined, meshes: new Map(many) })).toThrow('256 contexts')

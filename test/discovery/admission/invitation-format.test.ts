@@ -44,14 +44,14 @@ describe('an invitation', () => {
   })
 
   test.each([
-    ['cut', (line: string) => line.slice(0, -3), 'cut or changed'],
+    ['cut', (line: string) => line.slice(0, -3), 'truncated or altered'],
     [
       'changed',
       (line: string) => line.slice(0, 40) + (line[40] === 'A' ? 'B' : 'A') + line.slice(41),
-      'cut or changed',
+      'truncated or altered',
     ],
     ['something else', () => 'hello', "begin with 'greenroom:'"],
-    ['empty', () => 'greenroom:', 'cut or changed'],
+    ['empty', () => 'greenroom:', 'truncated or altered'],
     ['too long', (line: string) => line + 'A'.repeat(MAX_INVITATION_CHARACTERS), 'characters'],
   ])('that was %s is refused, saying so and nothing of what it holds', (_, spoil, why) => {
     const line = encodeInvitation(invitation())
@@ -64,7 +64,7 @@ describe('an invitation', () => {
   test('holds 1 to MAX_INVITATION_ADDRESSES addresses', () => {
     const many = Array.from({ length: MAX_INVITATION_ADDRESSES + 1 }, () => address)
     for (const addresses of [[], many]) {
-      expect(() => readInvitation(encodeInvitation(invitation({}, addresses)))).toThrow('something else')
+      expect(() => readInvitation(encodeInvitation(invitation({}, addresses)))).toThrow('content is malformed')
     }
   })
 
@@ -102,7 +102,7 @@ describe('a grant', () => {
     [['../etc', 'a'.repeat(32), null, null, new Uint8Array(32)]],
     [['m', '../..', 1, 1]],
   ])('is not what %j is', (value) => {
-    expect(() => readGrant(value)).toThrow('no invitation')
+    expect(() => readGrant(value)).toThrow('invalid invitation')
   })
 })
 
@@ -135,10 +135,8 @@ describe('a machine', () => {
     expect(await machine().admit(brief, 'peer')).toBeUndefined()
     await eventually('it expires', async () => (await machine().admit(brief, 'peer'))?.includes('expired') === true)
     const other = new Uint8Array(randomBytes(32))
-    expect(await machine('studio', other).admit(newGrant(secret, 'studio', {}), 'peer')).toContain(
-      'not one of this mesh',
-    )
-    expect(await machine('other').admit(newGrant(secret, 'studio', {}), 'peer')).toContain('not one of this mesh')
+    expect(await machine('studio', other).admit(newGrant(secret, 'studio', {}), 'peer')).toContain('for another mesh')
+    expect(await machine('other').admit(newGrant(secret, 'studio', {}), 'peer')).toContain('for another mesh')
     expect(await machine().admit(newGrant(secret, 'studio', { uses: 2 }), 'peer')).toContain('machine that made it')
   })
 

@@ -83,7 +83,7 @@ describe('a ban', () => {
   test('is signed by who says it, for one mesh', () => {
     const { bytes, signature } = ban(fresh(), eve.peerId)
     expect(openBan(bytes, signature, mesh).ban).toMatchObject({ peer: eve.peerId, by: { id: ada.peerId } })
-    expect(() => openBan(bytes, signature, 'other')).toThrow('not of this mesh')
+    expect(() => openBan(bytes, signature, 'other')).toThrow('for another mesh')
     const changed = Uint8Array.from(bytes)
     changed[changed.length - 20]! ^= 1
     expect(() => openBan(changed, signature, mesh)).toThrow(/./)
@@ -170,7 +170,7 @@ describe('a change of the secret', () => {
     for (let i = 0; i < 9; i++) rotate(ledger, ada, [ada], now + i)
     expect(ledger.secrets).toHaveLength(1 + MAX_FORMER_SECRETS)
     for (const overlap of [MIN_OVERLAP_MS - 1, MAX_OVERLAP_MS + 1, 1.5])
-      expect(() => ledger.rotate(overlap, [], by(ada), ada, now)).toThrow('goes on for')
+      expect(() => ledger.rotate(overlap, [], by(ada), ada, now)).toThrow('overlap of the old secret must be')
   })
 
   test('is taken over, once, and comes to the same where several were made', () => {
@@ -240,7 +240,7 @@ describe('a change of the secret', () => {
     expect(openRotation(bytes, signature, mac, mesh, now).rotation).toEqual(rotation)
     expect(openRotation(bytes, signature, mac, mesh, now - 26 * 3_600_000).rotation).toEqual(rotation)
     expect(() => openRotation(bytes, signature, mac, mesh, now - 49 * 3_600_000)).toThrow('clocks')
-    expect(() => openRotation(bytes, signature, mac, 'other', now)).toThrow('not of this mesh')
+    expect(() => openRotation(bytes, signature, mac, 'other', now)).toThrow('for another mesh')
     expect(() => openRotation(bytes, new Uint8Array(64), mac, mesh, now)).toThrow('not signed')
   })
 

@@ -61,7 +61,7 @@ describe('the electorate', () => {
     ['a half', { quorum: 2.5 }, /got 2.5/],
     ['sixteen', { quorum: 16 }, /got 16/],
     ['a text', { quorum: 'a,b' }, /a list of 1 to 15 names/],
-    ['an empty directory', { quorum: 3, stateDir: '' }, /arbiter.stateDir is the path of a directory/],
+    ['an empty directory', { quorum: 3, stateDir: '' }, /arbiter.stateDir must be the path of a directory/],
   ]
   test.each(wrong)('of %s is refused', (_, options, message) => {
     const check = (): unknown => checkArbiterOptions(options as ArbiterOptions, 'demo')
@@ -70,6 +70,6 @@ describe('the electorate', () => {
   })
 
   test('of a private mesh is refused: nobody else could vote', () => {
-    expect(() => checkArbiterOptions({ quorum: 3 }, undefined)).toThrow(/electors meet in a named mesh/)
+    expect(() => checkArbiterOptions({ quorum: 3 }, undefined)).toThrow(/quorum needs a named mesh/)
   })
 })

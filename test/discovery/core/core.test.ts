@@ -49,7 +49,7 @@ describe('a core', () => {
     const state = createCore({ profile: profiles.loopback })
     expect(() => step(state, 0, Math.random, { type: 'changed' })).toThrow("first input must be 'start'")
     const core = root()
-    expect(() => core.give({ type: 'start', own: known('m') })).toThrow("has had its 'start' already")
+    expect(() => core.give({ type: 'start', own: known('m') })).toThrow('has already been started')
   })
 
   test('bears timers that come early, late and out of nowhere', () => {

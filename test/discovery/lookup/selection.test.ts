@@ -60,19 +60,19 @@ describe('what cannot be used is refused with its path', () => {
   const bad: [string, unknown, string][] = [
     ['options without a condition', {}, "a look-up takes a name, or options with 'where', got {}"],
     ['another option', { where: {}, limit: 3 }, "'limit' is no option of a look-up"],
-    ['where', { where: 7 }, 'where is an object of conditions or a function, got 7'],
-    ['a list', { where: ['gpu'] }, 'where is an object of conditions or a function'],
+    ['where', { where: 7 }, 'where must be an object of conditions or a function, got 7'],
+    ['a list', { where: ['gpu'] }, 'where must be an object of conditions or a function'],
     ['an unknown condition', { where: { tag: ['gpu'] } }, 'where.tag is unknown: use tags'],
-    ['tags', { where: { tags: 'gpu' } }, "where.tags is a list of strings, got 'gpu'"],
-    ['a tag', { where: { tags: ['gpu', 7] } }, 'where.tags[1] is a string of 1 to 128 bytes, got 7'],
+    ['tags', { where: { tags: 'gpu' } }, "where.tags must be a list of strings, got 'gpu'"],
+    ['a tag', { where: { tags: ['gpu', 7] } }, 'where.tags[1] must be a string of 1 to 128 bytes, got 7'],
     ['too many tags', { where: { tags: Array(33).fill('t') } }, 'where.tags has 33 entries, at most 32'],
-    ['a group', { where: { groups: [''] } }, "where.groups[0] is a string of 1 to 128 bytes, got ''"],
+    ['a group', { where: { groups: [''] } }, "where.groups[0] must be a string of 1 to 128 bytes, got ''"],
     ['too many groups', { where: { groups: Array(17).fill('g') } }, 'where.groups has 17 entries, at most 16'],
-    ['a module', { where: { modules: [{}] } }, 'where.modules[0] is what expose() gives'],
+    ['a module', { where: { modules: [{}] } }, 'where.modules[0] must be a result of expose()'],
     ['too many modules', { where: { modules: Array(65).fill('m') } }, 'where.modules has 65 entries, at most 64'],
-    ['a version', { where: { version: 2 } }, 'where.version is a string, got 2'],
-    ['a root', { where: { root: {} } }, 'where.root is a peer id'],
-    ['a parent', { where: { parent: 7 } }, 'where.parent is a peer id'],
+    ['a version', { where: { version: 2 } }, 'where.version must be a string, got 2'],
+    ['a root', { where: { root: {} } }, 'where.root must be a peer id'],
+    ['a parent', { where: { parent: 7 } }, 'where.parent must be a peer id'],
   ]
   test.each(bad)('%s', (_, given, message) => {
     expect(() => selectionOf(given as FindOptions)).toThrow(InvalidArgument)

@@ -14,17 +14,17 @@ describe('what an actor says of itself', () => {
   })
 
   const bad: [string, unknown, string][] = [
-    ['tags that are no list', { tags: 'gpu' }, "tags is a list of strings, got 'gpu'"],
-    ['a tag that is no string', { tags: ['gpu', 42] }, 'tags[1] is a string of 1 to 128 bytes, got 42'],
-    ['an empty tag', { tags: [''] }, "tags[0] is a string of 1 to 128 bytes, got ''"],
-    ['a hole', { tags: Array(1) }, 'tags[0] is a string of 1 to 128 bytes, got undefined'],
-    ['a long tag', { tags: ['é'.repeat(65)] }, 'tags[0] is a string of 1 to 128 bytes'],
-    ['half a character', { tags: ['\uD800'] }, 'tags[0] is a string of 1 to 128 bytes'],
+    ['tags that are no list', { tags: 'gpu' }, "tags must be a list of strings, got 'gpu'"],
+    ['a tag that is no string', { tags: ['gpu', 42] }, 'tags[1] must be a string of 1 to 128 bytes, got 42'],
+    ['an empty tag', { tags: [''] }, "tags[0] must be a string of 1 to 128 bytes, got ''"],
+    ['a hole', { tags: Array(1) }, 'tags[0] must be a string of 1 to 128 bytes, got undefined'],
+    ['a long tag', { tags: ['é'.repeat(65)] }, 'tags[0] must be a string of 1 to 128 bytes'],
+    ['half a character', { tags: ['\uD800'] }, 'tags[0] must be a string of 1 to 128 bytes'],
     ['too many tags', { tags: Array(33).fill('t') }, 'tags has 33 entries, at most 32 are allowed'],
-    ['a long group', { groups: ['g'.repeat(129)] }, 'groups[0] is a string of 1 to 128 bytes'],
+    ['a long group', { groups: ['g'.repeat(129)] }, 'groups[0] must be a string of 1 to 128 bytes'],
     ['too many groups', { groups: Array(17).fill('g') }, 'groups has 17 entries, at most 16 are allowed'],
-    ['a version that is a number', { version: 2 }, 'version is a string of 1 to 64 bytes, got 2'],
-    ['a long version', { version: 'v'.repeat(65) }, 'version is a string of 1 to 64 bytes'],
+    ['a version that is a number', { version: 2 }, 'version must be a string of 1 to 64 bytes, got 2'],
+    ['a long version', { version: 'v'.repeat(65) }, 'version must be a string of 1 to 64 bytes'],
   ]
   test.each(bad)('%s is refused with its path', (_, options, message) => {
     expect(() => checkMetadata(options as MetadataOptions)).toThrow(InvalidArgument)
@@ -53,7 +53,7 @@ describe('while the actor runs', () => {
     const { own, signed } = linked({ tags: ['a'] }, () => {
       throw new Error('too large')
     })
-    expect(() => own.setTags([7] as never)).toThrow('tags[0] is a string')
+    expect(() => own.setTags([7] as never)).toThrow('tags[0] must be a string')
     expect(() => own.setTags(['b'])).toThrow('do not fit into its record')
     expect(() => own.join('g')).toThrow('do not fit into its record')
     expect(own.value).toEqual({ tags: ['a'] })

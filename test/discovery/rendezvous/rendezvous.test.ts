@@ -86,7 +86,7 @@ describe('the directory', () => {
 
   test('is refused when it is a link, or no directory', async () => {
     await symlink(tmpdir(), join(runtimeDir, user))
-    await expect(open()).rejects.toThrow(/is a symbolic link; put its target/)
+    await expect(open()).rejects.toThrow(/is a symbolic link; replace it with its target/)
     await rm(join(runtimeDir, user))
     await writeFile(join(runtimeDir, user), '')
     await expect(open()).rejects.toThrow(/is not a directory/)

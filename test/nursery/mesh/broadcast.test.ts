@@ -158,10 +158,10 @@ describe('a broadcast', () => {
     expect(await broadcast('nobody', portray)).toEqual([])
     const bad: [unknown, string][] = [
       ['', "an actor's name is a string"],
-      [7, 'a broadcast is to a name, or { name, group, where }, got 7'],
+      [7, "a broadcast's recipients must be a name or { name, group, where }, got 7"],
       [{}, 'a broadcast needs a name, a group or a condition'],
       [{ timeout: 5 }, 'a broadcast needs a name, a group or a condition'],
-      [{ group: '' }, 'group is a string of 1 to 128 bytes'],
+      [{ group: '' }, 'group must be a string of 1 to 128 bytes'],
       [{ groups: ['a'] }, "'groups' is no option of a broadcast"],
       [{ name: 'a', timeout: 0 }, 'timeout is a whole number from 1 to 2147483647, got 0'],
       [{ where: { tag: 'a' } }, 'where.tag is unknown'],
@@ -226,7 +226,7 @@ describe('a group', () => {
     await using _mesh = await joinMesh({ groups: Array.from({ length: 16 }, (_, i) => `g${i}`) })
     expect(() => join('more')).toThrow(LimitExceeded)
     expect(() => join('')).toThrow(InvalidArgument)
-    expect(() => members(7 as never)).toThrow('group is a string of 1 to 128 bytes, got 7')
+    expect(() => members(7 as never)).toThrow('group must be a string of 1 to 128 bytes, got 7')
     expect(() => watchMembers('g'.repeat(129))).toThrow(InvalidArgument)
     using again = join('g0')
     again.leave()

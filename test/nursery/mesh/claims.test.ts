@@ -105,7 +105,7 @@ describe('a claimed name', () => {
       await crown.release()
       expect(crown.held).toBe(false)
       expect(crown.signal.reason).toBeInstanceOf(FencedOut)
-      expect(() => crown.check()).toThrow("the name 'crown' was given up")
+      expect(() => crown.check()).toThrow("the name 'crown' was released")
     })
   })
 

@@ -73,7 +73,7 @@ test('pages of a snapshot follow each other, and what is no page is refused', as
     expect(() => discovery.snapshot({ limit })).toThrow(InvalidArgument)
   expect(() => discovery.snapshot({ after: 7 as never })).toThrow('after is a text, got 7')
   for (const after of ['', 'x', '1.'])
-    expect(() => discovery.snapshot({ after })).toThrow("after is the 'next' of a former snapshot")
+    expect(() => discovery.snapshot({ after })).toThrow("after must be the 'next' of an earlier snapshot")
 })
 
 test('a claim is among the events when it is granted and given up, and in the snapshot in between', async () => {

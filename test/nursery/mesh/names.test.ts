@@ -61,18 +61,18 @@ describe('tags, groups and a version', () => {
   })
 
   test('that cannot be used are refused where they are given, with their path, and nothing starts', async () => {
-    await expect(joinMesh({ tags: [''] })).rejects.toThrow('tags[0] is a string of 1 to 128 bytes')
+    await expect(joinMesh({ tags: [''] })).rejects.toThrow('tags[0] must be a string of 1 to 128 bytes')
     await expect(run(() => {}, { version: 3 as never })).rejects.toBeInstanceOf(InvalidArgument)
     await using _mesh = await joinMesh()
     await openNursery(async (nursery) => {
       const bad = nursery.startActor('bad', { modules: [crew], tags: ['a', 7 as never] })
-      await expect(bad).rejects.toThrow('tags[1] is a string of 1 to 128 bytes, got 7')
+      await expect(bad).rejects.toThrow('tags[1] must be a string of 1 to 128 bytes, got 7')
       const worse = nursery.runInActor({ name: 'worse', groups: 'hands' as never }, portray)
-      await expect(worse).rejects.toThrow("groups is a list of strings, got 'hands'")
+      await expect(worse).rejects.toThrow("groups must be a list of strings, got 'hands'")
       const extra = { name: 'extra', modules: [crew] }
       await expect(nursery.runInActor(extra, portray)).rejects.toThrow("'modules' is no option of runInActor")
     })
-    expect(() => currentActor().setTags(['x'.repeat(129)])).toThrow('tags[0] is a string of 1 to 128 bytes')
+    expect(() => currentActor().setTags(['x'.repeat(129)])).toThrow('tags[0] must be a string of 1 to 128 bytes')
     expect(currentActor().tags).toEqual([])
   })
 

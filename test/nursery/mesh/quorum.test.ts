@@ -94,7 +94,7 @@ describe('an elector', () => {
   test('and another whose electorate is another tell of it, and neither counts the other', async () => {
     const a = await startElector('a', 'a,b')
     const b = await startElector('b', 'b,c')
-    await Promise.any([a, b].map((root) => root.waitForLine(/counts the votes of another electorate/)))
+    await Promise.any([a, b].map((root) => root.waitForLine(/has a different electorate/)))
     expect([termSeenBy(a), termSeenBy(b)]).toEqual([undefined, undefined])
   })
 })

@@ -92,8 +92,8 @@ describe('a message', () => {
 
 describe('a bad message is refused by name', () => {
   const bad: [unknown, string][] = [
-    [undefined, 'it is no object'],
-    [[], 'it is no object'],
+    [undefined, 'it is not an object'],
+    [[], 'it is not an object'],
     [{}, 'its type is undefined'],
     [{ type: 'x'.repeat(1_000) }, `its type is '${'x'.repeat(64)}'`],
     [{ type: 'vote', term: -1, inc: 0 }, 'term is -1'],
@@ -105,7 +105,7 @@ describe('a bad message is refused by name', () => {
     [{ type: 'facts', facts: [['suspect', 'a', 1, 0, '', 0]] }, 'by names'],
     [{ type: 'facts', facts: {} }, 'facts is object'],
     [{ type: 'facts', facts: Array(coreLimits.pageFacts + 1).fill(null) }, 'more than 4096'],
-    [{ type: 'facts', facts: [['record', 'text', 'text']] }, 'a record is no pair of bytes'],
+    [{ type: 'facts', facts: [['record', 'text', 'text']] }, 'a record is not a pair of byte arrays'],
     [{ type: 'facts', facts: [['other']] }, "a fact's kind is 'other'"],
     [{ type: 'facts', facts: [['end', 'a', 1, 0, 'suspect', 'b', 0]] }, "an end's state is 'suspect'"],
     [{ type: 'facts', facts: [['end', 'a'.repeat(129), 1, 0, 'dead', 'b', 0]] }, 'an end names'],
@@ -141,7 +141,7 @@ describe('a bad message is refused by name', () => {
     ],
     [
       { type: 'granted', actor: 'a', life: 1, round: 1, arbiter: [1, 2, 'a'], answers: [[1, 'full', 'x']] },
-      "bound of claims is 'x'",
+      "claim limit is 'x'",
     ],
   ]
 
