@@ -1,12 +1,12 @@
 import { EXIT, type ExitCode } from './exit-code.ts'
 import { visible } from './output/text.ts'
 
-/** What was asked for cannot be done; the message says what to do about it. */
+/** A failure of the command, with its exit code. */
 export class CommandError extends Error {
-  /** A stable upper-case word for programs. */
+  /** A stable identifier for scripts. */
   readonly code: string
   readonly exitCode: ExitCode
-  /** Facts for programs that read `--json`. */
+  /** Extra fields for `--json`. */
   readonly details: Readonly<Record<string, unknown>>
 
   constructor(code: string, exitCode: ExitCode, message: string, details: Readonly<Record<string, unknown>> = {}) {
@@ -18,7 +18,7 @@ export class CommandError extends Error {
   }
 }
 
-/** Of errors of the library, which is not loaded for the sake of a wrong argument. */
+/** Library errors are matched by code, so that reporting a usage error does not load the library. */
 const EXIT_CODES: Readonly<Record<string, ExitCode>> = {
   INVALID_ARGUMENT: EXIT.usage,
   NOT_EXPOSED: EXIT.noActor,
@@ -29,17 +29,16 @@ const EXIT_CODES: Readonly<Record<string, ExitCode>> = {
   SECRET_CHANGED: EXIT.unreachable,
 }
 
-/** The exit code that says what kind of failure this is. */
 export function exitCodeOf(error: unknown): ExitCode {
   if (error instanceof CommandError) return error.exitCode
   const code = codeOf(error)
   return code !== undefined && Object.hasOwn(EXIT_CODES, code) ? EXIT_CODES[code]! : EXIT.failed
 }
 
-/** A failure as `--json` tells it on the standard error. */
+/** The error that `--json` prints on stderr. */
 export interface ErrorReport {
   readonly error: {
-    /** A stable upper-case word, `ERROR` for what has none. */
+    /** A stable identifier, or `ERROR` if the error has none. */
     readonly code: string
     readonly message: string
     readonly exitCode: number
@@ -52,7 +51,7 @@ export function reportOf(error: unknown): ErrorReport {
   return { error: { code: codeOf(error) ?? 'ERROR', message, exitCode: exitCodeOf(error), details: detailsOf(error) } }
 }
 
-/** What went wrong, for people: each of its lines harmless to a terminal. */
+/** An error's message, with control characters escaped. */
 export function describeFailure(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).split('\n').map(visible).join('\n')
 }

@@ -5,7 +5,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { unsupportedNode } from '../node/system/node-version.ts'
 import type { main as Main } from './main.ts'
 
-/** Milliseconds that what still runs has to end by itself when all is printed. */
+/** Milliseconds between the last output and a forced exit. */
 const LINGER_MS = 100
 
 const problem = unsupportedNode()
@@ -15,10 +15,10 @@ if (problem !== undefined) {
 }
 const { main } = await start()
 process.exitCode = await main(process.argv.slice(2))
-// a connection that was given up would keep the process for seconds
+// An abandoned dial would keep the process alive for seconds.
 process.stdout.write('', () => setTimeout(() => process.exit(), LINGER_MS).unref())
 
-/** From the bundle, which loads several times faster than the modules one by one, when there is one. */
+/** Loads the command from the bundle if there is one, which is several times faster than loading the modules. */
 async function start(): Promise<{ main: typeof Main }> {
   const boot = await bootFile()
   if (boot === undefined) return await import('./main.ts')
@@ -28,7 +28,7 @@ async function start(): Promise<{ main: typeof Main }> {
   return (await ofBundle('cli', 'main.mjs')) as { main: typeof Main }
 }
 
-/** The package has a bundle; from sources it is made when they have changed, as for children. */
+/** The package ships a bundle. In a source checkout, it is rebuilt when the sources change. */
 async function bootFile(): Promise<string | undefined> {
   const packaged = fileURLToPath(new URL('../boot/boot.mjs', import.meta.url))
   if (existsSync(packaged)) {

@@ -4,9 +4,9 @@ import { EXIT } from './exit-code.ts'
 import { allWritten, watchReader } from './output/output.ts'
 import { greenroomCommand } from './program.ts'
 
-/** Runs the command; gives its exit code. @param args what follows its name */
+/** Runs the command with the arguments after its name. Returns the exit code. */
 export async function main(args: readonly string[]): Promise<number> {
-  // whoever reads may leave at any time, as head does
+  // The reader of stdout may exit at any time, as `head` does.
   watchReader()
   if (args[0] === 'complete' && args[1] === '--') return await answerShell(args.slice(2))
   let code: number = EXIT.done
@@ -23,18 +23,18 @@ export async function main(args: readonly string[]): Promise<number> {
     await allWritten()
     return code
   } catch (error) {
-    // help and versions end so too
+    // commander also throws after --help and --version.
     if (error instanceof CommanderError && error.exitCode === 0) return EXIT.done
     const failure = error instanceof CommanderError ? wrongUsage(error) : error
     if (json) console.error(JSON.stringify(reportOf(failure)))
-    // people were told of wrong usage where it was found
+    // commander has already printed its own errors.
     else if (failure === error) console.error(`greenroom: ${describeFailure(error)}`)
     return exitCodeOf(failure)
   }
 }
 
 function wrongUsage({ code, message }: CommanderError): CommandError {
-  // it has shown the help instead
+  // Without a subcommand, commander prints the help and has no useful message.
   const why = code === 'commander.help' ? "no subcommand is given: 'greenroom help' lists them" : message
   return new CommandError('WRONG_USAGE', EXIT.usage, why.replace(/^error: /, ''))
 }
@@ -44,13 +44,13 @@ function wantsJson(args: readonly string[]): boolean {
   return args.slice(0, end < 0 ? args.length : end).includes('--json')
 }
 
-/** What a shell asks for at the Tab key; ends without waiting for a mesh that does not answer. */
+/** Prints shell completions, then exits without waiting for an unresponsive mesh. */
 async function answerShell(words: readonly string[]): Promise<never> {
   try {
     const { complete } = await import('./commands/completion.ts')
     await complete(words)
   } catch {
-    // a shell that completes is told nothing
+    // An error message would garble the prompt.
   }
   await new Promise((resolve) => process.stdout.write('', resolve))
   process.exit(EXIT.done)

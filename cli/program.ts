@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-// not by way of index.ts: help would load the library
+// Importing index.ts would make --help load the library.
 import { GREENROOM_VERSION } from '../node/system/version.ts'
 import { declareActing } from './declare/acting.ts'
 import { type Act, Declaration } from './declare/declaration.ts'
@@ -9,19 +9,19 @@ import { declarePreparing } from './declare/preparing.ts'
 import { EXIT_CODES_HELP } from './exit-code.ts'
 
 /**
- * The command with all that it can do; nothing of that is imported before it is asked for.
+ * Builds the command. Each subcommand's implementation is imported only when it runs.
  *
- * @param complain writes what is wrong with a command line, for people; default on the standard error
+ * @param writeError prints usage errors; default to stderr
  */
 export function greenroomCommand(
   act: Act,
-  complain = (text: string): void => void process.stderr.write(text),
+  writeError = (text: string): void => void process.stderr.write(text),
 ): Command {
   const program = new Command('greenroom')
     .description('joins, inspects and controls meshes of actors')
     .version(GREENROOM_VERSION, '-V, --version', 'prints the version of greenroom')
     .exitOverride()
-    .configureOutput({ writeErr: complain })
+    .configureOutput({ writeErr: writeError })
     .enablePositionalOptions()
     .showHelpAfterError("('greenroom help <command>' shows its arguments and examples)")
     .addHelpText('after', EXIT_CODES_HELP)

@@ -22,10 +22,10 @@ export interface ActorReport {
   readonly addresses: readonly string[]
 }
 
-/** Prints the live actors of a mesh; gives the exit code. */
+/** Prints the live actors of a mesh. Returns the exit code. */
 export async function actors(options: LookOptions & { readonly where?: Condition[] }): Promise<number> {
-  return await lookInto(options, async (sight, output) => {
-    const all = readActors(sight)
+  return await lookInto(options, async (meshView, output) => {
+    const all = readActors(meshView)
     const chosen = all.filter(({ member, report }) => holds(options.where ?? [], member, report.root.name))
     const reports = chosen.map(({ report }) => report)
     if (output.json) await output.document(reports)
@@ -34,10 +34,10 @@ export async function actors(options: LookOptions & { readonly where?: Condition
   })
 }
 
-function readActors(sight: MeshSight): { readonly member: MemberSnapshot; readonly report: ActorReport }[] {
-  const members = sight.members()
+function readActors(meshView: MeshSight): { readonly member: MemberSnapshot; readonly report: ActorReport }[] {
+  const members = meshView.members()
   const names = new Map(members.map(({ id, name }) => [id, name]))
-  const arbiter = sight.arbiter()?.id
+  const arbiter = meshView.arbiter()?.id
   return members.map((member) => {
     const { name, id, status, parent, modules, version, tags, groups, incarnation, addresses } = member
     const root = { name: names.get(member.root) ?? '', id: member.root }
@@ -59,7 +59,7 @@ function readActors(sight: MeshSight): { readonly member: MemberSnapshot; readon
   })
 }
 
-/** Each actor below its parent when that is shown too; `*` before the arbiter. */
+/** Indents each actor under its parent, if that is listed. `*` marks the arbiter. */
 export function drawActors(actors: readonly ActorReport[]): string[] {
   const shown = new Set(actors.map(({ id }) => id))
   const below = Map.groupBy(actors, ({ parent }) => (parent !== null && shown.has(parent) ? parent : undefined))

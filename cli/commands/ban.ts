@@ -14,7 +14,7 @@ export interface BanCommandOptions {
   readonly json?: boolean
 }
 
-/** Bans a member, and changes the secret when that is asked for; without a member it lists who is banned. */
+/** Bans a member and optionally rotates the secret. Without a member, lists the bans. */
 export async function ban(member: string | undefined, options: BanCommandOptions): Promise<number> {
   const { mesh, json, why, rotate } = options
   if (member === undefined) return await listBanned({ mesh, json: json === true })

@@ -7,16 +7,16 @@ import { type BenchNumbers, measure } from '../mesh/measure.ts'
 import type { MeshSight } from '../mesh/mesh-view.ts'
 import { shortId, showBytes, showMs, visible } from '../output/text.ts'
 
-/** Milliseconds that each of the four measures lasts, unless told otherwise. */
+/** Default milliseconds for each of the four measurements. */
 export const BENCH_MS = 1_000
 const NAMESPACE = 'greenroom-bench'
 
-/** What `bench --json` prints. */
+/** The output of `bench --json`. */
 export interface BenchReport extends BenchNumbers {
   /** Null for this command itself. */
   readonly from: { readonly name: string; readonly id: string } | null
   readonly to: { readonly name: string; readonly id: string }
-  /** How long each measure lasted. */
+  /** The duration of each measurement. */
   readonly forMs: number
 }
 
@@ -24,26 +24,26 @@ export interface BenchOptions extends LookOptions {
   readonly for?: number
 }
 
-/** Measures calls and streams from one host's peer to another's, or from here to one; gives the exit code. */
+/** Benchmarks calls and streams between two host peers, or from here to one. Returns the exit code. */
 export async function bench(given: readonly string[], options: BenchOptions): Promise<number> {
   const forMs = options.for ?? BENCH_MS
   if (forMs > MAX_BENCH_MS)
     throw new CommandError('TOO_LONG', EXIT.usage, `--for is ${MAX_BENCH_MS} ms at most, got ${forMs} ms`)
-  return await lookInto(options, async (sight, output) => {
-    const [from, to] = choose(sight, given)
+  return await lookInto(options, async (meshView, output) => {
+    const [from, to] = choose(meshView, given)
     const numbers =
       from === undefined
-        ? await measure(sight.portal(to), forMs)
-        : ((await sight.portal(from).call(`${NAMESPACE}#measureTo`, to.id, forMs)) as BenchNumbers)
+        ? await measure(meshView.portal(to), forMs)
+        : ((await meshView.portal(from).call(`${NAMESPACE}#measureTo`, to.id, forMs)) as BenchNumbers)
     const report: BenchReport = { from: from === undefined ? null : refOf(from), to: refOf(to), forMs, ...numbers }
     if (output.json) await output.document(report)
     else for (const line of drawBench(report)) await output.line(line)
   })
 }
 
-function choose(sight: MeshSight, given: readonly string[]): [from: MemberSnapshot | undefined, to: MemberSnapshot] {
-  const chosen = given.map((one) => checked(sight.member(one)))
-  const [first, second] = chosen.length > 0 ? chosen : sight.members().filter(serves)
+function choose(meshView: MeshSight, given: readonly string[]): [from: MemberSnapshot | undefined, to: MemberSnapshot] {
+  const chosen = given.map((one) => checked(meshView.member(one)))
+  const [first, second] = chosen.length > 0 ? chosen : meshView.members().filter(serves)
   if (first === undefined)
     throw new CommandError(
       'NO_BENCH',

@@ -10,16 +10,16 @@ import { visible } from '../output/text.ts'
 import { readArguments } from '../input/read-arguments.ts'
 import { toJson } from '../output/value.ts'
 
-/** Levels of a value that are shown to people. */
+/** Nesting depth of values printed without `--json`. */
 const SHOWN_DEPTH = 8
 
 export interface CallCommandOptions extends LookOptions {
-  /** Items after which a stream is left. */
+  /** Stop a stream after this many items. */
   readonly first?: number
   readonly stack?: boolean
 }
 
-/** Calls a function of an actor and prints what it gives; gives the exit code. */
+/** Calls an actor's function and prints the result. Returns the exit code. */
 export async function call(
   actor: string,
   functionId: string,
@@ -33,7 +33,7 @@ export async function call(
   })
 }
 
-/** Calls an `async function*` of an actor and prints each item on a line; leaving cancels it there. */
+/** Calls an actor's `async function*` and prints one item per line. Stopping early cancels the remote task. */
 export async function stream(
   actor: string,
   functionId: string,
@@ -60,8 +60,8 @@ async function invokeIn(
   print: (outcome: Invoked, output: Output) => Promise<void>,
 ): Promise<number> {
   const values = await readArguments(args)
-  const look = async (sight: MeshSight, output: Output): Promise<void> => {
-    const portal = sight.portal(sight.member(actor))
+  const look = async (meshView: MeshSight, output: Output): Promise<void> => {
+    const portal = meshView.portal(meshView.member(actor))
     try {
       await assertKind(portal, functionId, kind)
       await print(await portal.invoke(functionId, values), output)
@@ -76,7 +76,7 @@ async function invokeIn(
 
 type Invoked = Awaited<ReturnType<Portal['invoke']>>
 
-/** Before anything runs. @throws CommandError `OTHER_KIND` */
+/** @throws CommandError `OTHER_KIND` if `call` is used on a stream, or `stream` on a plain function */
 async function assertKind(portal: Portal, functionId: string, wanted: FunctionDescription['kind']): Promise<void> {
   const known = await portal.describe()
   const kind = filterByName(known, functionId, ({ id }) => id)[0]?.kind ?? wanted
@@ -91,7 +91,7 @@ function printable(value: unknown, onOneLine: boolean): string {
   return value.endsWith('\n') ? value.slice(0, -1) : value
 }
 
-/** A text as it is, harmless to a terminal; anything else as Node shows it. */
+/** Escapes a string for the terminal, and formats other values with `inspect`. */
 export function showValue(value: unknown, onOneLine: boolean): string {
   if (typeof value === 'string') return onOneLine ? visible(value) : value.split('\n').map(visible).join('\n')
   return inspect(value, {

@@ -6,28 +6,27 @@ import type { MeshSight } from '../mesh/mesh-view.ts'
 import { greenroomCommand } from '../program.ts'
 import { shortId, visible } from '../output/text.ts'
 
-/** Milliseconds in which names of actors and functions have to be found: nobody waits longer for a completion. */
+/** Timeout in milliseconds for looking up actor and function names, while the user waits at the prompt. */
 const COMPLETION_MS = 800
-/** Names that are offered. */
 const MAX_COMPLETIONS = 500
 
-/** What is offered, each with a description; null for the names of files, which shells know themselves. */
-type Offer = readonly (readonly [value: string, description: string])[] | null
+/** Completions with descriptions, or null to let the shell complete file names. */
+type Completions = readonly (readonly [value: string, description: string])[] | null
 
-/** A word that every shell takes as it is: others would have to be quoted in each shell's own way. */
+/** A word that needs no quoting in any shell. */
 const PLAIN = /^[\w.@%+/#-]+$/
 
 /**
- * Answers a shell: what the last of these words can become, one a line with a tab and its description; `:files` stands for
- * the names of files. Silent whatever goes wrong.
+ * Prints the completions of the last word as `value<tab>description` lines, or `:files` for file names. Prints nothing
+ * on failure.
  *
- * @param words what was typed so far, with its quotes; the last one is empty when a new word begins
+ * @param words the words typed so far, with their quotes; the last is empty at the start of a new word
  */
 export async function complete(words: readonly string[]): Promise<void> {
   const typed = splitValues(words.map(unquoted))
   const last = typed.at(-1) ?? ''
   const offer = await inTime(
-    offerFor(
+    completionsFor(
       greenroomCommand(() => async () => {}),
       typed,
     ),
@@ -42,7 +41,7 @@ function unquoted(word: string): string {
   return word.replaceAll(/\\(.)|['"]/g, '$1')
 }
 
-/** Makes two words of `--mesh=studio`, of which bash makes three. */
+/** Normalises `--mesh=studio` to two words. bash passes it as three. */
 function splitValues(words: readonly string[]): string[] {
   const split = words.flatMap((word) => /^(--[^=]+)=(.*)$/.exec(word)?.slice(1) ?? [word])
   return split.flatMap((word, i) => {
@@ -51,13 +50,13 @@ function splitValues(words: readonly string[]): string[] {
   })
 }
 
-/** What a word at the end of a line is there for. */
+/** The role of the word being completed. */
 export interface Place {
-  /** `context use` for a subcommand of a subcommand; empty for the name of a subcommand itself. */
+  /** The subcommand path, such as `context use`; empty at the top level. */
   readonly command: string
   /** The option that the word is the value of, without its dashes. */
   readonly option: string | undefined
-  /** The argument that it is, by its declared name. */
+  /** The declared name of the argument being completed. */
   readonly argument: string | undefined
   /** Arguments before it. */
   readonly before: readonly string[]
@@ -78,7 +77,7 @@ export function placeOf(program: Command, words: readonly string[]): Place {
     const option = optionOf(word)
     if (option !== undefined) {
       options.set(option, word)
-      // some take all words up to the next option
+      // A variadic option takes all words up to the next option.
       if (command.options.find(({ long }) => long === `--${option}`)?.variadic !== true) awaited = undefined
     } else if (word.startsWith('-')) awaited = valueOption(command, word)
     else before.push(word)
@@ -111,7 +110,7 @@ function argumentAt(command: Command, at: number): string | undefined {
   return argument?.name()
 }
 
-async function offerFor(program: Command, words: readonly string[]): Promise<Offer> {
+async function completionsFor(program: Command, words: readonly string[]): Promise<Completions> {
   const place = placeOf(program, words)
   const { command, option, argument, before, options } = place
   const [declared] = descend(program, words.slice(0, -1))
@@ -132,7 +131,7 @@ async function offerFor(program: Command, words: readonly string[]): Promise<Off
   if (command === 'run') return null
   if (argument !== undefined)
     return named(declared.registeredArguments.find((one) => one.name() === argument)?.argChoices)
-  // `help` is no subcommand to commander before it is run
+  // commander does not list `help` among its commands.
   if (before.length > (command === '' && before[0] === 'help' ? 1 : 0)) return []
   return declared
     .createHelp()
@@ -140,11 +139,11 @@ async function offerFor(program: Command, words: readonly string[]): Promise<Off
     .map((one) => [one.name(), one.description()] as const)
 }
 
-function named(values: readonly string[] = []): Offer {
+function named(values: readonly string[] = []): Completions {
   return values.map((value) => [value, ''] as const)
 }
 
-async function meshNames(): Promise<Offer> {
+async function meshNames(): Promise<Completions> {
   const { knownMeshes } = await import('../../index.ts')
   const known = await knownMeshes()
   return known.map(
@@ -152,24 +151,24 @@ async function meshNames(): Promise<Offer> {
   )
 }
 
-function contextNames(): Offer {
+function contextNames(): Completions {
   return [...readContexts().meshes].map(([name, mesh]) => [name, `mesh ${mesh}`] as const)
 }
 
-async function actorNames(options: ReadonlyMap<string, string>): Promise<Offer> {
-  await using sight = await seen(options)
-  return namesOf(sight.members(), shortId)
+async function actorNames(options: ReadonlyMap<string, string>): Promise<Completions> {
+  await using meshView = await connect(options)
+  return namesOf(meshView.members(), shortId)
 }
 
-/** Those that can be banned, which is done by the name or the whole id. */
-async function rootNames(options: ReadonlyMap<string, string>): Promise<Offer> {
-  await using sight = await seen(options)
-  const roots = sight.members().filter(({ parent }) => parent === null)
+/** Completions for `ban`: roots, by name or full id. */
+async function rootNames(options: ReadonlyMap<string, string>): Promise<Completions> {
+  await using meshView = await connect(options)
+  const roots = meshView.members().filter(({ parent }) => parent === null)
   return namesOf(roots, (id) => id)
 }
 
-/** @param showId what stands for one whose name another one has, or a shell would take for something else */
-function namesOf(members: readonly MemberSnapshot[], showId: (id: string) => string): Offer {
+/** @param showId formats the id that replaces a name which is ambiguous or would need quoting */
+function namesOf(members: readonly MemberSnapshot[], showId: (id: string) => string): Completions {
   const namesakes = Map.groupBy(members, ({ name }) => name)
   return members.map(({ name, id, modules }): readonly [string, string] => {
     const serves = modules.length === 0 ? '' : `serves ${modules.join(', ')}`
@@ -178,13 +177,13 @@ function namesOf(members: readonly MemberSnapshot[], showId: (id: string) => str
   })
 }
 
-async function functionNames(options: ReadonlyMap<string, string>, actor: string): Promise<Offer> {
-  await using sight = await seen(options)
-  const functions = await sight.portal(sight.member(actor)).describe()
+async function functionNames(options: ReadonlyMap<string, string>, actor: string): Promise<Completions> {
+  await using meshView = await connect(options)
+  const functions = await meshView.portal(meshView.member(actor)).describe()
   return functions.filter(({ id }) => PLAIN.test(id)).map(({ id, kind }) => [id, kind === 'stream' ? 'a stream' : ''])
 }
 
-async function seen(options: ReadonlyMap<string, string>): Promise<MeshSight> {
+async function connect(options: ReadonlyMap<string, string>): Promise<MeshSight> {
   const [mesh, context] = [options.get('mesh'), options.get('context')]
   const { seeMesh } = await import('../mesh/mesh-view.ts')
   return await seeMesh(
@@ -192,8 +191,8 @@ async function seen(options: ReadonlyMap<string, string>): Promise<MeshSight> {
   )
 }
 
-/** Nothing when it fails or takes too long. */
-async function inTime(offer: Promise<Offer>): Promise<Offer> {
-  const late = new Promise<Offer>((resolve) => setTimeout(resolve, COMPLETION_MS, []).unref())
-  return await Promise.race([offer.catch((): Offer => []), late])
+/** Returns no completions on failure or timeout. */
+async function inTime(offer: Promise<Completions>): Promise<Completions> {
+  const late = new Promise<Completions>((resolve) => setTimeout(resolve, COMPLETION_MS, []).unref())
+  return await Promise.race([offer.catch((): Completions => []), late])
 }

@@ -12,7 +12,7 @@ import type { Column } from '../output/table.ts'
 export interface ContextReport {
   readonly name: string
   readonly mesh: string
-  /** Whether it is meant when none is given. */
+  /** Whether this is the default context. */
   readonly current: boolean
 }
 
@@ -30,12 +30,12 @@ export async function listContexts(options: ContextOptions): Promise<void> {
   else await output.table(COLUMNS, reports)
 }
 
-/** Which mesh is meant from now on when none is given. */
+/** Makes a context the default. */
 export async function useContext(name: string, options: ContextOptions): Promise<void> {
   const contexts = readContexts()
   const mesh = meshOf(contexts, name)
   keepContexts({ ...contexts, current: name })
-  await tell({ name, mesh, current: true }, `mesh '${mesh}' is looked at from now on`, options)
+  await printResult({ name, mesh, current: true }, `mesh '${mesh}' is looked at from now on`, options)
 }
 
 /** @param target the name of a mesh, an invitation to one, or `-` for either from the standard input */
@@ -53,17 +53,17 @@ export async function addContext(name: string, target: string, options: ContextO
   const current = options.use === true || contexts.meshes.size === 0 ? name : contexts.current
   keepContexts({ current, meshes: new Map([...contexts.meshes, [name, mesh]]) })
   const more = current === name ? ', which is in use' : `: 'greenroom context use ${name}' puts it in use`
-  await tell({ name, mesh, current: current === name }, `context '${name}' is mesh '${mesh}'${more}`, options)
+  await printResult({ name, mesh, current: current === name }, `context '${name}' is mesh '${mesh}'${more}`, options)
 }
 
-/** Forgets the name; the membership of its mesh stays until `greenroom leave`. */
+/** Removes a context. The machine stays in the mesh until `greenroom leave`. */
 export async function removeContext(name: string, options: ContextOptions): Promise<void> {
   const contexts = readContexts()
   const mesh = meshOf(contexts, name)
   const meshes = new Map(contexts.meshes)
   meshes.delete(name)
   keepContexts({ current: contexts.current === name ? undefined : contexts.current, meshes })
-  await tell(
+  await printResult(
     { name, mesh, current: false },
     `context '${name}' is forgotten; this machine is still in mesh '${mesh}' if it was`,
     options,
@@ -81,7 +81,7 @@ async function acceptedMesh(invitation: string): Promise<string> {
   return (await acceptInvitation(await givenInvitation(invitation))).mesh
 }
 
-async function tell(report: ContextReport, words: string, options: ContextOptions): Promise<void> {
+async function printResult(report: ContextReport, words: string, options: ContextOptions): Promise<void> {
   const output = openOutput(options.json === true)
   if (output.json) await output.document(report)
   else await output.line(words)

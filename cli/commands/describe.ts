@@ -3,13 +3,13 @@ import { EXIT } from '../exit-code.ts'
 import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
 import { readActor } from '../mesh/read-actor.ts'
 
-/** Milliseconds that the actor has to tell of itself. */
+/** Default timeout in milliseconds. */
 const DESCRIBE_MS = 2_000
 
-/** Prints what one actor is and does; gives the exit code. */
+/** Prints one actor's details. Returns the exit code. */
 export async function describe(given: string, options: LookOptions): Promise<number> {
-  return await lookInto(options, async (sight, output) => {
-    const description = await readActor(sight, given, options.timeout ?? DESCRIBE_MS)
+  return await lookInto(options, async (meshView, output) => {
+    const description = await readActor(meshView, given, options.timeout ?? DESCRIBE_MS)
     if (output.json) await output.document(description)
     else await drawActor(description, output)
     return description.silent === null ? EXIT.done : EXIT.failed

@@ -9,14 +9,14 @@ import { EXIT } from '../exit-code.ts'
 import { lookInto } from '../mesh/with-mesh.ts'
 import { openOutput, type Output } from '../output/output.ts'
 
-/** Milliseconds that each root has to say how it is. */
+/** Default timeout per root, in milliseconds. */
 export const EXAMINE_MS = 3_000
 
-/** What `doctor --json` prints. */
+/** The output of `doctor --json`. */
 export interface DoctorReport {
-  /** Null when the contexts would say which, and cannot be read. */
+  /** Null when the mesh depends on a contexts file that cannot be read. */
   readonly mesh: string | null
-  /** The worst of what was found. */
+  /** The highest severity among the findings. */
   readonly severity: Severity
   readonly findings: readonly Finding[]
 }
@@ -25,29 +25,29 @@ export interface DoctorOptions extends MeshChoice {
   readonly json?: boolean
   readonly timeout?: number
   readonly port?: number
-  /** Also what is well. */
+  /** Also show the checks that passed. */
   readonly verbose?: boolean
   /** A warning is a failure. */
   readonly strict?: boolean
 }
 
-/** Looks at this machine and the mesh, and says what is wrong and what to do; gives 1 when something is broken. */
+/** Checks this machine and the mesh, and prints findings with remedies. Returns 1 if there is a problem. */
 export async function doctor(options: DoctorOptions): Promise<number> {
   const output = openOutput(options.json === true)
-  const mesh = meantMesh(options)
+  const mesh = tryChooseMesh(options)
   const machine = await readMachine(mesh, options.port)
   const findings: Finding[] = [...judgeMachine(machine), await judgeBoot()]
   let code = 0
   if (mesh !== undefined)
     try {
-      code = await lookInto(options, async (sight) => {
-        const facts = await readMesh(sight, options.timeout ?? EXAMINE_MS)
+      code = await lookInto(options, async (meshView) => {
+        const facts = await readMesh(meshView, options.timeout ?? EXAMINE_MS)
         findings.push(...judgeMesh({ ...facts, joined: machine.mesh?.joined === true }))
       })
     } catch (error) {
       findings.push(problem('mesh', `mesh '${mesh}' cannot be looked into`, describeFailure(error)))
     }
-  // interrupted
+  // Interrupted by a signal.
   if (code !== 0) return code
   const severity = worstOf(findings)
   if (output.json) await output.document({ mesh: mesh ?? null, severity, findings } satisfies DoctorReport)
@@ -55,8 +55,8 @@ export async function doctor(options: DoctorOptions): Promise<number> {
   return severity === 'problem' || (options.strict === true && severity === 'warning') ? EXIT.failed : EXIT.done
 }
 
-/** Undefined when the contexts cannot be used, which is a finding. @throws CommandError when the options make no sense */
-function meantMesh(options: MeshChoice): string | undefined {
+/** Returns undefined if the contexts are unreadable, which a later check reports. Usage errors still throw. */
+function tryChooseMesh(options: MeshChoice): string | undefined {
   try {
     return chooseMesh(options)
   } catch (error) {
@@ -83,7 +83,7 @@ async function show(
       await output.line(`${own.padEnd(7)}  ${check}: ${what}`)
       if (remedy !== null) for (const line of remedy.split('\n')) await output.line(`         → ${line}`)
     }
-  const well = findings.filter(({ severity }) => severity === 'ok').length
+  const passed = findings.filter(({ severity }) => severity === 'ok').length
   const words = {
     ok: 'all is well',
     note: 'all is well',
@@ -91,5 +91,5 @@ async function show(
     problem: 'something is broken',
   }
   const what = mesh === undefined ? 'this machine' : `mesh '${mesh}'`
-  await output.line(`${what}: ${words[worst]} (${well} of ${findings.length} checks without a finding)`)
+  await output.line(`${what}: ${words[worst]} (${passed} of ${findings.length} checks without a finding)`)
 }

@@ -6,10 +6,10 @@ import type { MeshSight } from '../mesh/mesh-view.ts'
 import { showEvent } from '../output/show-event.ts'
 import { showTime } from '../output/text.ts'
 
-/** Events of before that are shown, unless told otherwise. */
+/** Default number of past events. */
 export const RECENT_EVENTS = 50
-/** Events that can be asked for of what was before. */
-const MOST_RECALLED = 1_000
+/** Maximum number of past events. */
+const MAX_RECENT_EVENTS = 1_000
 
 export interface EventsOptions extends LookOptions {
   readonly follow?: boolean
@@ -17,18 +17,18 @@ export interface EventsOptions extends LookOptions {
   readonly type?: readonly string[]
 }
 
-/** Prints what has happened in the mesh and, when it is followed, what happens; gives the exit code. */
+/** Prints past mesh events, and new ones with `--follow`. Returns the exit code. */
 export async function events(given: readonly string[], options: EventsOptions): Promise<number> {
   const { recent = RECENT_EVENTS, follow = false, type, timeout } = options
-  return await lookInto(options, async (sight, output) => {
-    const names = sight.members().map(({ name }) => name)
-    // who is gone is nobody's name any more, and what became of it is what is asked for
+  return await lookInto(options, async (meshView, output) => {
+    const names = meshView.members().map(({ name }) => name)
+    // Keep a name that matches no live actor: the user may want to know why it is gone.
     const actors = given.map((one) =>
-      includesName(names, one) || isGone(sight, one, follow) ? one : sight.member(one).id,
+      includesName(names, one) || isGone(meshView, one, follow) ? one : meshView.member(one).id,
     )
-    // of what is remembered, those of one type are looked for among all
-    const asked = follow || type === undefined ? recent : MOST_RECALLED
-    const all = sight.observer.events({
+    // The type filter is applied here, so fetch the whole history.
+    const asked = follow || type === undefined ? recent : MAX_RECENT_EVENTS
+    const all = meshView.observer.events({
       recent: asked,
       follow,
       ...(given.length === 0 ? {} : { actors }),
@@ -45,17 +45,17 @@ export async function events(given: readonly string[], options: EventsOptions): 
     }
     const known: MeshEvent[] = []
     for await (const event of all) if (isWanted(event)) known.push(event)
-    // somebody has mistyped, perhaps: says who there is
-    if (known.length === 0) for (const one of given) if (!includesName(names, one)) sight.member(one)
+    // The name may be mistyped. The lookup then throws an error that lists candidates.
+    if (known.length === 0) for (const one of given) if (!includesName(names, one)) meshView.member(one)
     if (known.length === 0 && !output.json) output.note('nothing such is remembered')
     for (const event of known.slice(Math.max(0, known.length - recent))) await print(event)
   })
 }
 
-function isGone(sight: MeshSight, given: string, follow: boolean): boolean {
+function isGone(meshView: MeshSight, given: string, follow: boolean): boolean {
   if (follow) return false
   try {
-    sight.member(given)
+    meshView.member(given)
     return false
   } catch (error) {
     if (error instanceof CommandError && error.code === 'NO_SUCH_ACTOR') return true

@@ -8,7 +8,7 @@ import type { MeshSight } from '../mesh/mesh-view.ts'
 import { showGap } from '../output/show-event.ts'
 import { shortId, showTime, visible } from '../output/text.ts'
 
-/** Lines of before that are shown, unless told otherwise. */
+/** Default number of past lines. */
 export const RECENT_LINES = 100
 
 export interface LogsOptions extends LookOptions {
@@ -17,11 +17,11 @@ export interface LogsOptions extends LookOptions {
   readonly follow?: boolean
 }
 
-/** Prints lines of the logs of all actors, or of some; gives the exit code. */
+/** Prints the logs of all actors, or of the given ones. Returns the exit code. */
 export async function logs(given: readonly string[], options: LogsOptions): Promise<number> {
   const { level = 'trace', recent = RECENT_LINES, follow = false } = options
-  return await lookInto(options, async (sight, output) => {
-    const lines = sight.observer.logs({ level, recent, follow, ...namesOf(sight, given) })
+  return await lookInto(options, async (meshView, output) => {
+    const lines = meshView.observer.logs({ level, recent, follow, ...namesOf(meshView, given) })
     let isSilent = true
     for await (const line of lines) {
       isSilent = false
@@ -32,16 +32,16 @@ export async function logs(given: readonly string[], options: LogsOptions): Prom
   })
 }
 
-/** Sets from which level on actors, all or some with what is below them, write lines; gives the exit code. */
+/** Sets the log level of all actors, or of the given ones and their descendants. Returns the exit code. */
 export async function setLevel(
   level: LogLevel,
   given: readonly string[],
   options: LookOptions & { readonly for?: number },
 ): Promise<number> {
-  return await lookInto(options, async (sight, output) => {
-    const outcomes = await sight.observer.setLogLevel(level, {
+  return await lookInto(options, async (meshView, output) => {
+    const outcomes = await meshView.observer.setLogLevel(level, {
       ...(options.for === undefined ? {} : { forMs: options.for }),
-      ...chosen(sight, given),
+      ...chosen(meshView, given),
     })
     const reports = outcomes.map(({ actor: { name, id }, why }) => ({ name, id, level, silent: why ?? null }))
     if (output.json) await output.document(reports)
@@ -56,17 +56,17 @@ export async function setLevel(
   })
 }
 
-function chosen(sight: MeshSight, given: readonly string[]): FindOptions {
+function chosen(meshView: MeshSight, given: readonly string[]): FindOptions {
   if (given.length === 0) return {}
-  const ids = new Set(findEach(sight.members(), given).map(({ id }) => id))
+  const ids = new Set(findEach(meshView.members(), given).map(({ id }) => id))
   return { where: ({ id }) => ids.has(id) }
 }
 
-/** Names hold for those of the name that start later as well; what is an id stays one. */
-function namesOf(sight: MeshSight, given: readonly string[]): { readonly actors?: readonly string[] } {
+/** Keeps names, so that they also match actors that start later. Resolves id suffixes to full ids. */
+function namesOf(meshView: MeshSight, given: readonly string[]): { readonly actors?: readonly string[] } {
   if (given.length === 0) return {}
-  const names = sight.members().map(({ name }) => name)
-  return { actors: given.map((one) => (includesName(names, one) ? one : sight.member(one).id)) }
+  const names = meshView.members().map(({ name }) => name)
+  return { actors: given.map((one) => (includesName(names, one) ? one : meshView.member(one).id)) }
 }
 
 const COLOURS = { trace: 'gray', debug: 'cyan', info: 'green', warn: 'yellow', error: 'red' } as const

@@ -12,38 +12,37 @@ export interface MemberReport {
   readonly id: string
   /** `silent` did not answer the command in time. */
   readonly health: MemberSnapshot['status'] | 'silent'
-  /** Why a silent one is called so. */
+  /** Why the root did not answer. */
   readonly silent: string | null
   readonly arbiter: boolean
-  /** Milliseconds to it and back. */
   readonly rttMs: number | null
   readonly version: string | null
   readonly tags: readonly string[]
   readonly groups: readonly string[]
   /** Live actors of its tree, itself included. */
   readonly actors: number
-  /** When it started, since 1970 by its machine's clock. */
+  /** Milliseconds since the epoch, by the root's clock. */
   readonly startedAt: number
   readonly addresses: readonly string[]
 }
 
-/** Prints the roots of a mesh; gives the exit code. */
+/** Prints the roots of a mesh. Returns the exit code. */
 export async function members(options: LookOptions): Promise<number> {
-  return await lookInto(options, async (sight, output) => {
-    const reports = await readMembers(sight, options.timeout)
+  return await lookInto(options, async (meshView, output) => {
+    const reports = await readMembers(meshView, options.timeout)
     if (output.json) await output.document(reports)
     else await output.table(COLUMNS, reports)
   })
 }
 
-/** The roots of a mesh, the oldest first, each asked how it is. */
-export async function readMembers(sight: MeshSight, timeoutMs?: number): Promise<MemberReport[]> {
-  const all = sight.members()
+/** Pings each root and reports them oldest first. */
+export async function readMembers(meshView: MeshSight, timeoutMs?: number): Promise<MemberReport[]> {
+  const all = meshView.members()
   const roots = all.filter(({ parent }) => parent === null)
   const count = new Map<string, number>()
   for (const { root } of all) count.set(root, (count.get(root) ?? 0) + 1)
-  const answers = await askAll(roots, async (root) => await roundTrip(sight.portal(root)), timeoutMs)
-  const arbiter = sight.arbiter()?.id
+  const answers = await askAll(roots, async (root) => await roundTrip(meshView.portal(root)), timeoutMs)
+  const arbiter = meshView.arbiter()?.id
   return roots.map((root, i) => report(root, answers[i]!, root.id === arbiter, count.get(root.id) ?? 1))
 }
 

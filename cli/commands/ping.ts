@@ -8,13 +8,13 @@ import { roundTrip } from '../mesh/round-trip.ts'
 import type { Column } from '../output/table.ts'
 import { shortId, showMs, visible } from '../output/text.ts'
 
-/** Times that an actor is asked, and milliseconds in between, unless told otherwise. */
+/** Default number of pings, and milliseconds between them. */
 export const PINGS = 5
 export const PING_INTERVAL_MS = 200
-/** Times that each of several is asked, one after the other. */
+/** Default number of pings per actor for `rtt`. */
 export const RTT_SAMPLES = 5
 
-/** What `ping --json` prints at the end, and `rtt --json` of each actor; times are in milliseconds. */
+/** The output of `ping --json`, and one entry of `rtt --json`. */
 export interface RoundTrips {
   readonly name: string
   readonly id: string
@@ -24,7 +24,7 @@ export interface RoundTrips {
   readonly minMs: number | null
   readonly medianMs: number | null
   readonly maxMs: number | null
-  /** Why the last one that was not answered was not. */
+  /** The reason for the last failed ping. */
   readonly silent: string | null
 }
 
@@ -33,13 +33,13 @@ export interface PingOptions extends LookOptions {
   readonly interval?: number
 }
 
-/** Asks one actor again and again how long the way to it and back is; gives the exit code. */
+/** Pings one actor repeatedly. Returns the exit code. */
 export async function ping(given: string, options: PingOptions): Promise<number> {
   const { count = PINGS, interval = PING_INTERVAL_MS, timeout = ANSWER_MS } = options
-  return await lookInto(options, async (sight, output) => {
-    const member = sight.member(given)
+  return await lookInto(options, async (meshView, output) => {
+    const member = meshView.member(given)
     const { name, id } = member
-    const portal = sight.portal(member)
+    const portal = meshView.portal(member)
     const times: number[] = []
     let silent: string | undefined
     for (let i = 0; i < count; i++) {
@@ -61,17 +61,17 @@ export async function ping(given: string, options: PingOptions): Promise<number>
   })
 }
 
-/** Prints the round trips to several actors, to the roots when none is named; gives the exit code. */
+/** Prints round-trip times to several actors, by default the roots. Returns the exit code. */
 export async function rtt(given: readonly string[], options: PingOptions): Promise<number> {
   const { count = RTT_SAMPLES, timeout = ANSWER_MS } = options
-  return await lookInto(options, async (sight, output) => {
-    const members = sight.members()
+  return await lookInto(options, async (meshView, output) => {
+    const members = meshView.members()
     const chosen = given.length === 0 ? members.filter(({ parent }) => parent === null) : findEach(members, given)
     const answers = await askAll(
       chosen,
       async (member) => {
         const times: number[] = []
-        for (let i = 0; i < count; i++) times.push(await roundTrip(sight.portal(member)))
+        for (let i = 0; i < count; i++) times.push(await roundTrip(meshView.portal(member)))
         return times
       },
       timeout * count,

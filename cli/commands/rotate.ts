@@ -9,15 +9,15 @@ export interface RotateCommandOptions {
   readonly json?: boolean
 }
 
-/** What `rotate --json` prints. */
+/** The output of `rotate --json`. */
 export interface RotateReport {
   readonly mesh: string
   /** How often the secret of the mesh has changed. */
   readonly epoch: number
-  /** Roots that have it now, and those that were asked and did not answer: they get it from others, or at a door. */
+  /** Roots that confirmed the new secret. The `untold` ones get it later, from peers or a join endpoint. */
   readonly told: readonly string[]
   readonly untold: readonly string[]
-  /** Until when the former secret opens connections. */
+  /** When the old secret expires. */
   readonly until: string
 }
 
@@ -28,7 +28,7 @@ export async function rotate({ mesh, overlap, json }: RotateCommandOptions): Pro
   await printRotation(output, await rotateHere(mesh, overlap))
 }
 
-/** For a process that is a root of the mesh. */
+/** Rotates the secret. This process must have joined the mesh as a root. */
 export async function rotateHere(mesh: string, overlapMs: number | undefined): Promise<RotateReport> {
   const { epoch, told, untold, until } = await rotateSecret(overlapMs === undefined ? {} : { overlapMs })
   return { mesh, epoch, told, untold, until: new Date(until).toISOString() }

@@ -9,10 +9,7 @@ import { EXIT } from '../exit-code.ts'
 
 const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR2'] as const
 
-/**
- * Runs a program in a mesh: what it gives to `run` or `joinMesh` needs to name none. Gives the program's own exit code, or
- * what a shell says of one that a signal has ended.
- */
+/** Runs a program with `GREENROOM_MESH` set. Returns its exit code, or 128 plus the signal that killed it. */
 export async function runProgram(file: string, args: readonly string[], options: MeshChoice): Promise<number> {
   const path = programAt(file)
   const mesh = chooseMesh(options)
@@ -20,7 +17,7 @@ export async function runProgram(file: string, args: readonly string[], options:
     stdio: 'inherit',
     env: { ...process.env, GREENROOM_MESH: mesh },
   })
-  // a terminal sends its signals to both: greenroom takes the second one of a moment for the same key press
+  // A terminal signals both processes. The program treats two signals in quick succession as one.
   const passOn = (signal: NodeJS.Signals): void => {
     // A Windows console tells the program itself, and a signal from here would cut its clean-up short.
     if (hasSignals) child.kill(signal)

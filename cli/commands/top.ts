@@ -9,22 +9,22 @@ import type { Column } from '../output/table.ts'
 import type { TopOrder } from '../input/top-orders.ts'
 import { shortId, showBytes, showMs, visible } from '../output/text.ts'
 
-/** Milliseconds over which the actors are watched before something is shown. */
+/** Default sampling interval in milliseconds. */
 export const TOP_INTERVAL_MS = 1_000
-/** Actors that are shown, unless told otherwise. */
+/** Default number of actors shown. */
 export const TOP_LIMIT = 20
 
-/** Actors that are asked; of larger meshes the oldest. */
+/** Maximum actors polled per round, starting with the oldest. */
 export const MAX_TOP_ASKED = 1_024
 
-/** How busy an actor is, as `top --json` prints it; rates are for each second. */
+/** One entry of `top --json`. */
 export interface BusyReport {
   readonly name: string
   readonly id: string
   readonly root: { readonly name: string; readonly id: string }
   readonly host: string | null
   readonly pid: number | null
-  /** Milliseconds that these numbers are of; null when it did not answer twice. */
+  /** Milliseconds between the two readings; null unless the actor answered both. */
   readonly overMs: number | null
   readonly servedPerS: number | null
   readonly madePerS: number | null
@@ -35,12 +35,12 @@ export interface BusyReport {
   readonly openStreams: number | null
   readonly itemsPerS: number | null
   readonly bytesPerS: number | null
-  /** Processors in use: 1 is one processor. */
+  /** 1 is one full CPU. */
   readonly cpuShare: number | null
   readonly rssBytes: number | null
   /** The share of time in which its event loop was not idle, 0 to 1. */
   readonly loopShare: number | null
-  /** By how much its timers come late, all but the worst hundredth. */
+  /** The 99th percentile of event loop delay. */
   readonly loopP99Ms: number | null
   readonly silent: string | null
 }
@@ -52,11 +52,11 @@ export interface TopOptions extends LookOptions {
   readonly follow?: boolean
 }
 
-/** Prints the busiest actors, once or again and again; gives the exit code. */
+/** Prints the busiest actors, once or repeatedly. Returns the exit code. */
 export async function top(options: TopOptions): Promise<number> {
   const { sort = 'calls', limit = TOP_LIMIT, interval = TOP_INTERVAL_MS } = options
-  return await lookInto(options, async (sight, output) => {
-    const reader = new MeshReader(sight)
+  return await lookInto(options, async (meshView, output) => {
+    const reader = new MeshReader(meshView)
     const follow = options.follow === true
     const everybody = { most: MAX_TOP_ASKED, unsparing: !follow }
     await reader.read(everybody)
@@ -82,7 +82,7 @@ async function show(reports: readonly BusyReport[], again: boolean, output: Outp
   await output.table(COLUMNS, reports)
 }
 
-/** The busiest first, by what is asked for; those that do not answer last. */
+/** Sorts by the chosen metric, descending. Actors without a value come last. */
 export function busiest(actors: readonly ActorView[], order: TopOrder): BusyReport[] {
   const names = new Map(actors.map(({ member }) => [member.id, member.name]))
   const measure = MEASURES[order]

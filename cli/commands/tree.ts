@@ -11,15 +11,16 @@ export const TREE_MS = 1_000
 /** The supervision trees of a mesh, as `tree --json` prints them. */
 export interface TreeReport {
   readonly trees: readonly ActorTree[]
-  /** Roots that told nothing. */
+  /** Roots that did not answer. */
   readonly silent: readonly { readonly name: string; readonly id: string; readonly why: string }[]
 }
 
-/** Prints what runs below whom, what it waits for, how often it was restarted and why; gives the exit code. */
+/** Prints supervision trees with their waits and restarts. Returns the exit code. */
 export async function tree(given: string | undefined, options: LookOptions): Promise<number> {
   const timeoutMs = options.timeout ?? TREE_MS
-  return await lookInto(options, async (sight, output) => {
-    const report = given === undefined ? await readTrees(sight, timeoutMs) : await readTree(sight, given, timeoutMs)
+  return await lookInto(options, async (meshView, output) => {
+    const report =
+      given === undefined ? await readTrees(meshView, timeoutMs) : await readTree(meshView, given, timeoutMs)
     if (output.json) await output.document(report)
     else {
       for (const one of report.trees) for (const line of showTree(one).split('\n')) await output.line(visible(line))
@@ -35,10 +36,10 @@ async function readTrees({ observer }: MeshSight, timeoutMs: number): Promise<Tr
   return { trees, silent: silent.map(({ actor: { name, id }, why }) => ({ name, id, why })) }
 }
 
-async function readTree(sight: MeshSight, given: string, timeoutMs: number): Promise<TreeReport> {
-  const member = sight.member(given)
+async function readTree(meshView: MeshSight, given: string, timeoutMs: number): Promise<TreeReport> {
+  const member = meshView.member(given)
   const ask = async (): Promise<ActorTree> =>
-    await describeTree(sight.portal(member), { timeoutMs: timeoutMs * SHARE_BELOW })
+    await describeTree(meshView.portal(member), { timeoutMs: timeoutMs * SHARE_BELOW })
   const [answer] = await askAll([member], ask, timeoutMs)
   const { name, id } = member
   return answer?.value === undefined
@@ -46,5 +47,5 @@ async function readTree(sight: MeshSight, given: string, timeoutMs: number): Pro
     : { trees: [answer.value], silent: [] }
 }
 
-/** Of the time that an actor has to answer, what those below it get, so that it can still tell who did not. */
+/** The fraction of the timeout that descendants get, which leaves the actor time to report the silent ones. */
 const SHARE_BELOW = 0.9

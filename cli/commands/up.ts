@@ -29,9 +29,9 @@ export interface UpOptions extends MeshChoice {
   readonly profile: ProfileName
   readonly metrics?: string
   readonly tag?: string[]
-  /** The directory whose modules others may have started here, or true for the working directory. */
+  /** The directory of modules that members may start here, or true for the working directory. */
   readonly allowSpawn?: string | true
-  /** How many actors it runs for others, and for each of them. */
+  /** Limits on hosted actors, in total and per requester. */
   readonly maxActors?: number
   readonly maxActorsPerPeer?: number
   readonly detach?: boolean
@@ -46,16 +46,16 @@ export interface UpReport {
   readonly pid: number
   /** Whether this start made a new mesh, because the machine had no secret for that name. */
   readonly founded: boolean
-  /** Where it listens, for others to reach. */
+  /** Its addresses, without unix sockets. */
   readonly addresses: readonly string[]
   /** Where Prometheus reads its metrics; missing when they are not served. */
   readonly metrics?: string
 }
 
-/** Milliseconds that a peer in the background has to be up. */
+/** Start-up timeout of a detached peer, in milliseconds. */
 const UP_MS = 30_000
 
-/** Runs a peer of this host: until it is told to end, or in a process that goes on by itself. */
+/** Runs a host peer, in the foreground or as a detached process. */
 export async function up(options: UpOptions): Promise<void> {
   if (options.allowSpawn === undefined && (options.maxActors ?? options.maxActorsPerPeer) !== undefined)
     throw new CommandError('BAD_OPTION', EXIT.usage, '--max-actors limits what --allow-spawn allows: give that as well')
@@ -68,7 +68,7 @@ export async function up(options: UpOptions): Promise<void> {
   else await upHere(mesh, !hasSecret, options)
 }
 
-/** What the shell or a context in use names gives way to an invitation; what stands beside it does not. */
+/** The invitation's mesh overrides the environment and the current context, but not `--mesh` or `--context`. */
 async function joinFirst(invitation: string, options: MeshChoice): Promise<string> {
   const isNamed = (options.mesh ?? options.context) !== undefined
   return (await acceptInvitation(invitation, isNamed ? { mesh: chooseMesh(options) } : {})).mesh
@@ -121,8 +121,8 @@ function hosting({ allowSpawn, maxActors, maxActorsPerPeer }: UpOptions): Hostin
 }
 
 /**
- * Starts the same command again without its terminal; what it writes goes to a file beside its other files. It gets an invitation
- * by its input: its command line is to be seen for as long as it runs.
+ * Reruns this command as a detached process that logs to a file. An invitation is passed on stdin, because the command
+ * line stays visible in process lists.
  */
 async function upInBackground(
   mesh: string,
@@ -132,13 +132,13 @@ async function upInBackground(
 ): Promise<void> {
   const log = await open(file, 'a', 0o600)
   const { size: before } = await log.stat()
-  // an error is looked for among its lines for people
+  // Drop --json, because lastErrorIn reads plain-text errors.
   const args = withoutInvitations(process.argv.slice(1)).filter((arg) => arg !== '--detach' && arg !== '--json')
   const child = spawn(process.execPath, [...process.execArgv, ...args], {
     detached: true,
     stdio: [invitation === undefined ? 'ignore' : 'pipe', log.fd, log.fd, 'ipc'],
   })
-  // it may have ended before it read that, which is told below
+  // The child may exit before reading. The exit handler reports that.
   child.stdin?.on('error', () => {}).end(`${invitation}\n`)
   const outcome = Promise.withResolvers<UpReport>()
   const fail = (why: string, exitCode: ExitCode = EXIT.failed): void =>
@@ -171,7 +171,7 @@ async function upInBackground(
   }
 }
 
-/** What a command that failed has told the person who ran it. @param from where in the file it began */
+/** The last error message in a log file after the byte offset `from`. */
 async function lastErrorIn(file: string, from: number): Promise<string | undefined> {
   const said = (await readFile(file)).subarray(from).toString()
   return [...said.matchAll(/^greenroom: (.+)$/gm)].at(-1)?.[1]

@@ -5,9 +5,9 @@ import { lookInto } from '../mesh/with-mesh.ts'
 import type { MeshChoice } from '../mesh/choose-mesh.ts'
 import { seeMesh } from '../mesh/mesh-view.ts'
 
-/** Milliseconds between two looks at the mesh, unless told otherwise. */
+/** Default refresh interval in milliseconds. */
 export const WATCH_INTERVAL_MS = 1_000
-/** The least of them: what looking costs the mesh is bounded. */
+/** The minimum interval, which bounds the load on the mesh. */
 export const MIN_WATCH_INTERVAL_MS = 250
 
 export interface WatchOptions extends MeshChoice {
@@ -15,7 +15,7 @@ export interface WatchOptions extends MeshChoice {
   readonly demo?: boolean
 }
 
-/** Shows a mesh on the whole terminal until somebody quits; gives the exit code. */
+/** Shows the full-screen dashboard until the user quits. Returns the exit code. */
 export async function watch(options: WatchOptions): Promise<number> {
   const { interval = WATCH_INTERVAL_MS, demo = false } = options
   checkTerminal()
@@ -28,20 +28,20 @@ export async function watch(options: WatchOptions): Promise<number> {
   const see = demo ? async () => await (await import('../watch/demo/see-demo.ts')).seeDemo() : seeMesh
   const code = await lookInto(
     options,
-    async (sight) => {
-      // React has more to say to its developers otherwise
+    async (meshView) => {
+      // Turn off React's development warnings.
       process.env['NODE_ENV'] ??= 'production'
       const { runScreen } = await import('../watch/run-screen.ts')
-      await runScreen(sight, interval, { coloured: isColoured(), showErrors: !demo })
+      await runScreen(meshView, interval, { coloured: isColoured(), showErrors: !demo })
     },
     see,
   )
-  // a mesh of this process alone has nobody to say goodbye to
+  // The demo mesh lives in this process, so it needs no graceful shutdown.
   if (demo) process.exit(code)
   return code
 }
 
-/** @throws CommandError when no screen can be drawn here */
+/** @throws CommandError without an interactive terminal */
 function checkTerminal(): void {
   const instead = "'greenroom top --follow' and 'greenroom events --follow' print lines"
   if (!process.stdout.isTTY || !process.stdin.isTTY)

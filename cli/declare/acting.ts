@@ -4,7 +4,7 @@ import { LEVELS } from '../input/levels.ts'
 import { readCount, readTimeout } from '../input/read-option.ts'
 import type { Declaration } from './declaration.ts'
 
-/** Subcommands that do something in a mesh. */
+/** Declares the subcommands that call and control actors. */
 export function declareActing(declaration: Declaration): void {
   const { act } = declaration
   const calling = (name: string, description: string, examples: readonly string[]) =>

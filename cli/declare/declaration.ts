@@ -1,12 +1,12 @@
 import type { Command } from 'commander'
 
-/** Gives the exit code, 0 when it gives none. */
+/** Runs a subcommand and returns its exit code; default 0. */
 type Perform<A extends unknown[]> = (...args: A) => Promise<number | void>
 
-/** Lets a subcommand act: keeps its exit code. */
+/** Wraps a subcommand as a commander action that records its exit code. */
 export type Act = <A extends unknown[]>(perform: Perform<A>) => (...args: A) => Promise<void>
 
-/** Declares subcommands that are alike in help and options; what they do is imported when one is run. */
+/** Declares the subcommands of one help group, with their shared options and examples. */
 export class Declaration {
   readonly act: Act
   readonly #program: Command
@@ -18,28 +18,28 @@ export class Declaration {
     this.#group = group
   }
 
-  /** Another one, which can answer in JSON, and whose help ends with examples. */
+  /** A subcommand with `--json`. */
   sub(usage: string, description: string, examples: readonly string[]): Command {
     return this.plain(usage, description, examples).option('--json', 'prints results and errors as JSON')
   }
 
-  /** One that has nothing to say in JSON. */
+  /** A subcommand without shared options. */
   plain(usage: string, description: string, examples: readonly string[]): Command {
     return withExamples(this.#program.command(usage).description(description).helpGroup(this.#group), examples)
   }
 
-  /** One that concerns a mesh. */
+  /** A subcommand with `--json`, `--mesh` and `--context`. */
   ofMesh(usage: string, description: string, examples: readonly string[]): Command {
-    return withMesh(this.sub(usage, description, examples))
+    return withMeshOptions(this.sub(usage, description, examples))
   }
 
-  /** One that concerns a mesh and shows it on a screen, not in JSON. */
+  /** A subcommand with `--mesh` and `--context`. */
   screenOf(usage: string, description: string, examples: readonly string[]): Command {
-    return withMesh(this.plain(usage, description, examples))
+    return withMeshOptions(this.plain(usage, description, examples))
   }
 }
 
-function withMesh(command: Command): Command {
+function withMeshOptions(command: Command): Command {
   return command
     .option('-m, --mesh <name>', "mesh name; default GREENROOM_MESH, else the current context's mesh")
     .option('-c, --context <name>', "uses this context's mesh; see 'greenroom context'")

@@ -1,11 +1,11 @@
 import { Option } from 'commander'
-// not by way of index.ts: help would load the library
+// Importing index.ts would make --help load the library.
 import { profiles } from '../../discovery/records/profile.ts'
 import { readCount, readDuration, readPort } from '../input/read-option.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
 import type { Declaration } from './declaration.ts'
 
-/** Subcommands that make this machine one of a mesh, and end that. */
+/** Declares the subcommands that manage mesh membership. */
 export function declareJoining(declaration: Declaration): void {
   const { act } = declaration
   declaration

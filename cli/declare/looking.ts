@@ -7,7 +7,7 @@ import type { Declaration } from './declaration.ts'
 
 const TIMEOUT = ['--timeout <time>', 'how long to wait for replies, such as 500ms or 5s', readTimeout] as const
 
-/** Subcommands that show what a mesh is and does. */
+/** Declares the subcommands that inspect a mesh. */
 export function declareLooking(declaration: Declaration): void {
   const { act } = declaration
   const look = declaration.ofMesh.bind(declaration)

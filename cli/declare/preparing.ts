@@ -2,7 +2,7 @@ import { Argument } from 'commander'
 import type { Shell } from '../commands/shell-scripts.ts'
 import { type Declaration, withExamples } from './declaration.ts'
 
-/** Subcommands that concern this user's shell and settings. */
+/** Declares the subcommands for contexts and shell completion. */
 export function declarePreparing(declaration: Declaration): void {
   const { act } = declaration
   const context = declaration.plain('context', 'manages contexts, which are named shortcuts for meshes', [

@@ -1,10 +1,10 @@
-/** From well to broken. */
+/** From least to most severe. */
 export const SEVERITIES = ['ok', 'note', 'warning', 'problem'] as const
 export type Severity = (typeof SEVERITIES)[number]
 
-/** Something that was looked at, as `doctor --json` prints it. */
+/** The result of one check, as `doctor --json` prints it. */
 export interface Finding {
-  /** What was looked at, a stable word. */
+  /** The stable name of the check. */
   readonly check: string
   readonly severity: Severity
   readonly what: string

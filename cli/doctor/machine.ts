@@ -9,21 +9,20 @@ import { describeFailure } from '../command-error.ts'
 import { readContexts } from '../mesh/contexts.ts'
 import { type Finding, note, ok, problem, warning } from './finding.ts'
 
-/** Open files that a process may have, below which a mesh of some size does not fit. */
+/** An open file limit below this is too low for a large mesh. */
 export const LEAST_OPEN_FILES = 1_024
-/** The share of memory that is free, below which a machine begins to swap or kill. */
+/** Below this fraction of free memory, a machine starts to swap or kill processes. */
 export const LEAST_FREE_SHARE = 0.05
-/** Processes that want a processor, for each that there is, above which answers come late. */
+/** Above this load average per CPU, replies are delayed. */
 export const MOST_LOAD = 4
-/** Milliseconds for which this process watches how late its own timers are. */
+/** Milliseconds for which this process samples its timer delay. */
 const LOOP_WATCH_MS = 120
-/** Milliseconds that the timers of an idle process are late at most on a machine that is well. */
+/** Maximum healthy timer delay of an idle process, in milliseconds. */
 export const MOST_LATE_MS = 50
 
-/** What was read of this machine. */
 export interface MachineFacts {
   readonly node: string
-  /** Undefined where the system does not tell, or has no limit. */
+  /** Undefined if unknown or unlimited. */
   readonly openFiles: number | undefined
   readonly freeShare: number
   readonly loadPerProcessor: number
@@ -31,11 +30,11 @@ export interface MachineFacts {
   readonly runtime: { readonly path: string; readonly wrong: string | undefined }
   readonly state: { readonly path: string; readonly wrong: string | undefined }
   readonly contextsWrong: string | undefined
-  /** Addresses that mean something on other machines. */
+  /** IP addresses that other machines could reach. */
   readonly outward: readonly string[]
-  /** Undefined when it cannot be known which is meant. */
+  /** Undefined when the mesh could not be determined. */
   readonly mesh: KnownMesh | undefined
-  /** Whether a port that a peer is to listen on is free; undefined when none was asked about. */
+  /** The result for `--port`, if given. */
   readonly port: { readonly number: number; readonly taken: string | undefined } | undefined
 }
 
@@ -45,10 +44,10 @@ export async function readMachine(mesh: string | undefined, port: number | undef
     openFiles: openFiles(),
     freeShare: freemem() / totalmem(),
     loadPerProcessor: loadavg()[0]! / availableParallelism(),
-    lateMs: await howLate(),
+    lateMs: await measureTimerDelay(),
     runtime: readRuntimeDirectory(),
     state: readStateDirectory(),
-    contextsWrong: wrongOf(readContexts),
+    contextsWrong: failureOf(readContexts),
     outward: Object.values(networkInterfaces()).flatMap((all = []) =>
       all.filter(({ internal, scopeid = 0 }) => !internal && scopeid === 0).map(({ address }) => address),
     ),
@@ -61,7 +60,7 @@ async function readKnown(mesh: string): Promise<KnownMesh> {
   return (await knownMeshes()).find(({ name }) => name === mesh) ?? { name: mesh, joined: false, programs: 0 }
 }
 
-/** What is to be said of it. */
+/** Turns facts about the machine into findings. */
 export function judgeMachine(facts: MachineFacts): Finding[] {
   const { openFiles: files, freeShare, loadPerProcessor, lateMs, runtime, state, outward, mesh } = facts
   return [
@@ -152,14 +151,14 @@ function judgePort({ number, taken }: NonNullable<MachineFacts['port']>): Findin
 
 function openFiles(): number | undefined {
   const report = process.report
-  // it would look up the names of all addresses that are connected to
+  // The report would otherwise do a reverse DNS lookup for every connection.
   Object.assign(report, { excludeNetwork: true })
   const { userLimits } = report.getReport() as { userLimits?: { open_files?: { soft?: unknown } } }
   const soft = userLimits?.open_files?.soft
   return typeof soft === 'number' ? soft : undefined
 }
 
-async function howLate(): Promise<number> {
+async function measureTimerDelay(): Promise<number> {
   const delays = monitorEventLoopDelay({ resolution: 10 })
   delays.enable()
   await new Promise((resolve) => setTimeout(resolve, LOOP_WATCH_MS))
@@ -169,7 +168,7 @@ async function howLate(): Promise<number> {
 
 function readRuntimeDirectory(): MachineFacts['runtime'] {
   const path = userDirectory(runtimeDirectory())
-  return { path, wrong: wrongOf(() => checkDirectory(path, dirname(path))) }
+  return { path, wrong: failureOf(() => checkDirectory(path, dirname(path))) }
 }
 
 function readStateDirectory(): MachineFacts['state'] {
@@ -178,7 +177,7 @@ function readStateDirectory(): MachineFacts['state'] {
   while (!existsSync(nearest) && dirname(nearest) !== nearest) nearest = dirname(nearest)
   return {
     path,
-    wrong: wrongOf(() => checkDirectory(path, nearest)) ?? wrongOf(() => accessSync(nearest, constants.W_OK)),
+    wrong: failureOf(() => checkDirectory(path, nearest)) ?? failureOf(() => accessSync(nearest, constants.W_OK)),
   }
 }
 
@@ -191,7 +190,7 @@ function checkDirectory(path: string, above: string): void {
   if (othersMay('use', stat)) throw new Error('other users can get at it')
 }
 
-function wrongOf(check: () => unknown): string | undefined {
+function failureOf(check: () => unknown): string | undefined {
   try {
     check()
     return undefined

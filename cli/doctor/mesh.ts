@@ -2,26 +2,25 @@ import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../index
 import { shortId, showMs, visible } from '../output/text.ts'
 import { type Finding, note, ok, problem, warning } from './finding.ts'
 
-/** Milliseconds that the clocks of two machines may differ by. */
+/** Clock skew in milliseconds above which a warning is reported. */
 export const MOST_SKEW_MS = 1_000
-/** Milliseconds from which on that breaks what depends on time: invitations, and who is the oldest. */
+/** Clock skew that breaks invitation expiry and the ordering of roots by age. */
 export const BROKEN_SKEW_MS = 60_000
-/** Milliseconds that timers of an actor may be late, all but the worst hundredth. */
+/** Event loop delay (p99) in milliseconds above which a warning is reported. */
 export const MOST_LOOP_LATE_MS = 100
-/** The same, from which on others begin to take it for dead. */
+/** Event loop delay at which other roots begin to suspect a root. */
 export const BROKEN_LOOP_LATE_MS = 1_000
-/** Open connections in a process that are worth a word. */
+/** Connections per process at which a warning is reported. */
 export const MANY_CONNECTIONS = 800
 
-/** A root, and what it said of itself. */
 export interface RootFacts {
   readonly member: MemberSnapshot
   readonly vitals: ActorVitals | undefined
   readonly silent: string | undefined
   readonly rttMs: number | undefined
-  /** By how many milliseconds its clock is ahead of the one here, and by how many that may be wrong. */
+  /** How far the root's clock is ahead of the local one, and the margin of error, in milliseconds. */
   readonly skew: { readonly ms: number; readonly error: number } | undefined
-  /** Its addresses that were tried from here, and why those that failed did. */
+  /** The result of dialling each of its addresses from here. */
   readonly dials: readonly { readonly address: string; readonly failed: string | undefined }[]
 }
 
@@ -30,14 +29,14 @@ export interface MeshFacts {
   readonly roots: readonly RootFacts[]
   /** Name of this machine. */
   readonly host: string
-  /** Whether it has joined this mesh, which others began. */
+  /** Whether this machine joined the mesh instead of founding it. */
   readonly joined: boolean
 }
 
 export function judgeMesh(facts: MeshFacts): Finding[] {
   return [
     ...judgeArbiter(facts),
-    ...judgeCompany(facts),
+    ...judgeIsolation(facts),
     ...facts.roots.flatMap((root) => judgeRoot(root, facts)),
     ...judgeVersions(facts),
     ...judgeSuspicions(facts),
@@ -68,8 +67,8 @@ function judgeArbiter({ snapshot: { arbiter, election } }: MeshFacts): Finding[]
   return [ok('arbiter', who)]
 }
 
-/** Who has joined others and is alone sees a mesh that is well in itself. */
-function judgeCompany({ roots, host, joined }: MeshFacts): Finding[] {
+/** A machine cut off from the mesh that it joined would pass all other checks. */
+function judgeIsolation({ roots, host, joined }: MeshFacts): Finding[] {
   if (!joined || roots.some(({ vitals }) => vitals?.host !== host)) return []
   return [
     warning(
@@ -96,7 +95,7 @@ function judgeRoot(root: RootFacts, facts: MeshFacts): Finding[] {
     ok('reachability', `${who} answers${rtt}`),
     ...judgeSkew(root),
     ...judgeLoop(root.vitals, who),
-    ...judgeTrust(root.vitals, who),
+    ...judgeProbes(root.vitals, who),
     ...judgeConnections(root.vitals, who),
     ...judgeAddresses(root, facts),
     ...judgeDials(root),
@@ -121,7 +120,7 @@ function judgeLoop({ eventLoop, pid, host }: ActorVitals, who: string): Finding[
   return [late > BROKEN_LOOP_LATE_MS ? problem('event loop', what, remedy) : warning('event loop', what, remedy)]
 }
 
-function judgeTrust({ discovery: { stretch, heard } }: ActorVitals, who: string): Finding[] {
+function judgeProbes({ discovery: { stretch, heard } }: ActorVitals, who: string): Finding[] {
   if (stretch <= 1 && heard >= 0.5) return []
   if (heard >= 0.5)
     return [
@@ -152,7 +151,7 @@ function judgeConnections({ connections, leftOut }: ActorVitals, who: string): F
   ]
 }
 
-/** A root that listens on its loopback interface alone cannot be met by other hosts. */
+/** Other hosts cannot dial a root that listens only on loopback. */
 function judgeAddresses({ member, vitals }: RootFacts, { roots }: MeshFacts): Finding[] {
   const hosts = new Set(roots.flatMap((root) => (root.vitals === undefined ? [] : [root.vitals.host])))
   if (hosts.size < 2 || vitals === undefined || member.addresses.some(isOutward)) return []
@@ -215,7 +214,7 @@ function judgeSuspicions({ snapshot: { suspicions, counts } }: MeshFacts): Findi
   ]
 }
 
-/** What was refused of others says that somebody speaks wrongly. */
+/** Rejected messages indicate an incompatible or faulty member. */
 function judgeCounters({ snapshot: { counters } }: MeshFacts): Finding[] {
   const bad = Object.entries(counters).filter(
     ([name, count]) => count > 0 && /^(bad|refused|breach|malformed)/i.test(name),

@@ -30,5 +30,5 @@ const SHOWN: Readonly<Record<MeshEvent['type'], true>> = {
   silent: true,
 }
 
-/** What can happen in a mesh, and be missing of it. */
+/** The values of `events --type`. */
 export const EVENT_TYPES = Object.keys(SHOWN) as readonly MeshEvent['type'][]

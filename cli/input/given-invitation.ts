@@ -4,10 +4,10 @@ import { EXIT } from '../exit-code.ts'
 import { readInputLine } from './read-input.ts'
 
 /**
- * An invitation as it was given: itself, or `-` for the one on the standard input. One that is on the command line is not
- * shown by process lists any more from then on, as far as the system allows that.
+ * Returns the invitation argument, or reads it from stdin for `-`. Hides an argument from process lists where the
+ * system allows it.
  *
- * @throws CommandError `BAD_INVITATION` when the standard input has none
+ * @throws CommandError `BAD_INVITATION` when stdin is empty
  */
 export async function givenInvitation(given: string): Promise<string> {
   if (given !== '-') {
@@ -23,7 +23,7 @@ export async function givenInvitation(given: string): Promise<string> {
   )
 }
 
-/** The words of a command line with `-` in the place of each invitation. */
+/** Replaces each invitation in a command line with `-`. */
 export function withoutInvitations(words: readonly string[]): string[] {
   return words.map((word) => (isInvitation(word) ? `${/^--[\w-]+=/.exec(word)?.[0] ?? ''}-` : word))
 }

@@ -1,4 +1,4 @@
 import type { LogLevel } from '../../index.ts'
 
-/** From the most to the least talkative. */
+/** Log levels, from most to least verbose. */
 export const LEVELS: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'silent']

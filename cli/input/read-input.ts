@@ -4,9 +4,9 @@ import { unquote } from '../../node/input/unquote.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 
-/** Bytes that are read from the standard input. */
+/** Maximum bytes read from stdin. */
 export const MAX_INPUT_BYTES = 64 * 1024 * 1024
-/** Bytes of a line that is read from it, such as an invitation. */
+/** Maximum bytes read in search of one line, such as an invitation. */
 export const MAX_INPUT_LINE_BYTES = 64 * 1024
 /** Milliseconds without input, after a whole line, until a wrapped invitation counts as cut off. */
 const NEXT_LINE_MS = 1_000

@@ -4,7 +4,7 @@ import { CommandError } from '../command-error.ts'
 import { type Condition, readWhere } from './where.ts'
 
 const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
-/** Milliseconds that an option may ask for: what a timer of Node can wait. */
+/** The longest delay that Node's timers support. */
 const MOST_MS = 2 ** 31 - 1
 
 export function readPort(text: string): number {
@@ -21,7 +21,7 @@ export function readDuration(text: string): number {
   throw new InvalidArgumentError('give a whole number and ms, s, m, h or d, such as 30m')
 }
 
-/** A duration that something is waited for. */
+/** A duration that fits a timer. */
 export function readTimeout(text: string): number {
   const ms = readDuration(text)
   if (ms >= 1 && ms <= MOST_MS) return ms
@@ -34,7 +34,7 @@ export function readCount(text: string): number {
   throw new InvalidArgumentError('give a whole number from 1 to 999999999')
 }
 
-/** How many lines or events of before an observer may ask for. */
+/** A number of past lines or events. */
 export function readRecent(text: string): number {
   const count = wholeNumber(text)
   if (count <= 1_000) return count

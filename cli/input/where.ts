@@ -10,7 +10,7 @@ const STATUSES: readonly MemberSnapshot['status'][] = ['up', 'leaving', 'suspect
 /** A comma, or spaces before the next field; neither counts inside a quoted value. */
 const SEPARATOR = new RegExp(`(?<!=\\s*(?:"[^"]*|'[^']*))(?:,|(?<=[^\\s,=])\\s+(?=(?:${FIELDS.join('|')})\\s*=))`)
 
-/** What `--where` asks of an actor; all of its conditions have to hold. */
+/** One condition of `--where`. */
 export type Condition = readonly [field: Field, value: string]
 
 /**
@@ -41,7 +41,7 @@ export function readWhere(text: string): Condition[] {
     })
 }
 
-/** @param rootName of the root of the actor's tree */
+/** Whether an actor meets all conditions. */
 export function holds(conditions: readonly Condition[], actor: MemberSnapshot, rootName: string): boolean {
   return conditions.every(([field, value]) => {
     switch (field) {

@@ -1,16 +1,16 @@
 import { describeFailure } from '../command-error.ts'
 import { moveOnAfter } from '../../index.ts'
 
-/** Actors that are asked at the same time. */
+/** Maximum concurrent requests. */
 export const MAX_ASKED_AT_ONCE = 64
-/** Milliseconds that each of them has to answer, unless `--timeout` says otherwise. */
+/** Default timeout per request, in milliseconds. */
 export const ANSWER_MS = 1_000
 
 export type Answer<T> =
   | { readonly value: T; readonly silent?: undefined }
   | { readonly value?: undefined; readonly silent: string }
 
-/** Asks each for something, some at a time; who does not answer in time keeps nobody else from it. */
+/** Sends one request per target, with bounded concurrency. Failures and timeouts are returned, not thrown. */
 export async function askAll<Asked, T>(
   asked: readonly Asked[],
   ask: (one: Asked) => Promise<T>,

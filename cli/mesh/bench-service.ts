@@ -1,10 +1,10 @@
 import { currentActor, expose, findActors, GreenroomError, InvalidArgument, type Portal, sleep } from '../../index.ts'
 import { type BenchNumbers, measure } from './measure.ts'
 
-/** Bytes of one value of a bench, and milliseconds that each of its measures lasts, at most. */
+/** Maximum bytes per item, and maximum milliseconds per measurement. */
 export const MAX_BENCH_BYTES = 1024 * 1024
 export const MAX_BENCH_MS = 30_000
-/** Benches that one peer runs at a time: more would measure each other. */
+/** Concurrent benchmarks would distort each other. */
 const MAX_BENCHES = 1
 
 let running = 0
@@ -13,7 +13,7 @@ function echo(bytes: Uint8Array): Uint8Array {
   return bytes
 }
 
-/** The same value again and again, until the consumer leaves or the longest time is over. */
+/** Yields the same item until the consumer stops, for at most {@link MAX_BENCH_MS}. */
 export async function* items(size: number): AsyncGenerator<Uint8Array> {
   if (!(Number.isInteger(size) && size >= 0 && size <= MAX_BENCH_BYTES))
     throw new InvalidArgument(`items of a bench have 0 to ${MAX_BENCH_BYTES} bytes`)
@@ -21,7 +21,7 @@ export async function* items(size: number): AsyncGenerator<Uint8Array> {
   const end = performance.now() + MAX_BENCH_MS
   for (let i = 0; performance.now() < end; i++) {
     yield item
-    // others have their turn
+    // Yield to the event loop.
     if (i % 1_024 === 1_023) await sleep(0)
   }
 }
@@ -45,5 +45,5 @@ function portalTo(id: string): Portal {
   throw new GreenroomError('NO_SUCH_ACTOR', `${currentActor().name} knows no actor with the peer id ${id.slice(0, 64)}`)
 }
 
-/** What the peer of a host serves for `greenroom bench`. */
+/** The module that a host peer serves for `greenroom bench`. */
 export const benchService = expose(import.meta, { echo, items, measureTo }, 'greenroom-bench')

@@ -4,7 +4,6 @@ import { CommandError } from '../command-error.ts'
 import { meshOf, readContexts } from './contexts.ts'
 import { EXIT } from '../exit-code.ts'
 
-/** Which mesh is looked at when nobody says which. */
 export const DEFAULT_MESH = 'default'
 
 export interface MeshChoice {
@@ -13,8 +12,8 @@ export interface MeshChoice {
 }
 
 /**
- * The mesh that is meant: `--mesh`, else that of `--context`, else `GREENROOM_MESH`, else that of `GREENROOM_CONTEXT`, else
- * that of the context in use, else `default`.
+ * Picks the mesh from the first of: `--mesh`, `--context`, `GREENROOM_MESH`, `GREENROOM_CONTEXT`, the current context,
+ * `default`.
  */
 export function chooseMesh({ mesh, context }: MeshChoice): string {
   if (mesh !== undefined && context !== undefined)

@@ -7,26 +7,25 @@ import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { parseJson } from '../input/parse-json.ts'
 
-/** Contexts that are kept. */
 export const MAX_CONTEXTS = 256
-/** Bytes of the file that keeps them. */
+/** Maximum size of the contexts file. */
 export const MAX_CONTEXTS_BYTES = 64 * 1024
 
 const NAME = /^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$/
 
-/** Names of meshes that this user looks at, and the one that is meant when none is given. */
+/** The user's named shortcuts for meshes, and the default among them. */
 export interface Contexts {
   readonly current: string | undefined
   /** The mesh of each context, by its name. */
   readonly meshes: ReadonlyMap<string, string>
 }
 
-/** Where they are kept, by the XDG base directory specification. */
+/** The path follows the XDG base directory specification. */
 export function contextsFile(): string {
   return join(configDirectory(), 'greenroom', 'contexts.json')
 }
 
-/** @throws CommandError `CONTEXTS_UNUSABLE` when the file is not this user's own, or holds something else */
+/** @throws CommandError `CONTEXTS_UNUSABLE` when the file is invalid, or another user could have written it */
 export function readContexts(): Contexts {
   const file = contextsFile()
   const bytes = readOwn(file)
@@ -42,7 +41,7 @@ export function readContexts(): Contexts {
   return { current: typeof current === 'string' && meshes.has(current) ? current : undefined, meshes }
 }
 
-/** Puts them in the place of those that were kept: nobody reads half a file. */
+/** Replaces the contexts file atomically. */
 export function keepContexts({ current, meshes }: Contexts): void {
   if (meshes.size > MAX_CONTEXTS)
     throw new CommandError(
@@ -76,7 +75,7 @@ export function checkContextName(name: string): void {
   )
 }
 
-/** @throws CommandError `NO_CONTEXT` that lists those that there are */
+/** @throws CommandError `NO_CONTEXT`, listing the known contexts */
 export function meshOf({ meshes }: Contexts, name: string): string {
   const mesh = meshes.get(name)
   if (mesh !== undefined) return mesh

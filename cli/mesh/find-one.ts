@@ -5,13 +5,13 @@ import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { shortId, visible } from '../output/text.ts'
 
-/** Characters that the end of an id has at least when it stands for it. */
+/** Minimum length of an id suffix. */
 export const MIN_ID_CHARACTERS = 4
-/** Actors that an error lists. */
+/** Maximum actors listed in an error. */
 export const MAX_CANDIDATES = 20
 
 /**
- * The one actor that is meant: by its whole id, else by its name, else by the end of its id.
+ * Finds one actor by full id, then by name, then by id suffix.
  *
  * @throws CommandError `NO_SUCH_ACTOR`, or `AMBIGUOUS` with the candidates
  */
@@ -27,7 +27,7 @@ export function findOne<Actor extends ActorRef>(actors: readonly Actor[], given:
   throw noSuchActor(actors, given)
 }
 
-/** Those that are meant by each of what is given, in that order; all when nothing is given. */
+/** Applies {@link findOne} to each argument. Returns all actors if there are no arguments. */
 export function findEach<Actor extends ActorRef>(actors: readonly Actor[], given: readonly string[]): Actor[] {
   return given.length === 0 ? [...actors] : [...new Set(given.map((one) => findOne(actors, one)))]
 }

@@ -1,16 +1,16 @@
 import { type Portal, sleep } from '../../index.ts'
 
-/** Calls that are under way at a time when throughput is measured. */
+/** Calls in flight during the throughput measurement. */
 const BENCH_CONCURRENCY = 64
-/** Bytes of a call, and of an item of the stream whose bytes are counted. */
+/** Payload sizes of calls and small items, and of large items. */
 const BENCH_CALL_BYTES = 32
 const BENCH_ITEM_BYTES = 64 * 1024
 /** Calls that are made first and not counted. */
 const WARM_UP = 200
 
-/** Calls and streams between two members; times are in microseconds. */
+/** Benchmark results between two members. */
 export interface BenchNumbers {
-  /** One call after the other. */
+  /** Latency of sequential calls. */
   readonly calls: {
     readonly count: number
     readonly p50Us: number
@@ -23,19 +23,19 @@ export interface BenchNumbers {
   readonly streamBytesPerS: number
 }
 
-/** @param forMs how long each of the four measures lasts, in milliseconds */
+/** @param forMs the duration of each of the four measurements */
 export async function measure(portal: Portal, forMs: number): Promise<BenchNumbers> {
   const payload = new Uint8Array(BENCH_CALL_BYTES)
   const call = async (): Promise<unknown> => await portal.call('greenroom-bench#echo', payload)
   for (let i = 0; i < WARM_UP; i++) await call()
-  const calls = await oneByOne(call, forMs)
-  const callsPerS = await sideBySide(call, forMs)
+  const calls = await sequential(call, forMs)
+  const callsPerS = await concurrent(call, forMs)
   const small = await streamed(portal, BENCH_CALL_BYTES, forMs)
   const large = await streamed(portal, BENCH_ITEM_BYTES, forMs)
   return { calls, callsPerS, itemsPerS: small, streamBytesPerS: large * BENCH_ITEM_BYTES }
 }
 
-async function oneByOne(call: () => Promise<unknown>, forMs: number): Promise<BenchNumbers['calls']> {
+async function sequential(call: () => Promise<unknown>, forMs: number): Promise<BenchNumbers['calls']> {
   const times: number[] = []
   for (const end = performance.now() + forMs; performance.now() < end;) {
     const began = performance.now()
@@ -47,7 +47,7 @@ async function oneByOne(call: () => Promise<unknown>, forMs: number): Promise<Be
   return { count: sorted.length, p50Us: at(0.5), p99Us: at(0.99), maxUs: at(1) }
 }
 
-async function sideBySide(call: () => Promise<unknown>, forMs: number): Promise<number> {
+async function concurrent(call: () => Promise<unknown>, forMs: number): Promise<number> {
   const began = performance.now()
   let count = 0
   const work = async (): Promise<void> => {

@@ -12,7 +12,7 @@ import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { findOne } from './find-one.ts'
 
-/** What a subcommand sees of a mesh: what the root that it looks through knew when it was asked last. */
+/** An observer connection, with the snapshot and member list that it last fetched. */
 export class MeshSight implements AsyncDisposable {
   readonly observer: MeshObserver
   #snapshot: DiscoverySnapshot
@@ -50,7 +50,7 @@ export class MeshSight implements AsyncDisposable {
     return this.observer.portal(member)
   }
 
-  /** Asks again: for the members only when the root knows something else than before. */
+  /** Fetches a new snapshot, and the member list only if it has changed. */
   async refresh(): Promise<void> {
     const snapshot = await this.observer.snapshot({ limit: 0 })
     if (stateOf(snapshot) !== stateOf(this.#snapshot)) this.#members = await this.observer.members()
@@ -66,7 +66,7 @@ export class MeshSight implements AsyncDisposable {
 export async function seeMesh(mesh: string): Promise<MeshSight> {
   const observer = await connect(mesh)
   try {
-    return new MeshSight(observer, ...(await lookAround(observer)))
+    return new MeshSight(observer, ...(await fetchState(observer)))
   } catch (error) {
     await observer.leave()
     throw error
@@ -75,7 +75,7 @@ export async function seeMesh(mesh: string): Promise<MeshSight> {
 
 async function connect(mesh: string): Promise<MeshObserver> {
   try {
-    // it hears of no cancel itself: one that is given up goes on until the process ends
+    // observeMesh is not cancellable. An abandoned attempt runs until the process exits.
     return await untilCancelled(currentScope(), observeMesh({ mesh }))
   } catch (error) {
     noteInterrupted(error, `connecting to mesh '${mesh}'`)
@@ -90,11 +90,11 @@ async function connect(mesh: string): Promise<MeshObserver> {
   }
 }
 
-async function lookAround(observer: MeshObserver): Promise<[DiscoverySnapshot, readonly MemberSnapshot[]]> {
+async function fetchState(observer: MeshObserver): Promise<[DiscoverySnapshot, readonly MemberSnapshot[]]> {
   return await Promise.all([observer.snapshot({ limit: 0 }), observer.members()])
 }
 
-/** What a list of members depends on: it is large, and the same most of the time. */
+/** A fingerprint of the member list, which is large and rarely changes. */
 function stateOf({ digest, suspicions, links }: DiscoverySnapshot): string {
   return JSON.stringify([digest, suspicions.map(({ accused }) => accused.id), links.map(({ id }) => id)])
 }

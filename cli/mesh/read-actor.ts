@@ -10,8 +10,8 @@ import { askAll } from './ask-all.ts'
 import type { MeshSight } from './mesh-view.ts'
 import { roundTrip } from './round-trip.ts'
 
-/** Milliseconds over which its processor and its event loop are looked at. */
-const LOOKED_AT_MS = 27
+/** Milliseconds for which CPU and event loop are sampled. */
+const SAMPLE_MS = 27
 
 /** One actor, as `describe --json` prints it. */
 export interface ActorDescription {
@@ -27,34 +27,39 @@ export interface ActorDescription {
   readonly startedAt: number
   readonly addresses: readonly string[]
   readonly modules: readonly string[]
-  /** Why it told nothing of what follows; null when it has answered. */
+  /** Why the actor did not answer, in which case the fields below are empty; otherwise null. */
   readonly silent: string | null
   readonly rttMs: number | null
-  /** What may be called in it. */
+  /** Its exposed functions. */
   readonly functions: readonly FunctionDescription[]
   readonly stats: ActorStats | null
-  /** Its process, memory, processor, event loop, connections, and open streams with their credit. */
+  /** Its process, memory, CPU, event loop, connections and open streams. */
   readonly vitals: Omit<ActorVitals, 'name' | 'id' | 'root' | 'parent' | 'stats'> | null
 }
 
 /**
- * What the mesh knows of an actor, and what it tells of itself.
+ * Combines an actor's registry record with its own report.
  *
- * @param given its name, its id, or the end of it
- * @param timeoutMs milliseconds that it has to answer
+ * @param given its name, id or id suffix
  * @throws CommandError `NO_SUCH_ACTOR`, `AMBIGUOUS`
  */
-export async function readActor(sight: MeshSight, given: string, timeoutMs: number): Promise<ActorDescription> {
-  const members = sight.members()
-  const member = sight.member(given)
-  const portal = sight.portal(member)
-  const ask = async (): Promise<Told> => {
-    const [functions, rttMs, reading] = await Promise.all([portal.describe(), roundTrip(portal), lookAtFor(portal)])
+export async function readActor(meshView: MeshSight, given: string, timeoutMs: number): Promise<ActorDescription> {
+  const members = meshView.members()
+  const member = meshView.member(given)
+  const portal = meshView.portal(member)
+  const ask = async (): Promise<SelfReport> => {
+    const [functions, rttMs, reading] = await Promise.all([portal.describe(), roundTrip(portal), sampleVitals(portal)])
     const { name: _name, id: _id, root: _root, parent: _parent, stats, ...vitals } = reading
     return { silent: null, rttMs, functions, stats, vitals }
   }
   const [answer] = await askAll([member], ask, timeoutMs)
-  const told = answer?.value ?? { silent: answer?.silent ?? '', rttMs: null, functions: [], stats: null, vitals: null }
+  const report = answer?.value ?? {
+    silent: answer?.silent ?? '',
+    rttMs: null,
+    functions: [],
+    stats: null,
+    vitals: null,
+  }
   const refOf = (id: string): { name: string; id: string } => ({
     name: members.find((one) => one.id === id)?.name ?? '',
     id,
@@ -72,16 +77,16 @@ export async function readActor(sight: MeshSight, given: string, timeoutMs: numb
     startedAt: incarnation,
     addresses,
     modules,
-    ...told,
+    ...report,
   }
 }
 
-type Told = Pick<ActorDescription, 'silent' | 'rttMs' | 'functions' | 'stats' | 'vitals'>
+type SelfReport = Pick<ActorDescription, 'silent' | 'rttMs' | 'functions' | 'stats' | 'vitals'>
 
-/** The first question begins to measure, unless somebody else looks already; the second one tells. */
-async function lookAtFor(portal: Portal): Promise<ActorVitals> {
+/** Reads twice if the first reading had to start the sampling. */
+async function sampleVitals(portal: Portal): Promise<ActorVitals> {
   const first = await readVitals(portal)
   if (first.eventLoop.delayMs !== null) return first
-  await sleep(LOOKED_AT_MS)
+  await sleep(SAMPLE_MS)
   return await readVitals(portal)
 }

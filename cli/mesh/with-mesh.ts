@@ -4,7 +4,7 @@ import { watchForClosedPipe } from '../output/closed-pipe.ts'
 import { type MeshSight, seeMesh } from './mesh-view.ts'
 import { openOutput, type Output } from '../output/output.ts'
 
-/** Milliseconds that a subcommand has to end what it has under way after SIGINT or SIGTERM. */
+/** Milliseconds that a subcommand has to clean up after a signal. */
 const SIGNAL_GRACE_MS = 1_800
 
 const EXIT_CODES = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const
@@ -14,21 +14,21 @@ export interface LookOptions extends MeshChoice {
   readonly json?: boolean
   /** Whether the subcommand goes on printing until it is stopped. */
   readonly follow?: boolean
-  /** Milliseconds that connecting to the mesh may take, and then what the subcommand waits for. */
+  /** Timeout in milliseconds for connecting, and then for the subcommand's own waits. */
   readonly timeout?: number
 }
 
 /**
- * Looks into a mesh: lets a function see it, print, and act. Ctrl-C, or the end of whoever reads what is printed, cancels
- * what it has under way, in other actors as well, before the command ends.
+ * Connects to the chosen mesh, runs a subcommand and disconnects. Ctrl-C or a closed stdout cancels the subcommand,
+ * including its remote calls.
  *
- * @param look gives the exit code, 0 when it gives none
- * @param see gets into the mesh of that name
+ * @param body returns the exit code; default 0
+ * @param connect opens the view of a mesh
  */
 export async function lookInto(
   options: LookOptions,
-  look: (sight: MeshSight, output: Output) => Promise<number | void>,
-  see: (mesh: string) => Promise<MeshSight> = seeMesh,
+  look: (meshView: MeshSight, output: Output) => Promise<number | void>,
+  connect: (mesh: string) => Promise<MeshSight> = seeMesh,
 ): Promise<number> {
   const output = openOutput(options.json === true)
   const mesh = chooseMesh(options)
@@ -41,8 +41,8 @@ export async function lookInto(
       scope.cancel(`${signal} was received`)
     })
     try {
-      await using sight = await within(options.timeout, async () => await see(mesh))
-      const result = await look(sight, output)
+      await using meshView = await within(options.timeout, async () => await connect(mesh))
+      const result = await look(meshView, output)
       if (code === 0) code = result ?? 0
     } finally {
       release()

@@ -9,7 +9,7 @@ export interface LatencyBetween {
 
 type Buckets = Pick<Latency, 'buckets'>
 
-/** Null when no call has ended in between, or counting began anew. */
+/** Null when no call ended in between, or the counters were reset. */
 export function latencyBetween(before: Buckets, after: Buckets): LatencyBetween | null {
   const counted = new Map(before.buckets)
   const between = after.buckets.map(([from, count]) => [from, count - (counted.get(from) ?? 0)] as const)

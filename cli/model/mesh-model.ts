@@ -2,58 +2,54 @@ import type { ActorVitals, ArbiterSnapshot, MemberSnapshot, MeshEvent } from '..
 import { type Rates, ratesBetween } from './rates.ts'
 import { type Repeat, REPEAT_MS, repeatKey } from './repeats.ts'
 
-/** Events that are kept; the oldest gives way. */
+/** Maximum events kept. The oldest is dropped first. */
 export const MAX_MODEL_EVENTS = 500
-/** Actors that are gone and are remembered; the one that went first gives way. */
+/** Maximum departed actors kept. The oldest is dropped first. */
 export const MAX_MODEL_GONE = 100
 
-/** An actor as it was seen last. */
+/** The last known state of an actor. */
 export interface ActorView {
   readonly member: MemberSnapshot
   readonly arbiter: boolean
-  /** What it told of itself last. */
   readonly vitals: ActorVitals | undefined
-  /** Why it did not answer when it was asked last. */
+  /** Why the last poll failed, if it did. */
   readonly silent: string | undefined
-  /** Milliseconds to it and back; of roots alone. */
+  /** Measured only for roots. */
   readonly rttMs: number | undefined
-  /** Between the last two things that it told. */
+  /** Computed from the last two readings. */
   readonly rates: Rates | undefined
-  /** When it was asked last; 0 for never. */
+  /** The time of the last poll; 0 for never. */
   readonly askedAt: number
 }
 
-/** A root and what is below it, as those who look at hosts want it. */
+/** A root and its descendants. */
 export interface HostView {
   readonly root: ActorView
   /** The tree, root first, each actor below its parent. */
   readonly actors: readonly { readonly actor: ActorView; readonly depth: number }[]
-  /** Sums over those that answer. */
+  /** Sums over the actors that answered. */
   readonly rates: { readonly served: number; readonly made: number; readonly failed: number }
 }
 
-/** An actor that is not there any more. */
+/** An actor that has left the mesh. */
 export interface GoneView {
   readonly name: string
   readonly id: string
   readonly at: number
   readonly why: string
-  /** How well that is known: 0 it is missed, 1 the mesh says so, 2 its parent has seen its end. */
+  /** The source of `why`, by reliability: 0 absent from the member list, 1 a mesh event, 2 the parent's report. */
   readonly source: number
 }
 
-/**
- * What is known of a mesh: its hosts, actors, rates and events, put together from what was read of it. Bounded whatever the
- * mesh does; knows no clock, no network and no screen.
- */
+/** The hosts, actors, rates and events read from a mesh. Its history is bounded, and it uses no clock or I/O. */
 export class MeshModel {
   #actors = new Map<string, ActorView>()
   #arbiter: ArbiterSnapshot | null = null
   readonly #events: MeshEvent[] = []
   readonly #gone: GoneView[] = []
-  /** Of events that repeat others, which have made room for them. */
+  /** Counts for events that have replaced earlier repetitions. */
   #repeats = new WeakMap<MeshEvent, Repeat>()
-  /** Of what can repeat itself, the latest that is kept. */
+  /** The latest stored event for each repeat key. */
   readonly #latest = new Map<string, MeshEvent>()
 
   /** The oldest first. */
@@ -69,12 +65,12 @@ export class MeshModel {
     return this.#arbiter
   }
 
-  /** The oldest first, at most 500; of those that repeat each other the latest. */
+  /** Oldest first, at most 500. Only the latest of repeated events is kept. */
   get events(): readonly MeshEvent[] {
     return this.#events
   }
 
-  /** How often an event has happened lately; nothing for one that did once. */
+  /** How often an event has repeated recently; undefined if it has not. */
   repeat(event: MeshEvent): Repeat | undefined {
     return this.#repeats.get(event)
   }
@@ -105,7 +101,7 @@ export class MeshModel {
     })
   }
 
-  /** As it is now, for those who look at it while it changes. */
+  /** A snapshot that later updates do not change. */
   copy(): MeshModel {
     const copy = new MeshModel()
     copy.#actors = new Map(this.#actors)
@@ -116,7 +112,7 @@ export class MeshModel {
     return copy
   }
 
-  /** Who is there now: whoever is missing is gone. */
+  /** Replaces the member list, and records missing actors as gone. */
   takeMembers(members: readonly MemberSnapshot[], arbiter: ArbiterSnapshot | null, at: number): void {
     const before = this.#actors
     this.#arbiter = arbiter
@@ -149,7 +145,7 @@ export class MeshModel {
     if (known !== undefined) this.#actors.set(id, { ...known, rttMs })
   }
 
-  /** In the order of their times: what was before comes from several actors one after the other. */
+  /** Inserts an event in time order. Past events arrive grouped by actor. */
   takeEvent(event: MeshEvent): void {
     const latest = this.#joinRepeats(event)
     const after = this.#events.findLastIndex(({ at }) => at <= latest.at)
@@ -159,7 +155,7 @@ export class MeshModel {
     if (gone !== undefined) this.#noteGone(gone)
   }
 
-  /** Takes out the event that this one repeats, so that what goes on and on leaves room for the rest; gives the later of them. */
+  /** Merges an event with its previous repetition, so that repeats do not fill the history. Returns the later one. */
   #joinRepeats(event: MeshEvent): MeshEvent {
     const key = repeatKey(event)
     if (key === undefined) return event
@@ -179,7 +175,7 @@ export class MeshModel {
     if (key !== undefined && this.#latest.get(key) === event) this.#latest.delete(key)
   }
 
-  /** An actor goes once: who saw its end knows best why, whoever misses it knows least. */
+  /** Keeps one entry per actor, from the most reliable source. */
   #noteGone(gone: GoneView): void {
     const at = this.#gone.findIndex(({ id }) => id === gone.id)
     if (at >= 0) {

@@ -1,26 +1,26 @@
 import type { ActorStats, ActorVitals } from '../../index.ts'
 import { type LatencyBetween, latencyBetween } from './latency-between.ts'
 
-/** Milliseconds between two readings, at least, that rates are computed of. */
+/** Minimum milliseconds between two readings for computing rates. */
 export const MIN_RATE_MS = 50
 
-/** How much an actor did between two readings, for each second. */
+/** An actor's per-second rates between two readings. */
 export interface Rates {
   /** Milliseconds between them. */
   readonly overMs: number
   readonly served: number
   readonly made: number
-  /** Calls that failed here, and those of this actor that failed elsewhere. */
+  /** Failed calls, both incoming and outgoing. */
   readonly failed: number
   readonly bytesIn: number
   readonly bytesOut: number
   readonly itemsIn: number
   readonly itemsOut: number
-  /** Of the calls that were served. */
+  /** Latency of incoming calls. */
   readonly latency: LatencyBetween | null
 }
 
-/** Undefined when they are too near to each other, or are not of the same life of the actor. */
+/** Undefined when the readings are too close, or the actor restarted in between. */
 export function ratesBetween(before: ActorVitals, after: ActorVitals): Rates | undefined {
   const [a, b] = [before.stats, after.stats]
   const overMs = b.uptimeMs - a.uptimeMs

@@ -1,6 +1,6 @@
 import type { MeshEvent } from '../../index.ts'
 
-/** Milliseconds within which an event that says the same again is taken for a repetition. */
+/** Milliseconds within which an equivalent event counts as a repetition. */
 export const REPEAT_MS = 60_000
 
 /** How often something has happened, and since when. */
@@ -9,7 +9,7 @@ export interface Repeat {
   readonly since: number
 }
 
-/** What is the same in events that repeat each other, whichever incarnations they are about; nothing for one that stands alone. */
+/** A key shared by equivalent events, even across restarts. Undefined for events that are never merged. */
 export function repeatKey(event: MeshEvent): string | undefined {
   switch (event.type) {
     case 'restarting':
@@ -36,7 +36,7 @@ export function repeatKey(event: MeshEvent): string | undefined {
   }
 }
 
-/** A reason names the incarnation that it is about. */
+/** Removes the peer ids from a reason, because they change at each restart. */
 function withoutIds(why: string | undefined): string {
   return (why ?? '').replaceAll(/\(\w+\)/g, '')
 }

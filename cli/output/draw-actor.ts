@@ -4,7 +4,7 @@ import type { Output } from './output.ts'
 import type { Column } from './table.ts'
 import { shortId, showBytes, showMs, visible } from './text.ts'
 
-/** One actor in words: what it is, how it is, what it serves; of one that is silent what others know, and what to do. */
+/** Prints an actor's details. If it did not answer, prints its registry record and troubleshooting hints. */
 export async function drawActor(actor: ActorDescription, output: Output): Promise<void> {
   const { parent, silent, rttMs, stats, vitals } = actor
   const facts: readonly (readonly [string, string])[] = [
@@ -110,7 +110,7 @@ interface CountedFunction {
   readonly stats: FunctionStats | undefined
 }
 
-/** Those that may be called, and those that were. */
+/** The exposed functions, plus any other entries in the statistics. */
 function countedFunctions(functions: ActorDescription['functions'], stats: ActorStats): CountedFunction[] {
   const counted = new Map(stats.functions.map((one) => [one.id, one]))
   const served = functions.map(({ id, kind }) => ({ id, kind, stats: counted.get(id) }))

@@ -3,22 +3,22 @@ import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { type Column, drawTable } from './table.ts'
 
-/** Where a subcommand prints: tables, lines and JSON, as fast as whoever reads takes them. */
+/** A subcommand's output: lines, tables and JSON, with backpressure. */
 export interface Output {
   /** Whether `--json` was given. */
   readonly json: boolean
-  /** Aborted when whoever read what is printed has gone, as `head` does. */
+  /** Aborts when the reader of stdout exits, as `head` does. */
   readonly unread: AbortSignal
-  /** Columns of the terminal; undefined when it is none. */
+  /** The terminal's width; undefined if stdout is not a terminal. */
   readonly width: number | undefined
   line(text: string): Promise<void>
-  /** On the standard error, for people. */
+  /** Prints a hint on stderr. */
   note(text: string): void
-  /** One document. */
+  /** Prints indented JSON. */
   document(value: unknown): Promise<void>
-  /** One of many, each on a line of its own. */
+  /** Prints JSON on one line. */
   item(value: unknown): Promise<void>
-  /** Empties the terminal, for what is shown again and again. */
+  /** Clears the terminal. */
   clear(): void
   table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): Promise<void>
 }
@@ -49,7 +49,7 @@ export function openOutput(json: boolean): Output {
   }
 }
 
-/** Takes note when whoever reads what is printed leaves: that is no failure of the command. */
+/** Turns an error on stdout into an abort, because a closed pipe is not a failure of the command. */
 export function watchReader(): AbortController {
   if (unread !== undefined) return unread
   const controller = new AbortController()

@@ -1,7 +1,7 @@
 import type { ActorRef, Gap, MeshEvent } from '../../index.ts'
 import { shortId, showMs, visible } from './text.ts'
 
-/** What happened, in words, without the time; as text that is harmless to a terminal. */
+/** Describes an event, without its time. Control characters are escaped. */
 export function showEvent(event: MeshEvent): string {
   switch (event.type) {
     case 'lagged':
@@ -10,7 +10,7 @@ export function showEvent(event: MeshEvent): string {
     case 'up':
       return `${nameOf(event.actor)} is up`
     case 'updated':
-      return `${nameOf(event.actor)} says something else of itself: ${visible(sayings(event.actor))}`
+      return `${nameOf(event.actor)} says something else of itself: ${visible(showMetadata(event.actor))}`
     case 'down':
       return `${nameOf(event.actor)} is gone: ${GONE[event.why]}${event.by === undefined ? '' : `, says ${nameOf(event.by)}`}`
     case 'joined':
@@ -65,7 +65,7 @@ export function showEvent(event: MeshEvent): string {
   }
 }
 
-/** That something of what is followed is missing. */
+/** Describes a gap in a followed log or event stream. */
 export function showGap(gap: Gap): string {
   if (gap.type === 'silent') return `nothing is heard of ${nameOf(gap.actor)}: ${visible(gap.why)}`
   return `${gap.missed} items are missing${gap.actor === undefined ? '' : ` of ${nameOf(gap.actor)}`}: they came too fast`
@@ -91,7 +91,7 @@ const ELECTORATE = {
   incomplete: 'electors are missing:',
 } as const
 
-function sayings({
+function showMetadata({
   tags,
   groups,
   modules,

@@ -9,10 +9,9 @@ export interface Column<Row> {
 }
 
 /**
- * Rows in columns as wide as their widest cell; a column in which nobody says anything is left out. The last column is
- * cut where a line would be longer than the terminal is wide.
+ * Formats rows as aligned columns. Empty columns are omitted, and lines are truncated to the terminal's width.
  *
- * @param width columns of the terminal; undefined for no limit
+ * @param width the terminal's width; undefined for no limit
  */
 export function drawTable<Row>(columns: readonly Column<Row>[], rows: readonly Row[], width?: number): string[] {
   const shown = columns

@@ -6,14 +6,14 @@ const WIDE =
   /\p{Emoji_Presentation}|[\u1100-\u115F\u2E80-\u303E\u3041-\uA4CF\uAC00-\uD7A3\uF900-\uFAFF\uFE30-\uFE6F\uFF00-\uFF60\uFFE0-\uFFE6]|[\u{20000}-\u{3FFFD}]/u
 const NO_WIDTH = /\p{M}|\p{Cf}/u
 
-/** Characters at the end of a peer id that stand for it: enough to tell two apart. */
+/** Length of the peer id suffix that is displayed. */
 export const ID_CHARACTERS = 8
 
 export function shortId(id: string): string {
   return visible(id.slice(-ID_CHARACTERS))
 }
 
-/** Columns of a terminal that a visible text takes. */
+/** The width of escaped text in terminal columns. */
 export function widthOf(text: string): number {
   if (/^[\x20-\x7E]*$/.test(text)) return text.length
   let width = 0
@@ -21,7 +21,7 @@ export function widthOf(text: string): number {
   return width
 }
 
-/** The beginning of a text that fits into so many columns, with an ellipsis when that is not all of it. */
+/** Truncates text to a width, with an ellipsis. */
 export function fit(text: string, columns: number): string {
   if (widthOf(text) <= columns) return text
   let [kept, width] = ['', 0]
@@ -33,7 +33,7 @@ export function fit(text: string, columns: number): string {
   return columns < 1 ? '' : `${kept}…`
 }
 
-/** A text in lines of so many columns at most, broken wherever one is full. */
+/** Hard-wraps text at a width. */
 export function wrap(text: string, columns: number): string[] {
   const lines: string[] = []
   let [line, width] = ['', 0]

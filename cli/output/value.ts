@@ -2,13 +2,13 @@ import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { parseJson } from '../input/parse-json.ts'
 
-/** Levels of a printed value; what lies deeper is an error rather than a stack overflow. */
+/** Maximum nesting of a printed value, which prevents a stack overflow. */
 export const MAX_VALUE_DEPTH = 200
 
 /**
- * What a function of an actor takes, read from an argument of the command.
+ * Parses a call argument from JSON.
  *
- * @throws CommandError `BAD_JSON` that says where the mistake is
+ * @throws CommandError `BAD_JSON` with the position of the mistake
  */
 export function readValue(text: string, what: string): unknown {
   try {
@@ -20,10 +20,10 @@ export function readValue(text: string, what: string): unknown {
 }
 
 /**
- * A value as JSON has it: dates and big integers become texts, bytes base64, maps arrays of pairs, sets arrays, errors
- * their name, message and code, numbers that JSON lacks their names, undefined null.
+ * Converts a value for JSON. Dates, bigints and non-finite numbers become strings, and bytes become base64. Maps and
+ * sets become arrays. Errors keep name, message, code and cause. Undefined becomes null.
  *
- * @throws CommandError `NO_JSON` when it contains itself or is nested deeper than 200 levels
+ * @throws CommandError `NO_JSON` when the value is circular or nested deeper than 200 levels
  */
 export function toJson(value: unknown, depth = 0): unknown {
   if (depth > MAX_VALUE_DEPTH)

@@ -5,7 +5,7 @@ import { healthOf } from './health.ts'
 import { type Span, span } from './line.ts'
 import { showRate, showShare } from './numbers.ts'
 
-/** Of the tree, and of the list of actors. */
+/** The columns of the mesh and actors tabs. */
 export function actorColumns(now: number): readonly GridColumn<ActorRow>[] {
   return [
     { title: 'ACTOR', width: 14, wide: true, rank: 0, cell: nameCell },

@@ -2,17 +2,16 @@ import type { ActorView, HostView, MeshModel } from '../model/mesh-model.ts'
 import type { GridRow } from './grid.ts'
 import type { ViewState, WatchOrder } from './view-state.ts'
 
-/** An actor in a list. */
 export interface ActorRow {
   readonly actor: ActorView
   readonly depth: number
-  /** Actors below it that are not shown. */
+  /** The number of collapsed descendants. */
   readonly hidden: number
 }
 
 type Choice = Pick<ViewState, 'filter' | 'order' | 'reversed' | 'folded'>
 
-/** Each root with its tree. Of those that a filter leaves out, the ones above others that it keeps are there all the same. */
+/** Each root with its tree. A filter keeps matching actors and their ancestors. */
 export function treeRows(model: MeshModel, choice: Choice): GridRow<ActorRow>[] {
   const hosts = model.hosts()
   const compare = comparing(choice)
@@ -37,7 +36,7 @@ function rowsOf(host: HostView, { filter, folded }: Choice, compare: Compare): A
   return walk(host.root, 0).rows
 }
 
-/** All of them, one beside the other. */
+/** All matching actors as a flat list. */
 export function flatRows(model: MeshModel, choice: Choice): GridRow<ActorRow>[] {
   return model.actors
     .filter((actor) => matches(actor, choice.filter))
@@ -45,7 +44,7 @@ export function flatRows(model: MeshModel, choice: Choice): GridRow<ActorRow>[] 
     .map((actor) => ({ key: actor.member.id, value: { actor, depth: 0, hidden: 0 } }))
 }
 
-/** Whether its name, the end of its id, or what it says of itself has these letters in it. */
+/** Whether the filter matches an actor's name, metadata, host or id suffix. */
 export function matches({ member, vitals }: ActorView, filter: string): boolean {
   if (filter === '') return true
   const wanted = filter.normalize().toLowerCase()
@@ -56,7 +55,7 @@ export function matches({ member, vitals }: ActorView, filter: string): boolean 
 
 type Compare = (a: ActorView, b: ActorView) => number
 
-/** The most of something first, or the first name, or the oldest. */
+/** Sorts by descending metric, by name, or oldest first. */
 function comparing({ order, reversed }: Pick<Choice, 'order' | 'reversed'>): Compare {
   const sign = reversed ? -1 : 1
   if (order === 'name') return (a, b) => sign * compareTexts(a.member.name, b.member.name) || byAge(a, b)

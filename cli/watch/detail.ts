@@ -9,7 +9,7 @@ import type { Seen } from './seen.ts'
 import { streamColumns } from './stream-list.ts'
 import { drawGrid } from './grid.ts'
 
-/** Everything that is known of one actor, as lines to scroll through. */
+/** The lines of an actor's detail view. */
 export function detailLines(id: string, seen: Seen, columns: number): Line[] {
   const actor = seen.model.actor(id)
   if (actor === undefined) return goneLines(id, seen)

@@ -6,7 +6,7 @@ import { shortId, showMs, showTime, visible } from '../output/text.ts'
 import type { GridColumn, GridRow } from './grid.ts'
 import { type Span, span, type Tone } from './line.ts'
 
-/** What happened, the latest first. */
+/** Matching events, newest first. */
 export function eventRows(model: MeshModel, filter: string): GridRow<MeshEvent>[] {
   const wanted = filter.normalize().toLowerCase()
   return model.events
@@ -15,18 +15,18 @@ export function eventRows(model: MeshModel, filter: string): GridRow<MeshEvent>[
     .toReversed()
 }
 
-/** What fits beside other things: without what follows from another event, or is the mesh keeping itself in order. */
+/** Events for the small pane, without redundant ones and link changes. */
 export function notableRows(model: MeshModel): GridRow<MeshEvent>[] {
   return eventRows(model, '').filter(({ value }) => isNotable(value))
 }
 
 function isNotable(event: MeshEvent): boolean {
   if (event.type === 'linkUp' || event.type === 'linkDown') return false
-  // of an actor below a root, who has started it tells more
+  // For a child actor, its parent's event has more detail.
   return (event.type !== 'up' && event.type !== 'down') || event.actor.parent === undefined
 }
 
-/** What happened, and how often. */
+/** Describes an event, with its repeat count. */
 export function eventText(model: MeshModel, event: MeshEvent): string {
   const repeat = model.repeat(event)
   const often = repeat === undefined ? '' : `${repeat.times} times in ${showMs(event.at - repeat.since)}: `
@@ -40,7 +40,7 @@ export function eventColumns(model: MeshModel, now: number): readonly GridColumn
   ]
 }
 
-/** Whom an event is about. */
+/** The actor that an event concerns. */
 export function actorOf(event: MeshEvent): ActorRef | undefined {
   if ('child' in event) return event.child
   if ('target' in event) return event.target
@@ -79,7 +79,7 @@ function toneOf(event: MeshEvent): Tone {
   }
 }
 
-/** Who is not there any more, the latest first. */
+/** Departed actors, newest first. */
 export function goneRows(model: MeshModel, filter: string): GridRow<GoneView>[] {
   const wanted = filter.normalize().toLowerCase()
   return model.gone

@@ -4,9 +4,9 @@ import { showCount } from './numbers.ts'
 import type { Seen } from './seen.ts'
 import type { Asking, ViewState } from './view-state.ts'
 
-const WAY_OUT = '  ? help  q quit'
+const QUIT_HINT = '  ? help  q quit'
 
-/** The last line: a question, what is typed, what became of an act, or the keys that do something here. */
+/** The last line: a confirmation prompt, the filter input, a status message or key hints. */
 export function footer(seen: Seen, view: ViewState, hasRow: boolean, columns: number): Line {
   if (view.asking !== undefined) return question(view.asking, columns)
   if (view.typing !== undefined)
@@ -16,8 +16,8 @@ export function footer(seen: Seen, view: ViewState, hasRow: boolean, columns: nu
     )
   if (seen.note !== undefined) return cutLine([span(seen.note.text, seen.note.bad ? 'bad' : 'good')], columns)
   if (view.helping) return cutLine([span('any key goes back, q quits', 'dim')], columns)
-  // how to get out shows in the narrowest window
-  return [...cutLine([span(keysOf(view, hasRow), 'dim')], columns - WAY_OUT.length), span(WAY_OUT, 'dim')]
+  // Keep the quit hint visible in the narrowest window.
+  return [...cutLine([span(keysOf(view, hasRow), 'dim')], columns - QUIT_HINT.length), span(QUIT_HINT, 'dim')]
 }
 
 function question({ act, actor, below, asked }: Asking, columns: number): Line {
@@ -27,7 +27,7 @@ function question({ act, actor, below, asked }: Asking, columns: number): Line {
     asked === 1
       ? [`${act} ${who}${also}?`, 'y: yes, any other key: no']
       : [`really ${act} ${who}${also}?`, 'capital Y: yes, any other key: no']
-  // what to press must not be cut off, whatever a name is like
+  // Truncate a long name instead of the key hint.
   const room = Math.max(8, columns - key.length - 1)
   return cutLine([...cutLine([span(words, 'bad')], room), span(` ${key}`, 'strong')], columns)
 }

@@ -1,15 +1,15 @@
 import { cell, type Line, type Span, span } from './line.ts'
 import { widthOf } from '../output/text.ts'
 
-/** A column of a list on the screen: as wide as it always is, so that nothing moves when a number grows. */
+/** A column with a fixed width, so that the layout stays still as values change. */
 export interface GridColumn<T> {
   readonly title: string
   readonly width: number
   readonly cell: (row: T) => Span | string
   readonly right?: boolean
-  /** Takes the columns that are left over; there is one of these. */
+  /** Takes the remaining width. One column per grid has this. */
   readonly wide?: boolean
-  /** Those of the highest number are left out first where there is no room. */
+  /** Columns with the highest rank are dropped first in a narrow window. */
   readonly rank: number
 }
 
@@ -19,7 +19,7 @@ export interface GridRow<T> {
 }
 
 const GAP = 1
-/** Columns before each row, where the chosen one is marked. */
+/** Width of the selection marker. */
 const MARK = 2
 
 /** The columns that fit, in their order, with the width that each of them gets. */
@@ -38,9 +38,9 @@ function fitColumns<T>(columns: readonly GridColumn<T>[], width: number): [GridC
 }
 
 /**
- * A list with titles, scrolled so that the chosen row shows.
+ * Draws a table, scrolled to show the selected row.
  *
- * @param empty what is said when there are no rows
+ * @param empty the text to show when there are no rows
  */
 export function drawGrid<T>(
   columns: readonly GridColumn<T>[],
@@ -62,7 +62,7 @@ export function drawGrid<T>(
   ]
 }
 
-/** Those of a list that is so high, its titles included. */
+/** The visible rows. `height` includes the header. */
 export function rowsThatShow<T extends { readonly key: string }>(
   rows: readonly T[],
   height: number,
@@ -73,7 +73,7 @@ export function rowsThatShow<T extends { readonly key: string }>(
   return rows.slice(from, from + Math.max(0, height - 1))
 }
 
-/** The first line that shows, so that the chosen one is in the middle where that is possible. */
+/** The scroll offset that centres the selected row where possible. */
 function scrolled(at: number, height: number, length: number): number {
   return Math.max(0, Math.min(at - Math.floor(height / 2), length - height))
 }

@@ -1,10 +1,10 @@
 import type { ActorView } from '../model/mesh-model.ts'
 import type { Span } from './line.ts'
 
-/** Milliseconds that all but a hundredth of its timers come late from which an actor is called late. */
+/** Event loop delay (p99) in milliseconds at which an actor is shown as `late`. */
 const LATE_LOOP_MS = 100
 
-/** How an actor is, in a word, the worst thing first. */
+/** An actor's health label. The most severe condition wins. */
 export function healthOf({ member, silent, vitals }: ActorView): Span {
   if (member.status === 'suspect') return { text: 'SUSPECT', tone: 'bad' }
   if (silent !== undefined) return { text: 'SILENT', tone: 'bad' }
@@ -12,7 +12,7 @@ export function healthOf({ member, silent, vitals }: ActorView): Span {
   if (vitals === undefined) return { text: 'unasked', tone: 'dim' }
   if ((vitals.eventLoop.delayMs?.p99 ?? 0) >= LATE_LOOP_MS) return { text: 'late', tone: 'warn' }
   if (!vitals.discovery.joined) return { text: 'joining', tone: 'warn' }
-  // only roots watch each other
+  // Only roots send probes.
   if (member.parent === null && (vitals.discovery.stretch > 1 || vitals.discovery.heard < 1))
     return { text: 'unsure', tone: 'warn' }
   return { text: 'up', tone: 'good' }

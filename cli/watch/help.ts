@@ -20,7 +20,7 @@ const WORDS = [
   'last look. CREDIT: items that the other side of a stream takes now.',
 ]
 
-/** The help, shortened where there is no room for it. */
+/** The help screen, truncated to fit. */
 export function helpLines(columns: number, rows: number): Line[] {
   const keys = KEYS.map(([key, does]): Line => cutLine([span(` ${key.padEnd(15)} `, 'accent'), span(does)], columns))
   const words = WORDS.map((text): Line => cutLine([span(` ${text}`, 'dim')], columns))

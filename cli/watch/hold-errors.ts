@@ -1,7 +1,7 @@
-/** Pieces of the standard error that are held back; the oldest gives way. */
+/** Maximum buffered writes. The oldest is dropped first. */
 const MAX_HELD = 200
 
-/** Keeps what is written on the standard error off the screen; gives the function that lets all of it out, or the latest of it. */
+/** Buffers stderr to keep it off the screen. Returns a function that restores it and optionally prints the buffer. */
 export function holdErrors(): (show: boolean) => void {
   const { stderr } = process
   if (!stderr.isTTY) return () => {}

@@ -15,10 +15,10 @@ const NAMES: readonly (readonly [keyof Key, string])[] = [
   ['delete', 'backspace'],
 ]
 
-/** Characters of a paste that are taken as keys; what is pasted by mistake does no more than these do. */
+/** Maximum characters of one input treated as keys, which limits the effect of an accidental paste. */
 const MAX_KEYS_AT_ONCE = 64
 
-/** The keys that were pressed, by the names that `press` knows; several where they came fast. */
+/** Converts ink's input to the key names of `press`. Fast typing may yield several. */
 export function keysOf(input: string, key: Partial<Key>): string[] {
   if (key.ctrl === true) return input === 'c' ? ['ctrl-c'] : []
   if (key.tab === true) return [key.shift === true ? 'backtab' : 'tab']
@@ -27,6 +27,6 @@ export function keysOf(input: string, key: Partial<Key>): string[] {
     .slice(0, MAX_KEYS_AT_ONCE)
     .map((one) => (one === '\r' || one === '\n' ? 'enter' : one))
   const pressed = name === undefined ? letters : [name]
-  // Alt and a key are the same bytes as Esc and a key that came fast, or over a slow line
+  // Alt+key has the same bytes as Esc and a key that arrive together.
   return key.meta === true && pressed.length > 0 ? ['escape', ...pressed] : pressed
 }

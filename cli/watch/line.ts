@@ -1,6 +1,6 @@
 import { fit, widthOf } from '../output/text.ts'
 
-/** What a piece of text is, which is more than its colour: without colour the words have to say it as well. */
+/** A semantic text style. The text must also make sense without colour. */
 export type Tone = 'plain' | 'dim' | 'strong' | 'good' | 'warn' | 'bad' | 'accent' | 'chosen'
 
 export interface Span {
@@ -27,14 +27,14 @@ export function widthOfLine(line: Line): number {
   return line.reduce((sum, { text }) => sum + widthOf(text), 0)
 }
 
-/** A text in exactly so many columns. */
+/** Pads or truncates text to an exact width. */
 export function cell(text: string, columns: number, right = false): string {
   const shown = fit(text, columns)
   const pad = ' '.repeat(Math.max(0, columns - widthOf(shown)))
   return right ? pad + shown : shown + pad
 }
 
-/** As much of a line as so many columns hold. */
+/** Truncates a line to a width. */
 export function cutLine(line: Line, columns: number): Line {
   if (widthOfLine(line) <= columns) return line
   const kept: Span[] = []
@@ -48,25 +48,25 @@ export function cutLine(line: Line, columns: number): Line {
   return kept
 }
 
-/** A line in exactly so many columns. */
+/** Pads or truncates a line to an exact width. */
 export function fillLine(line: Line, columns: number): Line {
   const cut = cutLine(line, columns)
   const missing = columns - widthOfLine(cut)
   return missing > 0 ? [...cut, { text: ' '.repeat(missing) }] : cut
 }
 
-/** Two lines beside each other: the left one in so many columns. */
+/** Joins two lines, with the left one set to `columns` wide. */
 export function beside(left: Line, columns: number, right: Line): Line {
   return [...fillLine(left, columns), ...right]
 }
 
-/** One line with something at its right end, which gives way when there is no room for both. */
+/** Appends a right-aligned part, if there is room for it. */
 export function withEnd(left: Line, end: Line, columns: number): Line {
   const room = columns - widthOfLine(end)
   return widthOfLine(left) < room ? [...fillLine(left, room), ...end] : cutLine(left, columns)
 }
 
-/** The line between two parts of the screen. */
+/** A horizontal divider with a title. */
 export function rule(title: string, columns: number): Line {
   const head = fit(`── ${title} `, columns)
   return [span(head + '─'.repeat(Math.max(0, columns - widthOf(head))), 'dim')]

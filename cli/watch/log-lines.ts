@@ -6,7 +6,7 @@ import type { ShownLine } from './seen.ts'
 
 const TONES: Readonly<Record<string, Tone>> = { error: 'bad', warn: 'warn', info: 'good' }
 
-/** The lines of a log from a level on, as many as there are lines of text in it. */
+/** Formats the log entries at or above a level. An entry may take several lines. */
 export function logLines(
   log: readonly ShownLine[],
   level: LogLevel,

@@ -20,7 +20,7 @@ const UNCOLOURED: typeof COLOURED = {
   accent: undefined,
 }
 
-/** A line as a terminal takes it. @param coloured false leaves what is no colour: bold, and inverse */
+/** Renders a line with ANSI styles. Without colour, bold and inverse remain. */
 export function paint(line: Line, coloured: boolean): string {
   const styles = coloured ? COLOURED : UNCOLOURED
   return line

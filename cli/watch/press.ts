@@ -3,36 +3,36 @@ import { LEVELS } from '../input/levels.ts'
 import { visible } from '../output/text.ts'
 import { type Asking, MAX_FILTER, TABS, type ViewState, WATCH_ORDERS } from './view-state.ts'
 
-/** A row that can be chosen. */
+/** A selectable row. */
 export interface Row {
   readonly key: string
-  /** The actor that it is about, when that is there. */
+  /** The row's actor, if it is still alive. */
   readonly actor?: ActorRef | undefined
 }
 
-/** What was on the screen when a key was pressed. */
+/** The screen's content at the time of a key press. */
 export interface Page {
   readonly rows: readonly Row[]
-  /** Ids of the actors that are seen. */
+  /** Ids of the visible actors. */
   readonly shown: readonly string[]
-  /** Rows, or lines, that are seen at a time. */
+  /** The number of visible rows. */
   readonly height: number
-  /** Lines of what is scrolled. */
+  /** The total number of scrollable rows. */
   readonly length: number
-  /** How many actors end with an actor. */
+  /** Counts an actor's descendants. */
   readonly below: (id: string) => number
 }
 
 export interface Pressed {
   readonly view: ViewState
-  /** Confirmed twice: to be done. */
+  /** An action that the user has confirmed twice. */
   readonly act?: Pick<Asking, 'act' | 'actor'>
 }
 
 /**
- * What a key does.
+ * Applies a key press to the view state.
  *
- * @param key a character, or the name of a key: `up`, `pagedown`, `enter`, `escape`, `tab`, `ctrl-c`…
+ * @param key a character, or a key name such as `up`, `pagedown`, `enter`, `escape`, `tab` or `ctrl-c`
  */
 export function press(view: ViewState, key: string, page: Page): Pressed {
   if (key === 'ctrl-c') return { view: { ...view, quitting: true } }
@@ -51,7 +51,7 @@ export function press(view: ViewState, key: string, page: Page): Pressed {
   return { view: inList(view, key, page) }
 }
 
-/** The row that is chosen: the first when that of before is gone. */
+/** The selected row, or the first if the selected one is gone. */
 export function chosenRow({ tab, chosen }: ViewState, { rows }: Pick<Page, 'rows'>): Row | undefined {
   return rows.find(({ key }) => key === chosen[tab]) ?? rows[0]
 }
@@ -60,7 +60,7 @@ function ask(view: ViewState, act: Asking['act'], actor: ActorRef, page: Page): 
   return { ...view, asking: { act, actor, below: page.below(actor.id), asked: 1 } }
 }
 
-/** The first question takes y, the second one a capital Y: a key that repeats itself answers one of them alone. */
+/** The two prompts take `y` and then `Y`, so that key repeat cannot confirm both. */
 function answer(view: ViewState, asking: Asking, key: string): Pressed {
   if (asking.asked === 1 && key === 'y') return { view: { ...view, asking: { ...asking, asked: 2 } } }
   if (asking.asked === 2 && key === 'y') return { view }

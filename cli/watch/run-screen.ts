@@ -7,48 +7,48 @@ import { START, type ViewState } from './view-state.ts'
 import { Watching } from './watching.ts'
 import type { Seen, Size } from './seen.ts'
 
-/** Milliseconds between two repaints that the mesh asks for, at least: so that a slow line keeps up. */
+/** Minimum milliseconds between repaints caused by mesh updates, so that a slow link keeps up. */
 const REPAINT_MS = 250
 
-/** Shows a mesh until somebody quits. A cancel point; gives the terminal back however it ends. */
-export async function runScreen(sight: MeshSight, intervalMs: number, options: ShellOptions): Promise<void> {
+/** Runs the dashboard until the user quits, and always restores the terminal. A cancel point. */
+export async function runScreen(meshView: MeshSight, intervalMs: number, options: ShellOptions): Promise<void> {
   await cancelScope(async (scope) => {
-    const stage = new Stage(sight, intervalMs, () => scope.cancel('the screen was left'))
-    const shell = openShell(stage, options)
+    const dashboard = new Dashboard(meshView, intervalMs, () => scope.cancel('the screen was left'))
+    const shell = openShell(dashboard, options)
     try {
-      await stage.watching.run()
+      await dashboard.watching.run()
     } finally {
-      stage.close()
+      dashboard.close()
       await shell.close()
     }
   })
 }
 
-/** Between the mesh and the terminal: what is chosen, and when there is something to repaint. */
-class Stage implements Show {
+/** Holds the view state, handles keys and schedules repaints. */
+class Dashboard implements Show {
   readonly watching: Watching
   readonly #quit: () => void
   readonly #listeners = new Set<() => void>()
   #view: ViewState = START
   #screen: Screen | undefined
   #size: Size | undefined
-  /** What stands still while it is paused. */
-  #still: Seen | undefined
-  /** The log from which somebody has scrolled back: new lines do not move it. */
+  /** The frozen data while paused. */
+  #frozen: Seen | undefined
+  /** The frozen log while scrolled back, so that new lines do not move it. */
   #heldLog: Seen['log'] | undefined
   #timer: NodeJS.Timeout | undefined
 
-  constructor(sight: MeshSight, intervalMs: number, quit: () => void) {
+  constructor(meshView: MeshSight, intervalMs: number, quit: () => void) {
     this.#quit = quit
-    this.watching = new Watching(sight, START, intervalMs, () => this.#soon())
+    this.watching = new Watching(meshView, START, intervalMs, () => this.#scheduleRepaint())
   }
 
   lines(size: Size): Screen['lines'] {
     this.#size = size
     const seen = this.watching.seen(Date.now())
-    this.#still = this.#view.paused ? (this.#still ?? { ...seen, model: seen.model.copy() }) : undefined
+    this.#frozen = this.#view.paused ? (this.#frozen ?? { ...seen, model: seen.model.copy() }) : undefined
     this.#heldLog = (this.#view.log?.back ?? 0) > 0 ? (this.#heldLog ?? [...seen.log]) : undefined
-    const { model, now } = this.#still ?? seen
+    const { model, now } = this.#frozen ?? seen
     this.#screen = drawScreen({ ...seen, model, now, log: this.#heldLog ?? seen.log }, this.#view, size)
     this.watching.show(this.#screen.page.shown)
     return this.#screen.lines
@@ -61,7 +61,7 @@ class Stage implements Show {
     this.watching.take(view)
     if (act !== undefined) void this.watching.act(act)
     if (view.quitting) this.#quit()
-    // the next key may come before the next frame, and is about what this one has changed
+    // Recompute the page now, because the next key may arrive before the next frame.
     if (this.#size !== undefined) this.lines(this.#size)
     this.#repaint()
   }
@@ -76,7 +76,7 @@ class Stage implements Show {
     this.#listeners.clear()
   }
 
-  #soon(): void {
+  #scheduleRepaint(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined
       this.#repaint()

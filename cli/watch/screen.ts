@@ -15,26 +15,26 @@ import type { Seen, Size } from './seen.ts'
 import { streamColumns, streamRows } from './stream-list.ts'
 import { type Tab, TABS, type ViewState } from './view-state.ts'
 
-/** The smallest window that something can be read in. */
+/** The minimum window size. */
 const MIN_COLUMNS = 20
 const MIN_ROWS = 5
-/** From so many columns on, what happens stands beside the tree, not below it. */
+/** From this width, the event pane is beside the tree instead of below it. */
 const WIDE_COLUMNS = 132
-/** Rows from which the tree leaves some to events. */
+/** The minimum height for showing the event pane. */
 const ROOMY_ROWS = 12
-/** Lines in which all is said of the chosen event. */
+/** Maximum lines for the full text of the selected row. */
 const MAX_WHOLE_LINES = 5
-/** Lines above what the screen is about, and below it. */
+/** Header and footer lines. */
 const FRAME_ROWS = 3
 
-/** What shows, and what a key that is pressed now is about. */
+/** A rendered frame, and the page that key presses apply to. */
 export interface Screen {
-  /** As many as the window has rows, none wider than it. */
+  /** One per window row, each within the window's width. */
   readonly lines: readonly Line[]
   readonly page: Page
 }
 
-/** The whole screen: of what there is to see, what a person has chosen, and the size of the window alone. */
+/** Renders a frame. A pure function of its arguments. */
 export function drawScreen(seen: Seen, view: ViewState, size: Size): Screen {
   const below = (id: string): number => belowOf(id, seen)
   if (size.columns < MIN_COLUMNS || size.rows < MIN_ROWS) {
@@ -79,7 +79,7 @@ function logLevelOf(id: string, { model }: Seen): LogLevel | undefined {
   return model.actor(id)?.vitals?.logLevel
 }
 
-/** The tree on the left; on the right streams, events and who is gone. */
+/** The tree on the left; streams, departed actors and events on the right. */
 function drawWide(seen: Seen, view: ViewState, size: Size): Body {
   const left = { columns: Math.floor(size.columns * 0.58), rows: size.rows }
   const right = size.columns - left.columns - 1
@@ -164,7 +164,7 @@ function drawTab(seen: Seen, view: ViewState, tab: Tab, size: Size): Body {
   }
 }
 
-/** All of what the chosen row has room for the beginning of. */
+/** The selected row's full text, wrapped. */
 function wholeText(text: string, columns: number): Line[] {
   const lines = wrap(text, columns - 2).slice(0, MAX_WHOLE_LINES)
   return [rule('the chosen one', columns), ...lines.map((line) => [span(`  ${line}`)])]
@@ -207,7 +207,7 @@ function whereLine(view: ViewState): Line {
   return [...tabs, span(order + filter, 'accent')]
 }
 
-/** Of the whole mesh. */
+/** Call rates and the worst latency across the mesh. */
 function totals({ model }: Seen): Line {
   let [served, failed, p99Us] = [0, 0, 0]
   for (const { rates } of model.actors) {

@@ -1,22 +1,22 @@
 import type { ActorRef, ActorTree, LogLine } from '../../index.ts'
 import type { MeshModel } from '../model/mesh-model.ts'
 
-/** A line of the log that is followed, or that some of it is missing. */
+/** A log line, or a notice that lines are missing. */
 export type ShownLine = LogLine | { readonly missing: string; readonly at: number }
 
-/** What there is to see. */
+/** The data that the dashboard displays. */
 export interface Seen {
   readonly mesh: string
-  /** As whose guest the mesh is looked at. */
+  /** The root that the observer is connected to. */
   readonly gate: ActorRef
   readonly model: MeshModel
   /** Milliseconds since 1970. */
   readonly now: number
-  /** What the actor that is looked at waits for and supervises; why it did not tell. */
+  /** The tree of the actor in the detail view, or why it could not be read. */
   readonly tree: { readonly id: string; readonly tree?: ActorTree; readonly silent?: string } | undefined
-  /** Of the actor whose log is followed, the oldest first. */
+  /** The followed actor's log, oldest first. */
   readonly log: readonly ShownLine[]
-  /** What became of the last act, or what is wrong with looking. */
+  /** A status message: the result of the last action, or a connection problem. */
   readonly note: { readonly text: string; readonly bad: boolean } | undefined
 }
 

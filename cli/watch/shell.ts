@@ -6,27 +6,27 @@ import type { Line } from './line.ts'
 import { paint } from './paint.ts'
 import type { Size } from './seen.ts'
 
-/** Repaints a second at most: those that a key asks for included. Only lines that have changed are sent. */
+/** Includes repaints caused by keys. Only changed lines are sent. */
 const MAX_FRAMES_A_SECOND = 10
 
-/** What is shown, and who hears of keys. */
+/** Supplies frames to the terminal and receives its keys. */
 export interface Show {
   lines(size: Size): readonly Line[]
   press(key: string): void
-  /** Tells when there is something else to show; gives the function that unlinks. */
+  /** Calls back when a repaint is needed. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void
 }
 
 export interface ShellOptions {
   readonly coloured: boolean
-  /** Whether what was written on the standard error meanwhile is to be read when the terminal is given back. */
+  /** Print the buffered stderr output on close. */
   readonly showErrors: boolean
 }
 
-/** Takes the terminal until it is asked to give it back, which it does as it found it. */
+/** Takes over the terminal. `close` restores it. */
 export function openShell(show: Show, { coloured, showErrors }: ShellOptions): { close(): Promise<void> } {
   const release = holdErrors()
-  // the first frame begins where the cursor is: what is typed ahead must not be echoed into it
+  // The first frame starts at the cursor, so keys typed ahead must not be echoed.
   process.stdin.setRawMode(true)
   process.stdout.write('\r')
   const shell = render(createElement(Screen, { show, coloured }), {
@@ -37,15 +37,15 @@ export function openShell(show: Show, { coloured, showErrors }: ShellOptions): {
     patchConsole: false,
     maxFps: MAX_FRAMES_A_SECOND,
   })
-  // what went wrong is to be read on the screen of before
-  const giveBack = (): void => {
+  // Print a crash on the normal screen, where it stays readable.
+  const restore = (): void => {
     shell.unmount()
     release(true)
   }
-  process.on('uncaughtExceptionMonitor', giveBack)
+  process.on('uncaughtExceptionMonitor', restore)
   return {
     async close() {
-      process.off('uncaughtExceptionMonitor', giveBack)
+      process.off('uncaughtExceptionMonitor', restore)
       shell.unmount()
       await shell.waitUntilExit()
       release(showErrors)
@@ -60,7 +60,7 @@ function Screen({ show, coloured }: { readonly show: Show; readonly coloured: bo
     for (const one of keysOf(input, key)) show.press(one)
   })
   const { columns, rows } = useWindowSize()
-  // what fills the window to its last line is out of step with the terminal once the window grows
+  // Leave the last row free: a full-height frame gets out of step with the terminal when the window grows.
   const size = { columns, rows: rows - 1 }
   const lines = show.lines(size)
   return createElement(

@@ -5,13 +5,13 @@ import { matches } from './actor-rows.ts'
 import type { GridColumn, GridRow } from './grid.ts'
 import { span } from './line.ts'
 
-/** A stream as one of its two ends tells of it. */
+/** One end of a stream. */
 export interface StreamRow {
   readonly at: ActorRef
   readonly stream: StreamVitals
 }
 
-/** Streams of calls: each end that tells of one is a row. Those by which observers look, this screen among them, come last. */
+/** One row per reported stream end. Observers' streams, including this dashboard's, come last. */
 export function streamRows(model: MeshModel, filter: string): GridRow<StreamRow>[] {
   const rows = model.actors
     .filter((actor) => actor.silent === undefined)
@@ -52,7 +52,7 @@ export function streamColumns(now: number): readonly GridColumn<StreamRow>[] {
   ]
 }
 
-/** Without credit the other side has to take something before it goes on. */
+/** Highlights a stream that has no credit, and so waits for its consumer. */
 function creditCell({ stream: { credit } }: StreamRow): ReturnType<typeof span> {
   return span(String(credit.items), credit.items === 0 || credit.bytes === 0 ? 'warn' : 'plain')
 }

@@ -1,45 +1,44 @@
 import type { ActorRef, LogLevel } from '../../index.ts'
 import { TOP_ORDERS } from '../input/top-orders.ts'
 
-/** What the screen can be about, in the order of the keys 1 to 5. */
+/** In the order of the keys 1 to 5. */
 export const TABS = ['mesh', 'actors', 'streams', 'events', 'gone'] as const
 export type Tab = (typeof TABS)[number]
 
-/** By what actors are sorted; `age` has the oldest first. */
+/** Sort orders. `age` puts the oldest first. */
 export const WATCH_ORDERS = ['age', 'name', ...TOP_ORDERS] as const
 export type WatchOrder = (typeof WATCH_ORDERS)[number]
 
-/** Characters of a filter. */
+/** Maximum characters in a filter. */
 export const MAX_FILTER = 64
 
-/** An act that waits until it was confirmed twice. */
+/** An action that awaits its two confirmations. */
 export interface Asking {
   readonly act: 'cancel' | 'kill'
   readonly actor: ActorRef
-  /** Actors below it, which end with it. */
+  /** The number of descendants, which end with the actor. */
   readonly below: number
   readonly asked: 1 | 2
 }
 
-/** What a person has chosen to see; plain data. */
+/** The dashboard's UI state, as plain data. */
 export interface ViewState {
   readonly tab: Tab
-  /** Key of the row that is chosen in each tab. */
+  /** The key of the selected row in each tab. */
   readonly chosen: Readonly<Partial<Record<Tab, string>>>
   /** Ids of actors whose children are not shown in the tree. */
   readonly folded: readonly string[]
   readonly order: WatchOrder
   readonly reversed: boolean
   readonly filter: string
-  /** What is typed as a filter; undefined when nothing is being typed. */
+  /** The filter input, while it is being edited. */
   readonly typing: string | undefined
-  /** The one actor that is looked at, and lines that were scrolled. */
+  /** The actor in the detail view, and the scroll offset. */
   readonly detail: { readonly actor: ActorRef; readonly offset: number } | undefined
-  /** The actor whose log is followed; `back` lines before its end, 0 follows. */
+  /** The log view. `back` is the number of lines scrolled back; 0 follows new lines. */
   readonly log: { readonly actor: ActorRef; readonly level: LogLevel; readonly back: number } | undefined
   readonly asking: Asking | undefined
   readonly helping: boolean
-  /** What shows stands still. */
   readonly paused: boolean
   readonly quitting: boolean
 }

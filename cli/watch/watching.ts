@@ -8,22 +8,22 @@ import { shortId, visible } from '../output/text.ts'
 import type { Asking, ViewState } from './view-state.ts'
 import type { Seen, ShownLine } from './seen.ts'
 
-/** Lines of a log that are kept; the oldest gives way. */
+/** Maximum log lines kept. The oldest is dropped first. */
 const MAX_LOG_LINES = 1_000
-/** Lines of before that are asked for when a log is opened. */
+/** Past lines fetched when a log is opened. */
 const RECENT_LOG_LINES = 200
-/** Events of before that are asked for at the start. */
+/** Past events fetched at the start. */
 const RECENT_WATCH_EVENTS = 100
-/** Milliseconds that an actor has to tell its tree. */
+/** Timeout in milliseconds for reading an actor's tree. */
 const TREE_MS = 800
-/** Milliseconds for which it is said what became of an act. */
+/** Milliseconds for which an action's result is shown. */
 const NOTE_MS = 6_000
-/** Milliseconds before what has failed is tried again. */
-const AGAIN_MS = 1_000
+/** Milliseconds before a retry. */
+const RETRY_MS = 1_000
 
-/** What a screen needs of a mesh, kept up to date until its scope is cancelled. */
+/** Keeps the dashboard's data up to date until its scope is cancelled. */
 export class Watching {
-  readonly #sight: MeshSight
+  readonly #meshView: MeshSight
   readonly #reader: MeshReader
   readonly #intervalMs: number
   readonly #onChange: () => void
@@ -37,10 +37,10 @@ export class Watching {
   #stopFollowing: () => void = () => {}
   #wake: () => void = () => {}
 
-  /** @param onChange called when there is something else to see */
-  constructor(sight: MeshSight, view: ViewState, intervalMs: number, onChange: () => void) {
-    this.#sight = sight
-    this.#reader = new MeshReader(sight, onChange)
+  /** @param onChange called when the data changes */
+  constructor(meshView: MeshSight, view: ViewState, intervalMs: number, onChange: () => void) {
+    this.#meshView = meshView
+    this.#reader = new MeshReader(meshView, onChange)
     this.#view = view
     this.#intervalMs = intervalMs
     this.#onChange = onChange
@@ -49,8 +49,8 @@ export class Watching {
   seen(now: number): Seen {
     const note = this.#trouble === undefined ? this.#note : { text: this.#trouble, bad: true, until: Infinity }
     return {
-      mesh: this.#sight.mesh,
-      gate: this.#sight.observer.gate,
+      mesh: this.#meshView.mesh,
+      gate: this.#meshView.observer.gate,
       model: this.#reader.model,
       now,
       tree: this.#tree,
@@ -59,12 +59,12 @@ export class Watching {
     }
   }
 
-  /** The actors that the screen shows: they are asked in each round, others less often. */
+  /** Sets the visible actors, which are polled before the others. */
   show(ids: readonly string[]): void {
     this.#shown = this.#reader.model.actors.length === 0 ? undefined : ids
   }
 
-  /** Another actor may be looked at, or another log followed. */
+  /** Applies a new view state, which may select another actor or log. */
   take(view: ViewState): void {
     const before = this.#view
     this.#view = view
@@ -79,28 +79,28 @@ export class Watching {
     }
   }
 
-  /** Does what was confirmed, and says what became of it. */
+  /** Performs a confirmed action and shows its result. */
   async act({ act, actor }: Pick<Asking, 'act' | 'actor'>): Promise<void> {
     const who = `${visible(actor.name)} (${shortId(actor.id)})`
     const member = this.#reader.model.actor(actor.id)?.member
-    this.#say(member === undefined ? `${who} is gone already` : `${who} is asked to end`, member === undefined)
+    this.#setNote(member === undefined ? `${who} is gone already` : `${who} is asked to end`, member === undefined)
     if (member === undefined) return
     try {
-      await failAfter(END_MS, async () => await this.#sight.observer[act](member, { reason: 'greenroom watch' }))
-      this.#say(`${who} ${act === 'kill' ? 'was killed' : 'was asked to end, and agreed'}`, false)
+      await failAfter(END_MS, async () => await this.#meshView.observer[act](member, { reason: 'greenroom watch' }))
+      this.#setNote(`${who} ${act === 'kill' ? 'was killed' : 'was asked to end, and agreed'}`, false)
     } catch (error) {
-      this.#say(`${who} was not ended: ${describeFailure(error).replaceAll('\n', ' ')}`, true)
+      this.#setNote(`${who} was not ended: ${describeFailure(error).replaceAll('\n', ' ')}`, true)
     }
     this.#reader.expectChange()
     this.#wake()
   }
 
-  /** Reads and follows. A cancel point: it never returns. */
+  /** Polls the mesh and follows events and logs until cancelled. */
   async run(): Promise<void> {
-    await Promise.all([this.#readAgain(), this.#followEvents(), this.#followLogs()])
+    await Promise.all([this.#poll(), this.#followEvents(), this.#followLogs()])
   }
 
-  async #readAgain(): Promise<never> {
+  async #poll(): Promise<never> {
     for (;;) {
       const { promise, resolve } = Promise.withResolvers<void>()
       this.#wake = resolve
@@ -113,7 +113,7 @@ export class Watching {
         ])
         this.#trouble = undefined
       } catch (error) {
-        await letCancelPass()
+        await checkpoint()
         this.#trouble = `the mesh cannot be seen: ${describeFailure(error).replaceAll('\n', ' ')}`
       }
       this.#onChange()
@@ -126,10 +126,10 @@ export class Watching {
     const member = this.#reader.model.actor(id)?.member
     if (member === undefined) return
     try {
-      const tree = await describeTree(this.#sight.portal(member), { timeoutMs: TREE_MS })
+      const tree = await describeTree(this.#meshView.portal(member), { timeoutMs: TREE_MS })
       if (this.#view.detail?.actor.id === id) this.#tree = { id, tree }
     } catch (error) {
-      await letCancelPass()
+      await checkpoint()
       if (this.#view.detail?.actor.id === id) this.#tree = { id, silent: describeFailure(error) }
     }
   }
@@ -137,21 +137,21 @@ export class Watching {
   async #followEvents(): Promise<never> {
     for (let recent = RECENT_WATCH_EVENTS; ; recent = 0) {
       try {
-        for await (const event of this.#sight.observer.events({ recent })) {
+        for await (const event of this.#meshView.observer.events({ recent })) {
           this.#reader.model.takeEvent(event)
           if ('seenBy' in event) this.#reader.expectChange()
           this.#onChange()
         }
       } catch (error) {
-        await letCancelPass()
+        await checkpoint()
         this.#reader.model.takeEvent({
           at: Date.now(),
           type: 'silent',
-          actor: this.#sight.observer.gate,
+          actor: this.#meshView.observer.gate,
           why: describeFailure(error),
         })
       }
-      await sleep(AGAIN_MS)
+      await sleep(RETRY_MS)
     }
   }
 
@@ -167,32 +167,32 @@ export class Watching {
           await this.#followLog(followed)
           await promise
         })
-      await letCancelPass()
+      await checkpoint()
     }
   }
 
   async #followLog(actor: ActorRef): Promise<void> {
     try {
-      const lines = this.#sight.observer.logs({ actors: [actor.id], recent: RECENT_LOG_LINES, follow: true })
+      const lines = this.#meshView.observer.logs({ actors: [actor.id], recent: RECENT_LOG_LINES, follow: true })
       for await (const line of lines) {
         this.#log.push('text' in line ? line : { at: line.at, missing: showGap(line) })
         if (this.#log.length > MAX_LOG_LINES) this.#log.shift()
         this.#onChange()
       }
     } catch (error) {
-      await letCancelPass()
+      await checkpoint()
       this.#log.push({ at: Date.now(), missing: `the log cannot be followed: ${describeFailure(error)}` })
       this.#onChange()
     }
   }
 
-  #say(text: string, bad: boolean): void {
+  #setNote(text: string, bad: boolean): void {
     this.#note = { text, bad, until: Date.now() + NOTE_MS }
     this.#onChange()
   }
 }
 
-/** Throws when the screen is left: what was caught then is that, and no failure. */
-async function letCancelPass(): Promise<void> {
+/** Throws if the dashboard is closing, so that a caught cancellation is not shown as a failure. */
+async function checkpoint(): Promise<void> {
   await sleep(0)
 }

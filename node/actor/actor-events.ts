@@ -68,7 +68,7 @@ export class ActorEvents {
   readonly #actor: ActorRef
   readonly #kept: ActorEvent[] = []
   readonly #counts = new Map<ActorFact['type'], number>()
-  #told = 0
+  #seq = 0
   readonly #listeners = new Set<(event: ActorEvent) => void>()
 
   constructor({ name, id }: ActorRef) {
@@ -76,7 +76,7 @@ export class ActorEvents {
   }
 
   emit(fact: ActorFact): ActorEvent {
-    const event: ActorEvent = { at: Date.now(), actor: this.#actor, seq: ++this.#told, ...fact }
+    const event: ActorEvent = { at: Date.now(), actor: this.#actor, seq: ++this.#seq, ...fact }
     this.#counts.set(fact.type, this.count(fact.type) + 1)
     this.keep(event)
     for (const listener of this.#listeners) listener(event)

@@ -8,7 +8,7 @@ export const MAX_EXIT_HANDLERS = 1_000
 /** Milliseconds for all handlers together. Unfinished handlers are then abandoned. */
 export const EXIT_HANDLERS_MS = 1_000
 /** The fraction of that time in which handlers run one by one. The remaining ones then start concurrently. */
-const SHARE_OF_ONE = 0.9
+const SEQUENTIAL_SHARE = 0.9
 
 /** An actor's `onExit` handlers. They run once, in reverse order of registration. */
 export class ExitHandlers {
@@ -50,7 +50,7 @@ export class ExitHandlers {
       over.resolve()
     }, ms)
     const late = Promise.withResolvers<void>()
-    const share = setTimeout(late.resolve, ms * SHARE_OF_ONE)
+    const share = setTimeout(late.resolve, ms * SEQUENTIAL_SHARE)
     const released: Promise<void>[] = []
     for (const handler of handlers) {
       released.push(this.#release(scope, handler))

@@ -21,17 +21,17 @@ export type Log = { readonly [L in Severity]: (message: string, ...details: unkn
 const COLOURS = { trace: 'gray', debug: 'cyan', info: 'green', warn: 'yellow', error: 'red' } as const
 let threshold = LOG_LEVELS.indexOf('warn')
 /** The level to restore when a temporary level expires. */
-let lasting: { readonly level: LogLevel; readonly timer: NodeJS.Timeout; readonly until: number } | undefined
-const books = new PerActor<LogBook>()
+let restore: { readonly level: LogLevel; readonly timer: NodeJS.Timeout; readonly until: number } | undefined
+const buffers = new PerActor<LogBook>()
 /** Used while the process is not an actor. */
-const bookOfNobody = new LogBook({ name: 'greenroom', id: '' })
+const defaultBuffer = new LogBook({ name: 'greenroom', id: '' })
 let write = writeToStderr
 
 /** Labels later log lines with the actor that owns `scope`, and returns the buffer that stores them. */
 export function nameLogs(name: string, id: string, scope: CancelScope): LogBook {
-  const book = new LogBook({ name, id })
-  books.set(book, scope)
-  return book
+  const buffer = new LogBook({ name, id })
+  buffers.set(buffer, scope)
+  return buffer
 }
 
 /**
@@ -44,12 +44,12 @@ export function setLogLevel(level: LogLevel, forMs?: number): void {
   checkLogLevel(level)
   checkLevelMs(forMs)
   const before = lastingLogLevel()
-  clearTimeout(lasting?.timer)
+  clearTimeout(restore?.timer)
   threshold = LOG_LEVELS.indexOf(level)
-  lasting = undefined
+  restore = undefined
   if (forMs === undefined) return
   const timer = setTimeout(() => setLogLevel(before), forMs).unref()
-  lasting = { level: before, timer, until: Date.now() + forMs }
+  restore = { level: before, timer, until: Date.now() + forMs }
 }
 
 /** @throws InvalidArgument when the duration of a temporary level is out of range */
@@ -60,12 +60,12 @@ export function checkLevelMs(forMs: number | undefined): void {
 
 /** The log level, ignoring any temporary one. */
 export function lastingLogLevel(): LogLevel {
-  return lasting?.level ?? logLevel()
+  return restore?.level ?? logLevel()
 }
 
 /** The temporary level, if any, and its remaining milliseconds. */
 export function passingLogLevel(): { readonly level: LogLevel; readonly forMs: number } | undefined {
-  return lasting === undefined ? undefined : { level: logLevel(), forMs: Math.max(1, lasting.until - Date.now()) }
+  return restore === undefined ? undefined : { level: logLevel(), forMs: Math.max(1, restore.until - Date.now()) }
 }
 
 /** @throws InvalidArgument on an unknown level */
@@ -117,18 +117,18 @@ export function getConsoleLog(level: LogLevel = 'info'): Log {
 
 function emit(level: Severity, area: string, message: string, details: readonly unknown[]): void {
   const at = Date.now()
-  const book = books.current ?? bookOfNobody
-  const { actor } = book
+  const buffer = buffers.current ?? defaultBuffer
+  const { actor } = buffer
   const { call } = currentScope()
   const text = [message, ...details.map(show)].join(' ')
-  book.write({ at, level, area, text: brief(text), ...(call === undefined ? {} : { call }) })
+  buffer.write({ at, level, area, text: brief(text), ...(call === undefined ? {} : { call }) })
   const time = new Date(at).toISOString().slice(11, 23)
   const word = util.styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stderr })
-  const source = `${who(actor.name, actor.id)} ${area}${showCall(call)}`
+  const source = `${showSource(actor.name, actor.id)} ${area}${showCall(call)}`
   write(`${time} ${word} ${visible(source)}: ${visibleLogText(text)}`)
 }
 
-function who(name: string, id: string): string {
+function showSource(name: string, id: string): string {
   return id === '' ? name : `${name} (${id.slice(-8)})`
 }
 
@@ -149,14 +149,14 @@ function show(detail: unknown): string {
 
 /** Pending writes to stderr. */
 let writing = 0
-const lose = (): void => {}
+const ignore = (): void => {}
 
 /** Drops the line if the pipe is closed or the disk is full, because logging must not crash a program. */
 function writeToStderr(line: string): void {
   const { stderr } = process
-  if (writing++ === 0) stderr.on('error', lose)
+  if (writing++ === 0) stderr.on('error', ignore)
   const written = (): void => {
-    if (--writing === 0) stderr.off('error', lose)
+    if (--writing === 0) stderr.off('error', ignore)
   }
   // The error event follows the callback.
   stderr.write(`${line}\n`, () => setImmediate(written))

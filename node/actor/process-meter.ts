@@ -2,9 +2,9 @@ import { type EventLoopUtilization, monitorEventLoopDelay, performance } from 'n
 import { threadCpuUsage } from '../system/node-compat.ts'
 
 /** Milliseconds between samples of the event loop's delay. Kept long, because each sample wakes an idle process. */
-const LOOP_LOOK_MS = 250
+const SAMPLE_MS = 250
 /** The shorter interval used until the second reading, so that a one-off query gets a result soon. */
-const FIRST_LOOP_LOOK_MS = 8
+const FIRST_SAMPLE_MS = 8
 /** Milliseconds after the last reading at which measuring stops. */
 export const METER_LINGER_MS = 75_000
 /** The same for a dashboard, which either polls often or has scrolled past the actor. */
@@ -35,7 +35,7 @@ export interface ProcessReading {
 export class ProcessMeter {
   readonly #cpuUsage: () => NodeJS.CpuUsage
   #delays: ReturnType<typeof monitorEventLoopDelay> | undefined
-  #lookMs = FIRST_LOOP_LOOK_MS
+  #sampleMs = FIRST_SAMPLE_MS
   #end: NodeJS.Timeout | undefined
   #lingerMs = 0
   #at = performance.now()
@@ -52,7 +52,7 @@ export class ProcessMeter {
 
   /** @param lingerMs keep sampling for at least this long */
   read(lingerMs = METER_LINGER_MS): ProcessReading {
-    this.#stayAwake(lingerMs)
+    this.#keepSampling(lingerMs)
     const now = performance.now()
     const overMs = now - this.#at
     if (this.#last !== undefined && overMs < windowAfter(this.#last)) return this.#last
@@ -74,7 +74,7 @@ export class ProcessMeter {
     this.#cpu = cpu
     this.#loop = loop
     // Keep an empty histogram running: its first sample needs two timer ticks.
-    if (reading.eventLoop.delayMs !== null) this.#measureDelays(LOOP_LOOK_MS)
+    if (reading.eventLoop.delayMs !== null) this.#measureDelays(SAMPLE_MS)
     this.#last = reading
     return reading
   }
@@ -91,8 +91,8 @@ export class ProcessMeter {
     this.#last = undefined
   }
 
-  #stayAwake(lingerMs: number): void {
-    if (this.#delays === undefined) this.#measureDelays(FIRST_LOOP_LOOK_MS)
+  #keepSampling(lingerMs: number): void {
+    if (this.#delays === undefined) this.#measureDelays(FIRST_SAMPLE_MS)
     // A short linger time must not cut off a reader that polls rarely.
     if (lingerMs < this.#lingerMs) return
     clearTimeout(this.#end)
@@ -100,14 +100,14 @@ export class ProcessMeter {
     this.#end = setTimeout(() => this.close(), lingerMs).unref()
   }
 
-  #measureDelays(lookMs: number): void {
-    if (this.#delays !== undefined && this.#lookMs === lookMs) {
+  #measureDelays(sampleMs: number): void {
+    if (this.#delays !== undefined && this.#sampleMs === sampleMs) {
       this.#delays.reset()
       return
     }
     this.#delays?.disable()
-    this.#lookMs = lookMs
-    this.#delays = monitorEventLoopDelay({ resolution: lookMs })
+    this.#sampleMs = sampleMs
+    this.#delays = monitorEventLoopDelay({ resolution: sampleMs })
     this.#delays.enable()
   }
 
@@ -115,7 +115,7 @@ export class ProcessMeter {
   #readDelays(): { p50: number; p99: number; max: number } | null {
     const delays = this.#delays
     if (delays === undefined || delays.count === 0) return null
-    const ms = (ns: number): number => Math.max(0, Math.round(ns / 1e4 - this.#lookMs * 100) / 100)
+    const ms = (ns: number): number => Math.max(0, Math.round(ns / 1e4 - this.#sampleMs * 100) / 100)
     return { p50: ms(delays.percentile(50)), p99: ms(delays.percentile(99)), max: ms(delays.max) }
   }
 }

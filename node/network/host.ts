@@ -103,16 +103,16 @@ export interface Host extends CallingHost {
 /** Starts a libp2p node for one actor. */
 export async function startHost(given: HostOptions): Promise<Host> {
   const options = withSocketAnnounced(given)
-  const barred = new BarredPeers()
+  const blocked = new BarredPeers()
   const floods = new EventEmitter<{ flood: [peer: string] }>()
   const secret = secretsOf(options)
   const start = async (listen: readonly string[]): Promise<Host> => {
     const services = await servicesOf(options)
     const node = await outsideScopes(
-      async () => await startNode({ ...options, secret }, listen, barred, floods, services),
+      async () => await startNode({ ...options, secret }, listen, blocked, floods, services),
     )
     const { gossip, introductions, parts } = node.services as unknown as Services
-    const dialling = new Dialling(node, barred, parts)
+    const dialling = new Dialling(node, blocked, parts)
     const direct = new DirectWays(node, parts, dialling)
     const closing = new AbortController()
     if (options.relays === 'members') {
@@ -123,7 +123,7 @@ export async function startHost(given: HostOptions): Promise<Host> {
       await tellSeen(node)
       await dialBack(node, parts, closing.signal)
     }
-    const host = wrap(node, secret, barred, floods, dialling)
+    const host = wrap(node, secret, blocked, floods, dialling)
     if (gossip !== undefined) introductions?.follow(host.surplus, gossip)
     const mapper = await startPortMapper(options, parts)
     // Announced addresses replace all others.
@@ -173,12 +173,12 @@ export async function startHost(given: HostOptions): Promise<Host> {
 
 /** Starts a dial-only libp2p node, without listeners or gossip, for a process that is not an actor. */
 export async function startCallingHost(options: Pick<HostOptions, 'identity' | 'secret'>): Promise<CallingHost> {
-  const barred = new BarredPeers()
+  const blocked = new BarredPeers()
   const floods = new EventEmitter<{ flood: [peer: string] }>()
   const secret = secretsOf(options)
-  const node = await outsideScopes(async () => await startNode({ ...options, secret }, [], barred, floods, {}))
+  const node = await outsideScopes(async () => await startNode({ ...options, secret }, [], blocked, floods, {}))
   const { parts } = node.services as unknown as Pick<Services, 'parts'>
-  return wrap(node, secret, barred, floods, new Dialling(node, barred, parts))
+  return wrap(node, secret, blocked, floods, new Dialling(node, blocked, parts))
 }
 
 async function startPortMapper(
@@ -198,7 +198,7 @@ function secretsOf({ secret }: Pick<HostOptions, 'secret'>): MeshSecrets {
 function wrap(
   node: Libp2p,
   secrets: MeshSecrets,
-  barred: BarredPeers,
+  blocked: BarredPeers,
   floods: Floods,
   dialling: Dialling,
 ): CallingHost {
@@ -214,7 +214,7 @@ function wrap(
         (stream, connection) => {
           const peer = connection.remotePeer.toString()
           // A connection may have passed the gater just before its peer was blocked.
-          if (barred.has(peer)) connection.abort(new Error('the peer was dropped'))
+          if (blocked.has(peer)) connection.abort(new Error('the peer was dropped'))
           else handler(stream, peer)
         },
         { maxInboundStreams: MAX_STREAMS_PER_PEER + OTHER_STREAMS, maxOutboundStreams: MAX_STREAMS_PER_PEER },
@@ -258,11 +258,11 @@ function wrap(
     },
     isConnected: (peer) => node.getConnections(peerIdFromString(peer)).length > 0,
     drop: (peer, reason, ms) => {
-      barred.bar(peer, ms)
+      blocked.bar(peer, ms)
       for (const connection of node.getConnections(peerIdFromString(peer))) connection.abort(reason)
     },
     ban: (peers) => {
-      barred.ban(peers)
+      blocked.ban(peers)
       for (const connection of node.getConnections())
         if (peers.has(connection.remotePeer.toString())) connection.abort(new Error('the peer was banned'))
     },

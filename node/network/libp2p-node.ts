@@ -51,7 +51,7 @@ export type ServiceMakers = NonNullable<Libp2pOptions['services']>
 export async function startNode(
   options: HostOptions & { readonly secret: MeshSecrets },
   listen: readonly string[],
-  barred: BarredPeers,
+  blocked: BarredPeers,
   floods: Floods,
   services: ServiceMakers,
 ): Promise<Libp2p> {
@@ -98,11 +98,11 @@ export async function startNode(
     },
     connectionGater: {
       ...timeInboundHandshakes(),
-      denyDialPeer: (peer) => barred.has(peer.toString()),
+      denyDialPeer: (peer) => blocked.has(peer.toString()),
       // Some dials bypass denyDialPeer, and a peer may be blocked during a dial.
-      denyOutboundEncryptedConnection: (peer) => barred.has(peer.toString()),
+      denyOutboundEncryptedConnection: (peer) => blocked.has(peer.toString()),
       denyInboundEncryptedConnection: (peer) => {
-        if (barred.has(peer.toString())) return true
+        if (blocked.has(peer.toString())) return true
         const open = node.getConnections(peer)
         for (const oldest of open.slice(0, Math.max(0, open.length + 1 - MAX_CONNECTIONS_PER_PEER)))
           oldest.abort(new Error(`more than ${MAX_CONNECTIONS_PER_PEER} connections of one peer`))

@@ -1,7 +1,7 @@
 import type { Cancelled } from '../errors/errors.ts'
 
 /** The scope whose listeners are being notified. */
-let telling: CancelListener | undefined
+let notifying: CancelListener | undefined
 
 /**
  * A one-time listener for a scope's cancellation. It is a node of an intrusive linked list, so that a call allocates no
@@ -44,14 +44,14 @@ export abstract class CancelListener {
    * recursing, so deep nesting cannot overflow the stack.
    */
   protected tell(reason: Cancelled): void {
-    const outer = tellFor(this)
+    const outer = setNotifying(this)
     try {
       for (let listener = this.#first; listener !== undefined; listener = this.#first) {
         listener.unlink()
         listener.onCancelled(reason)
       }
     } finally {
-      tellFor(outer)
+      setNotifying(outer)
     }
   }
 
@@ -59,7 +59,7 @@ export abstract class CancelListener {
   protected handOver(): void {
     for (let listener = this.#last; listener !== undefined; listener = this.#last) {
       listener.unlink()
-      telling?.adoptFirst(listener)
+      notifying?.adoptFirst(listener)
     }
   }
 
@@ -82,9 +82,9 @@ export abstract class CancelListener {
 }
 
 /** Sets the notifying scope and returns the previous one. */
-function tellFor(teller: CancelListener | undefined): CancelListener | undefined {
-  const before = telling
-  telling = teller
+function setNotifying(scope: CancelListener | undefined): CancelListener | undefined {
+  const before = notifying
+  notifying = scope
   return before
 }
 

@@ -124,7 +124,7 @@ export class CancelScope extends CancelListener {
   cancel(why: string | Cancelled = 'the scope was cancelled'): void {
     if (this.#reason !== undefined) return
     this.#own = typeof why === 'string' ? new Cancelled(tenantOf(this)?.name ?? actorName, why) : why
-    this.#hear(this.#own)
+    this.#markCancelled(this.#own)
     this.tell(this.#own)
   }
 
@@ -173,11 +173,11 @@ export class CancelScope extends CancelListener {
 
   protected override onCancelled(reason: Cancelled): void {
     if (this.#reason !== undefined) return
-    this.#hear(reason)
+    this.#markCancelled(reason)
     this.handOver()
   }
 
-  #hear(reason: Cancelled): void {
+  #markCancelled(reason: Cancelled): void {
     this.#reason = reason
     this.#controller?.abort(reason)
   }

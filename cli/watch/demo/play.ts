@@ -1,19 +1,19 @@
 import { expose, type ExposedModule, sleep } from '../../../index.ts'
 
-/** Answers after a while that grows with the length of the line. */
+/** Answers after a short delay that depends on the line. */
 export async function say(line: string): Promise<string> {
   await sleep(1 + (line.length % 7))
   return line.toUpperCase()
 }
 
-/** Forgets its words now and then. */
+/** Fails for every ninth input. */
 export async function recall(words: number): Promise<number> {
   await sleep(2)
   if (words % 9 === 0) throw new RangeError(`the line ${words} is forgotten`)
   return words
 }
 
-/** Lines without an end, as fast as they are taken. */
+/** An endless stream of lines. */
 export async function* prompt(everyMs: number): AsyncGenerator<string> {
   for (let line = 1; ; line++) {
     await sleep(everyMs)

@@ -4,17 +4,17 @@ import { MeshSight } from '../../mesh/mesh-view.ts'
 import { play, prompt, recall, say } from './play.ts'
 
 const LINES = ['to be', 'or not to be', 'that is', 'the question', 'whether it is nobler']
-/** Milliseconds after which an understudy leaves, and another one comes. */
+/** Lifetime of each short-lived root, in milliseconds. */
 const UNDERSTUDY_MS = 7_000
 
-/** What is shown of it: it has no name that others could use. */
-class DemoSight extends MeshSight {
+/** Displays the mesh's name as `demo`. */
+class DemoView extends MeshSight {
   override get mesh(): string {
     return 'demo'
   }
 }
 
-/** Opens a mesh in this process in which something happens all the time; it ends with the process. */
+/** Starts a busy demo mesh, which runs until this process exits. */
 export async function seeDemo(): Promise<MeshSight> {
   const mesh = await openTestMesh()
   const roots: TestActor[] = []
@@ -27,13 +27,13 @@ export async function seeDemo(): Promise<MeshSight> {
     swan.act(async () => await company(['puck', 'oberon'], globe.portal)),
     understudies(mesh),
   ]
-  // whoever is ended by hand takes the rest of its house along, which is what is to be seen
+  // Stopping an actor from the dashboard may fail its whole tree, which the demo should show.
   for (const part of parts) part.catch(() => {})
   const observer = await mesh.act(async () => await observeMesh())
-  return new DemoSight(observer, await observer.snapshot({ limit: 0 }), await observer.members())
+  return new DemoView(observer, await observer.snapshot({ limit: 0 }), await observer.members())
 }
 
-/** Actors who speak to each other and to another house, one of them under a supervisor that starts it again. */
+/** Starts supervised actors, and keeps calling them and another root. */
 async function company(names: readonly string[], elsewhere: Portal): Promise<void> {
   const log = getConsoleLog('info')
   await openNursery(
@@ -61,7 +61,7 @@ async function talk(actor: Portal, pace: number): Promise<void> {
   }
 }
 
-/** Takes a stream more slowly than it could come, some lines at a time. */
+/** Consumes a stream slowly, to show backpressure. */
 async function listen(actor: Portal, everyMs: number): Promise<void> {
   for (;;) {
     let heard = 0
@@ -71,13 +71,13 @@ async function listen(actor: Portal, everyMs: number): Promise<void> {
         if (++heard === 200) break
       }
     } catch {
-      // the actor is being started again
+      // The actor is restarting.
     }
     await sleep(500)
   }
 }
 
-/** Roots that come and go: every other one says nothing when it goes. */
+/** Starts short-lived roots. Every second one crashes instead of leaving. */
 async function understudies(mesh: TestMesh): Promise<never> {
   for (let number = 1; ; number++) {
     const actor = await mesh.startActor(`understudy-${number}`, { modules: [play], tags: ['understudy'] })

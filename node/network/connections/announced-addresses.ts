@@ -13,10 +13,10 @@ export function toldAddresses(
   addresses: InnerParts['addressManager'],
   found: readonly string[] = [],
 ): string[] {
-  vouchForOwn(addresses)
+  confirmListenAddresses(addresses)
   const own = node.getMultiaddrs().map(String)
-  const told = [...new Set([...own, ...found])].filter((address) => !isRelayed(address) || leadsOutside(address))
-  return told.length < 2 ? told : inOrderOfReach(told, ownInterfaces())
+  const announced = [...new Set([...own, ...found])].filter((address) => !isRelayed(address) || leadsOutside(address))
+  return announced.length < 2 ? announced : inOrderOfReach(announced, ownInterfaces())
 }
 
 /** The addresses for processes on this machine, including listen addresses that `announce` hides from others. */
@@ -29,7 +29,7 @@ export function nearbyAddresses(node: Libp2p, { addressManager, transportManager
 }
 
 /** libp2p advertises a public address only after it has been verified. Our own listeners need no verification. */
-function vouchForOwn(addresses: InnerParts['addressManager']): void {
+function confirmListenAddresses(addresses: InnerParts['addressManager']): void {
   for (const { multiaddr: address, type, verified } of addresses.getAddressesWithMetadata())
     if (type === 'transport' && !verified) addresses.confirmObservedAddr(address, { type: 'transport' })
 }

@@ -55,13 +55,13 @@ export type AddressBook = (peer: string) => readonly string[] | undefined
  */
 export type Patience = (peer: string, giveUp: () => void) => () => void
 
-const endless: Patience = () => () => {}
+const neverGiveUp: Patience = () => () => {}
 
 /** Opens an actor's outbound connections. */
 export class Dialling {
   readonly liveness = new Liveness()
   readonly #node: Libp2p
-  readonly #barred: BarredPeers
+  readonly #blocked: BarredPeers
   readonly #parts: InnerParts
   /** Running address races by peer. They bypass libp2p's dial queue. */
   readonly #races = new Map<string, Promise<Connection>>()
@@ -71,18 +71,18 @@ export class Dialling {
   readonly #accepted = new Set<{ readonly peer: string }>()
   readonly #closing = new AbortController()
   #book: AddressBook = () => undefined
-  #patience = endless
+  #giveUpPolicy = neverGiveUp
 
-  constructor(node: Libp2p, barred: BarredPeers, parts: InnerParts) {
+  constructor(node: Libp2p, blocked: BarredPeers, parts: InnerParts) {
     this.#node = node
-    this.#barred = barred
+    this.#blocked = blocked
     this.#parts = parts
     setMaxListeners(0, this.#closing.signal)
   }
 
-  follow(book: AddressBook, patience = endless): void {
+  follow(book: AddressBook, giveUpPolicy = neverGiveUp): void {
     this.#book = book
-    this.#patience = patience
+    this.#giveUpPolicy = giveUpPolicy
   }
 
   /** Aborts the dials that bypass libp2p's queue. A connection made after the node stops would leak. */
@@ -96,7 +96,7 @@ export class Dialling {
     if (open !== undefined) return open
     const given = new AbortController()
     // The kernel accepts connections for a frozen process, so each address would use its whole timeout.
-    const unlink = this.#patience(peer, () => given.abort(new Error('it is called dead, and does not answer')))
+    const unlink = this.#giveUpPolicy(peer, () => given.abort(new Error('it is called dead, and does not answer')))
     try {
       return await abandonable(this.#connectOrRedial(peer, addresses, signal), given.signal)
     } finally {
@@ -133,7 +133,7 @@ export class Dialling {
   async #redial(peer: string, latest: () => string[], firstError: unknown): Promise<Connection> {
     for (let ms = DIAL_TIMEOUT_MS; ; ms = Math.min(2 * ms, MAX_HANDSHAKE_MS)) {
       const all = latest()
-      const addresses = new Set([...all.filter((address) => address.startsWith(UNIX)), ...ofThatMachine(all)])
+      const addresses = new Set([...all.filter((address) => address.startsWith(UNIX)), ...dialableFromHere(all)])
       const stalled = new Set<Multiaddr>()
       const dialled = this.#open(peer) ?? (await this.#race(peer, [...addresses], ms, stalled).catch(() => undefined))
       const connection = this.#open(peer) ?? dialled
@@ -179,7 +179,7 @@ export class Dialling {
 
   /** Dials the direct addresses of a relayed peer. Throws if none answers. */
   async connectDirectly(peer: string): Promise<void> {
-    const latest = ofThatMachine(this.#book(peer) ?? [])
+    const latest = dialableFromHere(this.#book(peer) ?? [])
     const direct = latest.filter((address) => address.includes('/tcp/') && !isRelayed(address))
     await this.#race(peer, direct)
   }
@@ -198,7 +198,7 @@ export class Dialling {
   }
 
   async #dialRest(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
-    const targets = addresses.length < 2 ? addresses : ofThatMachine(addresses)
+    const targets = addresses.length < 2 ? addresses : dialableFromHere(addresses)
     // libp2p dials addresses in turn, so one that drops packets would use the whole timeout.
     if (targets.length < 2 || targets.some(needsLookup)) return await this.#dial(peer, targets, signal)
     const racing = this.#races.get(peer)
@@ -226,7 +226,7 @@ export class Dialling {
     ms = DIAL_TIMEOUT_MS,
     stalled?: Set<Multiaddr>,
   ): Promise<Connection> {
-    if (this.#barred.has(peer)) throw new Error('the peer was dropped')
+    if (this.#blocked.has(peer)) throw new Error('the peer was dropped')
     const attempt = async (address: Multiaddr, signal: AbortSignal): Promise<Connection> => {
       const dial = async (onProgress: OnProgress): Promise<Connection> =>
         await this.#parts.transportManager.dial(address, { signal, onProgress })
@@ -248,7 +248,7 @@ export class Dialling {
 }
 
 /** Omits the loopback addresses of a peer on another machine, because they would lead to this machine. */
-function ofThatMachine(addresses: readonly string[]): readonly string[] {
+function dialableFromHere(addresses: readonly string[]): readonly string[] {
   const outside = addresses.filter(leadsOutside)
   if (outside.length === 0) return addresses
   const own = ownInterfaces()

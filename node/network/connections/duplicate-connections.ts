@@ -24,7 +24,7 @@ export function bestOf(connections: readonly Connection[], self: PeerId): Connec
   const [first] = connections
   if (first === undefined || connections.length === 1) return first
   const direct = connections.filter(isForCalls)
-  const kept = direct.filter((connection) => !isLeft(connection))
+  const kept = direct.filter((connection) => !isRetired(connection))
   const direction = self.toString() < first.remotePeer.toString() ? 'outbound' : 'inbound'
   return kept.find((connection) => connection.direction === direction) ?? kept[0] ?? direct[0] ?? first
 }
@@ -43,7 +43,7 @@ export class SurplusConnections {
   readonly #node: Libp2p
   readonly #closing = new AbortController()
   readonly #moves = new Map<string, Move>()
-  readonly #leaving = new WeakSet<Connection>()
+  readonly #retiring = new WeakSet<Connection>()
 
   constructor(node: Libp2p) {
     this.#node = node
@@ -51,8 +51,8 @@ export class SurplusConnections {
     node.addEventListener('connection:close', this.#onChange)
     void node.handle(SURPLUS_PROTOCOL, (stream, connection) => {
       // The dialler removes the mark if the preferred connection closes.
-      stream.addEventListener('close', () => this.#look(connection.remotePeer), { once: true })
-      if (!this.#leaving.has(connection)) void outsideScopes(async () => await this.#leave(connection))
+      stream.addEventListener('close', () => this.#check(connection.remotePeer), { once: true })
+      if (!this.#retiring.has(connection)) void outsideScopes(async () => await this.#retire(connection))
     })
   }
 
@@ -67,47 +67,48 @@ export class SurplusConnections {
     this.#closing.abort(new Error('the actor ends'))
   }
 
-  readonly #onChange = ({ detail: { remotePeer } }: CustomEvent<Connection>): void => this.#look(remotePeer)
+  readonly #onChange = ({ detail: { remotePeer } }: CustomEvent<Connection>): void => this.#check(remotePeer)
 
-  #look(peer: PeerId): void {
+  #check(peer: PeerId): void {
     if (this.#node.getConnections(peer).length > 1) void outsideScopes(async () => await this.#settle(peer))
   }
 
   async #settle(peer: PeerId): Promise<void> {
     await delay(SETTLE_MS, undefined, { signal: this.#closing.signal, ref: false }).catch(() => {})
-    const connections = this.#node.getConnections(peer).filter((one) => !this.#leaving.has(one))
-    await Promise.all(connections.map(async (connection) => await this.#leave(connection)))
+    const connections = this.#node.getConnections(peer).filter((one) => !this.#retiring.has(one))
+    await Promise.all(connections.map(async (connection) => await this.#retire(connection)))
   }
 
-  async #leave(connection: Connection): Promise<void> {
-    this.#leaving.add(connection)
+  async #retire(connection: Connection): Promise<void> {
+    this.#retiring.add(connection)
     for (;;) {
-      const stays = this.#inPlaceOf(connection)
+      const preferred = this.#replacementFor(connection)
       // The older connection may lead to an address that the peer has left.
-      if (stays === undefined || !(await answers(stays, ANSWER_MS))) break
-      if (connection.direction === 'outbound' && stays.direction === 'outbound' && !(await markLeft(connection))) break
+      if (preferred === undefined || !(await answers(preferred, ANSWER_MS))) break
+      if (connection.direction === 'outbound' && preferred.direction === 'outbound' && !(await markRetired(connection)))
+        break
       if (!(await answers(connection, ANSWER_MS))) break
       // A probe also succeeds when its connection closes, so check again.
-      if (this.#inPlaceOf(connection) !== stays) continue
-      const ended = untilClosed(stays)
-      this.#move(connection, stays)
+      if (this.#replacementFor(connection) !== preferred) continue
+      const ended = untilClosed(preferred)
+      this.#move(connection, preferred)
       if (connection.direction === 'inbound') break
       // If the preferred connection closes, the long-lived streams move back and never finish.
       await Promise.race([Promise.all(inUse(connection).map(untilClosed)), ended])
-      if (inUse(connection).length === 0 && this.#inPlaceOf(connection) === stays)
+      if (inUse(connection).length === 0 && this.#replacementFor(connection) === preferred)
         await connection.close().catch((error: Error) => connection.abort(error))
     }
     if (this.#bestFor(connection) === connection) unmark(connection)
-    this.#leaving.delete(connection)
+    this.#retiring.delete(connection)
   }
 
   /** The connection that replaces this one, if any. */
-  #inPlaceOf(connection: Connection): Connection | undefined {
+  #replacementFor(connection: Connection): Connection | undefined {
     const { remotePeer, status } = connection
     if (this.#closing.signal.aborted || status !== 'open' || !isForCalls(connection)) return undefined
-    const stays = this.#bestFor(connection)
+    const preferred = this.#bestFor(connection)
     // A relay reservation ends with the connection that it was made on.
-    return stays === connection || hasPlace(this.#node, remotePeer) ? undefined : stays
+    return preferred === connection || hasPlace(this.#node, remotePeer) ? undefined : preferred
   }
 
   #bestFor({ remotePeer }: Connection): Connection | undefined {
@@ -125,13 +126,13 @@ function isForCalls({ remoteAddr, streams }: Connection): boolean {
   return !isRelayed(remoteAddr.toString()) && !streams.some(({ protocol }) => protocol === SEEN_PROTOCOL)
 }
 
-function isLeft({ streams }: Connection): boolean {
+function isRetired({ streams }: Connection): boolean {
   return streams.some(({ protocol }) => protocol === SURPLUS_PROTOCOL)
 }
 
 /** Asks the peer to open no more streams on a connection. Returns false on a timeout. */
-async function markLeft(connection: Connection): Promise<boolean> {
-  if (isLeft(connection)) return true
+async function markRetired(connection: Connection): Promise<boolean> {
+  if (isRetired(connection)) return true
   const signal = loopTimeout(ANSWER_MS)
   // A peer without this protocol keeps using its oldest connection.
   await connection.newStream(SURPLUS_PROTOCOL, { signal }).catch(() => {})

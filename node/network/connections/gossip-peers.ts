@@ -46,12 +46,12 @@ export class Introductions {
       for (const topology of this.#topologies()) topology.onDisconnect?.(detail)
     })
     events.addEventListener('connection:close', ({ detail: closed }) => {
-      if (this.#introduced.has(closed)) this.#goOn(closed.remotePeer)
+      if (this.#introduced.has(closed)) this.#failOver(closed.remotePeer)
     })
   }
 
   /** Gossipsub sticks to a peer's first connection, and does not fail over to another by itself. */
-  #goOn(peer: PeerId): void {
+  #failOver(peer: PeerId): void {
     const left = this.#connectionsOf(peer)
     // A stream that gossip is leaving stays open until the peer closes its side too.
     const gossips = ({ streams }: Connection): boolean =>
@@ -61,28 +61,28 @@ export class Introductions {
       )
     if (left.length === 0 || left.some(gossips)) return
     // A peer whose stream is still open would miss the disconnection and never resend its subscriptions.
-    const isHeard = ({ streams }: Connection): boolean =>
+    const isReceiving = ({ streams }: Connection): boolean =>
       streams.some(
         ({ direction, protocol, remoteWriteStatus }) =>
           direction === 'inbound' && remoteWriteStatus === 'writable' && this.#protocols.includes(protocol),
       )
-    if (!left.some(isHeard)) for (const topology of this.#topologies()) topology.onDisconnect?.(peer)
-    const meetAgain = (): void => {
+    if (!left.some(isReceiving)) for (const topology of this.#topologies()) topology.onDisconnect?.(peer)
+    const reconnect = (): void => {
       const [first] = this.#connectionsOf(peer)
       if (first === undefined) return
       this.#introduced.delete(first)
       this.introduce(first)
     }
-    setTimeout(meetAgain, MEET_AGAIN_MS).unref()
+    setTimeout(reconnect, MEET_AGAIN_MS).unref()
   }
 
   /** Moves gossip off a duplicate connection while that is still open, so neither side sees a disconnection. */
-  follow(surplus: SurplusConnections, gossip: GossipSub): void {
+  follow(duplicates: SurplusConnections, gossip: GossipSub): void {
     const streams = outboundStreamsOf(gossip)
-    if (streams !== undefined) surplus.moveBy(this.#protocols, (to) => this.#goOver(streams, to))
+    if (streams !== undefined) duplicates.moveBy(this.#protocols, (to) => this.#migrate(streams, to))
   }
 
-  #goOver(streamsOutbound: GossipStreams, to: Connection): void {
+  #migrate(streamsOutbound: GossipStreams, to: Connection): void {
     const id = to.remotePeer.toString()
     const former = streamsOutbound.get(id)
     if (former === undefined) return
@@ -100,16 +100,16 @@ export class Introductions {
     // Gossipsub opens a stream only if it has none. The peer closes the old one when the new one arrives.
     streamsOutbound.delete(id)
     this.#introduced.add(to)
-    this.#present(Object.create(to, { newStream: { value: newStream } }) as Connection)
+    this.#notifyConnect(Object.create(to, { newStream: { value: newStream } }) as Connection)
   }
 
   introduce(connection: Connection): void {
     if (this.#introduced.has(connection)) return
     this.#introduced.add(connection)
-    this.#present(connection)
+    this.#notifyConnect(connection)
   }
 
-  #present(connection: Connection): void {
+  #notifyConnect(connection: Connection): void {
     for (const topology of this.#topologies())
       if (connection.limits === undefined || topology.notifyOnLimitedConnection === true)
         topology.onConnect?.(connection.remotePeer, connection)

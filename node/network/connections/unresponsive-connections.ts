@@ -3,7 +3,7 @@ import type { Connection } from '@libp2p/interface'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 
 /** No peer supports this protocol. Its refusal proves a working connection and a running event loop. */
-const NOTHING = '/greenroom/nothing/1'
+const PROBE_PROTOCOL = '/greenroom/nothing/1'
 /** Answers over a newer connection that prove that the peer had time to answer over the older one. */
 const ROUNDS = 5
 
@@ -12,10 +12,10 @@ const ROUNDS = 5
  * would take 15 minutes, and until then every dial would reuse the dead connection.
  */
 export async function abortDeaf(connections: readonly Connection[], withinMs: number): Promise<void> {
-  const abortIfDeaf = async (connection: Connection): Promise<void> => {
+  const abortIfSilent = async (connection: Connection): Promise<void> => {
     if (!(await answers(connection, withinMs))) connection.abort(new Error(`nothing came back within ${withinMs} ms`))
   }
-  await Promise.all(connections.map(abortIfDeaf))
+  await Promise.all(connections.map(abortIfSilent))
 }
 
 /** Whether a connection answers a probe, or closes, in time. */
@@ -40,7 +40,7 @@ export async function abortIfReplaced(older: Connection, newer: Connection, with
 
 async function probe(connection: Connection, signal: AbortSignal): Promise<boolean> {
   try {
-    const stream = await connection.newStream(NOTHING, { signal, runOnLimitedConnection: true })
+    const stream = await connection.newStream(PROBE_PROTOCOL, { signal, runOnLimitedConnection: true })
     stream.abort(new Error('nothing was to be said'))
     return true
   } catch {

@@ -22,7 +22,7 @@ export const MAX_DIAL_BACK_ADDRESSES = 8
 export const MAX_DIALLED_BACK = 64
 /** Milliseconds for which a discovered address is advertised without being confirmed again. */
 export const MAX_FOUND_AGE_MS = 1_200_000
-const MAX_ASKED_BYTES = 1_024
+const MAX_REQUEST_BYTES = 1_024
 
 const PORT = /^(\/ip[46]\/[^/]+)\/tcp\/(\d+)$/
 
@@ -44,7 +44,7 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
 
   const answer = async (stream: Stream, { remotePeer, remoteAddr }: Connection): Promise<void> => {
     const peer = remotePeer.toString()
-    const frames = lpStream(stream, { maxDataLength: MAX_ASKED_BYTES })
+    const frames = lpStream(stream, { maxDataLength: MAX_REQUEST_BYTES })
     const over = AbortSignal.any([closing, loopTimeout(DIAL_BACK_MS)])
     const isBusy = dialled.has(peer) || dialled.size >= MAX_DIALLED_BACK
     try {
@@ -53,8 +53,12 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
       const ended = once(over, 'abort')
       void ended.then(() => dialled.delete(peer))
       const asked = await frames.read({ signal: over })
-      const told = Buffer.from(asked.subarray()).toString().split('\n')
-      const found = await reach(peer, whereToTry(told, withoutPeer(remoteAddr), ownPorts(node, parts)), over)
+      const announced = Buffer.from(asked.subarray()).toString().split('\n')
+      const found = await reach(
+        peer,
+        candidateAddresses(announced, withoutPeer(remoteAddr), ownPorts(node, parts)),
+        over,
+      )
       // A faster failure would reveal which ports of other hosts are open.
       if (found === '' && !over.aborted) await ended
       await frames.write(Buffer.from(found), { signal: loopTimeout(DIAL_BACK_MS) })
@@ -80,8 +84,8 @@ function ownPorts(node: Libp2p, { addressManager, transportManager }: InnerParts
  * The member's addresses, plus their ports on its observed IP address, which a router may forward. Keeps only addresses
  * that the relay's other clients could dial: no private ones if the relay is public, and no IPv6 if it has IPv4.
  */
-function whereToTry(told: readonly string[], seen: string, own: readonly string[]): string[] {
-  const ports = portsOf(told).slice(0, MAX_DIAL_BACK_ADDRESSES)
+function candidateAddresses(announced: readonly string[], seen: string, own: readonly string[]): string[] {
+  const ports = portsOf(announced).slice(0, MAX_DIAL_BACK_ADDRESSES)
   const [, ip] = PORT.exec(seen) ?? []
   const outside = ip === undefined ? [] : ports.map((address) => `${ip}/tcp/${PORT.exec(address)?.[2]}`)
   const hasIpv4 = portsOf(own).some(isIpv4)
@@ -174,7 +178,7 @@ export class DialledBack {
 async function ask(relay: Connection, ports: readonly string[], signal: AbortSignal): Promise<string> {
   const stream = await relay.newStream(DIAL_BACK_PROTOCOL, { signal })
   try {
-    const frames = lpStream(stream, { maxDataLength: MAX_ASKED_BYTES })
+    const frames = lpStream(stream, { maxDataLength: MAX_REQUEST_BYTES })
     await frames.write(Buffer.from(ports.join('\n')), { signal })
     const reached = Buffer.from((await frames.read({ signal })).subarray()).toString()
     await stream.close({ signal })

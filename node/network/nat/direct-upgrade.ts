@@ -26,7 +26,7 @@ export class DirectWays {
   readonly #parts: InnerParts
   readonly #dialling: Pick<Dialling, 'connectDirectly'>
   readonly #closing = new AbortController()
-  readonly #sought = new Set<string>()
+  readonly #upgrading = new Set<string>()
   #loading: Promise<HolePunching | undefined> | undefined
 
   constructor(node: Libp2p, parts: InnerParts, dialling: Pick<Dialling, 'connectDirectly'>) {
@@ -44,14 +44,14 @@ export class DirectWays {
   }
 
   readonly #onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
-    if (!isFromAfar(connection)) return
+    if (!usesRemoteRelay(connection)) return
     // The inbound side starts: it holds the reservation, so it is the side behind NAT.
     void outsideScopes(async () => {
       // Delay loading, to leave the CPU to the new connection's first calls.
       if (this.#loading === undefined) await this.#pause(DIRECT_PAUSE_MS / 2)
       if (this.#closing.signal.aborted) return
       this.#loading ??= this.#load()
-      if (connection.direction === 'inbound') await this.#seek(connection)
+      if (connection.direction === 'inbound') await this.#upgrade(connection)
       else await this.#dialAfter(2 * DIRECT_PAUSE_MS, connection)
     })
   }
@@ -60,8 +60,8 @@ export class DirectWays {
     if (this.#loading === undefined || isRelayed(remoteAddr.toString())) return
     const relayed = this.#node
       .getConnections(remotePeer)
-      .find((other) => other.direction === 'inbound' && isFromAfar(other))
-    if (relayed !== undefined) void outsideScopes(async () => await this.#seek(relayed))
+      .find((other) => other.direction === 'inbound' && usesRemoteRelay(other))
+    if (relayed !== undefined) void outsideScopes(async () => await this.#upgrade(relayed))
   }
 
   async #load(): Promise<HolePunching | undefined> {
@@ -78,10 +78,10 @@ export class DirectWays {
     }
   }
 
-  async #seek(connection: Connection): Promise<void> {
+  async #upgrade(connection: Connection): Promise<void> {
     const peer = connection.remotePeer.toString()
-    if (this.#sought.has(peer)) return
-    this.#sought.add(peer)
+    if (this.#upgrading.has(peer)) return
+    this.#upgrading.add(peer)
     try {
       // An address that drops packets must not delay hole punching.
       if (this.#isNeeded(connection))
@@ -93,7 +93,7 @@ export class DirectWays {
       }
       if (this.#isNeeded(connection)) areaLog('node').info(`the connection to ${peer.slice(-8)} stays at its relay`)
     } finally {
-      this.#sought.delete(peer)
+      this.#upgrading.delete(peer)
     }
   }
 
@@ -116,7 +116,7 @@ export class DirectWays {
 }
 
 /** Whether a connection passes through a relay on another machine. */
-function isFromAfar({ remoteAddr }: Connection): boolean {
+function usesRemoteRelay({ remoteAddr }: Connection): boolean {
   const relay = relayIn(remoteAddr.toString())
   return relay !== undefined && !isOfThisMachine(relay, ownInterfaces())
 }

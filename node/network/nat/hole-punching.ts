@@ -59,7 +59,7 @@ export class HolePunching {
       const stream = await connection.newStream(PUNCH_PROTOCOL, { signal, runOnLimitedConnection: true })
       await this.#punch(stream, connection, 'lead')
     } catch (error) {
-      this.#say(connection, error)
+      this.#logFailure(connection, error)
     }
   }
 
@@ -78,7 +78,7 @@ export class HolePunching {
           const theirs = readAddress((await frames.read({ signal })).subarray())
           if (theirs.startsWith('/ip6/') !== port.address.startsWith('/ip6/'))
             throw new Error('one of the two reaches the relay by IPv6, and the other one does not')
-          await this.#dialUntilMet(`${theirs}/p2p/${peer}`, port, role, signal)
+          await this.#dialUntilConnected(`${theirs}/p2p/${peer}`, port, role, signal)
         })
       } finally {
         this.#peers.delete(peer)
@@ -86,12 +86,17 @@ export class HolePunching {
       await stream.close({ signal })
     } catch (error) {
       stream.abort(error as Error)
-      this.#say(connection, error)
+      this.#logFailure(connection, error)
     }
   }
 
   /** Retries until connected. The peer's NAT may refuse dials until the peer has dialled out. */
-  async #dialUntilMet(address: string, port: SeenPort, role: 'lead' | 'follow', signal: AbortSignal): Promise<void> {
+  async #dialUntilConnected(
+    address: string,
+    port: SeenPort,
+    role: 'lead' | 'follow',
+    signal: AbortSignal,
+  ): Promise<void> {
     const { localAddress, localPort } = port
     // Both sides dial, but only one may initiate the handshake.
     const options = { localAddress, localPort, initiator: role === 'lead' }
@@ -111,7 +116,7 @@ export class HolePunching {
     }
   }
 
-  #say({ remotePeer }: Connection, error: unknown): void {
+  #logFailure({ remotePeer }: Connection, error: unknown): void {
     if (this.#closing.aborted) return
     areaLog('node').info(`no direct way to ${remotePeer.toString().slice(-8)}: ${describeError(error)}`)
   }

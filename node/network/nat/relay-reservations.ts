@@ -71,8 +71,10 @@ export class RelayPlaces {
   async #ask(): Promise<void> {
     this.#asking = true
     // Start with the relays already in use, to avoid taking more reservations than needed.
-    const places = this.#places()
-    const relays = this.#relays.toSorted((a, b) => Number(places.has(b.peerId)) - Number(places.has(a.peerId)))
+    const reservations = this.#reservations()
+    const relays = this.#relays.toSorted(
+      (a, b) => Number(reservations.has(b.peerId)) - Number(reservations.has(a.peerId)),
+    )
     for (const relay of relays) {
       if (this.#closing.signal.aborted || this.#isDone()) break
       if (this.#isSettled(relay.peerId)) continue
@@ -104,7 +106,7 @@ export class RelayPlaces {
       this.#found.set(peerId, { reached, until: performance.now() + DIAL_BACK_AGAIN_MS / 2 })
       if (reached) return
     }
-    if (!this.#places().has(peerId)) await this.#host.listenAt(address)
+    if (!this.#reservations().has(peerId)) await this.#host.listenAt(address)
   }
 
   /** Whether enough relays hold a reservation for this actor or can dial it. */
@@ -114,9 +116,9 @@ export class RelayPlaces {
   }
 
   #isSettled(peerId: string): boolean {
-    if (!this.#unlessReached) return this.#places().has(peerId)
+    if (!this.#unlessReached) return this.#reservations().has(peerId)
     const found = this.#found.get(peerId)
-    return found !== undefined && performance.now() < found.until && (found.reached || this.#places().has(peerId))
+    return found !== undefined && performance.now() < found.until && (found.reached || this.#reservations().has(peerId))
   }
 
   /** Warns once per outage, when the retries have reached their longest pause. */
@@ -140,7 +142,7 @@ export class RelayPlaces {
   }
 
   /** Peer ids of the relays that hold a reservation for this actor. */
-  #places(): ReadonlySet<string> {
+  #reservations(): ReadonlySet<string> {
     return new Set(this.#host.addresses().flatMap((address) => /\/p2p\/([^/]+)\/p2p-circuit/.exec(address)?.[1] ?? []))
   }
 }

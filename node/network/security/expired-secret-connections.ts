@@ -30,9 +30,9 @@ export class FormerConnections {
   readonly #closing = new AbortController()
   #isMember: (peer: string) => boolean = () => false
   /** Peers that were proven members at the last rotation. */
-  #before: ReadonlySet<string> = new Set()
+  #priorMembers: ReadonlySet<string> = new Set()
   #timer: NodeJS.Timeout | undefined
-  #showing = 0
+  #responding = 0
   #answers = false
   #renew: () => Promise<void> = async () => {}
 
@@ -40,11 +40,13 @@ export class FormerConnections {
     this.#node = node
     this.#secrets = secrets
     this.#unlisten = secrets.beforeChange(() => {
-      const isOfBefore = (peer: string): boolean => secrets.hasNewest(peer) || this.#before.has(peer)
-      this.#before = new Set([...this.#connected().keys()].filter((peer) => isOfBefore(peer) && this.#isMember(peer)))
-      setImmediate(() => this.#plan())
+      const isProven = (peer: string): boolean => secrets.hasNewest(peer) || this.#priorMembers.has(peer)
+      this.#priorMembers = new Set(
+        [...this.#connected().keys()].filter((peer) => isProven(peer) && this.#isMember(peer)),
+      )
+      setImmediate(() => this.#scheduleCheck())
     })
-    this.#plan()
+    this.#scheduleCheck()
   }
 
   /** Sets the membership test. */
@@ -73,54 +75,54 @@ export class FormerConnections {
     this.#answers = true
     await outsideScopes(async () =>
       this.#node.handle(KNOWS_PROTOCOL, (stream, connection) => {
-        if (this.#showing >= MAX_SHOWING) stream.abort(new Error(`${MAX_SHOWING} others ask already`))
-        else void this.#show(stream, connection.remotePeer.toString())
+        if (this.#responding >= MAX_SHOWING) stream.abort(new Error(`${MAX_SHOWING} others ask already`))
+        else void this.#respond(stream, connection.remotePeer.toString())
       }),
     )
   }
 
-  async #show(stream: Stream, asker: string): Promise<void> {
-    this.#showing++
+  async #respond(stream: Stream, verifier: string): Promise<void> {
+    this.#responding++
     const signal = this.#signal()
     try {
       const frames = lpStream(stream, { maxDataLength: BYTES })
-      const question = (await frames.read({ signal })).subarray()
+      const nonce = (await frames.read({ signal })).subarray()
       await this.#renew()
-      const shown = this.#secrets.valid().map(({ secret }) => proof(secret, question, asker, this.#self))
-      await frames.write(Buffer.concat(shown), { signal })
+      const proofs = this.#secrets.valid().map(({ secret }) => proof(secret, nonce, verifier, this.#self))
+      await frames.write(Buffer.concat(proofs), { signal })
       await stream.close({ signal })
     } catch (error) {
       stream.abort(error as Error)
     } finally {
-      this.#showing--
+      this.#responding--
     }
   }
 
   /** Schedules a check for when the next secret expires. */
-  #plan(): void {
+  #scheduleCheck(): void {
     clearTimeout(this.#timer)
     if (this.#closing.signal.aborted) return
     const ends = this.#secrets.valid().flatMap(({ until }) => until ?? [])
     if (ends.length === 0) return
     void this.#answer()
-    this.#timer = setTimeout(() => this.#look(), Math.max(0, Math.min(...ends) - Date.now()) + 1)
+    this.#timer = setTimeout(() => this.#checkPeers(), Math.max(0, Math.min(...ends) - Date.now()) + 1)
     this.#timer.unref()
   }
 
-  #look(): void {
+  #checkPeers(): void {
     for (const [peer, connections] of this.#connected())
-      if (!this.#before.has(peer) && !this.#secrets.hasValid(peer)) void this.#ask(peer, connections)
-    this.#plan()
+      if (!this.#priorMembers.has(peer) && !this.#secrets.hasValid(peer)) void this.#verify(peer, connections)
+    this.#scheduleCheck()
   }
 
-  async #ask(peer: string, connections: readonly Connection[]): Promise<void> {
+  async #verify(peer: string, connections: readonly Connection[]): Promise<void> {
     try {
       // Use every connection, since a duplicate may be about to close.
-      const hear = async (connection: Connection): Promise<void> =>
-        await withLoopTimeout(SHOW_WITHIN_MS, async (signal) => await this.#hear(peer, connection, signal), {
+      const challenge = async (connection: Connection): Promise<void> =>
+        await withLoopTimeout(SHOW_WITHIN_MS, async (signal) => await this.#challenge(peer, connection, signal), {
           signal: this.#closing.signal,
         })
-      await outsideScopes(async () => await Promise.any(connections.map(hear)))
+      await outsideScopes(async () => await Promise.any(connections.map(challenge)))
     } catch (error) {
       if (this.#closing.signal.aborted || this.#secrets.hasValid(peer)) return
       // There is one error per connection.
@@ -132,17 +134,17 @@ export class FormerConnections {
   }
 
   /** @throws Error when the peer does not know a secret that is valid here */
-  async #hear(peer: string, connection: Connection, signal: AbortSignal): Promise<void> {
+  async #challenge(peer: string, connection: Connection, signal: AbortSignal): Promise<void> {
     const stream = await connection.newStream(KNOWS_PROTOCOL, { signal })
     try {
       const frames = lpStream(stream, { maxDataLength: MAX_SECRETS * BYTES })
-      const question = randomBytes(BYTES)
-      await frames.write(question, { signal })
-      const shown = (await frames.read({ signal })).subarray()
+      const nonce = randomBytes(BYTES)
+      await frames.write(nonce, { signal })
+      const proofs = (await frames.read({ signal })).subarray()
       const known = this.#secrets.valid().find(({ secret }) => {
-        const expected = proof(secret, question, this.#self, peer)
-        for (let at = 0; at + BYTES <= shown.length; at += BYTES)
-          if (timingSafeEqual(expected, shown.subarray(at, at + BYTES))) return true
+        const expected = proof(secret, nonce, this.#self, peer)
+        for (let at = 0; at + BYTES <= proofs.length; at += BYTES)
+          if (timingSafeEqual(expected, proofs.subarray(at, at + BYTES))) return true
         return false
       })
       if (known === undefined) throw new Error('it knows former ones at most')
@@ -164,7 +166,7 @@ export class FormerConnections {
 }
 
 /** Binds the proof to one challenge and both peer ids, so that it cannot be replayed or forwarded. */
-function proof(secret: Uint8Array, question: Uint8Array, asker: string, shower: string): Buffer {
+function proof(secret: Uint8Array, nonce: Uint8Array, verifier: string, prover: string): Buffer {
   const key = deriveFrom(secret, 'greenroom/knows/1')
-  return createHmac('sha256', key).update(question).update(`${asker} ${shower}`).digest()
+  return createHmac('sha256', key).update(nonce).update(`${verifier} ${prover}`).digest()
 }

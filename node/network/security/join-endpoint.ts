@@ -37,7 +37,7 @@ export interface Door {
    * @param peer the joiner's peer id, authenticated by Noise
    * @param key the key that the joiner used
    */
-  answer(question: Uint8Array, peer: string, key: Uint8Array): Promise<Uint8Array>
+  answer(request: Uint8Array, peer: string, key: Uint8Array): Promise<Uint8Array>
 }
 
 type MakeNoise = ReturnType<typeof noise>
@@ -49,16 +49,16 @@ type Components = Parameters<MakeNoise>[0]
  * Noise needs its prologue before the first message. So joiners negotiate a separate protocol in order to share a port
  * with members.
  */
-export function doorEncrypter(door: Door): (components: Components) => ConnectionEncrypter {
+export function doorEncrypter(endpoint: Door): (components: Components) => ConnectionEncrypter {
   return (components) => {
-    let visits = 0
+    let active = 0
     const secureInbound = async (stream: MessageStream, options: SecureConnectionOptions = {}): Promise<never> => {
-      if (visits >= MAX_VISITS) throw new Error(`${MAX_VISITS} visitors are at the door`)
-      visits++
+      if (active >= MAX_VISITS) throw new Error(`${MAX_VISITS} visitors are at the door`)
+      active++
       try {
-        await receive(door, components, stream, options)
+        await receive(endpoint, components, stream, options)
       } finally {
-        visits--
+        active--
       }
       throw new Error('the visit is over')
     }
@@ -77,17 +77,17 @@ export async function visitDoor(
   addresses: readonly string[],
   identity: Identity,
   key: Uint8Array,
-  question: Uint8Array,
+  request: Uint8Array,
   signal?: AbortSignal,
 ): Promise<Uint8Array> {
   return await outsideScopes(async () => {
     let answer: Uint8Array | undefined
-    const visitor = (components: Components): ConnectionEncrypter => ({
+    const joiner = (components: Components): ConnectionEncrypter => ({
       protocol: DOOR_PROTOCOL,
       secureInbound: async () => await Promise.reject(new Error('a visitor has no door')),
       secureOutbound: async (stream, options) => {
         await offerKeys(stream, [offerKeyOf(key)], options?.signal === undefined ? {} : { signal: options.signal })
-        answer = await ask(doorNoise(key)(components), stream, question, options).catch((error: unknown) => {
+        answer = await ask(joinNoise(key)(components), stream, request, options).catch((error: unknown) => {
           throwIfWrongPeer(error)
           throw error
         })
@@ -98,7 +98,7 @@ export async function visitDoor(
       start: false,
       privateKey: identity.privateKey,
       transports: [tcp()],
-      connectionEncrypters: [visitor],
+      connectionEncrypters: [joiner],
       connectionManager: { dialTimeout: VISIT_TIMEOUT_MS, reconnectRetries: 0 },
       connectionMonitor: { enabled: false },
     })
@@ -119,7 +119,7 @@ export async function visitDoor(
   })
 }
 
-function doorNoise(key: Uint8Array): MakeNoise {
+function joinNoise(key: Uint8Array): MakeNoise {
   return noise({ prologueBytes: deriveFrom(key, DOOR_PROTOCOL) })
 }
 
@@ -128,22 +128,22 @@ function offerKeyOf(key: Uint8Array): Uint8Array {
 }
 
 async function receive(
-  door: Door,
+  endpoint: Door,
   components: Components,
   stream: MessageStream,
   options: SecureConnectionOptions,
 ): Promise<void> {
   const signal = AbortSignal.any([loopTimeout(VISIT_TIMEOUT_MS), ...(options.signal ? [options.signal] : [])])
-  const keys = door.keys().slice(0, MAX_DOOR_KEYS)
+  const keys = endpoint.keys().slice(0, MAX_DOOR_KEYS)
   const key = keys[await takeOffer(stream, keys.map(offerKeyOf), { signal })]!
-  const { connection, remotePeer } = await doorNoise(key)(components).secureInbound(stream, {
+  const { connection, remotePeer } = await joinNoise(key)(components).secureInbound(stream, {
     ...options,
     signal,
     skipStreamMuxerNegotiation: true,
   })
   const frames = lpStream(connection, { maxDataLength: MAX_QUESTION_BYTES })
-  const question = (await frames.read({ signal })).subarray()
-  await frames.write(await door.answer(question, remotePeer.toString(), key), { signal })
+  const request = (await frames.read({ signal })).subarray()
+  await frames.write(await endpoint.answer(request, remotePeer.toString(), key), { signal })
   // Returning aborts the connection, so wait for the joiner to read the response and disconnect.
   await frames.read({ signal: loopTimeout(LEAVE_MS) }).catch(() => {})
 }
@@ -151,12 +151,12 @@ async function receive(
 async function ask(
   encrypter: ConnectionEncrypter,
   stream: MessageStream,
-  question: Uint8Array,
+  request: Uint8Array,
   options: SecureConnectionOptions = {},
 ): Promise<Uint8Array> {
   const { connection } = await encrypter.secureOutbound(stream, { ...options, skipStreamMuxerNegotiation: true })
   const frames = lpStream(connection, { maxDataLength: MAX_ANSWER_BYTES })
   const signals = options.signal === undefined ? {} : { signal: options.signal }
-  await frames.write(question, signals)
+  await frames.write(request, signals)
   return (await frames.read(signals)).subarray()
 }

@@ -11,7 +11,7 @@ type MakeNoise = ReturnType<typeof noise>
 type Components = Parameters<MakeNoise>[0]
 
 /** Values derived from a secret on first use. */
-interface Made {
+interface Derived {
   readonly secret: Uint8Array
   readonly offerKey: Uint8Array
   readonly encrypter: ConnectionEncrypter
@@ -27,39 +27,39 @@ export function secretNoise(
   make: (prologueBytes: Uint8Array) => (components: Components) => ConnectionEncrypter,
 ): (components: Components) => ConnectionEncrypter {
   return (components) => {
-    let made: readonly Made[] = []
-    const current = (): readonly Made[] => {
+    let derived: readonly Derived[] = []
+    const current = (): readonly Derived[] => {
       const valid = secrets.valid()
-      if (valid.length !== made.length || valid.some(({ secret }, i) => secret !== made[i]!.secret))
-        made = valid.map(
+      if (valid.length !== derived.length || valid.some(({ secret }, i) => secret !== derived[i]!.secret))
+        derived = valid.map(
           ({ secret }: TimedSecret) =>
-            made.find((one) => one.secret === secret) ?? {
+            derived.find((one) => one.secret === secret) ?? {
               secret,
               offerKey: deriveFrom(secret, 'greenroom/offer/1'),
               encrypter: make(deriveFrom(secret, 'greenroom/noise-prologue/1'))(components),
             },
         )
-      return made
+      return derived
     }
     const secure = async (
-      way: 'secureInbound' | 'secureOutbound',
+      method: 'secureInbound' | 'secureOutbound',
       stream: MessageStream,
       options: SecureConnectionOptions = {},
     ): Promise<SecuredConnection> => {
       const known = current()
       // In hole punching both sides dial. The multiplexer takes its role from this field.
-      if (way === 'secureInbound') stream.direction = 'inbound'
-      const agree = way === 'secureInbound' ? takeOffer : offerKeys
-      const place = await agree(
+      if (method === 'secureInbound') stream.direction = 'inbound'
+      const agree = method === 'secureInbound' ? takeOffer : offerKeys
+      const index = await agree(
         stream,
         known.map(({ offerKey }) => offerKey),
         options.signal === undefined ? {} : { signal: options.signal },
       )
-      const { secret, encrypter } = known[place]!
-      const secured = await encrypter[way](stream, options).catch((cause: unknown) => {
+      const { secret, encrypter } = known[index]!
+      const secured = await encrypter[method](stream, options).catch((cause: unknown) => {
         throwIfWrongPeer(cause)
         // A peer with another secret closes the connection without a response.
-        if (way === 'secureInbound' || options.signal?.aborted) throw cause
+        if (method === 'secureInbound' || options.signal?.aborted) throw cause
         throw new SecretRefused('the handshake did not come to its end: the other side may have another secret', {
           cause,
         })

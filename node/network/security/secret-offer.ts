@@ -6,7 +6,7 @@ import { MAX_SECRETS } from './mesh-secrets.ts'
 const NONCE_BYTES = 16
 const TAG_BYTES = 16
 
-interface Waiting {
+interface AbortOptions {
   readonly signal?: AbortSignal
 }
 
@@ -16,16 +16,16 @@ export class SecretRefused extends Error {
 }
 
 /*
- * Noise takes its prologue before either side has said anything, so sides that know several secrets have to agree on one
- * beforehand. Whoever dials sends a random number and, for each of its keys, a tag of that number (HMAC): the other side
- * finds the key that it knows as well, and nobody else learns anything, not even that two connections are of one mesh.
+ * Noise needs its prologue before the first message, so peers with several secrets must agree on one first. The
+ * dialler sends a nonce and its HMAC under each key, and the listener picks a key that it also has. An eavesdropper
+ * learns nothing about the keys, not even whether two connections belong to the same mesh.
  */
 
 /** Offers keys in order of preference, and returns the chosen index. A single key needs no round trip. */
 export async function offerKeys(
   stream: MessageStream,
   keys: readonly Uint8Array[],
-  options: Waiting = {},
+  options: AbortOptions = {},
 ): Promise<number> {
   const bytes = byteStream(stream)
   const nonce = randomBytes(NONCE_BYTES)
@@ -52,7 +52,7 @@ export async function offerKeys(
 export async function takeOffer(
   stream: MessageStream,
   keys: readonly Uint8Array[],
-  options: Waiting = {},
+  options: AbortOptions = {},
 ): Promise<number> {
   const bytes = byteStream(stream)
   const head = (await bytes.read({ bytes: 1 + NONCE_BYTES, ...options })).subarray()
@@ -61,11 +61,11 @@ export async function takeOffer(
     throw new SecretRefused(`${count} secrets were offered, not 1 to ${MAX_SECRETS}`)
   const tags = (await bytes.read({ bytes: count * TAG_BYTES, ...options })).subarray()
   const own = keys.map((key) => tagOf(key, head.subarray(1)))
-  for (let place = 0; place < count; place++) {
-    const tag = tags.subarray(place * TAG_BYTES, (place + 1) * TAG_BYTES)
+  for (let index = 0; index < count; index++) {
+    const tag = tags.subarray(index * TAG_BYTES, (index + 1) * TAG_BYTES)
     const known = own.findIndex((one) => timingSafeEqual(one, tag))
     if (known < 0) continue
-    if (count > 1) await bytes.write(Uint8Array.of(place), options)
+    if (count > 1) await bytes.write(Uint8Array.of(index), options)
     bytes.unwrap()
     return known
   }

@@ -31,22 +31,22 @@ export class BusyPoll {
   readonly #enabled: boolean
   #polling = false
   #answered = false
-  #looks = 0
-  #lookedAt = 0
+  #polls = 0
+  #polledAt = 0
   #until = 0
   /** Upcoming writes that skip polling. */
-  #passing = FIRST_WRITES
-  #penalty = 0
-  readonly #look = (): void => {
+  #skipping = FIRST_WRITES
+  #backoff = 0
+  readonly #poll = (): void => {
     const now = performance.now()
-    const disturbed = now - this.#lookedAt >= DISTURBED_MS
-    this.#lookedAt = now
-    if (!disturbed && !this.#answered && now < this.#until && ++this.#looks < MAX_LOOKS) {
-      setImmediate(this.#look)
+    const disturbed = now - this.#polledAt >= DISTURBED_MS
+    this.#polledAt = now
+    if (!disturbed && !this.#answered && now < this.#until && ++this.#polls < MAX_LOOKS) {
+      setImmediate(this.#poll)
       return
     }
     this.#polling = false
-    if (!this.#answered) this.#passing = this.#penalty = Math.min(2 * this.#penalty + 1, MAX_WRITES_PASSED)
+    if (!this.#answered) this.#skipping = this.#backoff = Math.min(2 * this.#backoff + 1, MAX_WRITES_PASSED)
   }
 
   constructor(enabled = hasSpareCpu && isTuned('GREENROOM_BUSY_POLL')) {
@@ -56,28 +56,28 @@ export class BusyPoll {
   /** Starts polling after a write, unless backing off. */
   wrote(): void {
     if (!this.#enabled) return
-    if (this.#passing > 0) {
-      this.#passing -= 1
+    if (this.#skipping > 0) {
+      this.#skipping -= 1
       return
     }
     this.#answered = false
-    this.#looks = 0
-    this.#lookedAt = performance.now()
-    this.#until = this.#lookedAt + POLL_MS
+    this.#polls = 0
+    this.#polledAt = performance.now()
+    this.#until = this.#polledAt + POLL_MS
     if (this.#polling) return
     this.#polling = true
     // A chain of polls would otherwise keep the first call's scope alive.
-    outsideScopes(() => setImmediate(this.#look))
+    outsideScopes(() => setImmediate(this.#poll))
   }
 
   /** Records a read. */
   read(bytes: number): void {
-    if (bytes >= BULK_BYTES) this.#passing = WRITES_PASSED_IN_BULK
+    if (bytes >= BULK_BYTES) this.#skipping = WRITES_PASSED_IN_BULK
     if (!this.#polling || this.#answered) return
     const now = performance.now()
-    if (now - this.#lookedAt >= DISTURBED_MS) return
-    this.#lookedAt = now
+    if (now - this.#polledAt >= DISTURBED_MS) return
+    this.#polledAt = now
     this.#answered = true
-    this.#penalty >>= 1
+    this.#backoff >>= 1
   }
 }
