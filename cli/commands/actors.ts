@@ -29,7 +29,7 @@ export async function actors(options: LookOptions & { readonly where?: Condition
     const chosen = all.filter(({ member, report }) => holds(options.where ?? [], member, report.root.name))
     const reports = chosen.map(({ report }) => report)
     if (output.json) await output.document(reports)
-    else if (reports.length === 0) output.note('no actor of the mesh is such')
+    else if (reports.length === 0) output.note('no actor matches')
     else for (const line of drawActors(reports)) await output.line(line)
   })
 }

@@ -28,7 +28,7 @@ export interface BenchOptions extends LookOptions {
 export async function bench(given: readonly string[], options: BenchOptions): Promise<number> {
   const forMs = options.for ?? BENCH_MS
   if (forMs > MAX_BENCH_MS)
-    throw new CommandError('TOO_LONG', EXIT.usage, `--for is ${MAX_BENCH_MS} ms at most, got ${forMs} ms`)
+    throw new CommandError('TOO_LONG', EXIT.usage, `--for must be at most ${MAX_BENCH_MS} ms, got ${forMs} ms`)
   return await lookInto(options, async (meshView, output) => {
     const [from, to] = choose(meshView, given)
     const numbers =
@@ -48,7 +48,7 @@ function choose(meshView: MeshSight, given: readonly string[]): [from: MemberSna
     throw new CommandError(
       'NO_BENCH',
       EXIT.failed,
-      "no member serves a bench: the peers of hosts do, 'greenroom up' runs one",
+      "the mesh has no host peer to benchmark: start one with 'greenroom up'",
     )
   return second === undefined ? [undefined, first] : [first, second]
 }
@@ -59,7 +59,7 @@ function checked(member: MemberSnapshot): MemberSnapshot {
   throw new CommandError(
     'NO_BENCH',
     EXIT.failed,
-    `${visible(member.name)} (${shortId(member.id)}) serves no bench: the peers of hosts do, 'greenroom up' runs one`,
+    `${visible(member.name)} (${shortId(member.id)}) cannot be benchmarked: choose a host peer started with 'greenroom up'`,
   )
 }
 

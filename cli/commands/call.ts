@@ -81,7 +81,7 @@ async function assertKind(portal: Portal, functionId: string, wanted: FunctionDe
   const known = await portal.describe()
   const kind = filterByName(known, functionId, ({ id }) => id)[0]?.kind ?? wanted
   if (kind === wanted) return
-  const [what, subcommand] = kind === 'stream' ? ['a stream', 'stream'] : ['no stream', 'call']
+  const [what, subcommand] = kind === 'stream' ? ['a stream', 'stream'] : ['not a stream', 'call']
   throw new CommandError('OTHER_KIND', EXIT.usage, `${visible(functionId)} is ${what}: use 'greenroom ${subcommand}'`)
 }
 

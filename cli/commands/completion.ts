@@ -147,7 +147,7 @@ async function meshNames(): Promise<Completions> {
   const { knownMeshes } = await import('../../index.ts')
   const known = await knownMeshes()
   return known.map(
-    ({ name, programs }) => [name, programs === 0 ? 'nothing of it runs here' : `${programs} programs here`] as const,
+    ({ name, programs }) => [name, programs === 0 ? 'no programs here' : `${programs} programs here`] as const,
   )
 }
 

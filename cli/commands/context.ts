@@ -26,7 +26,7 @@ export async function listContexts(options: ContextOptions): Promise<void> {
   const reports = reportsOf(readContexts())
   if (output.json) await output.document(reports)
   else if (reports.length === 0)
-    output.note("no context is kept: 'greenroom context add <name> <mesh or invitation>' makes one")
+    output.note("there are no contexts: add one with 'greenroom context add <name> <mesh or invitation>'")
   else await output.table(COLUMNS, reports)
 }
 

@@ -47,7 +47,7 @@ export async function events(given: readonly string[], options: EventsOptions): 
     for await (const event of all) if (isWanted(event)) known.push(event)
     // The name may be mistyped. The lookup then throws an error that lists candidates.
     if (known.length === 0) for (const one of given) if (!includesName(names, one)) meshView.member(one)
-    if (known.length === 0 && !output.json) output.note('nothing such is remembered')
+    if (known.length === 0 && !output.json) output.note('no recent event matches')
     for (const event of known.slice(Math.max(0, known.length - recent))) await print(event)
   })
 }

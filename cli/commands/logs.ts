@@ -28,7 +28,7 @@ export async function logs(given: readonly string[], options: LogsOptions): Prom
       if (output.json) await output.item(line)
       else await output.line('text' in line ? showLine(line) : showGap(line))
     }
-    if (isSilent && !output.json) output.note('nobody has written such a line')
+    if (isSilent && !output.json) output.note('no log line matches')
   })
 }
 

@@ -46,6 +46,6 @@ function programAt(file: string): string {
   throw new CommandError(
     'NO_PROGRAM',
     EXIT.usage,
-    `${path} is ${what === undefined ? 'not there' : 'no file'}: give a JavaScript or TypeScript file that calls run() or joinMesh()`,
+    `${path} ${what === undefined ? 'does not exist' : 'is not a file'}: give a JavaScript or TypeScript file that calls run() or joinMesh()`,
   )
 }

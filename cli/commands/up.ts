@@ -58,7 +58,7 @@ const UP_MS = 30_000
 /** Runs a host peer, in the foreground or as a detached process. */
 export async function up(options: UpOptions): Promise<void> {
   if (options.allowSpawn === undefined && (options.maxActors ?? options.maxActorsPerPeer) !== undefined)
-    throw new CommandError('BAD_OPTION', EXIT.usage, '--max-actors limits what --allow-spawn allows: give that as well')
+    throw new CommandError('BAD_OPTION', EXIT.usage, '--max-actors and --max-actors-per-peer require --allow-spawn')
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
   const { pid, logFile, hasSecret } = await hostPeerOf(mesh)
@@ -142,7 +142,7 @@ async function upInBackground(
   child.stdin?.on('error', () => {}).end(`${invitation}\n`)
   const outcome = Promise.withResolvers<UpReport>()
   const fail = (why: string, exitCode: ExitCode = EXIT.failed): void =>
-    outcome.reject(new CommandError('NOT_UP', exitCode, `the peer of this host is not up: ${why}; see ${file}`))
+    outcome.reject(new CommandError('NOT_UP', exitCode, `the host peer did not start: ${why}; see ${file}`))
   const late = setTimeout(() => {
     child.kill('SIGKILL')
     fail(`it was not ready within ${UP_MS} ms`)

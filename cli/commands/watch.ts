@@ -23,7 +23,7 @@ export async function watch(options: WatchOptions): Promise<number> {
     throw new CommandError(
       'TOO_OFTEN',
       EXIT.usage,
-      `--interval is ${MIN_WATCH_INTERVAL_MS} ms at least, got ${interval} ms`,
+      `--interval must be at least ${MIN_WATCH_INTERVAL_MS} ms, got ${interval} ms`,
     )
   const see = demo ? async () => await (await import('../watch/demo/see-demo.ts')).seeDemo() : seeMesh
   const code = await lookInto(

@@ -69,9 +69,9 @@ export function judgeMachine(facts: MachineFacts): Finding[] {
       ? problem(
           'directory',
           `${runtime.path}: ${runtime.wrong}`,
-          'programs of this user cannot find each other: set XDG_RUNTIME_DIR to a directory of your own, or mend it',
+          'programs of this user cannot find each other: set XDG_RUNTIME_DIR to a directory of your own, or fix this one',
         )
-      : ok('directory', `programs of this machine meet in ${runtime.path}`),
+      : ok('directory', `local programs find each other through ${runtime.path}`),
     state.wrong === undefined
       ? ok('state', `secrets, identities and bans are saved in ${state.path}`)
       : warning(
@@ -81,26 +81,26 @@ export function judgeMachine(facts: MachineFacts): Finding[] {
         ),
     facts.contextsWrong === undefined
       ? ok('contexts', 'the contexts can be read')
-      : problem('contexts', facts.contextsWrong, 'mend the file, or delete it and add the contexts again'),
+      : problem('contexts', facts.contextsWrong, 'fix the file, or delete it and add the contexts again'),
     files === undefined || files >= LEAST_OPEN_FILES
       ? ok('files', `a process may have ${files ?? 'any number of'} open files`)
       : warning(
           'files',
           `a process may have only ${files} open files`,
-          `each connection is one: raise it with 'ulimit -n 8192', or LimitNOFILE= of a service`,
+          `each connection uses one: raise the limit with 'ulimit -n 8192', or LimitNOFILE= of a service`,
         ),
     freeShare >= LEAST_FREE_SHARE
       ? ok('memory', `${Math.round(freeShare * 100)} % of the memory is free`)
       : warning(
           'memory',
           `only ${(freeShare * 100).toFixed(1)} % of the memory is free`,
-          "processes may be killed, or swapped out and taken for dead: 'greenroom top --sort memory' shows which actors have most",
+          "processes may be killed, or swapped out and taken for dead: 'greenroom top --sort memory' shows which actors use the most",
         ),
     loadPerProcessor <= MOST_LOAD
-      ? ok('load', `${loadPerProcessor.toFixed(1)} processes want each processor`)
+      ? ok('load', `the load average is ${loadPerProcessor.toFixed(1)} per CPU`)
       : warning(
           'load',
-          `${loadPerProcessor.toFixed(1)} processes want each processor`,
+          `the load average is ${loadPerProcessor.toFixed(1)} per CPU`,
           "answers come late, and roots may be suspected: 'greenroom top --sort cpu' shows the busiest actors",
         ),
     lateMs <= MOST_LATE_MS
@@ -108,7 +108,7 @@ export function judgeMachine(facts: MachineFacts): Finding[] {
       : warning(
           'timers',
           `timers of an idle process are up to ${Math.round(lateMs)} ms late here`,
-          'the machine is overloaded or was paused: move work away, or give it more processors',
+          'the machine is overloaded or was paused: move work away, or give it more CPUs',
         ),
     outward.length > 0
       ? ok(
@@ -117,7 +117,7 @@ export function judgeMachine(facts: MachineFacts): Finding[] {
         )
       : note(
           'interfaces',
-          'this machine has no address but its own loopback one',
+          'this machine has only loopback addresses',
           'no other machine can connect to it: bring its network up if it should be in a mesh of several machines',
         ),
     ...(facts.port === undefined ? [] : [judgePort(facts.port)]),
@@ -134,7 +134,7 @@ function judgeKnown({ name, joined, founded = false, programs }: KnownMesh): Fin
   return problem(
     'mesh',
     `this machine knows no mesh '${name}'`,
-    `'greenroom up --mesh ${name}' begins one here, 'greenroom join <invitation>' joins one of other machines; 'greenroom context list' shows which you have named`,
+    `'greenroom up --mesh ${name}' creates it, 'greenroom join <invitation>' joins an existing one, and 'greenroom context list' shows your contexts`,
   )
 }
 
@@ -144,8 +144,8 @@ function judgePort({ number, taken }: NonNullable<MachineFacts['port']>): Findin
     'port',
     `port ${number} cannot be listened on: ${taken}`,
     taken.includes('EACCES')
-      ? 'take one from 1024 on, or give the program the right to it'
-      : `if that is not the peer of this host, end what has it ('ss -ltnp sport = :${number}' shows it) or take another one: 'greenroom up --port'`,
+      ? 'use a port from 1024 up, or allow the program to bind privileged ports'
+      : `unless the host peer is using it, stop the program that is ('ss -ltnp sport = :${number}' shows it), or choose another port with 'greenroom up --port'`,
   )
 }
 
@@ -185,9 +185,9 @@ function checkDirectory(path: string, above: string): void {
   lstatSync(above)
   const stat = lstatSync(path, { throwIfNoEntry: false })
   if (stat === undefined) return
-  if (!stat.isDirectory()) throw new Error('it is no directory')
+  if (!stat.isDirectory()) throw new Error('it is not a directory')
   if (!isOwn(stat)) throw new Error(`it belongs to user ${stat.uid}`)
-  if (othersMay('use', stat)) throw new Error('other users can get at it')
+  if (othersMay('use', stat)) throw new Error('other users can access it')
 }
 
 function failureOf(check: () => unknown): string | undefined {

@@ -49,19 +49,19 @@ function judgeArbiter({ snapshot: { arbiter, election } }: MeshFacts): Finding[]
     return [
       problem(
         'arbiter',
-        `nobody rules: the highest term is ${election.term}`,
+        `there is no arbiter: the highest term is ${election.term}`,
         election.mode === 'quorum'
           ? 'a majority of the declared electors has to be up and reach each other: start those that are missing'
-          : "an election is over within seconds: look again, then 'greenroom events' shows what keeps it from ending",
+          : "an election takes a few seconds: try again, then check 'greenroom events'",
       ),
     ]
-  const who = `${nameOf(arbiter)} rules in term ${arbiter.term}`
+  const who = `${nameOf(arbiter)} is the arbiter in term ${arbiter.term}`
   if (arbiter.provisional)
     return [
       warning(
         'arbiter',
-        `${who}, provisionally: it sees less than half of what it saw before`,
-        'the mesh may be cut in two, each part with an arbiter of its own: look at the network between the hosts that are missing and these; when this machine was banned, greenroom ban on one of the others says so',
+        `${who}, provisionally: it sees less than half of the roots that it saw before`,
+        "the mesh may be partitioned, with an arbiter on each side: check the network to the missing hosts, and run 'greenroom ban' on one of them to see whether this machine is banned",
       ),
     ]
   return [ok('arbiter', who)]
@@ -73,8 +73,8 @@ function judgeIsolation({ roots, host, joined }: MeshFacts): Finding[] {
   return [
     warning(
       'company',
-      'this machine has joined the mesh of others, and sees nobody but itself',
-      "see that another one is up and can be reached from here; one that was off for more than a week while the secret changed needs a new invitation: 'greenroom invite' on another one prints it",
+      'this machine has joined a mesh, but sees no other machine in it',
+      "check that another machine is up and reachable; after more than a week offline during which the secret changed, this machine needs a new invitation from 'greenroom invite'",
     ),
   ]
 }
@@ -86,7 +86,7 @@ function judgeRoot(root: RootFacts, facts: MeshFacts): Finding[] {
       problem(
         'reachability',
         `${who} does not answer: ${root.silent ?? 'it said nothing'}${root.member.status === 'suspect' ? ', and others suspect it too' : ''}`,
-        `it is frozen, overloaded, or cut off: look at its process, and whether ${addressOf(root)} can be reached from here`,
+        `it is frozen, overloaded, or cut off: check its process, and whether ${addressOf(root)} can be reached from here`,
       ),
       ...judgeDials(root),
     ]
@@ -105,9 +105,10 @@ function judgeRoot(root: RootFacts, facts: MeshFacts): Finding[] {
 function judgeSkew({ skew, member, vitals }: RootFacts): Finding[] {
   if (skew === undefined || vitals === undefined) return []
   const off = Math.abs(skew.ms) - skew.error
-  if (off <= MOST_SKEW_MS) return [ok('clock', `the clock of ${nameOf(member)} is that of this machine`)]
+  if (off <= MOST_SKEW_MS) return [ok('clock', `the clock of ${nameOf(member)} matches this machine's`)]
   const what = `the clock of ${visible(vitals.host)}, where ${nameOf(member)} runs, is ${showMs(Math.abs(skew.ms))} ${skew.ms > 0 ? 'ahead of' : 'behind'} the one here`
-  const remedy = `set one of them right (timedatectl, chrony): who is the oldest, and when invitations expire, goes by the clock`
+  const remedy =
+    'synchronise the clocks (timedatectl, chrony): the age of roots and the expiry of invitations depend on them'
   return [off > BROKEN_SKEW_MS ? problem('clock', what, remedy) : warning('clock', what, remedy)]
 }
 
@@ -116,7 +117,7 @@ function judgeLoop({ eventLoop, pid, host }: ActorVitals, who: string): Finding[
   if (late === undefined) return []
   if (late <= MOST_LOOP_LATE_MS) return [ok('event loop', `timers of ${who} are ${showMs(late)} late at most`)]
   const what = `timers of ${who} are ${showMs(late)} late: its event loop is blocked`
-  const remedy = `something computes in process ${pid} on ${visible(host)}: move it into an actor or a thread of its own; 'greenroom tree' shows what runs`
+  const remedy = `synchronous work blocks process ${pid} on ${visible(host)}: move it into an actor or a thread of its own; 'greenroom tree' shows what runs`
   return [late > BROKEN_LOOP_LATE_MS ? problem('event loop', what, remedy) : warning('event loop', what, remedy)]
 }
 
@@ -126,15 +127,15 @@ function judgeProbes({ discovery: { stretch, heard } }: ActorVitals, who: string
     return [
       warning(
         'trust',
-        `${who} gets answers now, and waits ${stretch.toFixed(1)} times longer than usual before it doubts others, because it did not lately`,
-        'look again in a minute; if it stays so, its machine is overloaded now and then, or its network loses packets',
+        `${who} gets answers now, and waits ${stretch.toFixed(1)} times longer than usual before suspecting other roots, because recent probes failed`,
+        'check again in a minute; if this persists, its machine is overloaded now and then, or its network loses packets',
       ),
     ]
   return [
     warning(
       'trust',
       `${who} gets answers to ${Math.round(heard * 100)} % of its probes and waits ${stretch.toFixed(1)} times longer than usual`,
-      'its machine is overloaded, or its network loses packets: look at both',
+      'its machine is overloaded, or its network loses packets: check both',
     ),
   ]
 }
@@ -146,7 +147,7 @@ function judgeConnections({ connections, leftOut }: ActorVitals, who: string): F
     warning(
       'connections',
       `${who} has ${count} connections`,
-      "each is an open file: see that its limit ('ulimit -n') is far above that",
+      "each is an open file: check that its limit ('ulimit -n') is far above that",
     ),
   ]
 }
@@ -168,14 +169,12 @@ function judgeDials({ member, dials }: RootFacts): Finding[] {
   const failed = dials.filter((dial) => dial.failed !== undefined)
   if (failed.length === 0) return []
   const shown = failed.map(({ address, failed: why }) => `${visible(address)} (${why ?? ''})`).join(', ')
-  const remedy = `open the port in the firewall or the router, or tell others only addresses that work: 'greenroom up --announce'`
+  const remedy = `open the port in the firewall or the router, or announce only addresses that work: 'greenroom up --announce'`
   if (failed.length === dials.length)
     return [
-      problem('addresses', `no address that ${nameOf(member)} tells can be connected to from here: ${shown}`, remedy),
+      problem('addresses', `no address that ${nameOf(member)} announces is reachable from here: ${shown}`, remedy),
     ]
-  return [
-    note('addresses', `${nameOf(member)} tells addresses that cannot be connected to from here: ${shown}`, remedy),
-  ]
+  return [note('addresses', `${nameOf(member)} announces addresses that are unreachable from here: ${shown}`, remedy)]
 }
 
 function judgeVersions({ roots }: MeshFacts): Finding[] {
@@ -190,7 +189,7 @@ function judgeVersions({ roots }: MeshFacts): Finding[] {
     warning(
       'versions',
       `roots run different versions of greenroom: ${shown.join('; ')}`,
-      'bring all to one version: what one knows, another may not',
+      'upgrade all roots to one version: older ones may lack features',
     ),
   ]
 }
@@ -200,7 +199,7 @@ function judgeSuspicions({ snapshot: { suspicions, counts } }: MeshFacts): Findi
     warning(
       'suspicions',
       `${nameOf(accused)} is suspected to be dead by ${by.map(nameOf).join(', ')}, and declared dead in ${showMs(inMs)}`,
-      'it does not answer them: look at its process, its load, and the network between them',
+      'it does not answer them: check its process, its load, and the network between them',
     ),
   )
   if (counts.lost === 0) return suspected

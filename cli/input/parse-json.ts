@@ -55,10 +55,10 @@ function advice(before: string, after: string): string[] {
   if (after.startsWith('```')) return ['remove the Markdown fence']
   if (/^(NaN|Infinity|undefined|None|True|False)\b/.test(after))
     return ['the only words of JSON are true, false and null']
-  if (!/^["[{]/.test(text)) return [`a text is given with its quotes, as in '${JSON.stringify(text.slice(0, 60))}'`]
+  if (!/^["[{]/.test(text)) return [`a string needs double quotes, as in '${JSON.stringify(text.slice(0, 60))}'`]
   if (before.trimEnd().endsWith(',') && /^[\]}]/.test(after)) return ['remove the comma before it']
   if (before.endsWith('\\')) return ['write a backslash as \\\\']
-  if (/^\p{L}/u.test(after)) return ['keys and texts need double quotes; check that the shell did not remove them']
+  if (/^\p{L}/u.test(after)) return ['keys and strings need double quotes; check that the shell did not remove them']
   return []
 }
 

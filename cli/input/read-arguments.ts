@@ -7,7 +7,7 @@ import { readValue } from '../output/value.ts'
 export async function readArguments(texts: readonly string[]): Promise<unknown[]> {
   const values: unknown[] = []
   if (texts.filter((text) => text === '-').length > 1)
-    throw new CommandError('BAD_JSON', EXIT.usage, "the standard input is one argument: give '-' once")
+    throw new CommandError('BAD_JSON', EXIT.usage, "only one argument can be read from standard input: give '-' once")
   for (const [i, text] of texts.entries())
     values.push(readValue(text === '-' ? await readInput() : text, `argument ${i + 1}`))
   return values

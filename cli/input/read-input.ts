@@ -30,7 +30,7 @@ export async function readInput(): Promise<string> {
  */
 export async function readInputLine(): Promise<string> {
   const { stdin } = process
-  if (stdin.isTTY) process.stderr.write('the line, and then the enter key: ')
+  if (stdin.isTTY) process.stderr.write('paste the invitation and press Enter: ')
   const pieces: Buffer[] = []
   const idle = new Error('no further line came')
   let text = ''

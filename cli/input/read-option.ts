@@ -10,7 +10,7 @@ const MOST_MS = 2 ** 31 - 1
 export function readPort(text: string): number {
   const port = wholeNumber(text)
   if (port <= 65_535) return port
-  throw new InvalidArgumentError('give a port from 0, any free one, to 65535')
+  throw new InvalidArgumentError('give a port from 0 to 65535; 0 picks a free one')
 }
 
 /** A duration in milliseconds. */

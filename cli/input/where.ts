@@ -36,7 +36,7 @@ export function readWhere(text: string): Condition[] {
       throw new CommandError(
         'BAD_WHERE',
         EXIT.usage,
-        `'${part.slice(0, 80)}' is no condition: give <field>=<value> with one of the fields ${FIELDS.join(', ')}, as in tag=gpu,version=1.2.0`,
+        `'${part.slice(0, 80)}' is not a valid condition: give <field>=<value> with one of the fields ${FIELDS.join(', ')}, as in tag=gpu,version=1.2.0`,
       )
     })
 }

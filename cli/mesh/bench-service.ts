@@ -16,7 +16,7 @@ function echo(bytes: Uint8Array): Uint8Array {
 /** Yields the same item until the consumer stops, for at most {@link MAX_BENCH_MS}. */
 export async function* items(size: number): AsyncGenerator<Uint8Array> {
   if (!(Number.isInteger(size) && size >= 0 && size <= MAX_BENCH_BYTES))
-    throw new InvalidArgument(`items of a bench have 0 to ${MAX_BENCH_BYTES} bytes`)
+    throw new InvalidArgument(`benchmark items must have 0 to ${MAX_BENCH_BYTES} bytes`)
   const item = new Uint8Array(size)
   const end = performance.now() + MAX_BENCH_MS
   for (let i = 0; performance.now() < end; i++) {
@@ -28,9 +28,10 @@ export async function* items(size: number): AsyncGenerator<Uint8Array> {
 
 /** Measures from this peer to another one. @throws GreenroomError `BUSY` while another bench runs here */
 export async function measureTo(id: string, forMs: number): Promise<BenchNumbers> {
-  if (!(forMs >= 1 && forMs <= MAX_BENCH_MS)) throw new InvalidArgument(`a measure lasts 1 to ${MAX_BENCH_MS} ms`)
+  if (!(forMs >= 1 && forMs <= MAX_BENCH_MS))
+    throw new InvalidArgument(`a measurement must last 1 to ${MAX_BENCH_MS} ms`)
   if (running >= MAX_BENCHES)
-    throw new GreenroomError('BUSY', `${currentActor().name} runs a bench already: try again when it is over`)
+    throw new GreenroomError('BUSY', `${currentActor().name} is already running a benchmark: try again when it is over`)
   running += 1
   try {
     return await measure(portalTo(id), forMs)

@@ -17,7 +17,7 @@ export interface MeshChoice {
  */
 export function chooseMesh({ mesh, context }: MeshChoice): string {
   if (mesh !== undefined && context !== undefined)
-    throw new CommandError('TWO_MESHES', EXIT.usage, '--mesh and --context both say which mesh: give one of them')
+    throw new CommandError('TWO_MESHES', EXIT.usage, '--mesh and --context cannot be combined: give one of them')
   if (mesh !== undefined) return unquote(mesh)
   if (context !== undefined) return meshOf(readContexts(), unquote(context))
   const [meshOfShell, contextOfShell] = [readEnv('GREENROOM_MESH'), readEnv('GREENROOM_CONTEXT')]

@@ -47,7 +47,7 @@ export function keepContexts({ current, meshes }: Contexts): void {
     throw new CommandError(
       'TOO_MANY_CONTEXTS',
       EXIT.failed,
-      `${MAX_CONTEXTS} contexts are kept: 'greenroom context remove <name>' makes room`,
+      `the limit is ${MAX_CONTEXTS} contexts: remove one with 'greenroom context remove <name>'`,
     )
   const file = contextsFile()
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
@@ -71,7 +71,7 @@ export function checkContextName(name: string): void {
   throw new CommandError(
     'BAD_NAME',
     EXIT.usage,
-    `a context is called by 1 to 64 letters, digits, '.', '_' or '-', not beginning with a dot, got '${name.slice(0, 64)}'`,
+    `a context name must be 1 to 64 letters, digits, '.', '_' or '-', not beginning with a dot, got '${name.slice(0, 64)}'`,
   )
 }
 
@@ -120,6 +120,6 @@ function unusable(file: string, why: string): CommandError {
   return new CommandError(
     'CONTEXTS_UNUSABLE',
     EXIT.failed,
-    `the contexts in ${file} cannot be used: ${why}; mend it, or delete it and add them again`,
+    `the contexts in ${file} cannot be used: ${why}; fix the file, or delete it and add them again`,
   )
 }

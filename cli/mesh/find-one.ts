@@ -38,9 +38,7 @@ function ambiguous(found: readonly ActorRef[], given: string): CommandError {
   return new CommandError(
     'AMBIGUOUS',
     EXIT.noActor,
-    [`${found.length} actors are meant by '${visible(given)}': give the id of one, or its end`, ...lines, ...more].join(
-      '\n',
-    ),
+    [`${found.length} actors match '${visible(given)}': give an id or id suffix`, ...lines, ...more].join('\n'),
     { candidates: found.slice(0, MAX_CANDIDATES).map(({ name, id }) => ({ name, id })) },
   )
 }
@@ -54,9 +52,9 @@ function noSuchActor(actors: readonly ActorRef[], given: string): CommandError {
   return new CommandError(
     'NO_SUCH_ACTOR',
     EXIT.noActor,
-    `no actor is called '${visible(given)}', and no id ends so: ` +
+    `no actor is called '${visible(given)}' or has that id suffix: ` +
       (near.length > 0 ? `did you mean ${named}?` : `there are ${named}${left > 0 ? ` and ${left} more` : ''}`) +
-      `; 'greenroom actors' lists all, 'greenroom events' tells who is gone and why`,
+      `; 'greenroom actors' lists all, 'greenroom events' shows which have ended and why`,
     { candidates: listed.map(({ name, id }) => ({ name, id })) },
   )
 }

@@ -27,7 +27,7 @@ export interface LookOptions extends MeshChoice {
  */
 export async function lookInto(
   options: LookOptions,
-  look: (meshView: MeshSight, output: Output) => Promise<number | void>,
+  body: (meshView: MeshSight, output: Output) => Promise<number | void>,
   connect: (mesh: string) => Promise<MeshSight> = seeMesh,
 ): Promise<number> {
   const output = openOutput(options.json === true)
@@ -35,14 +35,14 @@ export async function lookInto(
   if (options.follow === true) watchForClosedPipe()
   let code = 0
   await cancelScope(async (scope) => {
-    output.unread.addEventListener('abort', () => scope.cancel('nobody reads what is printed'), { once: true })
+    output.unread.addEventListener('abort', () => scope.cancel('standard output was closed'), { once: true })
     const release = onSignal((signal) => {
       code = EXIT_CODES[signal]
       scope.cancel(`${signal} was received`)
     })
     try {
       await using meshView = await within(options.timeout, async () => await connect(mesh))
-      const result = await look(meshView, output)
+      const result = await body(meshView, output)
       if (code === 0) code = result ?? 0
     } finally {
       release()

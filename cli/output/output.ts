@@ -62,7 +62,7 @@ export async function allWritten(): Promise<void> {
   await new Promise<void>((resolve) => process.stdout.write('', () => resolve()))
   const { reason } = watchReader().signal as { reason?: NodeJS.ErrnoException }
   if (reason === undefined || reason.code === 'EPIPE' || reason.code === 'EIO') return
-  throw new CommandError('NOT_WRITTEN', EXIT.failed, `what is printed cannot be written: ${reason.message}`)
+  throw new CommandError('NOT_WRITTEN', EXIT.failed, `the output cannot be written: ${reason.message}`)
 }
 
 async function drained(signal: AbortSignal): Promise<void> {

@@ -15,7 +15,7 @@ export function readValue(text: string, what: string): unknown {
     // `"$(cat file)"` keeps the file's byte order mark.
     return parseJson(text.replace(/^\uFEFF/, ''))
   } catch (error) {
-    throw new CommandError('BAD_JSON', EXIT.usage, `${what} is no JSON: ${(error as Error).message}`)
+    throw new CommandError('BAD_JSON', EXIT.usage, `${what} is not valid JSON: ${(error as Error).message}`)
   }
 }
 

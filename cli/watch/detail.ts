@@ -21,14 +21,14 @@ export function detailLines(id: string, seen: Seen, columns: number): Line[] {
     ...(told?.tree === undefined ? [] : treeLines(told.tree, seen.now, columns)),
     ...(told?.silent === undefined
       ? []
-      : [rule('what it does', columns), [span(`  it does not tell: ${visible(told.silent)}`, 'warn')]]),
+      : [rule('activity', columns), [span(`  no answer: ${visible(told.silent)}`, 'warn')]]),
     ...connectionLines(actor, columns),
   ]
 }
 
 function goneLines(id: string, { model }: Seen): Line[] {
   const gone = model.gone.find((one) => one.id === id)
-  return [[span(`  it is gone: ${visible(gone?.why ?? 'nobody says why')}`, 'bad')]]
+  return [[span(`  it is gone: ${visible(gone?.why ?? 'reason unknown')}`, 'bad')]]
 }
 
 function factLines(actor: ActorView, { model, now }: Seen): Line[] {
@@ -53,7 +53,7 @@ function factLines(actor: ActorView, { model, now }: Seen): Line[] {
         'process',
         `${vitals.pid} on ${visible(vitals.host)}, ${visible(vitals.platform)}, Node ${visible(vitals.versions.node)}`,
       ],
-      ['processor', `${showShare(cpu.share ?? undefined)}, event loop busy ${showShare(eventLoop.utilization)}${late}`],
+      ['CPU', `${showShare(cpu.share ?? undefined)}, event loop busy ${showShare(eventLoop.utilization)}${late}`],
       [
         'memory',
         `${showBytes(memory.rssBytes)}, heap ${showBytes(memory.heapUsedBytes)} of ${showBytes(memory.heapTotalBytes)}`,
@@ -157,7 +157,7 @@ function treeLines(tree: ActorTree, now: number, columns: number): Line[] {
   ])
   return [
     ...(waits.length === 0 ? [] : [rule('it waits for', columns), ...waits]),
-    ...(serves.length === 0 ? [] : [rule('it is called', columns), ...serves]),
+    ...(serves.length === 0 ? [] : [rule('incoming calls', columns), ...serves]),
     ...(children.length === 0 ? [] : [rule('it supervises', columns), ...children]),
     ...(tree.cancelled === undefined ? [] : [[span(`  it was cancelled: ${visible(tree.cancelled)}`, 'warn')]]),
   ]
@@ -169,7 +169,7 @@ function childLine(child: ChildTree, age: (since: number) => string): Line {
     lastRestart === undefined
       ? ''
       : `; ${showCount(restarts, 'restart')}, the last one because: ${visible(lastRestart.why)}`
-  const mute = silent === undefined ? '' : `; it tells nothing: ${visible(silent)}`
+  const mute = silent === undefined ? '' : `; no answer: ${visible(silent)}`
   return [
     span(`  ${visible(name)}`, 'strong'),
     span(` ${kind}, ${outcome} for ${age(since)}${again}${mute}`, outcome === 'running' ? 'plain' : 'warn'),

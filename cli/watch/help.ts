@@ -1,23 +1,23 @@
 import { cutLine, type Line, span } from './line.ts'
 
 const KEYS: readonly (readonly [string, string])[] = [
-  ['1 to 5, Tab', 'mesh, actors, streams, events, who is gone'],
-  ['up, down, j, k', 'chooses a row, or scrolls; also PgUp, PgDn, Home, End'],
-  ['Enter', 'looks at one actor; Esc goes back'],
-  ['l', 'follows its log; v: from the next level on; f: to its end'],
-  ['c', 'asks it to end, after two questions'],
-  ['X', 'kills it, after two questions'],
-  ['left, right', 'hides and shows what is below an actor'],
-  ['/', 'filters by name, end of id, tag, group, module, host'],
-  ['s, r', 'sorts by the next thing; turns the order round'],
-  ['space', 'lets the screen stand still'],
+  ['1 to 5, Tab', 'mesh, actors, streams, events, departed actors'],
+  ['up, down, j, k', 'selects a row, or scrolls; also PgUp, PgDn, Home, End'],
+  ['Enter', 'opens the actor details; Esc goes back'],
+  ['l', 'follows its log; v: next level; f: jump to the end'],
+  ['c', 'cancels it, after two confirmations'],
+  ['X', 'kills it, after two confirmations'],
+  ['left, right', 'collapses or expands its children'],
+  ['/', 'filters by name, id suffix, tag, group, module, host'],
+  ['s, r', 'changes the sort column; reverses the order'],
+  ['space', 'pauses or resumes the screen'],
   ['q, Ctrl-C', 'quits'],
 ]
 const WORDS = [
-  '* marks the arbiter. HEALTH: up; late (its timers come 100 ms late);',
-  'unsure (it hears too little of others); SUSPECT (others hear nothing of it);',
-  'SILENT (no answer to this screen). P50, P99: of the calls served since the',
-  'last look. CREDIT: items that the other side of a stream takes now.',
+  '* marks the arbiter. HEALTH: up; late (event loop delay of 100 ms or more);',
+  'unsure (some of its probes fail); SUSPECT (other roots cannot reach it);',
+  'SILENT (no answer to this screen). P50, P99: latency of calls served since the',
+  'last poll. CREDIT: items that a stream may send before it must wait.',
 ]
 
 /** The help screen, truncated to fit. */

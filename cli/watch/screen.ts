@@ -167,7 +167,7 @@ function drawTab(seen: Seen, view: ViewState, tab: Tab, size: Size): Body {
 /** The selected row's full text, wrapped. */
 function wholeText(text: string, columns: number): Line[] {
   const lines = wrap(text, columns - 2).slice(0, MAX_WHOLE_LINES)
-  return [rule('the chosen one', columns), ...lines.map((line) => [span(`  ${line}`)])]
+  return [rule('selected', columns), ...lines.map((line) => [span(`  ${line}`)])]
 }
 
 function header({ mesh, model, now }: Seen, { paused }: ViewState, columns: number): Line {

@@ -114,7 +114,7 @@ export class Watching {
         this.#trouble = undefined
       } catch (error) {
         await checkpoint()
-        this.#trouble = `the mesh cannot be seen: ${describeFailure(error).replaceAll('\n', ' ')}`
+        this.#trouble = `cannot read the mesh: ${describeFailure(error).replaceAll('\n', ' ')}`
       }
       this.#onChange()
       const rest = Math.max(this.#intervalMs / 4, this.#intervalMs - (performance.now() - started))

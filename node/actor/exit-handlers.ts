@@ -18,11 +18,14 @@ export class ExitHandlers {
   /** Returns a function that unregisters the handler. */
   add(release: () => unknown): () => void {
     if (typeof release !== 'function')
-      throw new InvalidArgument(`onExit takes the function that releases, got ${inspect(release, { depth: 0 })}`)
+      throw new InvalidArgument(`onExit takes a function, got ${inspect(release, { depth: 0 })}`)
     if (this.#running !== undefined)
-      throw new InvalidArgument('this actor has released its resources: onExit comes too late')
+      throw new InvalidArgument('onExit was called too late: this actor has already run its exit handlers')
     if (this.#handlers.length >= MAX_EXIT_HANDLERS)
-      throw new LimitExceeded('MAX_EXIT_HANDLERS', `${MAX_EXIT_HANDLERS} functions wait for the end of this actor`)
+      throw new LimitExceeded(
+        'MAX_EXIT_HANDLERS',
+        `${MAX_EXIT_HANDLERS} onExit handlers are already registered: unregister some first`,
+      )
     // The wrapper lets two registrations of one function be removed separately.
     const handler = (): unknown => release()
     this.#handlers.push(handler)
@@ -46,7 +49,7 @@ export class ExitHandlers {
     const over = Promise.withResolvers<void>()
     const timer = setTimeout(() => {
       areaLog('actor').warn(`onExit handlers did not finish within ${Math.round(ms)} ms and were cut off`)
-      scope.cancel(`the ${ms} ms for releasing what was registered with onExit were over`)
+      scope.cancel(`the onExit handlers timed out after ${ms} ms`)
       over.resolve()
     }, ms)
     const late = Promise.withResolvers<void>()
@@ -66,7 +69,7 @@ export class ExitHandlers {
     try {
       await scope.run(async () => await handler())
     } catch (error) {
-      areaLog('actor').warn('while a resource was released', error)
+      areaLog('actor').warn('an onExit handler failed', error)
     }
   }
 }

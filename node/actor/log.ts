@@ -55,7 +55,7 @@ export function setLogLevel(level: LogLevel, forMs?: number): void {
 /** @throws InvalidArgument when the duration of a temporary level is out of range */
 export function checkLevelMs(forMs: number | undefined): void {
   if (forMs !== undefined && !(Number.isInteger(forMs) && forMs >= 1 && forMs <= MAX_LEVEL_MS))
-    throw new InvalidArgument(`a log level is changed for 1 to ${MAX_LEVEL_MS} ms, got ${inspect(forMs)}`)
+    throw new InvalidArgument(`a temporary log level must last 1 to ${MAX_LEVEL_MS} ms, got ${inspect(forMs)}`)
 }
 
 /** The log level, ignoring any temporary one. */

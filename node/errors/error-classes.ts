@@ -87,7 +87,7 @@ export function registerError(Class: ErrorClass, id?: string): void {
   const wanted = id ?? Class.name
   if (wanted === '') throw new InvalidArgument('registerError takes a class with a name, this one has none: give an id')
   if (typeof wanted !== 'string' || wanted.length > MAX_CLASS_ID)
-    throw new InvalidArgument(`the id of an error class is text of 1 to ${MAX_CLASS_ID} characters`)
+    throw new InvalidArgument(`the id of an error class must be a string of 1 to ${MAX_CLASS_ID} characters`)
   if (builtIn(wanted) !== undefined || wanted.startsWith(OWN))
     throw new InvalidArgument(`'${wanted}' is an error class of the platform or of greenroom: give another id`)
   const known = copies.get(wanted) ?? []

@@ -245,5 +245,5 @@ export function describeDeath(error: unknown, name: string): string {
 }
 
 function showPath(path: readonly string[]): string {
-  return path.length > 1 ? ` (by way of ${path.slice(1).join(', ')})` : ''
+  return path.length > 1 ? ` (via ${path.slice(1).join(', ')})` : ''
 }

@@ -4,9 +4,9 @@ import { InvalidArgument } from '../errors/errors.ts'
 /** Maximum UTF-8 bytes in an actor name. */
 export const MAX_NAME_BYTES = 256
 
-/** @throws InvalidArgument unless the name is a string of 1 to {@link MAX_NAME_BYTES} bytes */
+/** @throws InvalidArgument unless the name must be a string of 1 to {@link MAX_NAME_BYTES} bytes */
 export function checkActorName(name: string): void {
   if (typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= MAX_NAME_BYTES) return
   const shown = inspect(name, { depth: 0 }).slice(0, 64)
-  throw new InvalidArgument(`an actor's name is a string of 1 to ${MAX_NAME_BYTES} bytes, got ${shown}`)
+  throw new InvalidArgument(`an actor's name must be a string of 1 to ${MAX_NAME_BYTES} bytes, got ${shown}`)
 }

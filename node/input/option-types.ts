@@ -36,7 +36,7 @@ export const flag: OptionType<boolean> = (value, path) => {
 }
 
 export function string(maxLength = Infinity): OptionType<string> {
-  const expected = maxLength === Infinity ? 'a text' : `a text of at most ${maxLength} characters`
+  const expected = maxLength === Infinity ? 'a string' : `a string of at most ${maxLength} characters`
   return (value, path) =>
     typeof value === 'string' && value.length <= maxLength ? value : refuse(path, expected, value)
 }
@@ -84,5 +84,5 @@ export function checkedBy<T>(check: (value: T) => unknown): OptionType<T> {
 }
 
 function refuse(path: string, expected: string, value: unknown): never {
-  throw new InvalidArgument(`${path} is ${expected}, got ${showGiven(value)}`)
+  throw new InvalidArgument(`${path} must be ${expected}, got ${showGiven(value)}`)
 }

@@ -16,7 +16,7 @@ export type OptionTypes<Options> = { readonly [Name in keyof Required<Options>]:
  * Checks the names, types and values of options against their declaration, and returns a checked copy. An option that is
  * `undefined` or `null` counts as left out.
  *
- * @param taker what takes the options, as in `'timeoutMs' is no option of portal.with`
+ * @param taker what takes the options, as in `'timeoutMs' is not an option of portal.with`
  * @param prefix of the paths in errors, for nested options
  * @throws InvalidArgument naming the option and what it may be
  */
@@ -27,10 +27,10 @@ export function readOptions<Options extends object>(
   prefix = '',
 ): Options {
   if (typeof options !== 'object' || options === null)
-    throw new InvalidArgument(`the options of ${taker} are an object, got ${showGiven(options)}`)
+    throw new InvalidArgument(`the options of ${taker} must be an object, got ${showGiven(options)}`)
   for (const name of Object.keys(options))
     if (!Object.hasOwn(types, name))
-      throw new InvalidArgument(`'${name}' is no option of ${taker}: use ${inWords(Object.keys(types))}`)
+      throw new InvalidArgument(`'${name}' is not an option of ${taker}: use ${inWords(Object.keys(types))}`)
   const read: Record<string, unknown> = {}
   for (const name in types) {
     if (!(name in options)) continue

@@ -141,7 +141,7 @@ export async function startHost(given: HostOptions): Promise<Host> {
       },
       stop: async () => {
         direct.close()
-        closing.abort(new Error('the actor ends'))
+        closing.abort(new Error('the actor is stopping'))
         await Promise.all([mapper?.close(), host.stop()])
       },
       gossip,

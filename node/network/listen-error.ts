@@ -2,9 +2,9 @@ import { GreenroomError } from '../errors/errors.ts'
 
 /** Advice by system error code. */
 const ADVICE: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'another program has that port: end it, or listen on another one',
+  EADDRINUSE: 'the port is in use: stop the program that uses it, or choose another port',
   EADDRNOTAVAIL: 'this machine does not have that address',
-  EACCES: 'this user may not take that port: choose one above 1023',
+  EACCES: 'this user may not bind that port: choose one above 1023',
 }
 
 /** Converts libp2p's listen failure to `CANNOT_LISTEN`, with addresses and advice. Returns other errors unchanged. */

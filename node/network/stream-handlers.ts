@@ -31,7 +31,7 @@ export class StreamHandlers {
       const { handler, waiting } = expected
       if (handler !== undefined) handler(stream, peer)
       else if (waiting.length < MAX_STREAMS_EXPECTED) waiting.push({ stream, peer })
-      else stream.abort(new Error(`${MAX_STREAMS_EXPECTED} streams wait for who handles ${protocol}`))
+      else stream.abort(new Error(`${MAX_STREAMS_EXPECTED} streams are already waiting for a handler of ${protocol}`))
     })
   }
 }

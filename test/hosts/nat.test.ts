@@ -104,7 +104,7 @@ describe.skipIf(reason !== undefined)(`hosts behind routers${reason === undefine
     await expectAgreement([r, b, c], ['r', 'b', 'c'], 20_000)
     await eventually(
       'one of them has tried it in vain',
-      () => [b, c].some(({ output }) => /no direct way to .*(timeout|abort)/i.test(output)),
+      () => [b, c].some(({ output }) => /no direct connection to .*(timeout|abort)/i.test(output)),
       20_000,
     )
     expect(await b.ways('c')).toEqual(['relayed'])

@@ -33,7 +33,7 @@ describe('the text of several failures', () => {
         '├─ middle (middlexx) raised AggregateError: 2 failures in a nursery of middle:',
         '│  ├─ b1 (b1xxxxxx) raised RangeError: one',
         '│  └─ the block: TypeError: two',
-        '├─ far (farxxxxx) (by way of between, near) raised Error: three',
+        '├─ far (farxxxxx) (via between, near) raised Error: three',
         '└─ task watch: Error: four',
         '   caused by RangeError: five',
       ].join('\n'),

@@ -70,10 +70,10 @@ test('a module that is given without its list is refused as such', async () => {
 test('options that are none and a reason that is no text are refused by name', async () => {
   await openNursery(async (nursery) => {
     await expect(nursery.startActor('one', null as never)).rejects.toThrow(
-      'the options of startActor are an object, got null',
+      'the options of startActor must be an object, got null',
     )
     const portal = await nursery.startActor('one', { startMethod: 'thread' })
-    await expect(portal.cancelActor({ reason: 5 as never })).rejects.toThrow('reason is a text, got 5')
+    await expect(portal.cancelActor({ reason: 5 as never })).rejects.toThrow('reason must be a string, got 5')
     nursery.cancel()
   })
 })

@@ -105,7 +105,7 @@ describe('what runs on the arbiter', () => {
   test('is a matter of roots, and of functions or modules', async () => {
     await run(async () => {
       await expect(runOnArbiter(7 as never)).rejects.toBeInstanceOf(InvalidArgument)
-      await expect(runOnArbiter(singleton, { name: '' })).rejects.toThrow("an actor's name is")
+      await expect(runOnArbiter(singleton, { name: '' })).rejects.toThrow("an actor's name must be")
       await openNursery(async (nursery) => {
         const child = await nursery.startActor('child', { modules: [singleton] })
         const refused = await child.run(rule).catch(({ cause }: RemoteActorError) => cause)

@@ -87,7 +87,7 @@ export class Dialling {
 
   /** Aborts the dials that bypass libp2p's queue. A connection made after the node stops would leak. */
   close(): void {
-    this.#closing.abort(new Error('the actor ends'))
+    this.#closing.abort(new Error('the actor is stopping'))
   }
 
   /** Returns an open connection, or dials the peer's latest addresses and then the given ones. */
@@ -96,7 +96,9 @@ export class Dialling {
     if (open !== undefined) return open
     const given = new AbortController()
     // The kernel accepts connections for a frozen process, so each address would use its whole timeout.
-    const unlink = this.#giveUpPolicy(peer, () => given.abort(new Error('it is called dead, and does not answer')))
+    const unlink = this.#giveUpPolicy(peer, () =>
+      given.abort(new Error('the peer was declared dead and does not answer')),
+    )
     try {
       return await abandonable(this.#connectOrRedial(peer, addresses, signal), given.signal)
     } finally {

@@ -64,7 +64,7 @@ export class SurplusConnections {
   close(): void {
     this.#node.removeEventListener('connection:open', this.#onChange)
     this.#node.removeEventListener('connection:close', this.#onChange)
-    this.#closing.abort(new Error('the actor ends'))
+    this.#closing.abort(new Error('the actor is stopping'))
   }
 
   readonly #onChange = ({ detail: { remotePeer } }: CustomEvent<Connection>): void => this.#check(remotePeer)

@@ -20,7 +20,7 @@ export function ownInterfaces(): ReadonlyMap<string, string> {
     if (latest !== undefined) return latest
     throw new GreenroomError(
       'NO_INTERFACES',
-      `the system does not tell which addresses this machine has: may this program open netlink sockets (RestrictAddressFamilies= of a systemd service has to name AF_NETLINK), and more files (ulimit -n)? ${describeError(cause)}`,
+      `cannot list this machine's network interfaces: allow netlink sockets (add AF_NETLINK to RestrictAddressFamilies= of a systemd service), and check the open file limit (ulimit -n). ${describeError(cause)}`,
       { cause },
     )
   }

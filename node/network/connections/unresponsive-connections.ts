@@ -41,7 +41,7 @@ export async function abortIfReplaced(older: Connection, newer: Connection, with
 async function probe(connection: Connection, signal: AbortSignal): Promise<boolean> {
   try {
     const stream = await connection.newStream(PROBE_PROTOCOL, { signal, runOnLimitedConnection: true })
-    stream.abort(new Error('nothing was to be said'))
+    stream.abort(new Error('the probe is complete'))
     return true
   } catch {
     // Any error but the timeout is an answer, usually "protocol not supported".

@@ -13,7 +13,7 @@ import { readAddress } from './observed-ports.ts'
 import { toldAddresses } from '../connections/announced-addresses.ts'
 
 /** Asks a relay to dial the requester and report the address that worked. */
-export const DIAL_BACK_PROTOCOL = '/greenroom/dial-back/1'
+const DIAL_BACK_PROTOCOL = '/greenroom/dial-back/1'
 /** Milliseconds before a relay reports failure. It accepts one request per member in this time. */
 export const DIAL_BACK_MS = 3_000
 /** Maximum addresses in a request. Their ports are also tried on the member's observed IP address. */
@@ -33,10 +33,11 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
   const reach = async (peer: string, addresses: readonly string[], signal: AbortSignal): Promise<string> => {
     const attempt = async (address: string, one: AbortSignal): Promise<string> => {
       const connection = await parts.transportManager.dial(multiaddr(`${address}/p2p/${peer}`), { signal: one })
-      connection.abort(new Error('it has shown that it can be made'))
+      connection.abort(new Error('the dial-back is complete'))
       // A route over a container bridge works only from this machine.
       const ip = ownIpOf(connection)
-      if (ip !== undefined && !isOwn(ip, ownInterfaces())) throw new Error('it leads to nowhere else')
+      if (ip !== undefined && !isOwn(ip, ownInterfaces()))
+        throw new Error('the address is reachable only from this machine')
       return address
     }
     return await firstToAnswer(addresses, attempt, () => {}, signal).catch(() => '')
@@ -48,7 +49,7 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
     const over = AbortSignal.any([closing, loopTimeout(DIAL_BACK_MS)])
     const isBusy = dialled.has(peer) || dialled.size >= MAX_DIALLED_BACK
     try {
-      if (isBusy) throw new Error('it is busy with others, or has just been asked')
+      if (isBusy) throw new Error('too many dial-back requests')
       dialled.add(peer)
       const ended = once(over, 'abort')
       void ended.then(() => dialled.delete(peer))

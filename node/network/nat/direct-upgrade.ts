@@ -40,7 +40,7 @@ export class DirectWays {
   close(): void {
     this.#node.removeEventListener('connection:open', this.#onOpen)
     this.#node.removeEventListener('connection:close', this.#onClose)
-    this.#closing.abort(new Error('the actor ends'))
+    this.#closing.abort(new Error('the actor is stopping'))
   }
 
   readonly #onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
@@ -73,7 +73,7 @@ export class DirectWays {
       return punching
     } catch (error) {
       if (!this.#closing.signal.aborted)
-        areaLog('node').warn(`all connections stay at their relays: ${describeError(error)}`)
+        areaLog('node').warn(`hole punching is unavailable, so connections stay relayed: ${describeError(error)}`)
       return undefined
     }
   }
@@ -91,7 +91,7 @@ export class DirectWays {
         if (tried > 0) await this.#pause(DIRECT_PAUSE_MS * 2 ** (tried - 1))
         if (this.#isNeeded(connection)) await punching.begin(connection)
       }
-      if (this.#isNeeded(connection)) areaLog('node').info(`the connection to ${peer.slice(-8)} stays at its relay`)
+      if (this.#isNeeded(connection)) areaLog('node').info(`the connection to ${peer.slice(-8)} stays relayed`)
     } finally {
       this.#upgrading.delete(peer)
     }

@@ -68,16 +68,18 @@ export class HolePunching {
     const peer = connection.remotePeer.toString()
     const signal = AbortSignal.any([this.#closing, loopTimeout(PUNCH_MS)])
     try {
-      if (this.#peers.has(peer) || this.#peers.size >= MAX_PUNCHING) throw new Error('it is busy with others')
+      if (this.#peers.has(peer) || this.#peers.size >= MAX_PUNCHING)
+        throw new Error('too many hole punching attempts are in progress')
       const relay = relayIn(connection.remoteAddr.toString())
-      if (relay === undefined || isOfThisMachine(relay, ownInterfaces())) throw new Error('its relay is no way outside')
+      if (relay === undefined || isOfThisMachine(relay, ownInterfaces()))
+        throw new Error('hole punching needs a relay on another machine')
       this.#peers.add(peer)
       try {
         await this.#ports.use(relay, signal, async (port) => {
           await frames.write(Buffer.from(port.address), { signal })
           const theirs = readAddress((await frames.read({ signal })).subarray())
           if (theirs.startsWith('/ip6/') !== port.address.startsWith('/ip6/'))
-            throw new Error('one of the two reaches the relay by IPv6, and the other one does not')
+            throw new Error('only one of the two peers reaches the relay by IPv6')
           await this.#dialUntilConnected(`${theirs}/p2p/${peer}`, port, role, signal)
         })
       } finally {
@@ -105,7 +107,7 @@ export class HolePunching {
         await firstToAnswer(
           [multiaddr(address)],
           async (target, own) => await this.#parts.transportManager.dial(target, { ...options, signal: own }),
-          (late) => late.abort(new Error('it came too late')),
+          (late) => late.abort(new Error('the dial completed after its timeout')),
           signal,
         )
         return
@@ -118,6 +120,6 @@ export class HolePunching {
 
   #logFailure({ remotePeer }: Connection, error: unknown): void {
     if (this.#closing.aborted) return
-    areaLog('node').info(`no direct way to ${remotePeer.toString().slice(-8)}: ${describeError(error)}`)
+    areaLog('node').info(`no direct connection to ${remotePeer.toString().slice(-8)}: ${describeError(error)}`)
   }
 }

@@ -34,7 +34,7 @@ export function lazyRelay(): LazyRelay {
       [Symbol.toStringTag]: 'greenroom/lazy-relay',
       dial: async (address, options) => await (await loaded()).dial(address, options),
       createListener: (options) => {
-        if (made === undefined) throw new Error('an actor that listens at a relay says so when it starts')
+        if (made === undefined) throw new Error('the relay transport must be loaded before listening at a relay')
         return made.createListener(options)
       },
       listenFilter: (addresses: Multiaddr[]) => made?.listenFilter(addresses) ?? [],

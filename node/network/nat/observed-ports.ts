@@ -68,7 +68,7 @@ export class SeenPorts {
       if (entry.users === 0) {
         this.#open.delete(relay)
         entry.made.then(
-          ({ connection }) => connection.abort(new Error('it has shown its address')),
+          ({ connection }) => connection.abort(new Error('the observed port is no longer needed')),
           () => {},
         )
       }
@@ -85,7 +85,7 @@ export class SeenPorts {
         const connection = await firstToAnswer(
           [multiaddr(relay)],
           async (target, own) => await this.#dial(target, { signal: own, localAddress, localPort }),
-          (late) => late.abort(new Error('it came too late')),
+          (late) => late.abort(new Error('the dial completed after its timeout')),
           signal,
         )
         return { connection, localAddress, localPort, address: await askSeen(connection, signal) }
@@ -113,6 +113,6 @@ async function askSeen(connection: Connection, signal: AbortSignal): Promise<str
 export function readAddress(bytes: Uint8Array): string {
   const text = Buffer.from(bytes).toString()
   const [address] = /^\/ip[46]\/[^/]+\/tcp\/\d+/.exec(multiaddr(text).toString()) ?? []
-  if (address === undefined || ipOf(address) === undefined) throw new Error(`${text} is not the address of a port`)
+  if (address === undefined || ipOf(address) === undefined) throw new Error(`${text} is not a valid TCP address`)
   return address
 }

@@ -65,7 +65,7 @@ export class PortMapper {
 
   /** Stops renewing and asks the routers to remove the mappings. */
   async close(): Promise<void> {
-    this.#closing.abort(new Error('the actor ends'))
+    this.#closing.abort(new Error('the actor is stopping'))
     await this.#round
     clearTimeout(this.#timer)
     clearTimeout(this.#warning)

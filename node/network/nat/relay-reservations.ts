@@ -53,7 +53,7 @@ export class RelayPlaces {
   }
 
   close(): void {
-    this.#closing.abort(new Error('the actor ends'))
+    this.#closing.abort(new Error('the actor is stopping'))
     this.#unlink()
     clearTimeout(this.#timer)
   }
@@ -84,7 +84,7 @@ export class RelayPlaces {
         this.#pause = RELAY_RETRY_MS
         this.#warned = false
       } catch (error) {
-        this.#log.info(`${relay.peerId.slice(-8)} relays for this actor no connections: ${describeError(error)}`)
+        this.#log.info(`${relay.peerId.slice(-8)} did not grant a relay reservation: ${describeError(error)}`)
         this.#warnIfUnreachable(error)
       }
     }
@@ -95,14 +95,14 @@ export class RelayPlaces {
 
   async #settle({ peerId, addrs }: Relay): Promise<void> {
     const outside = addrs.find(leadsOutside) ?? addrs[0]
-    if (outside === undefined) throw new Error('it has no address')
+    if (outside === undefined) throw new Error('the relay has no address')
     const address = /\/p2p\/[^/]+$/.test(outside) ? outside : `${outside}/p2p/${peerId}`
     const signal = AbortSignal.any([loopTimeout(ASK_MS), this.#closing.signal])
     await this.#host.reach(peerId, addrs, signal)
     if (this.#unlessReached) {
       const interfaces = this.#interfaces
       const reached = await this.#host.isReachedBy(address, signal)
-      if (interfaces !== this.#interfaces) throw new Error('this machine has other addresses by now')
+      if (interfaces !== this.#interfaces) throw new Error("this machine's addresses changed during the dial-back")
       this.#found.set(peerId, { reached, until: performance.now() + DIAL_BACK_AGAIN_MS / 2 })
       if (reached) return
     }

@@ -61,7 +61,7 @@ export class FormerConnections {
   }
 
   close(): void {
-    this.#closing.abort(new Error('the actor ends'))
+    this.#closing.abort(new Error('the actor is stopping'))
     this.#unlisten()
     clearTimeout(this.#timer)
   }
@@ -75,7 +75,8 @@ export class FormerConnections {
     this.#answers = true
     await outsideScopes(async () =>
       this.#node.handle(KNOWS_PROTOCOL, (stream, connection) => {
-        if (this.#responding >= MAX_SHOWING) stream.abort(new Error(`${MAX_SHOWING} others ask already`))
+        if (this.#responding >= MAX_SHOWING)
+          stream.abort(new Error(`${MAX_SHOWING} secret challenges are already in progress`))
         else void this.#respond(stream, connection.remotePeer.toString())
       }),
     )
@@ -127,9 +128,9 @@ export class FormerConnections {
       if (this.#closing.signal.aborted || this.#secrets.hasValid(peer)) return
       // There is one error per connection.
       const why = (error as AggregateError).errors.map(describeError).join('; ')
-      areaLog('node').info(`${peer.slice(-8)} shows no secret that is valid, and is cut off: ${why}`)
+      areaLog('node').info(`${peer.slice(-8)} was disconnected because it proved no valid secret: ${why}`)
       for (const one of this.#connected().get(peer) ?? [])
-        one.abort(new Error('the secret that it was made with has ended'))
+        one.abort(new Error('the secret of this connection has expired'))
     }
   }
 
@@ -147,7 +148,7 @@ export class FormerConnections {
           if (timingSafeEqual(expected, proofs.subarray(at, at + BYTES))) return true
         return false
       })
-      if (known === undefined) throw new Error('it knows former ones at most')
+      if (known === undefined) throw new Error('the peer knows no valid secret')
       this.#secrets.prove(peer, known.secret)
       await stream.close({ signal })
     } catch (error) {

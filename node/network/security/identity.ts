@@ -40,7 +40,7 @@ function decode(bytes: Uint8Array, path = 'its file'): Identity {
     if (privateKey.type === 'Ed25519')
       return { privateKey, peerId: peerIdFromPrivateKey(privateKey).toString(), resumed: false }
   } catch (cause) {
-    throw new InvalidArgument(`the kept identity cannot be read: ${advice}`, { cause })
+    throw new InvalidArgument(`the stored identity cannot be read: ${advice}`, { cause })
   }
-  throw new InvalidArgument(`the kept identity is not an Ed25519 key: ${advice}`)
+  throw new InvalidArgument(`the stored identity is not an Ed25519 key: ${advice}`)
 }

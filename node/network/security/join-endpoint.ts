@@ -53,16 +53,17 @@ export function doorEncrypter(endpoint: Door): (components: Components) => Conne
   return (components) => {
     let active = 0
     const secureInbound = async (stream: MessageStream, options: SecureConnectionOptions = {}): Promise<never> => {
-      if (active >= MAX_VISITS) throw new Error(`${MAX_VISITS} visitors are at the door`)
+      if (active >= MAX_VISITS) throw new Error(`${MAX_VISITS} join requests are already in progress`)
       active++
       try {
         await receive(endpoint, components, stream, options)
       } finally {
         active--
       }
-      throw new Error('the visit is over')
+      throw new Error('the join request is complete')
     }
-    const secureOutbound = async (): Promise<never> => await Promise.reject(new Error('members do not visit the door'))
+    const secureOutbound = async (): Promise<never> =>
+      await Promise.reject(new Error('members do not dial the join endpoint'))
     return { protocol: DOOR_PROTOCOL, secureInbound, secureOutbound }
   }
 }
@@ -84,14 +85,14 @@ export async function visitDoor(
     let answer: Uint8Array | undefined
     const joiner = (components: Components): ConnectionEncrypter => ({
       protocol: DOOR_PROTOCOL,
-      secureInbound: async () => await Promise.reject(new Error('a visitor has no door')),
+      secureInbound: async () => await Promise.reject(new Error('a joiner accepts no connections')),
       secureOutbound: async (stream, options) => {
         await offerKeys(stream, [offerKeyOf(key)], options?.signal === undefined ? {} : { signal: options.signal })
         answer = await ask(joinNoise(key)(components), stream, request, options).catch((error: unknown) => {
           throwIfWrongPeer(error)
           throw error
         })
-        throw new Error('the visit is over')
+        throw new Error('the join request is complete')
       },
     })
     const node = await createLibp2p({

@@ -60,7 +60,7 @@ export function secretNoise(
         throwIfWrongPeer(cause)
         // A peer with another secret closes the connection without a response.
         if (method === 'secureInbound' || options.signal?.aborted) throw cause
-        throw new SecretRefused('the handshake did not come to its end: the other side may have another secret', {
+        throw new SecretRefused('the handshake did not complete: the other side may have another secret', {
           cause,
         })
       })

@@ -254,8 +254,11 @@ describe('greenroom', () => {
 
   test.each([
     [['--max-actors', '3'], '--allow-spawn'],
-    [['--allow-spawn', '--max-actors', '5000'], 'maxActors is a whole number from 1 to 4096, got 5000'],
-    [['--allow-spawn', '--max-actors-per-peer', '5000'], 'maxActorsPerPeer is a whole number from 1 to 4096, got 5000'],
+    [['--allow-spawn', '--max-actors', '5000'], 'maxActors must be a whole number from 1 to 4096, got 5000'],
+    [
+      ['--allow-spawn', '--max-actors-per-peer', '5000'],
+      'maxActorsPerPeer must be a whole number from 1 to 4096, got 5000',
+    ],
     [['--listen', 'foo'], "listen cannot use the address 'foo': give one like '/ip4/0.0.0.0/tcp/4001'"],
     [['--listen', 'foo', '--detach'], "listen cannot use the address 'foo': give one like '/ip4/0.0.0.0/tcp/4001'"],
   ])('up %j starts nothing, and says why', async (args, why) => {

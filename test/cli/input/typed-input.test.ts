@@ -56,7 +56,7 @@ test('--where tolerates spaces and quotes, and refuses an unknown status', () =>
     expect(readWhere(text).flat()).toEqual(['tag', 'a b', 'status', 'up'])
   expect(readWhere('tag="a,b",tag= name=x').flat()).toEqual(['tag', 'a,b', 'tag', 'name=x'])
   expect(() => readWhere('status=running')).toThrow("status 'running' is unknown: use one of up, leaving, suspect")
-  expect(() => readWhere('tag != a')).toThrow('is no condition')
+  expect(() => readWhere('tag != a')).toThrow('is not a valid condition')
 })
 
 describe('an invitation', () => {

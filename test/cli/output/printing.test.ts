@@ -82,9 +82,9 @@ describe('an actor', () => {
 
   test('that several could be is not guessed', () => {
     expect(() => findOne(actors, 'anna')).toThrow(
-      /2 actors are meant by 'anna'.*\n {2}anna {2}12D3KooWAAAA1111\n {2}anna {2}12D3KooWAAAA2222$/,
+      /2 actors match 'anna'.*\n {2}anna {2}12D3KooWAAAA1111\n {2}anna {2}12D3KooWAAAA2222$/,
     )
-    expect(() => findOne(actors, '1111')).toThrow('2 actors are meant')
+    expect(() => findOne(actors, '1111')).toThrow('2 actors match')
     expect(() => findOne(actors, '111')).toThrow("no actor is called '111'")
     expect(() => findOne(actors, 'ber')).toThrow('did you mean bert (BBBB1111)?')
   })
@@ -115,7 +115,7 @@ test('conditions name known fields', () => {
     ['name', 'a*'],
   ])
   for (const wrong of ['', 'tag', 'tag=', '=x', 'colour=red', 'tag=a,'])
-    expect(() => readWhere(wrong)).toThrow('is no condition')
+    expect(() => readWhere(wrong)).toThrow('is not a valid condition')
 })
 
 test('round trips are summed up by the least, the middle and the most', () => {

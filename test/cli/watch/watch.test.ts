@@ -218,7 +218,7 @@ describe('the screen', () => {
     expect(pane).not.toMatch(/an actor above it is gone|neighbours/)
     const all = textAt({ ...START, tab: 'events' }, 100, 24, { ...seen, model })
     expect(all).toMatch(/an actor above it is gone[^]*|neighbours no more/)
-    expect(all.split('── the chosen one')[0]!.match(/starts hamlet/g)).toHaveLength(1)
+    expect(all.split('── selected')[0]!.match(/starts hamlet/g)).toHaveLength(1)
   })
 
   test('shows all of the chosen event, and of why somebody is gone, where its row has room for the beginning', () => {
@@ -236,7 +236,7 @@ describe('the screen', () => {
     for (const tab of ['events', 'gone'] as const) {
       const lines = textAt({ ...START, tab }, 80, 24, { ...seen, model }).split('\n')
       expect(lines.find((line) => line.startsWith('> '))).not.toContain('the end')
-      const whole = lines.slice(lines.findIndex((line) => line.includes('the chosen one')) + 1, -1)
+      const whole = lines.slice(lines.findIndex((line) => line.includes('selected')) + 1, -1)
       expect(whole.map((line) => line.slice(2)).join('')).toContain(why)
     }
   })

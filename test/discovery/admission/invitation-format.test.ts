@@ -76,7 +76,7 @@ describe('an invitation', () => {
     [{ uses: 1.5 }],
     [{ uses: MAX_INVITATION_USES + 1 }],
   ])('is not made with %j', async (limits) => {
-    await expect(invite('studio', limits)).rejects.toThrow(`${Object.keys(limits).join()} is `)
+    await expect(invite('studio', limits)).rejects.toThrow(`${Object.keys(limits).join()} must be `)
   })
 })
 

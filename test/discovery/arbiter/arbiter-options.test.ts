@@ -52,11 +52,11 @@ describe('the electorate', () => {
   })
 
   const wrong: [string, unknown, RegExp][] = [
-    ['no object', 3, /the options of arbiter are an object, got 3/],
+    ['no object', 3, /the options of arbiter must be an object, got 3/],
     ['nobody', { quorum: [] }, /a list of 1 to 15 names, or a number, got \[\]/],
     ['too many', { quorum: Array.from({ length: 16 }, (_, i) => `e${i}`) }, /a list of 1 to 15 names/],
     ['a name twice', { quorum: ['a', 'b', 'a'] }, /names 'a' twice/],
-    ['an empty name', { quorum: ['a', ''] }, /an actor's name is/],
+    ['an empty name', { quorum: ['a', ''] }, /an actor's name must be/],
     ['none', { quorum: 0 }, /a whole number from 1 to 15, or names, got 0/],
     ['a half', { quorum: 2.5 }, /got 2.5/],
     ['sixteen', { quorum: 16 }, /got 16/],

@@ -59,7 +59,7 @@ describe('a look-up gives', () => {
 describe('what cannot be used is refused with its path', () => {
   const bad: [string, unknown, string][] = [
     ['options without a condition', {}, "a look-up takes a name, or options with 'where', got {}"],
-    ['another option', { where: {}, limit: 3 }, "'limit' is no option of a look-up"],
+    ['another option', { where: {}, limit: 3 }, "'limit' is not an option of a look-up"],
     ['where', { where: 7 }, 'where must be an object of conditions or a function, got 7'],
     ['a list', { where: ['gpu'] }, 'where must be an object of conditions or a function'],
     ['an unknown condition', { where: { tag: ['gpu'] } }, 'where.tag is unknown: use tags'],
@@ -82,7 +82,7 @@ describe('what cannot be used is refused with its path', () => {
 })
 
 test('nothing is no name', () => {
-  expect(() => selectionOf(null as never)).toThrow("an actor's name is a string of 1 to 256 bytes, got null")
+  expect(() => selectionOf(null as never)).toThrow("an actor's name must be a string of 1 to 256 bytes, got null")
 })
 
 test('the words for a selection stay short', () => {

@@ -53,10 +53,7 @@ describe('what is registered to be released', () => {
     const started = performance.now()
     await exits.run(50)
     expect(performance.now() - started).toBeLessThan(deadline(500))
-    expect(log.toSorted()).toEqual([
-      'cancelled by this process: the 50 ms for releasing what was registered with onExit were over',
-      'released',
-    ])
+    expect(log.toSorted()).toEqual(['cancelled by this process: the onExit handlers timed out after 50 ms', 'released'])
   })
 
   test('has its turn while there is time, although one that was registered later hangs', async () => {
@@ -76,6 +73,6 @@ describe('what is registered to be released', () => {
     undos[0]!()
     exits.add(() => {})
     await exits.run(1_000)
-    expect(() => exits.add(() => {})).toThrow('onExit comes too late')
+    expect(() => exits.add(() => {})).toThrow('onExit was called too late')
   })
 })

@@ -49,7 +49,7 @@ describe('messages alone suffice', () => {
   test('a remote error names its actor, the cause, and the actors that it came by', () => {
     const cause = new RangeError('boom')
     const error = new RemoteActorError(gretchen, ['gretchen', 'donny', 'walter'], cause, 'stack')
-    expect(error.message).toBe('gretchen (abcdefgh) raised RangeError: boom (by way of donny, walter)')
+    expect(error.message).toBe('gretchen (abcdefgh) raised RangeError: boom (via donny, walter)')
     expect(error.cause).toBe(cause)
   })
 

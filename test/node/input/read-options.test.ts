@@ -61,7 +61,7 @@ test('everything that takes options refuses an unknown option, and a wrong type 
         const refusal = await failureOf((async () => await take())())
         expect(refusal).toMatchObject({
           code: 'INVALID_ARGUMENT',
-          message: expect.stringContaining(`'tiemout' is no option of ${said}`) as string,
+          message: expect.stringContaining(`'tiemout' is not an option of ${said}`) as string,
         })
         for (const name of (refusal as Error).message.split(': use ')[1]!.split(/, | or /)) {
           typo = { [name]: 7n } as never
@@ -72,7 +72,7 @@ test('everything that takes options refuses an unknown option, and a wrong type 
         }
       }
       expect(await portal.with({ timeout: undefined as never }).run(hi)).toBe('Hi my name is frank')
-      expect(() => portal.with(100 as never)).toThrow('the options of portal.with are an object, got 100')
+      expect(() => portal.with(100 as never)).toThrow('the options of portal.with must be an object, got 100')
       expect(nursery.report.children).toEqual([])
     })
   })
@@ -81,7 +81,7 @@ test('everything that takes options refuses an unknown option, and a wrong type 
 test.each([
   [{ identity: 'keep' }, "identity 'keep' is unknown: use one of fresh, kept"],
   [{ allowSpawn: { maxActors: '8' } }, "allowSpawn.maxActors must be a number, got the string '8'"],
-  [{ mdns: 'lan' }, "mdns is true or false, got 'lan'"],
+  [{ mdns: 'lan' }, "mdns must be true or false, got 'lan'"],
   [{ listen: 4001 }, "listen takes addresses as strings, such as 'host:4001' or ':4001', got 4001"],
   [{ mesh: 'studio\r' }, "mesh 'studio\\r' cannot be used"],
 ])('%j is refused with what is wrong', async (options, message) => {

@@ -237,7 +237,7 @@ describe('where it listens', () => {
     })
     await expect(start).rejects.toMatchObject({
       code: 'CANNOT_LISTEN',
-      message: `cannot listen on /ip4/127.0.0.1/tcp/${port} (another program has that port: end it, or listen on another one)`,
+      message: `cannot listen on /ip4/127.0.0.1/tcp/${port} (the port is in use: stop the program that uses it, or choose another port)`,
     })
     server.close()
     await once(server, 'close')

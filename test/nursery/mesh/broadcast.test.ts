@@ -157,13 +157,13 @@ describe('a broadcast', () => {
     await using _mesh = await joinMesh()
     expect(await broadcast('nobody', portray)).toEqual([])
     const bad: [unknown, string][] = [
-      ['', "an actor's name is a string"],
+      ['', "an actor's name must be a string"],
       [7, "a broadcast's recipients must be a name or { name, group, where }, got 7"],
       [{}, 'a broadcast needs a name, a group or a condition'],
       [{ timeout: 5 }, 'a broadcast needs a name, a group or a condition'],
       [{ group: '' }, 'group must be a string of 1 to 128 bytes'],
-      [{ groups: ['a'] }, "'groups' is no option of a broadcast"],
-      [{ name: 'a', timeout: 0 }, 'timeout is a whole number from 1 to 2147483647, got 0'],
+      [{ groups: ['a'] }, "'groups' is not an option of a broadcast"],
+      [{ name: 'a', timeout: 0 }, 'timeout must be a whole number from 1 to 2147483647, got 0'],
       [{ where: { tag: 'a' } }, 'where.tag is unknown'],
     ]
     for (const [to, message] of bad) {

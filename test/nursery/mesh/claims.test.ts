@@ -179,7 +179,7 @@ describe('a claimed name', () => {
     await run(async () => {
       for (const bad of ['', 'x'.repeat(MAX_CLAIM_NAME_BYTES + 1), 7 as never])
         await expect(claim(bad)).rejects.toBeInstanceOf(InvalidArgument)
-      await expect(claim('crown', { wait: 1 as never })).rejects.toThrow('wait is true or false, got 1')
+      await expect(claim('crown', { wait: 1 as never })).rejects.toThrow('wait must be true or false, got 1')
       const claims = await Promise.all(Array.from({ length: MAX_CLAIMS_PER_ACTOR }, (_, index) => claim(`n${index}`)))
       await expect(claim('one more')).rejects.toBeInstanceOf(LimitExceeded)
       await expect(claim('one more')).rejects.toThrow(`holds or waits for ${MAX_CLAIMS_PER_ACTOR} names`)

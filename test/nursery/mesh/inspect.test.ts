@@ -71,7 +71,7 @@ test('pages of a snapshot follow each other, and what is no page is refused', as
   expect(discovery.snapshot({ limit: SNAPSHOT_MEMBERS }).members).toEqual(members)
   for (const limit of [-1, 1.5, MAX_SNAPSHOT_ENTRIES + 1, '3', Number.NaN] as number[])
     expect(() => discovery.snapshot({ limit })).toThrow(InvalidArgument)
-  expect(() => discovery.snapshot({ after: 7 as never })).toThrow('after is a text, got 7')
+  expect(() => discovery.snapshot({ after: 7 as never })).toThrow('after must be a string, got 7')
   for (const after of ['', 'x', '1.'])
     expect(() => discovery.snapshot({ after })).toThrow("after must be the 'next' of an earlier snapshot")
 })

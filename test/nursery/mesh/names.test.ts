@@ -70,7 +70,7 @@ describe('tags, groups and a version', () => {
       const worse = nursery.runInActor({ name: 'worse', groups: 'hands' as never }, portray)
       await expect(worse).rejects.toThrow("groups must be a list of strings, got 'hands'")
       const extra = { name: 'extra', modules: [crew] }
-      await expect(nursery.runInActor(extra, portray)).rejects.toThrow("'modules' is no option of runInActor")
+      await expect(nursery.runInActor(extra, portray)).rejects.toThrow("'modules' is not an option of runInActor")
     })
     expect(() => currentActor().setTags(['x'.repeat(129)])).toThrow('tags[0] must be a string of 1 to 128 bytes')
     expect(currentActor().tags).toEqual([])

@@ -567,10 +567,10 @@ describe('misuse is refused by name', () => {
     ['stdio of a warm process', { startMethod: 'warm', stdio: 'log' }, /cannot be applied to a warm process/],
     ['limits of a warm process', { startMethod: 'warm', limits: { nice: 1 } }, /cannot be applied to a warm process/],
     ['processor time of a thread', { startMethod: 'thread', limits: { cpuSeconds: 1 } }, /thread has no cpuSeconds/],
-    ['too little memory', { limits: { memoryMb: MIN_MEMORY_MB - 1 } }, /memoryMb is at least 64/],
-    ['no memory', { limits: { memoryMb: Number.NaN } }, /memoryMb is at least 64/],
-    ['no time', { limits: { cpuSeconds: 0 } }, /cpuSeconds is above 0/],
-    ['a priority that there is not', { limits: { nice: 20 } }, /nice is a whole number from -20 to 19/],
+    ['too little memory', { limits: { memoryMb: MIN_MEMORY_MB - 1 } }, /memoryMb must be at least 64/],
+    ['no memory', { limits: { memoryMb: Number.NaN } }, /memoryMb must be at least 64/],
+    ['no time', { limits: { cpuSeconds: 0 } }, /cpuSeconds must be above 0/],
+    ['a priority that there is not', { limits: { nice: 20 } }, /nice must be a whole number from -20 to 19/],
   ]
   test.each(refused)('%s', async (_, options, words) => {
     await using _mesh = await joinMesh()
@@ -580,6 +580,6 @@ describe('misuse is refused by name', () => {
   })
 
   test.each([0, 1.5, MAX_WARM_ACTORS + 1])('a pool of %s', async (warmActors) => {
-    await expect(joinMesh({ warmActors })).rejects.toThrow(/warmActors is a whole number from 1 to 64/)
+    await expect(joinMesh({ warmActors })).rejects.toThrow(/warmActors must be a whole number from 1 to 64/)
   })
 })

@@ -137,8 +137,8 @@ test.each([
   [{ profile: 'moon' }, "profile 'moon' is unknown"],
   [{ logLevel: 'loud' }, "log level 'loud' is unknown"],
   [{ modules: ['./film.ts'] }, 'modules must be an array of expose'],
-  [{ name: '' }, "an actor's name is a string"],
-  [{ signal: 5 }, 'signal is an AbortSignal, got 5'],
+  [{ name: '' }, "an actor's name must be a string"],
+  [{ signal: 5 }, 'signal must be an AbortSignal, got 5'],
   [{ mesh: '..' }, "mesh '..' cannot be used as a mesh name"],
 ])('options that cannot be used, as in %j, are refused by name', async (options, message) => {
   await expect(run(() => 1, options as never)).rejects.toThrow(message)

@@ -248,12 +248,12 @@ describe('intensity', () => {
 
 test.each<[NurseryOptions, string]>([
   [{ strategy: 'none-for-one' as Strategy }, "strategy 'none-for-one' is unknown"],
-  [{ maxRestarts: -1 }, 'maxRestarts is a whole number from 0 to 10000'],
-  [{ maxRestarts: Number.POSITIVE_INFINITY }, 'maxRestarts is a whole number'],
-  [{ withinMs: 0 }, 'withinMs is 1 to'],
-  [{ withinMs: Number.POSITIVE_INFINITY }, 'withinMs is 1 to'],
-  [{ backoff: { firstMs: -1 } }, 'backoff.firstMs is 0 to'],
-  [{ backoff: { firstMs: 100, maxMs: 50 } }, 'backoff.maxMs is 100 to'],
+  [{ maxRestarts: -1 }, 'maxRestarts must be a whole number from 0 to 10000'],
+  [{ maxRestarts: Number.POSITIVE_INFINITY }, 'maxRestarts must be a whole number'],
+  [{ withinMs: 0 }, 'withinMs must be 1 to'],
+  [{ withinMs: Number.POSITIVE_INFINITY }, 'withinMs must be 1 to'],
+  [{ backoff: { firstMs: -1 } }, 'backoff.firstMs must be 0 to'],
+  [{ backoff: { firstMs: 100, maxMs: 50 } }, 'backoff.maxMs must be 100 to'],
 ])('options that cannot be used, as in %j, are refused by name', async (options, message) => {
   const error = await failureOf(openNursery(() => {}, options))
   expect(error).toBeInstanceOf(InvalidArgument)
@@ -268,7 +268,7 @@ test('what a child is to be restarted for is checked before it starts', async ()
   await openNursery(
     async (nursery) => {
       expect(() => nursery.start(() => {}, { restart: 'prmanent' as Restart })).toThrow("restart 'prmanent' is unknown")
-      await expect(nursery.startActor('a', { shutdownMs: -10 })).rejects.toThrow('shutdownMs is 0 to')
+      await expect(nursery.startActor('a', { shutdownMs: -10 })).rejects.toThrow('shutdownMs must be 0 to')
     },
     { strategy: 'one-for-one' },
   )

@@ -243,7 +243,7 @@ describe('bounds', () => {
   })
 
   test.each([-1, Number.NaN, 2 ** 31])('a time limit of %d ms is refused', (timeout) => {
-    expect(() => a.portalTo(b).with({ timeout })).toThrow('timeout is 0 to')
+    expect(() => a.portalTo(b).with({ timeout })).toThrow('timeout must be 0 to')
   })
 })
 

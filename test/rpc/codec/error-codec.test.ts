@@ -239,7 +239,7 @@ describe('the way', () => {
     expect(arrived.origin).toEqual(gretchen)
     expect(arrived.path).toEqual(['gretchen', 'donny', 'walter'])
     expect(arrived.cause).toBeInstanceOf(RangeError)
-    expect(arrived.message).toContain('gretchen (gretchen) raised RangeError: boom (by way of donny, walter)')
+    expect(arrived.message).toContain('gretchen (gretchen) raised RangeError: boom (via donny, walter)')
   })
 
   test('the stack of the first actor survives every hop', () => {

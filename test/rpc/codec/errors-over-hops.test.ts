@@ -123,7 +123,7 @@ test('an error of an actor that calls itself is a remote error as well', async (
 
 test('the message alone suffices', async () => {
   const error = await caughtBy(byCall, 'range', ['c'])
-  expect(error.message).toBe(`c (${c.id.slice(-8)}) raised RangeError: boom (by way of b)`)
+  expect(error.message).toBe(`c (${c.id.slice(-8)}) raised RangeError: boom (via b)`)
 })
 
 test('a thousand calls that fail at once all get their errors', async () => {
