@@ -130,9 +130,9 @@ async function describeNurseries(nurseries: readonly LiveNursery[], bounds: Tree
   const share = (rest: number): number => Math.floor(rest / Math.max(1, asked))
   const below = { timeoutMs: bounds.timeoutMs, children: share(room), entries: share(entries) }
   return await Promise.all(
-    chosen.map(async ({ nursery: { books, scope }, shown, ended, leftOut }) => ({
-      since: books.startedAt,
-      cancelled: cancelOf(scope.reason),
+    chosen.map(async ({ nursery, shown, ended, leftOut }) => ({
+      since: nursery.books.startedAt,
+      cancelled: cancelOf(nursery.scope.reason),
       children: await Promise.all(shown.map(async (recorder) => await describeChild(recorder, below))),
       ended: ended.map(describeEnded),
       leftOut,

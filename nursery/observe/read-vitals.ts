@@ -142,7 +142,7 @@ function discoveryOf({ discovery }: ActorRuntime, brief: boolean): ActorVitals['
 
 function childrenOf(runtime: ActorRuntime): ActorVitals['children'] {
   const counts = { starting: 0, running: 0, restarting: 0, restarts: runtime.events.count('restarting') }
-  for (const { books } of runtime.nurseries()) for (const { state } of books.alive()) counts[state] += 1
+  for (const nursery of runtime.nurseries()) for (const { state } of nursery.books.alive()) counts[state] += 1
   return counts
 }
 

@@ -193,7 +193,7 @@ class Hosting {
   #open(): Block {
     if (this.#block !== undefined) return this.#block
     const scope: CancelScope = this.#runtime.scope
-    const live = { scope, books: new Books(this.#runtime.actor.name) }
+    const live: LiveNursery = { scope, books: new Books(this.#runtime.actor.name) }
     const empty = Promise.withResolvers<void>()
     void this.#runtime.track(live, async () => await empty.promise)
     return (this.#block = { live, empty })

@@ -6,7 +6,7 @@ import type { Observation } from '../events/observation.ts'
 export class Children {
   readonly #all = new Set<ActorProcess>()
   /** Actors hosted for remote owners. This process can stop them, but their owners observe them. */
-  readonly #guests = new Set<ActorProcess>()
+  readonly #hosted = new Set<ActorProcess>()
   readonly #observation: Observation
 
   constructor(observation: Observation) {
@@ -27,12 +27,12 @@ export class Children {
 
   /** Tracks a hosted actor until it exits. */
   addGuest(process: ActorProcess): void {
-    this.#guests.add(process)
-    void process.exited.then(() => this.#guests.delete(process))
+    this.#hosted.add(process)
+    void process.exited.then(() => this.#hosted.delete(process))
   }
 
   list(): ActorProcess[] {
-    return [...this.#all, ...this.#guests]
+    return [...this.#all, ...this.#hosted]
   }
 
   /** Finds a child by peer id. */
