@@ -241,10 +241,10 @@ export class Caller {
    * restarting.
    */
   laneNow(target: Target): Lane | undefined {
-    const { comeback } = target
-    if (comeback === undefined) return this.#lanes.to(target)
+    const restart = target.comeback
+    if (restart === undefined) return this.#lanes.to(target)
     const lane = this.#lanes.get(target.id)
-    return lane?.live === true && comeback.pending() === undefined ? lane : undefined
+    return lane?.live === true && restart.pending() === undefined ? lane : undefined
   }
 
   /** Returns an open lane. @throws ActorDied if the actor is unreachable */
@@ -254,17 +254,17 @@ export class Caller {
 
   /** Runs `work` once the actor is up. Retries on the next incarnation if this one ended before anything ran. */
   async whenUp<T>(target: Target, scope: CancelScope, work: (incarnation: Target) => Promise<T>): Promise<T> {
-    const { comeback } = target
-    if (comeback === undefined) return await work(target)
+    const restart = target.comeback
+    if (restart === undefined) return await work(target)
     for (;;) {
-      const pending = comeback.pending()
+      const pending = restart.pending()
       if (pending !== undefined) await this.#untilUp(target, scope, pending)
       const { name, id, addresses } = target
       try {
         return await work({ name, id, addresses })
       } catch (error) {
         if (!(error instanceof ActorDied) || error.mayHaveRun) throw error
-        if (!(await untilCancelled(scope, comeback.hasEnded(id)))) throw error
+        if (!(await untilCancelled(scope, restart.hasEnded(id)))) throw error
       }
     }
   }

@@ -8,7 +8,7 @@ const PREFIX = `${BUILTIN_NAMESPACE}#`
 const MODULE = { namespace: BUILTIN_NAMESPACE, url: 'greenroom:' } as const
 
 /** The built-in functions, with their kinds. */
-export const BUILTINS = {
+const BUILTINS = {
   ping: 'value',
   tree: 'value',
   vitals: 'value',
@@ -26,7 +26,7 @@ export const BUILTINS = {
 export type BuiltinName = keyof typeof BUILTINS
 
 /** The implementation of a built-in. `peer` is authenticated, but `args` are not validated. */
-export type Builtin = (peer: string, ...args: unknown[]) => unknown
+type Builtin = (peer: string, ...args: unknown[]) => unknown
 
 /** Implementations of all built-ins except `ping`, which needs none. */
 export type BuiltinTable = Readonly<Record<Exclude<BuiltinName, 'ping'>, Builtin>>
