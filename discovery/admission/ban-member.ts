@@ -1,13 +1,13 @@
 import { inspect } from 'node:util'
-import { type ActorRef, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument, type ActorRef } from '../../node/errors/errors.ts'
 import { filterByName, sameName } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { MAX_BAN_REASON } from '../records/ban.ts'
-import { type BannedMember, bannedMemberOf } from './banned-member.ts'
+import { bannedMemberOf, type BannedMember } from './banned-member.ts'
 import { currentDiscovery } from '../shell/discovery.ts'
 import { currentLedger, type Telling } from './ledger-keeper.ts'
-import { publicKeyIn } from '../records/signing.ts'
+import { isPeerId } from '../records/signing.ts'
 
 /** Minimum length of a peer id suffix. */
 const MIN_ID_CHARACTERS = 4
@@ -100,13 +100,4 @@ function only(member: string, all: readonly ActorRef[], what: string): ActorRef 
       ? `no ${what} ${shown} is known here: give its name, its peer id, or at least the last ${MIN_ID_CHARACTERS} characters of the id`
       : `${found.length} members match ${shown}: give the peer id, one of ${ids.slice(0, 8).join(', ')}`,
   )
-}
-
-function isPeerId(text: string): boolean {
-  try {
-    publicKeyIn(text)
-    return true
-  } catch {
-    return false
-  }
 }

@@ -1,4 +1,4 @@
-import { createHmac, hkdfSync, randomBytes, timingSafeEqual } from 'node:crypto'
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import {
   findInvitation,
@@ -8,6 +8,7 @@ import {
 } from '../../node/input/find-invitation.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { isMeshName } from '../rendezvous/mesh-paths.ts'
+import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
 
 /** Addresses that one invitation holds. */
 export const MAX_INVITATION_ADDRESSES = 16
@@ -43,7 +44,7 @@ export interface Invitation extends Grant {
 
 /** Derives the join endpoint's key, which does not reveal the secret (HKDF, RFC 5869). */
 export function doorKeyOf(secret: Uint8Array): Uint8Array {
-  return derive(secret, 'greenroom/door-key/1')
+  return deriveFrom(secret, 'greenroom/door-key/1')
 }
 
 /** Makes a grant that every member of the mesh recognises. */
@@ -125,13 +126,9 @@ function isAddresses(value: unknown): value is string[] {
 }
 
 function macOf(secret: Uint8Array, { mesh, id, expires, uses }: Omit<Grant, 'mac'>): Uint8Array {
-  const key = derive(secret, 'greenroom/invitations/1')
+  const key = deriveFrom(secret, 'greenroom/invitations/1')
   const told = JSON.stringify([mesh, id, expires ?? null, uses ?? null])
   return new Uint8Array(createHmac('sha256', key).update(told).digest())
-}
-
-function derive(secret: Uint8Array, purpose: string): Uint8Array {
-  return new Uint8Array(hkdfSync('sha256', secret, new Uint8Array(), purpose, KEY_BYTES))
 }
 
 function bad(why: string): GreenroomError {

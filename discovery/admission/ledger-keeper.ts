@@ -184,8 +184,7 @@ export class LedgerKeeper {
 
   #isNeighbour(peer: string): boolean {
     const { registry, links } = this.#options.discovery.state
-    const record = registry.get(peer)
-    return links.has(peer) && record !== undefined && record.parent === undefined
+    return links.has(peer) && registry.hasRoot(peer)
   }
 
   #neighbours(): string[] {

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { type ActorRef, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument, type ActorRef } from '../../node/errors/errors.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
-import { type Ban, compareBans, MAX_BANS, type SignedBan, signBan } from '../records/ban.ts'
+import { compareBans, MAX_BANS, signBan, type Ban, type SignedBan } from '../records/ban.ts'
 import {
   compareRotations,
   MAX_ANCESTORS,
@@ -10,11 +10,11 @@ import {
   MAX_ROSTER,
   MIN_OVERLAP_MS,
   replaces,
-  type Rotation,
-  secretIdOf,
-  type SignedRotation,
   signRotation,
+  type Rotation,
+  type SignedRotation,
 } from './rotation.ts'
+import { secretIdOf } from '../records/secret-proof.ts'
 
 /** Former secrets that the join endpoint still accepts from members that missed a rotation. */
 export const MAX_FORMER_SECRETS = 3

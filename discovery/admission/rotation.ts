@@ -4,6 +4,8 @@ import type { Identity } from '../../node/network/security/identity.ts'
 import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { isSignedBy, SIGNATURE_BYTES, signBytes } from '../records/signing.ts'
+import { secretIdOf } from '../records/secret-proof.ts'
+import { isCount } from '../records/preview-value.ts'
 
 /** Maximum members on a rotation's roster. The most recently seen are kept. */
 export const MAX_ROSTER = 4_096
@@ -55,11 +57,6 @@ export class FutureRotation extends GreenroomError {
       `a change of the mesh secret is dated ${Math.round(aheadMs / 3_600_000)} hours ahead of this machine, which will lose access to the mesh without it: correct the clocks of this machine and of the one that made the change`,
     )
   }
-}
-
-/** A fingerprint that does not reveal the secret. */
-export function secretIdOf(secret: Uint8Array): string {
-  return Buffer.from(deriveFrom(secret, 'greenroom/secret-id/1').subarray(0, 16)).toString('hex')
 }
 
 /** @param parent the previous secret */
@@ -114,10 +111,6 @@ export function compareRotations(a: Pick<Rotation, 'epoch' | 'at' | 'by'>, b: ty
 function macOf(parent: Uint8Array, bytes: Uint8Array): Uint8Array {
   const key = deriveFrom(parent, 'greenroom/rotations/1')
   return new Uint8Array(createHmac('sha256', key).update(bytes).digest())
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
 }
 
 function isTexts(value: unknown, most: number, longest: number): value is string[] {

@@ -2,12 +2,12 @@ import { inspect } from 'node:util'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import {
-  type ActorRef,
   FencedOut,
   InvalidArgument,
   LimitExceeded,
   NameTaken,
   showActor,
+  type ActorRef,
 } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
@@ -16,7 +16,7 @@ import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import { CANNOT_TRAVEL } from '../../rpc/codec/unsupported-values.ts'
 import { holds } from '../core/leases/claims.ts'
 import type { ClaimLoss } from '../core/state/effect.ts'
-import type { Fence } from '../core/state/fence.ts'
+import type { Fence } from '../core/state/token.ts'
 import { coreLimits } from '../core/registry/limits.ts'
 import type { ClaimLimit } from '../core/state/claim-messages.ts'
 import { currentDiscovery, type Discovery } from '../shell/discovery.ts'

@@ -1,5 +1,4 @@
-import type { Fence } from '../core/state/fence.ts'
-import type { Token } from '../core/state/token.ts'
+import type { Fence, Token } from '../core/state/token.ts'
 
 /**
  * Lets an external resource detect a stale holder. Later holders have higher tokens, so the resource stores the highest

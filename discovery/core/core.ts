@@ -13,7 +13,7 @@ import type { Message } from './state/messages.ts'
 import { flush, handDown } from './state/outbox.ts'
 import { compare, onBuckets } from './swim/pull.ts'
 import { requestNext, sayGoodbye, takeOwn } from './swim/own-record.ts'
-import { onPersistFailed, onPersisted } from './election/persisted.ts'
+import { onPersisted, onPersistFailed } from './election/persisted.ts'
 import * as probes from './swim/probes.ts'
 import { onProbe, onProbeRequest } from './swim/indirect-probes.ts'
 import { onRoll, onRollCall, recallVotes } from './election/elector-roll.ts'
@@ -23,6 +23,7 @@ import { onSuspicionTimer, reviewSuspicions } from './swim/suspicion.ts'
 import * as sync from './swim/sync.ts'
 import { applyChanges, declareDead } from './swim/verdict.ts'
 import { onPreVote, onVote } from './election/voter.ts'
+import { evictOldest } from './registry/limits.ts'
 
 /**
  * Applies one input to `state` and returns the effects to perform. It is deterministic: the same state, time, random
@@ -235,12 +236,7 @@ function onOwn(turn: Turn, own: Known): void {
 function onChildExited(turn: Turn, peerId: string): void {
   const { state } = turn
   state.exited.add(peerId)
-  if (state.exited.size > state.limits.exited) {
-    for (const oldest of state.exited) {
-      state.exited.delete(oldest)
-      break
-    }
-  }
+  evictOldest(state.exited, state.limits.exited)
   claims.onClaimantExited(turn, peerId)
   const known = state.registry.kept(peerId)
   if (known !== undefined) declareDead(turn, known.record)

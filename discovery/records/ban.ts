@@ -1,7 +1,8 @@
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
-import { isSignedBy, publicKeyIn, SIGNATURE_BYTES, signBytes } from './signing.ts'
+import { isPeerId, isSignedBy, SIGNATURE_BYTES, signBytes } from './signing.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
+import { isCount } from './preview-value.ts'
 
 /** Maximum ban entries per mesh, including lifted bans. */
 export const MAX_BANS = 1_024
@@ -54,7 +55,7 @@ export function openBan(bytes: Uint8Array, signature: Uint8Array, mesh: string):
   if (!Array.isArray(value) || value.length !== 11) throw bad('its format is unknown')
   const [domain, layout, of, peer, name, banned, serial, at, id, byName, why] = value as unknown[]
   if (domain !== DOMAIN || layout !== LAYOUT || of !== mesh) throw bad('it is for another mesh or version')
-  if (!isPeer(peer) || !isPeer(id) || !isName(name) || !isName(byName) || typeof banned !== 'boolean')
+  if (!isPeerId(peer) || !isPeerId(id) || !isName(name) || !isName(byName) || typeof banned !== 'boolean')
     throw bad('a field is malformed')
   if (!isCount(serial) || !isCount(at) || typeof why !== 'string' || why.length > MAX_BAN_REASON)
     throw bad('a field is malformed')
@@ -71,22 +72,8 @@ function compareTexts(a: string, b: string): number {
   return a < b ? -1 : Number(a > b)
 }
 
-function isPeer(value: unknown): value is string {
-  if (typeof value !== 'string' || value.length > 128) return false
-  try {
-    publicKeyIn(value)
-    return true
-  } catch {
-    return false
-  }
-}
-
 function isName(value: unknown): value is string {
   return typeof value === 'string' && Buffer.byteLength(value) <= MAX_NAME_BYTES
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
 }
 
 function bad(why: string): GreenroomError {

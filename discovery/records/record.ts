@@ -1,10 +1,10 @@
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import { Packr } from '../../rpc/codec/msgpack.ts'
-import { GreenroomError, InvalidArgument, describeError } from '../../node/errors/errors.ts'
+import { describeError, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { MAX_GROUP_BYTES, MAX_GROUPS, MAX_TAG_BYTES, MAX_TAGS, MAX_VERSION_BYTES, type Metadata } from './metadata.ts'
 import { PROOF_BYTES } from './secret-proof.ts'
 import { show } from './preview-value.ts'
-import { isSignedBy, publicKeyIn, signBytes, SIGNATURE_BYTES } from './signing.ts'
+import { isSignedBy, publicKeyIn, SIGNATURE_BYTES, signBytes } from './signing.ts'
 
 /** A `leaving` actor still answers calls, but look-ups skip it. `left` is final. */
 export type ActorStatus = 'up' | 'leaving' | 'left'
@@ -222,10 +222,10 @@ function checkSize(bytes: Uint8Array, most: number = recordLimits.bytes): void {
   }
 }
 
-function checkText(field: string, value: unknown, most: number, least = 1): asserts value is string {
+function checkText(field: string, value: unknown, most: number): asserts value is string {
   if (typeof value !== 'string') throw new BadRecord(`${field} is ${show(value)}, not a string`)
   const length = Buffer.byteLength(value)
-  if (length < least || length > most) throw new BadRecord(`${field} has ${length} bytes, not ${least} to ${most}`)
+  if (length < 1 || length > most) throw new BadRecord(`${field} has ${length} bytes, not 1 to ${most}`)
 }
 
 function checkList(field: string, value: unknown, most: number, mostBytes: number): void {

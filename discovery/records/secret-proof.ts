@@ -13,3 +13,8 @@ export function proofOf(secret: Uint8Array, peerId: string): Uint8Array {
 export function proves(proof: Uint8Array | undefined, secret: Uint8Array, peerId: string): boolean {
   return proof !== undefined && timingSafeEqual(proofOf(secret, peerId), proof)
 }
+
+/** A fingerprint that does not reveal the secret. */
+export function secretIdOf(secret: Uint8Array): string {
+  return Buffer.from(deriveFrom(secret, 'greenroom/secret-id/1').subarray(0, 16)).toString('hex')
+}

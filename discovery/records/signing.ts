@@ -48,3 +48,13 @@ function readKey(text: string): Uint8Array {
 function base64url(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('base64url')
 }
+
+export function isPeerId(value: unknown): value is string {
+  if (typeof value !== 'string' || value.length > 128) return false
+  try {
+    publicKeyIn(value)
+    return true
+  } catch {
+    return false
+  }
+}

@@ -2,7 +2,7 @@ import { mkdir, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { decodeText } from '../../node/input/decode-text.ts'
-import { type MeshPaths, meshPaths } from './mesh-paths.ts'
+import { meshPaths, type MeshPaths } from './mesh-paths.ts'
 import {
   clearTemporaryFiles,
   isDenied,
@@ -11,7 +11,7 @@ import {
   readPrivateFile,
   replacePrivateFile,
 } from './private-files.ts'
-import { secretIdOf } from '../admission/rotation.ts'
+import { secretIdOf } from '../records/secret-proof.ts'
 
 export const MAX_MEMBERSHIP_BYTES = 64 * 1024
 const FOUNDED = 'founded:'

@@ -1,4 +1,4 @@
-import { link, open, stat, unlink } from 'node:fs/promises'
+import { link, stat, unlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { isSameProcess, ownStartTime } from '../../node/system/platform.ts'
 import { codeOf, readPrivateFile, temporaryName } from './private-files.ts'
@@ -24,12 +24,7 @@ const held = new Set<string>()
 export async function lockForProcess(path: string): Promise<ProcessLock | number> {
   const text = JSON.stringify({ pid: process.pid, startedAt: ownStartTime() })
   const temporary = join(dirname(path), temporaryName())
-  const handle = await open(temporary, 'wx', 0o600)
-  try {
-    await handle.writeFile(text)
-  } finally {
-    await handle.close()
-  }
+  await writeFile(temporary, text, { flag: 'wx', mode: 0o600 })
   try {
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       try {

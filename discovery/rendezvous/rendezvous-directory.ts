@@ -1,5 +1,5 @@
 import { constants } from 'node:fs'
-import { link, open, readdir, unlink } from 'node:fs/promises'
+import { link, open, readdir, unlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { isRunning, ownStartTime } from '../../node/system/platform.ts'
@@ -11,7 +11,7 @@ import {
   renameOver,
   temporaryName,
 } from './private-files.ts'
-import { type Announcement, type Entry, readEntry, rendezvousLimits } from './rendezvous-entry.ts'
+import { readEntry, rendezvousLimits, type Announcement, type Entry } from './rendezvous-entry.ts'
 
 /**
  * Creates a rendezvous folder, its parent and its `roots/`, or checks that they are private.
@@ -122,12 +122,7 @@ export class RendezvousDirectory {
   /** Writes an entry atomically. */
   async #write(peerId: string, text: string, replace: boolean): Promise<void> {
     const temporary = join(this.roots, temporaryName())
-    const handle = await open(temporary, 'wx', 0o600)
-    try {
-      await handle.writeFile(text)
-    } finally {
-      await handle.close()
-    }
+    await writeFile(temporary, text, { flag: 'wx', mode: 0o600 })
     try {
       if (replace) await renameOver(temporary, this.#file(peerId))
       else await this.#place(temporary, peerId)

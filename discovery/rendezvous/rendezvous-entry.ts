@@ -37,7 +37,7 @@ export function readEntry(text: string, peerId: string): Entry | undefined {
   }
   if (typeof value !== 'object' || value === null) return undefined
   const { pid, startedAt, addrs, name, ...rest } = value as { [Field in keyof Entry]?: unknown }
-  const { entryBytes: _, nameBytes, addrBytes, addrs: most } = rendezvousLimits
+  const { nameBytes, addrBytes, addrs: most } = rendezvousLimits
   if (rest.peerId !== peerId || !peerIdText.test(peerId)) return undefined
   if (!Number.isSafeInteger(pid) || (pid as number) < 1) return undefined
   if (startedAt !== null && !isText(startedAt, 64)) return undefined

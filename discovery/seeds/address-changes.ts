@@ -5,6 +5,7 @@ import { isRelayed, leadsOutside } from '../../node/network/nat/relay.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import type { Observation } from '../shell/observation.ts'
 import { recordLimits } from '../records/record.ts'
+import { sameTexts } from '../core/registry/version.ts'
 
 /** Polling interval of the local addresses. An address is gone when it is replaced, or missing twice in a row. */
 export const ADDRESS_CHECK_MS = 500
@@ -73,7 +74,7 @@ export class AddressChanges {
   #tell(): void {
     const { host, discovery, onChange } = this.#options
     const now = followRelays(host.addresses(), (peer) => discovery.state.registry.get(peer)?.addrs)
-    if (now.length === this.#told.length && now.every((address, i) => address === this.#told[i])) return
+    if (sameTexts(now, this.#told)) return
     this.#log.info(`the addresses of this actor are ${now.join(', ')} now`)
     this.#told = now
     onChange(now)
@@ -82,8 +83,7 @@ export class AddressChanges {
   #hear(event: Observation): void {
     if (event.type !== 'updated') return
     const { record, previous } = event
-    if (record.addrs.length === previous.addrs.length && record.addrs.every((one, i) => one === previous.addrs[i]))
-      return
+    if (sameTexts(record.addrs, previous.addrs)) return
     const left = ipsIn(record.addrs)
     const gone = new Set([...ipsIn(previous.addrs)].filter((ip) => !left.has(ip)))
     // A full record may have omitted addresses that still work.

@@ -1,9 +1,8 @@
+import type { ElectorateProblem, Event } from '../core/state/effect.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import type { Event } from '../core/state/effect.ts'
 import type { CoreState } from '../core/state/state.ts'
-import { describeElectorate } from './electorate-problem.ts'
 import type { Profile } from '../records/profile.ts'
 import { Reigns } from './leadership-history.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
@@ -74,4 +73,19 @@ function describe(event: Event): string {
   if (event.type === 'arbiter')
     return event.token === null ? 'no arbiter' : `arbiter ${event.token.peerId.slice(-8)} in term ${event.token.term}`
   return 'record' in event && event.record !== undefined ? `${event.type} ${event.record.name}` : event.type
+}
+
+/** The log message for an electorate problem. */
+function describeElectorate(problem: ElectorateProblem, names: readonly string[]): string {
+  const who = names.map((name) => `'${name}'`).join(', ')
+  switch (problem) {
+    case 'differs':
+      return `${who} has a different electorate: give every root of the mesh the same arbiter.quorum`
+    case 'crowded':
+      return `more roots than arbiter.quorum declares want to be electors (${who}): start no more than that until they have met, or give arbiter.quorum their names`
+    case 'doubled':
+      return `another root is called ${who} like this elector and takes its seat: give each elector a unique name`
+    case 'incomplete':
+      return `the electorate is not complete and has no arbiter: it waits for ${who === '' ? 'more electors' : who}; all electors must be online together once`
+  }
 }

@@ -1,5 +1,6 @@
 import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { checkGroup, checkTags, MAX_GROUPS, type Metadata } from '../records/metadata.ts'
+import { sameTexts } from '../core/registry/version.ts'
 
 /** This actor's current tags, groups and version. */
 export class OwnMetadata {
@@ -33,7 +34,7 @@ export class OwnMetadata {
   setTags(tags: readonly string[]): void {
     const checked = checkTags(tags)
     const now = this.#value.tags ?? []
-    if (now.length === checked.length && now.every((tag, index) => tag === checked[index])) return
+    if (sameTexts(now, checked)) return
     this.#change({ ...this.#value, tags: checked })
   }
 

@@ -6,7 +6,8 @@ import type { Version } from '../core/registry/version.ts'
 import type { Metadata } from '../records/metadata.ts'
 import type { OwnMetadata } from './own-metadata.ts'
 import { proofOf } from '../records/secret-proof.ts'
-import { type ActorRecord, type ActorStatus, checkRoom, recordLimits, signRecord } from '../records/record.ts'
+import { checkRoom, recordLimits, signRecord, type ActorRecord, type ActorStatus } from '../records/record.ts'
+import { sameTexts } from '../core/registry/version.ts'
 
 export interface OwnRecordOptions {
   readonly identity: Identity
@@ -39,8 +40,7 @@ export class OwnRecord {
   move(addresses: readonly string[]): boolean {
     const next = told(addresses)
     if (next.length === 0) throw new InvalidArgument('addresses are empty: an actor needs at least one address')
-    if (next.length === this.#addresses.length && next.every((address, index) => address === this.#addresses[index]))
-      return false
+    if (sameTexts(next, this.#addresses)) return false
     const before = this.#addresses
     this.#addresses = next
     try {

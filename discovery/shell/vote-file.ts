@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto'
 import { mkdir, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { GreenroomError, describeError } from '../../node/errors/errors.ts'
+import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { decodeLoosely } from '../../node/input/decode-text.ts'
 import { stateDirectory, userDirectory } from '../../node/system/platform.ts'
-import { type KeptVotes, MAX_ELECTORS } from '../core/state/quorum.ts'
+import { MAX_ELECTORS, type KeptVotes } from '../core/state/quorum.ts'
 import {
   clearTemporaryFiles,
   openPrivateDirectory,
@@ -12,6 +12,7 @@ import {
   replacePrivateFile,
 } from '../rendezvous/private-files.ts'
 import { lockForProcess, type ProcessLock } from '../rendezvous/process-lock.ts'
+import { isCount } from '../records/preview-value.ts'
 
 export const MAX_VOTE_FILE_BYTES = 64 * 1024
 
@@ -128,7 +129,7 @@ function decode(bytes: Uint8Array, name: string, path: string): KeptVotes {
   if (version !== 1) throw corrupt(path, name, `its version is ${JSON.stringify(version)}, this program knows 1`)
   if (elector !== name) throw corrupt(path, name, `it belongs to elector ${JSON.stringify(elector)}`)
   const isRoll = Array.isArray(roll) && roll.length <= MAX_ELECTORS && roll.every((one) => typeof one === 'string')
-  if (!isRoll || typeof settled !== 'boolean' || !isWhole(term) || !isCandidate(candidate)) {
+  if (!isRoll || typeof settled !== 'boolean' || !isCount(term) || !isCandidate(candidate)) {
     throw corrupt(path, name, 'its fields are malformed')
   }
   return { roll: roll as string[], settled, term, candidate }
@@ -138,11 +139,7 @@ function isCandidate(value: unknown): value is KeptVotes['candidate'] {
   if (value === null) return true
   if (typeof value !== 'object') return false
   const { peerId, inc } = value as { peerId?: unknown; inc?: unknown }
-  return typeof peerId === 'string' && isWhole(inc)
-}
-
-function isWhole(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0
+  return typeof peerId === 'string' && isCount(inc)
 }
 
 function checksum(body: string): string {

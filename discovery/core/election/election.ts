@@ -17,13 +17,14 @@ import type { Ballot, Beat, Beaten, Handover, Release } from '../state/election-
 import type { Elector } from '../state/election-state.ts'
 import { stepDown } from './step-down.ts'
 import type { Quorum } from '../state/quorum.ts'
-import { beatNow, onAcknowledged, reviewReign, sameMembers } from './leadership.ts'
+import { beatNow, onAcknowledged, reviewReign } from './leadership.ts'
 import { callRoll, reviewRoll, tell } from './elector-roll.ts'
 import { reviewStanding, saysProvisional } from './partition-weight.ts'
 import { arm, disarm, emit, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 import { raiseTerm } from './terms.ts'
 import { compareTokens } from '../state/token.ts'
+import { sameTexts } from '../registry/version.ts'
 
 export { adopt, arbiterOf, reviewRival } from './follow-leader.ts'
 
@@ -55,7 +56,7 @@ export function reviewElection(turn: Turn): void {
     }
     return
   }
-  if (election.candidacy !== undefined && !sameMembers(election.candidacy.committee, committee)) {
+  if (election.candidacy !== undefined && !sameTexts(election.candidacy.committee, committee)) {
     withdraw(turn, election.candidacy)
   }
   if (!member) disarm(turn, 'election')

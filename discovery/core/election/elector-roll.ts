@@ -3,11 +3,11 @@ import type { ElectorateProblem } from '../state/effect.ts'
 import type { Roll, RollCall, RollEntry } from '../state/election-messages.ts'
 import type { Elector } from '../state/election-state.ts'
 import { keep } from '../state/persist.ts'
-import { MAX_ELECTORS, sameRoll } from '../state/quorum.ts'
+import { MAX_ELECTORS } from '../state/quorum.ts'
 import type { KeptVotes, Quorum } from '../state/quorum.ts'
 import { arm, disarm, emit, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
-import { compareTexts } from '../registry/version.ts'
+import { compareTexts, sameTexts } from '../registry/version.ts'
 
 /*
  * Bootstraps a declared electorate. The roll is the list of the electors' names.
@@ -29,7 +29,7 @@ export function recallVotes(turn: Turn, elector: Elector, quorum: Quorum, votes:
   elector.awakeAt = now + state.profile.lease
   if (votes === undefined) return
   const { roll, settled, term, candidate } = votes
-  const same = quorum.electors === undefined ? roll.length === quorum.size : sameRoll(roll, quorum.electors)
+  const same = quorum.electors === undefined ? roll.length === quorum.size : sameTexts(roll, quorum.electors)
   if (same && roll.includes(ownRecord(state).name)) {
     elector.roll = roll
     elector.settled = settled
@@ -125,10 +125,7 @@ function entryOf(state: CoreState, elector: Elector): RollEntry {
 }
 
 function rootLinks({ links, registry }: CoreState): string[] {
-  return [...links.keys()].filter((peerId) => {
-    const record = registry.get(peerId)
-    return record !== undefined && record.parent === undefined
-  })
+  return [...links.keys()].filter((peerId) => registry.hasRoot(peerId))
 }
 
 /** Reports an electorate problem once. */
@@ -173,7 +170,7 @@ function reconsider(turn: Turn, elector: Elector): void {
   const { roll } = elector
   if (roll === undefined) return
   const others = roll.flatMap((name) => elector.heard.get(name) ?? [])
-  const odd = others.filter((other) => other.roll !== null && !sameRoll(other.roll, roll))
+  const odd = others.filter((other) => other.roll !== null && !sameTexts(other.roll, roll))
   if (odd.some(({ settled }) => settled)) elector.roll = undefined
   else if (odd.length > 0) {
     const all = new Set([...roll, ...odd.flatMap((other) => other.roll ?? [])])
@@ -200,5 +197,5 @@ function settle(turn: Turn, elector: Elector, roll: readonly string[]): void {
 
 function agrees({ heard }: Elector, name: string, roll: readonly string[]): boolean {
   const theirs = heard.get(name)?.roll
-  return theirs !== undefined && theirs !== null && sameRoll(theirs, roll)
+  return theirs !== undefined && theirs !== null && sameTexts(theirs, roll)
 }

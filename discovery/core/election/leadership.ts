@@ -5,6 +5,7 @@ import { arm, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 import { majority } from '../state/token.ts'
 import type { Token } from '../state/token.ts'
+import { sameTexts } from '../registry/version.ts'
 
 /*
  * The arbiter sends heartbeats, and leads while a majority of its committee acknowledges them (Raft's CheckQuorum). Its
@@ -71,10 +72,10 @@ export function onAcknowledged(turn: Turn, reign: Reign, from: string, beat: num
 
 /** Handles a change of committee. */
 export function reviewReign(turn: Turn, reign: Reign, committee: readonly string[]): void {
-  if (sameMembers(committee, reign.committee)) {
+  if (sameTexts(committee, reign.committee)) {
     reign.coming = undefined
     reign.unsettledSince = undefined
-  } else if (reign.coming === undefined || !sameMembers(committee, reign.coming.committee)) {
+  } else if (reign.coming === undefined || !sameTexts(committee, reign.coming.committee)) {
     reign.coming = { committee, since: turn.now }
     reign.unsettledSince ??= turn.now
     confirm(turn, reign)
@@ -83,11 +84,6 @@ export function reviewReign(turn: Turn, reign: Reign, committee: readonly string
   const members = membersOf(reign)
   for (const member of reign.acked.keys()) if (!members.has(member)) reign.acked.delete(member)
   measureLease(turn, reign)
-}
-
-/** Whether two committees have the same members. */
-export function sameMembers(a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && a.every((member, index) => member === b[index])
 }
 
 function confirm(turn: Turn, reign: Reign): void {

@@ -1,3 +1,4 @@
+import type { CoreState, Turn } from '../state/state.ts'
 import { lifeKey } from '../state/claim-state.ts'
 import type { ClaimState, OwnClaim } from '../state/claim-state.ts'
 import type { ClaimLoss } from '../state/effect.ts'
@@ -5,7 +6,7 @@ import { onCertainEnd, onOfficeTimer as takeUp, reviewOffice, takeClaims } from 
 import type { Reply } from './grants.ts'
 import type { Answer, Claims, Granted } from '../state/claim-messages.ts'
 import { arm, disarm, emit, ownRecord, send } from '../state/state.ts'
-import type { CoreState, Turn } from '../state/state.ts'
+import { evictOldest } from '../registry/limits.ts'
 
 /*
  * The claimant's side of claims. At every change and periodically, an actor sends the arbiter a renewal that lists all
@@ -81,12 +82,7 @@ export function onClaims(turn: Turn, from: string, message: Claims): void {
   // Reinsert to keep the map in LRU order.
   claims.routes.delete(key)
   claims.routes.set(key, { actor: message.actor, life: message.life, via: from })
-  if (claims.routes.size > limits.claimRoutes) {
-    for (const oldest of claims.routes.keys()) {
-      claims.routes.delete(oldest)
-      break
-    }
-  }
+  evictOldest(claims.routes, limits.claimRoutes)
   const fromRoot = state.registry.kept(from)?.record.parent === undefined
   pass(turn, from, message, !fromRoot)
 }
@@ -249,4 +245,15 @@ function armLease(turn: Turn): void {
 function anyHeld({ own }: ClaimState): boolean {
   for (const { fence } of own.values()) if (fence !== undefined) return true
   return false
+}
+
+/** The links needed for claims: from the arbiter to roots with claims, and from those roots to the arbiter. */
+export function claimLinks({ state, now }: Turn): string[] {
+  const { claims, election, registry, profile, arbiter } = state
+  if (election.reign === undefined) {
+    return arbiter !== null && now < claims.passedAt + profile.claimLease ? [arbiter.peerId] : []
+  }
+  const roots = new Set<string>()
+  for (const { via, claims: kept } of claims.office?.parties.values() ?? []) if (kept.size > 0) roots.add(via)
+  return [...roots].filter((via) => registry.get(via)?.parent === undefined)
 }

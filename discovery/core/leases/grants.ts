@@ -1,12 +1,10 @@
 import { lifeKey } from '../state/claim-state.ts'
 import type { Claimant, Entry, Office, Party } from '../state/claim-state.ts'
-import { compareFences } from '../state/fence.ts'
-import type { Fence } from '../state/fence.ts'
+import { compareFences, compareTokens } from '../state/token.ts'
+import type { Fence, Token } from '../state/token.ts'
 import type { Answer, Books, Claims, Grant, Granted, Want } from '../state/claim-messages.ts'
 import { arm, disarm, send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
-import { compareTokens } from '../state/token.ts'
-import type { Token } from '../state/token.ts'
 
 /*
  * The arbiter's side of claims. The grant table is soft state, which a new arbiter rebuilds from renewals. It grants no

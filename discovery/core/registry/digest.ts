@@ -3,7 +3,7 @@ export type VersionHash = readonly [number, number]
 
 /** A uniformly distributed, signed 32-bit hash. */
 export function placeOf(peerId: string): number {
-  return spread(fnv(peerId))
+  return mix(fnv(peerId))
 }
 
 /**
@@ -24,7 +24,7 @@ export function hashVersion(
   }
   const { inc, rev, seq } = version
   for (const part of [inc | 0, inc / 2 ** 32, rev, rev / 2 ** 32, seq, seq / 2 ** 32]) {
-    first = spread(first ^ part)
+    first = mix(first ^ part)
     second = Math.imul(second ^ first, 0x85ebca6b) ^ (second >>> 13)
   }
   for (let index = 0; index < 8; index++) {
@@ -32,18 +32,18 @@ export function hashVersion(
     first = Math.imul(first ^ byte, 0x01000193)
     second = Math.imul(second ^ byte, 0x85ebca6b)
   }
-  return [spread(first), spread(second)]
+  return [mix(first), mix(second)]
 }
 
 // Fowler, Noll, Vo: FNV-1a
-function fnv(text: string): number {
+export function fnv(text: string): number {
   let hash = 0x811c9dc5
   for (let index = 0; index < text.length; index++) hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193)
   return hash
 }
 
 // The finaliser of MurmurHash3 (Austin Appleby, public domain): FNV alone leaves the last characters badly mixed.
-function spread(hash: number): number {
+export function mix(hash: number): number {
   let mixed = hash
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b)
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)

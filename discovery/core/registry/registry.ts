@@ -68,6 +68,12 @@ export class Registry {
     return member?.shown === true ? member.known.record : undefined
   }
 
+  /** Whether a peer is a visible root. */
+  hasRoot(peerId: string): boolean {
+    const record = this.get(peerId)
+    return record !== undefined && record.parent === undefined
+  }
+
   /** The record kept for a peer id, visible or not. */
   kept(peerId: string): Known | undefined {
     return this.#members.get(peerId)?.known

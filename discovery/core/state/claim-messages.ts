@@ -1,7 +1,6 @@
 import { show } from '../../records/preview-value.ts'
 import { coreLimits } from '../registry/limits.ts'
-import type { Fence } from './fence.ts'
-import type { Token } from './token.ts'
+import type { Fence, Token } from './token.ts'
 import { BadMessage, encodeToken, readNumber, readPeerId, readToken } from './wire-fields.ts'
 
 /** One name that an actor wants or holds. */

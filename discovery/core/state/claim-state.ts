@@ -1,6 +1,5 @@
 import type { Books, Claims } from './claim-messages.ts'
-import type { Fence } from './fence.ts'
-import type { Token } from './token.ts'
+import type { Fence, Token } from './token.ts'
 
 /** A name that this actor wants or holds. */
 export interface OwnClaim {

@@ -3,9 +3,8 @@ import type { TimerName } from './input.ts'
 import type { Facts, Message } from './messages.ts'
 import type { KeptVotes } from './quorum.ts'
 import type { Change } from '../registry/change.ts'
-import type { Fence } from './fence.ts'
+import type { Fence, Token } from './token.ts'
 import type { ClaimLimit } from './claim-messages.ts'
-import type { Token } from './token.ts'
 
 /** An action for the shell. Effects must be performed in order. */
 export type Effect =

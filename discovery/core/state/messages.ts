@@ -1,13 +1,12 @@
+import type { Accusation, Digest, End, Fact } from '../registry/fact.ts'
 import type { ActorRecord, SignedRecord } from '../../records/record.ts'
 import { show } from '../../records/preview-value.ts'
 import { LEVELS, SPAN } from '../registry/buckets.ts'
 import { encodeClaim, encodeElection, parseElection, readClaim } from './election-messages.ts'
 import type { ElectionMessage } from './election-messages.ts'
-import type { Accusation, Digest, End, Fact } from '../registry/fact.ts'
 import { coreLimits } from '../registry/limits.ts'
 import { encodeBooks, encodeClaims, encodeGranted, readBooks, readClaims, readGranted } from './claim-messages.ts'
 import type { Books, Claims, Granted } from './claim-messages.ts'
-import type { ProbeMessage } from './probe-messages.ts'
 import type { Claim } from './token.ts'
 import { BadMessage, readBytes, readFlag, readNumber, readPeerId, readWithin } from './wire-fields.ts'
 
@@ -238,3 +237,32 @@ function readDiffers(value: unknown): Uint8Array {
   const known = Number.isInteger(level) && level >= LEVELS.least && level <= LEVELS.most
   return readBytes('differs', value, known ? length : 0)
 }
+
+/** SWIM's ping, with the sender's digest. */
+export interface Probe {
+  readonly type: 'probe'
+  readonly seq: number
+  readonly digest: Digest
+}
+
+/** SWIM's ack, to a `probe` or a `probeRequest`. `seq` is the request's. */
+export interface Ack {
+  readonly type: 'ack'
+  readonly seq: number
+  readonly digest: Digest
+}
+
+/** SWIM's ping-req: asks the receiver to probe `target`. */
+export interface ProbeRequest {
+  readonly type: 'probeRequest'
+  readonly seq: number
+  readonly target: string
+}
+
+/** Lifeguard's nack: the target of a `probeRequest` did not answer. */
+export interface Nack {
+  readonly type: 'nack'
+  readonly seq: number
+}
+
+type ProbeMessage = Probe | Ack | ProbeRequest | Nack

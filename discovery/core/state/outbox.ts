@@ -2,6 +2,7 @@ import { sizeOf, subjectOf } from '../registry/fact.ts'
 import type { Fact } from '../registry/fact.ts'
 import { arm, disarm, ownRecord, send } from './state.ts'
 import type { CoreState, Turn } from './state.ts'
+import { evictOldest } from '../registry/limits.ts'
 
 export type Audience = 'mesh' | 'children'
 
@@ -21,13 +22,7 @@ export function tell(turn: Turn, audience: Audience, fact: Fact, batches = 1): v
   const key = keyOf(fact)
   queue.delete(key)
   queue.set(key, fact)
-  if (queue.size > turn.state.limits.queue) {
-    for (const oldest of queue.keys()) {
-      queue.delete(oldest)
-      turn.state.counters.dropped++
-      break
-    }
-  }
+  if (evictOldest(queue, turn.state.limits.queue)) turn.state.counters.dropped++
   schedule(turn, audience, batches)
 }
 

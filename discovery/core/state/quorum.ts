@@ -36,8 +36,3 @@ export function nameOfRoll(roll: readonly string[]): string {
   const text = JSON.stringify(roll)
   return [placeOf(`1${text}`), placeOf(`2${text}`)].map((part) => (part >>> 0).toString(16).padStart(8, '0')).join('')
 }
-
-/** Whether two lists of names are the same. */
-export function sameRoll(a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && a.every((name, index) => name === b[index])
-}

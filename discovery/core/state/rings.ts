@@ -1,4 +1,5 @@
 import type { ActorRecord } from '../../records/record.ts'
+import { fnv, mix } from '../registry/digest.ts'
 
 /** The number of monitoring rings. With at most this many other roots, each root monitors all of them. */
 export const RINGS = 6
@@ -114,7 +115,7 @@ export class Rings {
 
   /** Makes a root a neighbour on each ring where it is closer. Returns whether it was on any. */
   #place(peerId: string): boolean {
-    const seed = hashText(peerId)
+    const seed = fnv(peerId)
     let closer = false
     for (let ring = 0; ring < RINGS; ring++) {
       const away = (placeOn(ring, seed) - (this.#own[ring] ?? 0)) >>> 0
@@ -135,7 +136,7 @@ export class Rings {
 
   /** All successors within the reach. */
   #further(others: readonly string[]): string[] {
-    const places = others.map((peerId) => ({ peerId, seed: hashText(peerId) }))
+    const places = others.map((peerId) => ({ peerId, seed: fnv(peerId) }))
     return this.#own.flatMap((own, ring) =>
       places
         .map(({ peerId, seed }) => ({ peerId, distance: (placeOn(ring, seed) - own) >>> 0 }))
@@ -157,20 +158,11 @@ function isNearer(a: Place, b: Place): boolean {
 }
 
 function placesOf(peerId: string): number[] {
-  const seed = hashText(peerId)
+  const seed = fnv(peerId)
   return Array.from({ length: RINGS }, (_, ring) => placeOn(ring, seed))
 }
 
 // Similar seeds must map to distant positions.
 function placeOn(ring: number, seed: number): number {
-  let mixed = Math.imul(seed ^ Math.imul(ring + 1, 0x9e3779b1), 0x85ebca6b)
-  mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b)
-  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)
-  return (mixed ^ (mixed >>> 16)) >>> 0
-}
-
-function hashText(text: string): number {
-  let hash = 0x811c9dc5
-  for (let index = 0; index < text.length; index++) hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193)
-  return hash
+  return mix(Math.imul(seed ^ Math.imul(ring + 1, 0x9e3779b1), 0x85ebca6b)) >>> 0
 }

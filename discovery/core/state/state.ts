@@ -10,10 +10,9 @@ import type { Election, Elector } from './election-state.ts'
 import type { Digest, Fact, Known } from '../registry/fact.ts'
 import type { TimerName } from './input.ts'
 import { createLiveness } from './liveness.ts'
-import type { Liveness } from './liveness.ts'
+import type { Liveness, Lost, Sample } from './liveness.ts'
 import { coreLimits } from '../registry/limits.ts'
 import type { CoreLimits } from '../registry/limits.ts'
-import type { Lost, Sample } from './lost-state.ts'
 import type { Members } from '../registry/members.ts'
 import type { Message } from './messages.ts'
 import type { Quorum } from './quorum.ts'
@@ -254,4 +253,8 @@ export function arm({ state, effects }: Turn, name: TimerName, at: number): void
 /** Clears a timer that is set. */
 export function disarm({ state, effects }: Turn, name: TimerName): void {
   if (state.timers.delete(name)) effects.push({ type: 'clearTimer', name })
+}
+
+export function isOwnChild(state: CoreState, peerId: string): boolean {
+  return state.registry.kept(peerId)?.record.parent === ownRecord(state).peerId
 }

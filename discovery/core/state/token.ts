@@ -40,3 +40,13 @@ export function compareClaims(a: Claim, b: Claim): number {
 export function majority(size: number): number {
   return Math.floor(size / 2) + 1
 }
+
+/** A claim's fencing token: the granting arbiter's token and the grant's sequence number. */
+export interface Fence extends Token {
+  readonly serial: number
+}
+
+/** Orders fences: by the arbiters' tokens, then by serial. No two grants have the same. */
+export function compareFences(a: Fence, b: Fence): number {
+  return compareTokens(a, b) || a.serial - b.serial
+}

@@ -1,8 +1,7 @@
-import type { Digest } from '../registry/fact.ts'
-import type { Ack, Probe, ProbeRequest } from '../state/probe-messages.ts'
+import type { Ack, Probe, ProbeRequest } from '../state/messages.ts'
 import { endOf } from '../registry/tombstones.ts'
 import { arm, ownRecord, send } from '../state/state.ts'
-import type { CoreState, Turn } from '../state/state.ts'
+import type { Turn } from '../state/state.ts'
 
 /*
  * Answers probes, and probes on behalf of neighbours. A request causes at most one dial of a known root, and requests
@@ -11,7 +10,7 @@ import type { CoreState, Turn } from '../state/state.ts'
 
 export function onProbe(turn: Turn, from: string, { seq }: Probe): void {
   const { state, now } = turn
-  send(turn, from, { type: 'ack', seq, digest: digestOf(state) })
+  send(turn, from, { type: 'ack', seq, digest: state.registry.digest })
   const suspicion = state.liveness.suspicions.get(from)
   // Notify a sender that is suspected or declared dead, so that it can refute.
   if (suspicion !== undefined) {
@@ -29,13 +28,13 @@ export function onProbeRequest(turn: Turn, from: string, { seq, target }: ProbeR
   const { state, now } = turn
   const { relays } = state.liveness
   if (target === ownRecord(state).peerId) {
-    send(turn, from, { type: 'ack', seq, digest: digestOf(state) })
+    send(turn, from, { type: 'ack', seq, digest: state.registry.digest })
     return
   }
-  if (!isRoot(state, from)) return
+  if (!state.registry.hasRoot(from)) return
   let each = 0
   for (const relay of relays.values()) if (relay.from === from) each++
-  if (!isRoot(state, target) || each >= state.limits.relaysEach || relays.size >= state.limits.relays) {
+  if (!state.registry.hasRoot(target) || each >= state.limits.relaysEach || relays.size >= state.limits.relays) {
     send(turn, from, { type: 'nack', seq })
     return
   }
@@ -46,7 +45,7 @@ export function onProbeRequest(turn: Turn, from: string, { seq, target }: ProbeR
   relays.set(own, relay)
   if (state.links.has(target)) {
     relay.sent = true
-    send(turn, target, { type: 'probe', seq: own, digest: digestOf(state) })
+    send(turn, target, { type: 'probe', seq: own, digest: state.registry.digest })
   } else turn.review = true
   if ((state.timers.get('probe') ?? Infinity) > until) arm(turn, 'probe', until)
 }
@@ -57,7 +56,7 @@ export function onLinked(turn: Turn, peerId: string): void {
   for (const [seq, relay] of state.liveness.relays) {
     if (relay.target !== peerId || relay.sent) continue
     relay.sent = true
-    send(turn, peerId, { type: 'probe', seq, digest: digestOf(state) })
+    send(turn, peerId, { type: 'probe', seq, digest: state.registry.digest })
   }
 }
 
@@ -67,7 +66,7 @@ export function relayAck(turn: Turn, from: string, { seq }: Ack): boolean {
   const relay = state.liveness.relays.get(seq)
   if (relay === undefined || relay.target !== from) return false
   // The entry stays until it expires, which limits the rate of requests.
-  if (!relay.done) send(turn, relay.from, { type: 'ack', seq: relay.seq, digest: digestOf(state) })
+  if (!relay.done) send(turn, relay.from, { type: 'ack', seq: relay.seq, digest: state.registry.digest })
   relay.done = true
   return true
 }
@@ -86,13 +85,4 @@ export function endRelays(turn: Turn): number {
     if (!relay.done) send(turn, relay.from, { type: 'nack', seq: relay.seq })
   }
   return next
-}
-
-function digestOf({ registry }: CoreState): Digest {
-  return registry.digest
-}
-
-function isRoot({ registry }: CoreState, peerId: string): boolean {
-  const record = registry.get(peerId)
-  return record !== undefined && record.parent === undefined
 }

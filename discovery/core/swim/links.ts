@@ -1,6 +1,5 @@
 import type { ActorRecord } from '../../records/record.ts'
-import { claimLinks } from '../leases/claim-links.ts'
-import { onClaimLink } from '../leases/claims.ts'
+import { claimLinks, onClaimLink } from '../leases/claims.ts'
 import { addDial, moveTo, onFailed, onRefused, planDials, wantRoot } from './dials.ts'
 import { noteSample } from './isolation.ts'
 import type { DialOutcome, PeerHint } from '../state/input.ts'
@@ -13,6 +12,7 @@ import type { Turn } from '../state/state.ts'
 import { meetParent, startSync } from './sync.ts'
 import { sameTexts } from '../registry/version.ts'
 import { wantedLinks } from './wanted-links.ts'
+import { evictOldest } from '../registry/limits.ts'
 
 /*
  * Maintains links to neighbours. A root's neighbours are its predecessors and successors on the rings, and its fellow
@@ -183,11 +183,7 @@ function verifyDoubted(turn: Turn): void {
 function keepHint({ state }: Turn, peerId: string, addrs: readonly string[], known: readonly string[]): void {
   if (sameTexts(addrs, known)) return
   state.hints.set(peerId, addrs)
-  if (state.hints.size <= state.limits.seeds) return
-  for (const oldest of state.hints.keys()) {
-    state.hints.delete(oldest)
-    break
-  }
+  evictOldest(state.hints, state.limits.seeds)
 }
 
 /** Dials a hint once the old incarnation is gone, and drops it once the new one is known. */

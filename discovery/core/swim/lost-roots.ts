@@ -1,6 +1,7 @@
 import { reviewSample } from './isolation.ts'
 import { ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
+import { evictOldest } from '../registry/limits.ts'
 
 /** Above this many roots, each redials lost roots proportionally less often. */
 const lostDialers = 32
@@ -17,11 +18,7 @@ export function keepAddresses(
   // A child links only to its parent.
   if (addrs.length === 0 || ownRecord(state).parent !== undefined) return
   state.lost.set(peerId, { addrs, until: now + state.profile.lostTtl, refusals: 0, link: state.links.get(peerId) })
-  if (state.lost.size <= state.limits.lost) return
-  for (const oldest of state.lost.keys()) {
-    state.lost.delete(oldest)
-    break
-  }
+  evictOldest(state.lost, state.limits.lost)
 }
 
 /** Dials some lost roots. Returns the time of the next attempt. */

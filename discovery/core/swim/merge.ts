@@ -3,7 +3,7 @@ import type { End, Fact, Known } from '../registry/fact.ts'
 import { pages, tell } from '../state/outbox.ts'
 import { followParent, outbid, refute } from './refutation.ts'
 import type { Merge } from '../registry/change.ts'
-import { ownRecord, send } from '../state/state.ts'
+import { isOwnChild, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 import { suspend, takeAccusation } from './suspicion.ts'
 import { applyChanges, declareDead } from './verdict.ts'
@@ -27,7 +27,7 @@ export function absorb(turn: Turn, from: string, via: Via, facts: readonly Fact[
   const self = ownRecord(state).peerId
   const news: Fact[] = []
   const replies: Fact[] = []
-  let fromChild = isChild(turn, from)
+  let fromChild = isOwnChild(state, from)
   for (const fact of facts) {
     const before = replies.length
     if (fact.kind === 'suspect') {
@@ -50,7 +50,7 @@ export function absorb(turn: Turn, from: string, via: Via, facts: readonly Fact[
     // A page is answered as a whole, and gossip is never answered.
     if (via !== 'stream') replies.length = before
   }
-  fromChild ||= isChild(turn, from)
+  fromChild ||= isOwnChild(state, from)
   for (const fact of news) {
     if (fromChild) tell(turn, 'mesh', fact)
     // A pull may contain a whole mesh, so children pull it themselves.
@@ -156,8 +156,4 @@ function warn(turn: Turn, from: string, self: string, fact: Fact): void {
   if (fact.kind !== 'end' || fact.end.state !== 'dead') return
   const { peerId } = fact.end
   if (peerId !== from && peerId !== self) send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
-}
-
-function isChild({ state }: Turn, peerId: string): boolean {
-  return state.registry.kept(peerId)?.record.parent === ownRecord(state).peerId
 }

@@ -1,6 +1,6 @@
 import { noteAnswer, recover, resetAnswers, stretchOf, worsen } from './health.ts'
 import type { ProbeUnderWay } from '../state/liveness.ts'
-import type { Ack, Nack } from '../state/probe-messages.ts'
+import type { Ack, Nack } from '../state/messages.ts'
 import { refuteLate } from './refutation.ts'
 import { endRelays, relayAck } from './indirect-probes.ts'
 import { arm, disarm, dropLink, ownRecord, send } from '../state/state.ts'

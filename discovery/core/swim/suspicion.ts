@@ -38,7 +38,7 @@ export function takeAccusation(turn: Turn, { peerId, inc, rev, by, age }: Accusa
   // Only roots suspect and are suspected.
   if (ownRecord(state).parent !== undefined || record === undefined || record.parent !== undefined) return false
   if (compareLives(record, { inc, rev }) !== 0 || by === peerId) return false
-  if (!isRoot(state, by)) {
+  if (!state.registry.hasRoot(by)) {
     // The accuser is across a healing partition. The suspect has now been notified, so do not repeat it.
     state.liveness.told.set(peerId, { rev, at: now })
     dropQueued(state, peerId)
@@ -195,10 +195,4 @@ function dropQueued(state: CoreState, peerId: string): void {
 function wasTold({ state, now }: Turn, peerId: string, rev: number): boolean {
   const told = state.liveness.told.get(peerId)
   return told !== undefined && told.rev >= rev && now - told.at < state.profile.suspicion.min / 2
-}
-
-/** Whether this is a root that is alive: nobody else accuses. */
-function isRoot({ registry }: CoreState, peerId: string): boolean {
-  const record = registry.get(peerId)
-  return record !== undefined && record.parent === undefined
 }

@@ -4,8 +4,8 @@ import { sameDigest } from '../registry/fact.ts'
 import type { State, Sync } from '../state/messages.ts'
 import { childLinks } from '../state/outbox.ts'
 import { onPage, sendSame, startPull } from './pull.ts'
-import { arm, disarm, emit, ownRecord, send } from '../state/state.ts'
-import type { CoreState, Turn } from '../state/state.ts'
+import { arm, disarm, emit, isOwnChild, ownRecord, send } from '../state/state.ts'
+import type { Turn } from '../state/state.ts'
 import { applyChanges } from './verdict.ts'
 
 /*
@@ -118,10 +118,6 @@ export function onChildKnown(turn: Turn, child: string): void {
   if (turn.state.links.has(child) && isOwnChild(turn.state, child)) sendDigest(turn, child)
 }
 
-function isOwnChild(state: CoreState, peerId: string): boolean {
-  return state.registry.kept(peerId)?.record.parent === ownRecord(state).peerId
-}
-
 /** Retries a throttled pull. The parent is a child's only source and sends its digest only once. */
 function syncSoon(turn: Turn, parent: string): void {
   const { links, timers } = turn.state
@@ -143,7 +139,7 @@ export function onState(turn: Turn, from: string, message: State): void {
   const same = !message.answer && !message.more && sameDigest(message.digest, state.registry.digest)
   if (progress !== 'done' && !same) return
   const own = ownRecord(state)
-  const enough = own.parent === undefined ? isRoot(turn, from) : from === own.parent
+  const enough = own.parent === undefined ? state.registry.hasRoot(from) : from === own.parent
   if (enough) join(turn, false)
 }
 
@@ -170,9 +166,4 @@ function partnersOf({ state }: Turn): string[] {
   const { parent } = ownRecord(state)
   if (parent !== undefined) return state.links.has(parent) ? [parent] : []
   return [...state.links.keys()].filter((peerId) => state.registry.kept(peerId)?.record.parent === undefined)
-}
-
-function isRoot({ state }: Turn, peerId: string): boolean {
-  const record = state.registry.get(peerId)
-  return record !== undefined && record.parent === undefined
 }

@@ -1,4 +1,4 @@
-import { claimLinks } from '../leases/claim-links.ts'
+import { claimLinks } from '../leases/claims.ts'
 import { electorsToLink } from '../state/electorate.ts'
 import { dropLink, ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
