@@ -1,7 +1,7 @@
 import type { MemberSnapshot } from '../../index.ts'
 import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
 import type { MeshSight } from '../mesh/mesh-view.ts'
-import { shortId, visible } from '../output/text.ts'
+import { visible, showRef } from '../output/text.ts'
 import { type Condition, holds } from '../input/where.ts'
 
 /** A live actor, as `actors --json` prints it. */
@@ -77,6 +77,6 @@ function drawActor({ name, id, status, arbiter, modules, version, tags, groups }
     version === null ? '' : `version ${version}`,
     [...tags, ...groups.map((group) => `@${group}`)].join(' '),
   ].filter((word) => word !== '')
-  const line = `${arbiter ? '*' : ' '} ${'  '.repeat(depth)}${visible(name)} (${shortId(id)})`
+  const line = `${arbiter ? '*' : ' '} ${'  '.repeat(depth)}${showRef({ name, id })}`
   return [line, ...words.map(visible)].join('  ')
 }

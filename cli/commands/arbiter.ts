@@ -2,7 +2,7 @@ import type { ArbiterSnapshot, ElectionSnapshot, ReignSnapshot } from '../../ind
 import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
 import { EXIT } from '../exit-code.ts'
 import type { MeshSight } from '../mesh/mesh-view.ts'
-import { shortId, showMs, showTime, visible } from '../output/text.ts'
+import { showMs, showTime, visible, showRef } from '../output/text.ts'
 
 /** The output of `arbiter --json`. */
 export interface ArbiterReport {
@@ -47,11 +47,11 @@ function readArbiter(meshView: MeshSight): ArbiterReport {
 
 function drawArbiter({ arbiter: leader, since, history, election }: ArbiterReport): string[] {
   const { mode, term, committee } = election
-  const electors = committee.map(({ name, id }) => (id === null ? visible(name) : `${visible(name)} (${shortId(id)})`))
+  const electors = committee.map(({ name, id }) => (id === null ? visible(name) : showRef({ name, id })))
   const who =
     leader === null
       ? `nobody rules: the highest term is ${term}`
-      : `${visible(leader.name)} (${shortId(leader.id)}) rules in term ${leader.term}${since === null ? '' : `, for ${showMs(Date.now() - since)}`}` +
+      : `${showRef(leader)} rules in term ${leader.term}${since === null ? '' : `, for ${showMs(Date.now() - since)}`}` +
         (leader.provisional ? ', provisionally: it sees less than half of what it saw before' : '')
   return [
     who,
@@ -61,6 +61,6 @@ function drawArbiter({ arbiter: leader, since, history, election }: ArbiterRepor
 }
 
 function showLeadership({ since, term, arbiter: leader, provisional }: ReignSnapshot): string {
-  const who = leader === null ? 'nobody ruled' : `${visible(leader.name)} (${shortId(leader.id)}) ruled`
+  const who = leader === null ? 'nobody ruled' : `${showRef(leader)} ruled`
   return `  from ${showTime(since)} on ${who}, term ${term}${provisional ? ', provisionally' : ''}`
 }

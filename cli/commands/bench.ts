@@ -5,7 +5,7 @@ import { EXIT } from '../exit-code.ts'
 import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
 import { type BenchNumbers, measure } from '../mesh/measure.ts'
 import type { MeshSight } from '../mesh/mesh-view.ts'
-import { shortId, showBytes, showMs, visible } from '../output/text.ts'
+import { showBytes, showMs, showRef } from '../output/text.ts'
 
 /** Default milliseconds for each of the four measurements. */
 export const BENCH_MS = 1_000
@@ -59,7 +59,7 @@ function checked(member: MemberSnapshot): MemberSnapshot {
   throw new CommandError(
     'NO_BENCH',
     EXIT.failed,
-    `${visible(member.name)} (${shortId(member.id)}) cannot be benchmarked: choose a host peer started with 'greenroom up'`,
+    `${showRef(member)} cannot be benchmarked: choose a host peer started with 'greenroom up'`,
   )
 }
 
@@ -69,9 +69,9 @@ function serves({ modules }: MemberSnapshot): boolean {
 
 export function drawBench({ from, to, calls, callsPerS, itemsPerS, streamBytesPerS }: BenchReport): string[] {
   const us = (value: number): string => showMs(value / 1_000)
-  const who = from === null ? 'this command' : `${visible(from.name)} (${shortId(from.id)})`
+  const who = from === null ? 'this command' : showRef(from)
   return [
-    `from ${who} to ${visible(to.name)} (${shortId(to.id)})`,
+    `from ${who} to ${showRef(to)}`,
     `  one call after the other   ${us(calls.p50Us)} half of them, ${us(calls.p99Us)} all but one in a hundred, ${us(calls.maxUs)} at most`,
     `  calls, 64 at a time        ${callsPerS} a second`,
     `  stream, small items        ${itemsPerS} a second`,

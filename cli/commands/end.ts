@@ -1,6 +1,6 @@
 import { failAfter } from '../../index.ts'
 import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
-import { shortId, visible } from '../output/text.ts'
+import { showRef } from '../output/text.ts'
 
 /** Default milliseconds to wait for the actor's exit. Longer than the shutdown escalation. */
 export const END_MS = 15_000
@@ -26,6 +26,6 @@ export async function end(act: EndReport['act'], given: string, options: EndOpti
     const why = reason === undefined ? {} : { reason }
     await failAfter(timeout, async () => await meshView.observer[act](member, why))
     if (output.json) await output.document({ name, id, act, reason: reason ?? null } satisfies EndReport)
-    else await output.line(`${visible(name)} (${shortId(id)}) ${act === 'kill' ? 'was killed' : 'was asked to end'}`)
+    else await output.line(`${showRef({ name, id })} ${act === 'kill' ? 'was killed' : 'was asked to end'}`)
   })
 }

@@ -6,7 +6,7 @@ import { findEach } from '../mesh/find-one.ts'
 import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
 import type { MeshSight } from '../mesh/mesh-view.ts'
 import { showGap } from '../output/show-event.ts'
-import { shortId, showTime, visible } from '../output/text.ts'
+import { showTime, visible, showRef } from '../output/text.ts'
 
 /** Default number of past lines. */
 export const RECENT_LINES = 100
@@ -49,8 +49,8 @@ export async function setLevel(
       for (const { name, id, silent } of reports)
         await output.line(
           silent === null
-            ? `${visible(name)} (${shortId(id)}) and what is below it write from ${level} on`
-            : `${visible(name)} (${shortId(id)}) did not answer: ${visible(silent)}`,
+            ? `${showRef({ name, id })} and what is below it write from ${level} on`
+            : `${showRef({ name, id })} did not answer: ${visible(silent)}`,
         )
     return reports.every(({ silent }) => silent === null) ? 0 : 1
   })
@@ -73,6 +73,6 @@ const COLOURS = { trace: 'gray', debug: 'cyan', info: 'green', warn: 'yellow', e
 
 function showLine({ at, level, actor, area, text, call }: LogLine): string {
   const word = styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stdout })
-  const where = `${visible(actor.name)} (${shortId(actor.id)}) ${visible(area)}${call === undefined ? '' : ` [${visible(String(call.id))}]`}`
+  const where = `${showRef(actor)} ${visible(area)}${call === undefined ? '' : ` [${visible(String(call.id))}]`}`
   return `${showTime(at)} ${word} ${where}: ${visibleLogText(text)}`
 }

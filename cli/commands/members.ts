@@ -2,7 +2,7 @@ import type { MemberSnapshot } from '../../index.ts'
 import { type Answer, askAll } from '../mesh/ask-all.ts'
 import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
 import type { MeshSight } from '../mesh/mesh-view.ts'
-import { roundTrip } from '../mesh/round-trip.ts'
+import { roundTrip } from '../mesh/measure.ts'
 import type { Column } from '../output/table.ts'
 import { shortId, showMs, visible } from '../output/text.ts'
 

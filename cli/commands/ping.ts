@@ -4,9 +4,9 @@ import { describeFailure } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { findEach } from '../mesh/find-one.ts'
 import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
-import { roundTrip } from '../mesh/round-trip.ts'
+import { roundTrip } from '../mesh/measure.ts'
 import type { Column } from '../output/table.ts'
-import { shortId, showMs, visible } from '../output/text.ts'
+import { shortId, showMs, visible, showRef } from '../output/text.ts'
 
 /** Default number of pings, and milliseconds between them. */
 export const PINGS = 5
@@ -47,11 +47,11 @@ export async function ping(given: string, options: PingOptions): Promise<number>
       try {
         const ms = await failAfter(timeout, async () => await roundTrip(portal))
         times.push(ms)
-        if (!output.json) await output.line(`${visible(name)} (${shortId(id)}) answered in ${showMs(ms)}`)
+        if (!output.json) await output.line(`${showRef({ name, id })} answered in ${showMs(ms)}`)
       } catch (error) {
         if (output.unread.aborted) throw error
         silent = describeFailure(error)
-        if (!output.json) await output.line(`${visible(name)} (${shortId(id)}) did not answer: ${silent}`)
+        if (!output.json) await output.line(`${showRef({ name, id })} did not answer: ${silent}`)
       }
     }
     const summary = summarize({ name, id }, count, times, silent)

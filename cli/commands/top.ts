@@ -6,7 +6,7 @@ import type { ActorView } from '../model/mesh-model.ts'
 import { MeshReader } from '../model/mesh-reader.ts'
 import type { Output } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
-import type { TopOrder } from '../input/top-orders.ts'
+import type { TopOrder } from '../input/choices.ts'
 import { shortId, showBytes, showMs, visible } from '../output/text.ts'
 
 /** Default sampling interval in milliseconds. */

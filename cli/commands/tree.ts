@@ -3,7 +3,7 @@ import { askAll } from '../mesh/ask-all.ts'
 import { EXIT } from '../exit-code.ts'
 import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
 import type { MeshSight } from '../mesh/mesh-view.ts'
-import { shortId, visible } from '../output/text.ts'
+import { visible, showRef } from '../output/text.ts'
 
 /** Milliseconds that the actors of a tree have to answer. */
 export const TREE_MS = 1_000
@@ -25,7 +25,7 @@ export async function tree(given: string | undefined, options: LookOptions): Pro
     else {
       for (const one of report.trees) for (const line of showTree(one).split('\n')) await output.line(visible(line))
       for (const { name, id, why } of report.silent)
-        await output.line(`${visible(name)} (${shortId(id)}) SILENT: ${visible(why)}`)
+        await output.line(`${showRef({ name, id })} SILENT: ${visible(why)}`)
     }
     return report.silent.length === 0 ? EXIT.done : EXIT.failed
   })

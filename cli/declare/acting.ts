@@ -1,6 +1,6 @@
 import { Argument } from 'commander'
 import type { LogLevel } from '../../index.ts'
-import { LEVELS } from '../input/levels.ts'
+import { LEVELS } from '../input/choices.ts'
 import { readCount, readTimeout } from '../input/read-option.ts'
 import type { Declaration } from './declaration.ts'
 

@@ -1,8 +1,6 @@
 import { Option } from 'commander'
-import { EVENT_TYPES } from '../input/event-types.ts'
-import { LEVELS } from '../input/levels.ts'
+import { EVENT_TYPES, LEVELS, TOP_ORDERS } from '../input/choices.ts'
 import { readConditions, readCount, readPort, readRecent, readTimeout } from '../input/read-option.ts'
-import { TOP_ORDERS } from '../input/top-orders.ts'
 import type { Declaration } from './declaration.ts'
 
 const TIMEOUT = ['--timeout <time>', 'how long to wait for replies, such as 500ms or 5s', readTimeout] as const

@@ -1,5 +1,5 @@
 import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../index.ts'
-import { shortId, showMs, visible } from '../output/text.ts'
+import { showMs, visible, showRef } from '../output/text.ts'
 import { type Finding, note, ok, problem, warning } from './finding.ts'
 
 /** Clock skew in milliseconds above which a warning is reported. */
@@ -55,7 +55,7 @@ function judgeArbiter({ snapshot: { arbiter, election } }: MeshFacts): Finding[]
           : "an election takes a few seconds: try again, then check 'greenroom events'",
       ),
     ]
-  const who = `${nameOf(arbiter)} is the arbiter in term ${arbiter.term}`
+  const who = `${showRef(arbiter)} is the arbiter in term ${arbiter.term}`
   if (arbiter.provisional)
     return [
       warning(
@@ -80,7 +80,7 @@ function judgeIsolation({ roots, host, joined }: MeshFacts): Finding[] {
 }
 
 function judgeRoot(root: RootFacts, facts: MeshFacts): Finding[] {
-  const who = nameOf(root.member)
+  const who = showRef(root.member)
   if (root.vitals === undefined)
     return [
       problem(
@@ -105,8 +105,8 @@ function judgeRoot(root: RootFacts, facts: MeshFacts): Finding[] {
 function judgeSkew({ skew, member, vitals }: RootFacts): Finding[] {
   if (skew === undefined || vitals === undefined) return []
   const off = Math.abs(skew.ms) - skew.error
-  if (off <= MOST_SKEW_MS) return [ok('clock', `the clock of ${nameOf(member)} matches this machine's`)]
-  const what = `the clock of ${visible(vitals.host)}, where ${nameOf(member)} runs, is ${showMs(Math.abs(skew.ms))} ${skew.ms > 0 ? 'ahead of' : 'behind'} the one here`
+  if (off <= MOST_SKEW_MS) return [ok('clock', `the clock of ${showRef(member)} matches this machine's`)]
+  const what = `the clock of ${visible(vitals.host)}, where ${showRef(member)} runs, is ${showMs(Math.abs(skew.ms))} ${skew.ms > 0 ? 'ahead of' : 'behind'} the one here`
   const remedy =
     'synchronise the clocks (timedatectl, chrony): the age of roots and the expiry of invitations depend on them'
   return [off > BROKEN_SKEW_MS ? problem('clock', what, remedy) : warning('clock', what, remedy)]
@@ -159,7 +159,7 @@ function judgeAddresses({ member, vitals }: RootFacts, { roots }: MeshFacts): Fi
   return [
     warning(
       'addresses',
-      `${nameOf(member)} listens on ${visible(vitals.host)} alone, and the mesh has ${hosts.size} hosts`,
+      `${showRef(member)} listens on ${visible(vitals.host)} alone, and the mesh has ${hosts.size} hosts`,
       "other hosts reach it only while it has connected to them: give run() or joinMesh() a 'listen' address, or run 'greenroom up' on that host",
     ),
   ]
@@ -172,9 +172,9 @@ function judgeDials({ member, dials }: RootFacts): Finding[] {
   const remedy = `open the port in the firewall or the router, or announce only addresses that work: 'greenroom up --announce'`
   if (failed.length === dials.length)
     return [
-      problem('addresses', `no address that ${nameOf(member)} announces is reachable from here: ${shown}`, remedy),
+      problem('addresses', `no address that ${showRef(member)} announces is reachable from here: ${shown}`, remedy),
     ]
-  return [note('addresses', `${nameOf(member)} announces addresses that are unreachable from here: ${shown}`, remedy)]
+  return [note('addresses', `${showRef(member)} announces addresses that are unreachable from here: ${shown}`, remedy)]
 }
 
 function judgeVersions({ roots }: MeshFacts): Finding[] {
@@ -198,7 +198,7 @@ function judgeSuspicions({ snapshot: { suspicions, counts } }: MeshFacts): Findi
   const suspected = suspicions.map(({ accused, by, inMs }) =>
     warning(
       'suspicions',
-      `${nameOf(accused)} is suspected to be dead by ${by.map(nameOf).join(', ')}, and declared dead in ${showMs(inMs)}`,
+      `${showRef(accused)} is suspected to be dead by ${by.map(showRef).join(', ')}, and declared dead in ${showMs(inMs)}`,
       'it does not answer them: check its process, its load, and the network between them',
     ),
   )
@@ -237,8 +237,4 @@ function addressOf({ member }: RootFacts): string {
   return visible(
     (member.addresses.find(isOutward) ?? member.addresses[0] ?? 'its address').replace(/\/p2p\/[^/]+$/, ''),
   )
-}
-
-function nameOf({ name, id }: { readonly name: string; readonly id: string }): string {
-  return name === '' ? shortId(id) : `${visible(name)} (${shortId(id)})`
 }

@@ -3,7 +3,7 @@ import { filterByName } from '../../node/input/names.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { shortId, visible } from '../output/text.ts'
+import { visible, showRef } from '../output/text.ts'
 
 /** Minimum length of an id suffix. */
 export const MIN_ID_CHARACTERS = 4
@@ -47,7 +47,7 @@ function noSuchActor(actors: readonly ActorRef[], given: string): CommandError {
   const wanted = given.toLowerCase()
   const near = actors.filter(({ name }) => name.toLowerCase().includes(wanted) || wanted.includes(name.toLowerCase()))
   const listed = (near.length > 0 ? near : actors).slice(0, MAX_CANDIDATES)
-  const named = listed.map(({ name, id }) => `${visible(name)} (${shortId(id)})`).join(', ')
+  const named = listed.map(showRef).join(', ')
   const left = actors.length - listed.length
   return new CommandError(
     'NO_SUCH_ACTOR',

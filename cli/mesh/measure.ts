@@ -71,3 +71,8 @@ async function streamed(portal: Portal, bytes: number, forMs: number): Promise<n
 function perSecond(count: number, ms: number): number {
   return Math.round((count * 1_000) / ms)
 }
+
+/** The round-trip time in milliseconds, rounded to a microsecond. */
+export async function roundTrip(portal: Portal): Promise<number> {
+  return Math.round((await portal.ping()) * 1_000) / 1_000
+}

@@ -8,7 +8,7 @@ import {
 } from '../../index.ts'
 import { askAll } from './ask-all.ts'
 import type { MeshSight } from './mesh-view.ts'
-import { roundTrip } from './round-trip.ts'
+import { roundTrip } from './measure.ts'
 
 /** Milliseconds for which CPU and event loop are sampled. */
 const SAMPLE_MS = 27

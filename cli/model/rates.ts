@@ -1,5 +1,4 @@
-import type { ActorStats, ActorVitals } from '../../index.ts'
-import { type LatencyBetween, latencyBetween } from './latency-between.ts'
+import type { ActorStats, ActorVitals, Latency } from '../../index.ts'
 
 /** Minimum milliseconds between two readings for computing rates. */
 export const MIN_RATE_MS = 50
@@ -37,4 +36,27 @@ export function ratesBetween(before: ActorVitals, after: ActorVitals): Rates | u
     itemsOut: perSecond(({ streams }) => streams.itemsSent),
     latency: latencyBetween(a.served.latency, b.served.latency),
   }
+}
+
+/** How long the calls took that ended between two readings of the same counters, in microseconds. */
+export interface LatencyBetween {
+  readonly count: number
+  readonly p50Us: number
+  readonly p99Us: number
+}
+
+type Buckets = Pick<Latency, 'buckets'>
+
+/** Null when no call ended in between, or the counters were reset. */
+export function latencyBetween(before: Buckets, after: Buckets): LatencyBetween | null {
+  const counted = new Map(before.buckets)
+  const between = after.buckets.map(([from, count]) => [from, count - (counted.get(from) ?? 0)] as const)
+  const count = between.reduce((sum, [, one]) => sum + one, 0)
+  if (count <= 0 || between.some(([, one]) => one < 0)) return null
+  const at = (share: number): number => {
+    let seen = 0
+    for (const [from, one] of between) if ((seen += one) >= share * count) return from
+    return 0
+  }
+  return { count, p50Us: at(0.5), p99Us: at(0.99) }
 }

@@ -1,8 +1,8 @@
-import type { ActorRef, ActorStats, FunctionStats, StreamVitals } from '../../index.ts'
+import type { ActorStats, FunctionStats, StreamVitals } from '../../index.ts'
 import type { ActorDescription } from '../mesh/read-actor.ts'
 import type { Output } from './output.ts'
 import type { Column } from './table.ts'
-import { shortId, showBytes, showMs, visible } from './text.ts'
+import { shortId, showBytes, showMs, visible, showRef } from './text.ts'
 
 /** Prints an actor's details. If it did not answer, prints its registry record and troubleshooting hints. */
 export async function drawActor(actor: ActorDescription, output: Output): Promise<void> {
@@ -95,7 +95,7 @@ function streamColumns(now: number): readonly Column<StreamVitals>[] {
   return [
     { title: 'STREAM', cell: ({ functionId }) => visible(functionId) },
     { title: 'IT', cell: ({ role }) => (role === 'callee' ? 'serves' : 'calls') },
-    { title: 'WITH', cell: ({ peer }) => (peer.name === '' ? shortId(peer.id) : showRef(peer)) },
+    { title: 'WITH', cell: ({ peer }) => showRef(peer) },
     { title: 'SENT', cell: ({ itemsSent }) => String(itemsSent), right: true },
     { title: 'TAKEN', cell: ({ itemsReceived }) => String(itemsReceived), right: true },
     { title: 'CREDIT', cell: ({ credit }) => `${credit.items}, ${showBytes(credit.bytes)}`, right: true },
@@ -142,8 +142,4 @@ function showRefused({ refused }: ActorStats): string {
   const { calls, streams, protocolErrors, peersDropped } = refused
   if (calls + streams + protocolErrors + peersDropped === 0) return ''
   return `${calls} calls, ${streams} streams; ${protocolErrors} breaches of the protocol, ${peersDropped} peers cut off`
-}
-
-function showRef({ name, id }: ActorRef): string {
-  return `${visible(name)} (${shortId(id)})`
 }

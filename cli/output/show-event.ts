@@ -1,5 +1,5 @@
-import type { ActorRef, Gap, MeshEvent } from '../../index.ts'
-import { shortId, showMs, visible } from './text.ts'
+import type { Gap, MeshEvent } from '../../index.ts'
+import { showMs, visible, showRef } from './text.ts'
 
 /** Describes an event, without its time. Control characters are escaped. */
 export function showEvent(event: MeshEvent): string {
@@ -8,58 +8,58 @@ export function showEvent(event: MeshEvent): string {
     case 'silent':
       return showGap(event)
     case 'up':
-      return `${nameOf(event.actor)} is up`
+      return `${showRef(event.actor)} is up`
     case 'updated':
-      return `${nameOf(event.actor)} says something else of itself: ${visible(showMetadata(event.actor))}`
+      return `${showRef(event.actor)} says something else of itself: ${visible(showMetadata(event.actor))}`
     case 'down':
-      return `${nameOf(event.actor)} is gone: ${GONE[event.why]}${event.by === undefined ? '' : `, says ${nameOf(event.by)}`}`
+      return `${showRef(event.actor)} is gone: ${GONE[event.why]}${event.by === undefined ? '' : `, says ${showRef(event.by)}`}`
     case 'joined':
       return event.alone
-        ? `${nameOf(event.seenBy)} is alone in the mesh`
-        : `${nameOf(event.seenBy)} has joined the mesh`
+        ? `${showRef(event.seenBy)} is alone in the mesh`
+        : `${showRef(event.seenBy)} has joined the mesh`
     case 'arbiter':
       if (event.actor === undefined) return `nobody rules; the term is ${event.term}`
-      return `${nameOf(event.actor)} rules in term ${event.term}${event.provisional ? ', provisionally' : ''}`
+      return `${showRef(event.actor)} rules in term ${event.term}${event.provisional ? ', provisionally' : ''}`
     case 'stands':
-      return `${nameOf(event.seenBy)} asks for votes in term ${event.term}`
+      return `${showRef(event.seenBy)} asks for votes in term ${event.term}`
     case 'electorate':
       return `votes are not counted: ${ELECTORATE[event.problem]} ${visible(event.names.join(', '))}`
     case 'suspected':
-      return `${nameOf(event.peer)} is suspected to be dead by ${nameOf(event.by)}`
+      return `${showRef(event.peer)} is suspected to be dead by ${showRef(event.by)}`
     case 'refuted':
-      return `${nameOf(event.peer)} has shown that it lives`
+      return `${showRef(event.peer)} has shown that it lives`
     case 'accused':
-      return `${nameOf(event.seenBy)} was taken for dead by ${nameOf(event.by)}, and has refuted it`
+      return `${showRef(event.seenBy)} was taken for dead by ${showRef(event.by)}, and has refuted it`
     case 'claimed':
-      return `${nameOf(event.seenBy)} holds the name ${visible(event.name)}, token ${event.term}.${event.serial}`
+      return `${showRef(event.seenBy)} holds the name ${visible(event.name)}, token ${event.term}.${event.serial}`
     case 'claimLost':
-      return `${nameOf(event.seenBy)} has lost the name ${visible(event.name)}: ${event.why}${event.holder === undefined ? '' : `, ${nameOf(event.holder)} has it`}`
+      return `${showRef(event.seenBy)} has lost the name ${visible(event.name)}: ${event.why}${event.holder === undefined ? '' : `, ${showRef(event.holder)} has it`}`
     case 'linkUp':
-      return `${nameOf(event.seenBy)} and ${nameOf(event.peer)} are neighbours`
+      return `${showRef(event.seenBy)} and ${showRef(event.peer)} are neighbours`
     case 'linkDown':
-      return `${nameOf(event.seenBy)} and ${nameOf(event.peer)} are neighbours no more`
+      return `${showRef(event.seenBy)} and ${showRef(event.peer)} are neighbours no more`
     case 'breach':
-      return `${nameOf(event.peer)} broke the protocol: ${visible(event.why)}`
+      return `${showRef(event.peer)} broke the protocol: ${visible(event.why)}`
     case 'banned':
-      return `${nameOf(event.by)} bans ${nameOf(event.peer)}${event.why === '' ? '' : `: ${visible(event.why)}`}`
+      return `${showRef(event.by)} bans ${showRef(event.peer)}${event.why === '' ? '' : `: ${visible(event.why)}`}`
     case 'unbanned':
-      return `${nameOf(event.by)} lets ${nameOf(event.peer)} back in${event.why === '' ? '' : `: ${visible(event.why)}`}`
+      return `${showRef(event.by)} lets ${showRef(event.peer)} back in${event.why === '' ? '' : `: ${visible(event.why)}`}`
     case 'rotated':
-      return `${nameOf(event.by)} has changed the secret of the mesh, which is number ${event.epoch} now`
+      return `${showRef(event.by)} has changed the secret of the mesh, which is number ${event.epoch} now`
     case 'seedLost':
-      return `${nameOf(event.peer)}, an address to join by, was given up: ${event.outcome}`
+      return `${showRef(event.peer)}, an address to join by, was given up: ${event.outcome}`
     case 'conflict':
-      return `another process lives with the identity of ${nameOf(event.seenBy)}`
+      return `another process lives with the identity of ${showRef(event.seenBy)}`
     case 'spawned':
-      return `${nameOf(event.actor)} has started ${nameOf(event.child)}${event.pid === undefined ? '' : `, process ${event.pid}`}${event.restarts === 0 ? '' : ` again, ${event.restarts === 1 ? 'once' : `${event.restarts} times`} so far`}`
+      return `${showRef(event.actor)} has started ${showRef(event.child)}${event.pid === undefined ? '' : `, process ${event.pid}`}${event.restarts === 0 ? '' : ` again, ${event.restarts === 1 ? 'once' : `${event.restarts} times`} so far`}`
     case 'restarting':
-      return `${nameOf(event.actor)} starts ${nameOf(event.child)} again in ${showMs(event.delayMs)}: ${visible(event.why)}`
+      return `${showRef(event.actor)} starts ${showRef(event.child)} again in ${showMs(event.delayMs)}: ${visible(event.why)}`
     case 'forced':
-      return `${nameOf(event.actor)} ends ${nameOf(event.child)} by ${event.signal}: ${visible(event.why)}`
+      return `${showRef(event.actor)} ends ${showRef(event.child)} by ${event.signal}: ${visible(event.why)}`
     case 'ended':
-      return `${event.kind === 'task' ? `task ${visible(event.child.name)} of ${nameOf(event.actor)}` : nameOf(event.child)} ${ENDED[event.outcome]}${event.why === undefined ? '' : `: ${visible(event.why)}`}`
+      return `${event.kind === 'task' ? `task ${visible(event.child.name)} of ${showRef(event.actor)}` : showRef(event.child)} ${ENDED[event.outcome]}${event.why === undefined ? '' : `: ${visible(event.why)}`}`
     case 'act':
-      return `${nameOf(event.by)}${event.by.observer ? ', an observer,' : ''} ${ACTS[event.act]} ${nameOf(event.target)}${event.what === undefined ? '' : `: ${visible(event.what)}`}${event.why === undefined ? '' : `, because: ${visible(event.why)}`}`
+      return `${showRef(event.by)}${event.by.observer ? ', an observer,' : ''} ${ACTS[event.act]} ${showRef(event.target)}${event.what === undefined ? '' : `: ${visible(event.what)}`}${event.why === undefined ? '' : `, because: ${visible(event.why)}`}`
     default:
       return visible(JSON.stringify(event))
   }
@@ -67,8 +67,8 @@ export function showEvent(event: MeshEvent): string {
 
 /** Describes a gap in a followed log or event stream. */
 export function showGap(gap: Gap): string {
-  if (gap.type === 'silent') return `nothing is heard of ${nameOf(gap.actor)}: ${visible(gap.why)}`
-  return `${gap.missed} items are missing${gap.actor === undefined ? '' : ` of ${nameOf(gap.actor)}`}: they came too fast`
+  if (gap.type === 'silent') return `nothing is heard of ${showRef(gap.actor)}: ${visible(gap.why)}`
+  return `${gap.missed} items are missing${gap.actor === undefined ? '' : ` of ${showRef(gap.actor)}`}: they came too fast`
 }
 
 const GONE = {
@@ -101,8 +101,4 @@ function showMetadata({
   readonly modules: readonly string[]
 }): string {
   return [...tags, ...groups.map((group) => `@${group}`), ...modules].join(' ')
-}
-
-function nameOf({ name, id }: ActorRef): string {
-  return name === '' ? shortId(id) : `${visible(name)} (${shortId(id)})`
 }

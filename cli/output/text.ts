@@ -1,4 +1,5 @@
 import { visible } from '../../node/actor/escape-controls.ts'
+import type { ActorRef } from '../../index.ts'
 
 export { visible }
 
@@ -11,6 +12,11 @@ export const ID_CHARACTERS = 8
 
 export function shortId(id: string): string {
   return visible(id.slice(-ID_CHARACTERS))
+}
+
+/** Formats an actor as `name (abcd1234)`, or as its id suffix if the name is unknown. */
+export function showRef({ name, id }: ActorRef): string {
+  return name === '' ? shortId(id) : `${visible(name)} (${shortId(id)})`
 }
 
 /** The width of escaped text in terminal columns. */

@@ -1,23 +1,8 @@
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { parseJson } from '../input/parse-json.ts'
 
 /** Maximum nesting of a printed value, which prevents a stack overflow. */
 export const MAX_VALUE_DEPTH = 200
-
-/**
- * Parses a call argument from JSON.
- *
- * @throws CommandError `BAD_JSON` with the position of the mistake
- */
-export function readValue(text: string, what: string): unknown {
-  try {
-    // `"$(cat file)"` keeps the file's byte order mark.
-    return parseJson(text.replace(/^\uFEFF/, ''))
-  } catch (error) {
-    throw new CommandError('BAD_JSON', EXIT.usage, `${what} is not valid JSON: ${(error as Error).message}`)
-  }
-}
 
 /**
  * Converts a value for JSON. Dates, bigints and non-finite numbers become strings, and bytes become base64. Maps and

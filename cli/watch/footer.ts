@@ -1,4 +1,4 @@
-import { shortId, visible } from '../output/text.ts'
+import { visible, showRef } from '../output/text.ts'
 import { cutLine, type Line, span } from './line.ts'
 import { showCount } from './numbers.ts'
 import type { Seen } from './seen.ts'
@@ -21,7 +21,7 @@ export function footer(seen: Seen, view: ViewState, hasRow: boolean, columns: nu
 }
 
 function question({ act, actor, below, asked }: Asking, columns: number): Line {
-  const who = `${visible(actor.name)} (${shortId(actor.id)})`
+  const who = showRef(actor)
   const also = below === 0 ? '' : ` and the ${showCount(below, 'actor')} below it`
   const [words, key] =
     asked === 1

@@ -1,5 +1,5 @@
 import type { LogLevel } from '../../index.ts'
-import { LEVELS } from '../input/levels.ts'
+import { LEVELS } from '../input/choices.ts'
 import { showTime, visible } from '../output/text.ts'
 import { cutLine, type Line, span, type Tone } from './line.ts'
 import type { ShownLine } from './seen.ts'

@@ -1,5 +1,5 @@
 import type { ActorRef } from '../../index.ts'
-import { LEVELS } from '../input/levels.ts'
+import { LEVELS } from '../input/choices.ts'
 import { visible } from '../output/text.ts'
 import { type Asking, MAX_FILTER, TABS, type ViewState, WATCH_ORDERS } from './view-state.ts'
 

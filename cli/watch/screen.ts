@@ -1,5 +1,5 @@
 import type { LogLevel } from '../../index.ts'
-import { shortId, showTime, visible, wrap } from '../output/text.ts'
+import { shortId, showTime, visible, wrap, showRef } from '../output/text.ts'
 import { actorColumns, showUs } from './actor-columns.ts'
 import { flatRows, treeRows } from './actor-rows.ts'
 import { detailLines } from './detail.ts'
@@ -159,7 +159,7 @@ function drawTab(seen: Seen, view: ViewState, tab: Tab, size: Size): Body {
         goneRows(model, view.filter),
         () => undefined,
         'nobody is gone',
-        ({ name, id, why }) => `${visible(name)} (${shortId(id)}): ${visible(why)}`,
+        ({ name, id, why }) => `${showRef({ name, id })}: ${visible(why)}`,
       )
   }
 }
@@ -194,10 +194,10 @@ function whereLine(view: ViewState): Line {
   if (view.helping) return [span('help', 'strong')]
   if (log !== undefined)
     return [
-      span(`log of ${visible(log.actor.name)} (${shortId(log.actor.id)})`, 'strong'),
+      span(`log of ${showRef(log.actor)}`, 'strong'),
       span(` from ${log.level} on${log.back > 0 ? `, ${log.back} lines back` : ''}`),
     ]
-  if (detail !== undefined) return [span(`${visible(detail.actor.name)} (${shortId(detail.actor.id)})`, 'strong')]
+  if (detail !== undefined) return [span(showRef(detail.actor), 'strong')]
   const tabs = TABS.flatMap((tab, i): Line => [
     span(i === 0 ? '' : ' '),
     span(tab === view.tab ? `[${i + 1} ${tab}]` : `${i + 1} ${tab}`, tab === view.tab ? 'strong' : 'dim'),

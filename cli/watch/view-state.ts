@@ -1,5 +1,5 @@
 import type { ActorRef, LogLevel } from '../../index.ts'
-import { TOP_ORDERS } from '../input/top-orders.ts'
+import { TOP_ORDERS } from '../input/choices.ts'
 
 /** In the order of the keys 1 to 5. */
 export const TABS = ['mesh', 'actors', 'streams', 'events', 'gone'] as const

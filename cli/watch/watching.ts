@@ -4,7 +4,7 @@ import { END_MS } from '../commands/end.ts'
 import type { MeshSight } from '../mesh/mesh-view.ts'
 import { MeshReader } from '../model/mesh-reader.ts'
 import { showGap } from '../output/show-event.ts'
-import { shortId, visible } from '../output/text.ts'
+import { showRef } from '../output/text.ts'
 import type { Asking, ViewState } from './view-state.ts'
 import type { Seen, ShownLine } from './seen.ts'
 
@@ -81,7 +81,7 @@ export class Watching {
 
   /** Performs a confirmed action and shows its result. */
   async act({ act, actor }: Pick<Asking, 'act' | 'actor'>): Promise<void> {
-    const who = `${visible(actor.name)} (${shortId(actor.id)})`
+    const who = showRef(actor)
     const member = this.#reader.model.actor(actor.id)?.member
     this.#setNote(member === undefined ? `${who} is gone already` : `${who} is asked to end`, member === undefined)
     if (member === undefined) return

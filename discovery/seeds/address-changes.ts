@@ -1,7 +1,7 @@
 import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { ipOf, ownInterfaces } from '../../node/network/connections/local-interfaces.ts'
-import { isRelayed, leadsOutside } from '../../node/network/nat/relay.ts'
+import { isRelayed, leadsOutside } from '../../node/network/connections/multiaddrs.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import type { Observation } from '../shell/observation.ts'
 import { recordLimits } from '../records/record.ts'

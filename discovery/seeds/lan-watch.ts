@@ -8,7 +8,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { loopTimeout } from '../../node/scopes/loop-timer.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { ownInterfaces } from '../../node/network/connections/local-interfaces.ts'
-import { leadsOutside } from '../../node/network/nat/relay.ts'
+import { leadsOutside } from '../../node/network/connections/multiaddrs.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import { openAnnouncement, sealAnnouncement, type LanAnnouncement } from './lan-announcement.ts'
 

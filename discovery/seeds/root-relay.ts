@@ -1,5 +1,5 @@
 import type { Host } from '../../node/network/host.ts'
-import { leadsOutside, outerRelay, relayAddress } from '../../node/network/nat/relay.ts'
+import { leadsOutside, outerRelay, relayAddress } from '../../node/network/connections/multiaddrs.ts'
 import type { RelayPlaces } from '../../node/network/nat/relay-reservations.ts'
 import type { Discovery } from '../shell/discovery.ts'
 

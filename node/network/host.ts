@@ -14,13 +14,19 @@ import { DirectWays } from './nat/direct-upgrade.ts'
 import { FormerConnections } from './security/expired-secret-connections.ts'
 import { forgetGonePeers } from './connections/peer-store-cleanup.ts'
 import type { HostOptions } from './host-options.ts'
-import { type Floods, MAX_STREAMS_PER_PEER, OTHER_STREAMS, startNode } from './libp2p-node.ts'
-import { listenAt } from './nat/listen-at-relay.ts'
+import {
+  type Floods,
+  MAX_STREAMS_PER_PEER,
+  OTHER_STREAMS,
+  startNode,
+  type Services,
+  servicesOf,
+  stopNode,
+} from './libp2p-node.ts'
+import { listenAt } from './nat/lazy-relay.ts'
 import type { Liveness } from './connections/liveness.ts'
 import { MeshSecrets } from './security/mesh-secrets.ts'
-import { type Services, servicesOf } from './node-services.ts'
 import type { PortMapper } from './nat/port-mapper.ts'
-import { stopNode } from './stop-node.ts'
 import { type StreamHandler, StreamHandlers } from './stream-handlers.ts'
 import { bestOf, SurplusConnections } from './connections/duplicate-connections.ts'
 import { nearbyAddresses, toldAddresses } from './connections/announced-addresses.ts'

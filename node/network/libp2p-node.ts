@@ -17,9 +17,12 @@ import { MAX_HANDSHAKE_MS, timeInboundHandshakes } from './connections/inbound-h
 import type { MeshSecrets } from './security/mesh-secrets.ts'
 import { guardOpens } from './libp2p-internals/open-guard.ts'
 import { ownInterfaces } from './connections/local-interfaces.ts'
-import { isOfThisMachine, isRelayed, relayedBy } from './nat/relay.ts'
+import { isOfThisMachine, isRelayed, relayedBy } from './connections/multiaddrs.ts'
 import { secretNoise } from './security/secret-noise.ts'
 import { stackLogger } from './libp2p-logger.ts'
+import type { GossipSub } from '@libp2p/gossipsub'
+import type { Introductions } from './connections/gossip-peers.ts'
+import { clearLeftoverTimers } from './libp2p-internals/leftover-timers.ts'
 
 /** Streams of one protocol that one peer may hold open at a time, in each direction. */
 export const MAX_STREAMS_PER_PEER = 2_048
@@ -40,7 +43,7 @@ const DAY_MS = 24 * 60 * 60 * 1_000
 /** Reports peers that open streams too fast. */
 export type Floods = EventEmitter<{ flood: [peer: string] }>
 
-export type ServiceMakers = NonNullable<Libp2pOptions['services']>
+type ServiceMakers = NonNullable<Libp2pOptions['services']>
 
 /**
  * Starts a libp2p node with TCP, yamux, and Noise with the mesh secret in its prologue.
@@ -134,4 +137,41 @@ function tcpTransport(): Transport {
   // Without `exclusive`, all workers of node:cluster share one port. The transport passes it on to server.listen().
   const listenOpts = { noDelay: true, exclusive: true }
   return tcp({ listenOpts, inboundSocketInactivityTimeout: DAY_MS, outboundSocketInactivityTimeout: DAY_MS })
+}
+
+/** The services of an actor's libp2p node. */
+export interface Services {
+  parts: InnerParts
+  gossip?: GossipSub
+  introductions?: Introductions
+}
+
+/** Loads the optional services that the options enable. */
+export async function servicesOf({ relays, gossips = true }: HostOptions): Promise<ServiceMakers> {
+  return {
+    ...(relays === undefined || relays === false
+      ? {}
+      : { relay: (await import('./nat/circuit-relay.ts')).relayService() }),
+    // Only roots gossip, so other actors skip this import.
+    ...(gossips ? (await import('./gossip-services.ts')).gossipServices() : {}),
+  } as ServiceMakers
+}
+
+/** Milliseconds that a connection has to flush when its actor stops. */
+const CLOSE_TIMEOUT_MS = 100
+
+/** Stops a node, its connections and its timers. */
+export async function stopNode(node: Libp2p): Promise<void> {
+  clearLeftoverTimers(node)
+  await Promise.all(node.getConnections().map(closeSoon))
+  await node.stop()
+}
+
+/** Flushes and closes, with a timeout in case the peer is closing too or does not read. */
+async function closeSoon(connection: Connection): Promise<void> {
+  try {
+    await connection.close({ signal: AbortSignal.timeout(CLOSE_TIMEOUT_MS) })
+  } catch (error) {
+    connection.abort(error as Error)
+  }
 }

@@ -10,9 +10,9 @@ import { readJoinPlaces } from '../../discovery/seeds/join-addresses.ts'
 import { openMesh } from '../../discovery/admission/mesh-files.ts'
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
-import { readAddresses } from '../../node/input/address.ts'
+import { readAddresses } from '../../node/network/read-addresses.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
-import { leadsOutside, relayIn } from '../../node/network/nat/relay.ts'
+import { leadsOutside, relayIn } from '../../node/network/connections/multiaddrs.ts'
 
 export interface InviteOptions extends InvitationLimits {
   /**

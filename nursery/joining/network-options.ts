@@ -1,7 +1,7 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { readJoinPlaces } from '../../discovery/seeds/join-addresses.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { readAddresses } from '../../node/input/address.ts'
+import { readAddresses } from '../../node/network/read-addresses.ts'
 import { type OptionType, showGiven } from '../../node/input/read-options.ts'
 import { MAX_GATEWAYS } from '../../node/network/nat/port-mapping.ts'
 

@@ -97,7 +97,7 @@ export {
   MAX_RELAY_RETRY_MS,
   DIAL_BACK_AGAIN_MS,
 } from '../../node/network/nat/relay-reservations.ts'
-export { MAX_RELAYED_ACTORS, MAX_RELAYED_CONNECTIONS } from '../../node/network/nat/relay.ts'
+export { MAX_RELAYED_ACTORS, MAX_RELAYED_CONNECTIONS } from '../../node/network/nat/circuit-relay.ts'
 export { SHOW_WITHIN_MS, MAX_SHOWING } from '../../node/network/security/expired-secret-connections.ts'
 export {
   MAX_QUESTION_BYTES,

@@ -1,7 +1,7 @@
 import type { Libp2p } from '@libp2p/interface'
 import type { InnerParts } from './dialling.ts'
 import { inOrderOfReach, ownInterfaces } from './local-interfaces.ts'
-import { isRelayed, leadsOutside } from '../nat/relay.ts'
+import { isRelayed, leadsOutside } from './multiaddrs.ts'
 
 /**
  * The addresses to advertise, in the order in which peers should dial them.

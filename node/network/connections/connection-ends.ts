@@ -3,7 +3,7 @@ import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { abortIfReplaced } from './unresponsive-connections.ts'
 import { ownIpOf } from '../libp2p-internals/connection-fields.ts'
 import { ipOf } from './local-interfaces.ts'
-import { isRelayed, leadsOutside } from '../nat/relay.ts'
+import { isRelayed, leadsOutside } from './multiaddrs.ts'
 
 /** Watches the local and remote addresses of connections, and aborts connections whose address is gone. */
 export class ConnectionEnds {

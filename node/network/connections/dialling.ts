@@ -10,7 +10,7 @@ import { MAX_HANDSHAKE_MS } from './inbound-handshakes.ts'
 import { Liveness } from './liveness.ts'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { ipOf, isOwn, ownInterfaces } from './local-interfaces.ts'
-import { isRelayed, leadsOutside } from '../nat/relay.ts'
+import { isRelayed, leadsOutside } from './multiaddrs.ts'
 import { bestOf } from './duplicate-connections.ts'
 
 /** Milliseconds that a dial may take, handshake included, unless the peer is alive and busy. */

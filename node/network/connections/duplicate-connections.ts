@@ -3,7 +3,10 @@ import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { answers } from './unresponsive-connections.ts'
 import { loopTimeout } from '../../scopes/loop-timer.ts'
-import { hasPlace, isRelayed, SEEN_PROTOCOL } from '../nat/relay.ts'
+import { isRelayed, relayedBy } from './multiaddrs.ts'
+
+/** Marks a temporary connection on which a relay reports the dialler's address: see nat/observed-ports.ts. */
+export const SEEN_PROTOCOL = '/greenroom/seen/1'
 
 /** Milliseconds before a duplicate connection is handled. A peer that has just connected is about to make calls. */
 export const SETTLE_MS = 1_000
@@ -108,7 +111,7 @@ export class SurplusConnections {
     if (this.#closing.signal.aborted || status !== 'open' || !isForCalls(connection)) return undefined
     const preferred = this.#bestFor(connection)
     // A relay reservation ends with the connection that it was made on.
-    return preferred === connection || hasPlace(this.#node, remotePeer) ? undefined : preferred
+    return preferred === connection || hasReservation(this.#node, remotePeer) ? undefined : preferred
   }
 
   #bestFor({ remotePeer }: Connection): Connection | undefined {
@@ -154,4 +157,11 @@ function isOpen({ status }: Connection): boolean {
 
 async function untilClosed(one: Pick<EventTarget, 'addEventListener'>): Promise<void> {
   await new Promise((resolve) => one.addEventListener('close', resolve, { once: true }))
+}
+
+/** Whether either of two connected actors holds a relay reservation at the other. */
+function hasReservation(node: Libp2p, peer: PeerId): boolean {
+  const { relay } = node.services as { readonly relay?: { readonly reservations: Pick<Set<PeerId>, 'has'> } }
+  const at = relayedBy(`/p2p/${peer.toString()}`)
+  return relay?.reservations.has(peer) === true || node.getMultiaddrs().some((one) => one.toString().includes(at))
 }

@@ -44,11 +44,6 @@ export function ipOf(address: string): string | undefined {
   return /^\/ip[46]\/([^/]+)/.exec(address)?.[1]
 }
 
-/** Removes the `::ffff:` prefix that dual-stack sockets put on IPv4 addresses. */
-export function plainIp(address: string | undefined): string | undefined {
-  return address?.replace(/^::ffff:(?=\d+\.)/i, '')
-}
-
 /**
  * Sorts multiaddrs into dial order: external interfaces, relays, container bridges, loopback, unix sockets. Diallers
  * try unix sockets first regardless of their position.

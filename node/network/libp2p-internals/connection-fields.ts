@@ -1,5 +1,4 @@
 import type { Connection } from '@libp2p/interface'
-import { plainIp } from '../connections/local-interfaces.ts'
 import { warnMissing } from './warn-missing.ts'
 
 /** Private fields of `libp2p`'s connection and of the `@libp2p/tcp` connection below it. */
@@ -26,4 +25,9 @@ export function muxerOf(connection: Connection): object | undefined {
   const { muxer } = connection as ConnectionFields
   if (muxer === undefined) warnMissing('connection.muxer', 'a flooding peer is disconnected but not barred')
   return muxer
+}
+
+/** Removes the `::ffff:` prefix that dual-stack sockets put on IPv4 addresses. */
+export function plainIp(address: string | undefined): string | undefined {
+  return address?.replace(/^::ffff:(?=\d+\.)/i, '')
 }

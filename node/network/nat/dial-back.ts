@@ -8,7 +8,7 @@ import { firstToAnswer } from '../connections/dial-race.ts'
 import type { InnerParts } from '../connections/dialling.ts'
 import { loopTimeout } from '../../scopes/loop-timer.ts'
 import { interfacesNow, ipOf, isOwn, ownInterfaces } from '../connections/local-interfaces.ts'
-import { leadsOutside } from './relay.ts'
+import { leadsOutside } from '../connections/multiaddrs.ts'
 import { readAddress } from './observed-ports.ts'
 import { toldAddresses } from '../connections/announced-addresses.ts'
 

@@ -6,7 +6,7 @@ import { describeError } from '../../errors/errors.ts'
 import type { HolePunching } from './hole-punching.ts'
 import { areaLog } from '../../actor/log.ts'
 import { ownInterfaces } from '../connections/local-interfaces.ts'
-import { isOfThisMachine, isRelayed, relayIn } from './relay.ts'
+import { isOfThisMachine, isRelayed, relayIn } from '../connections/multiaddrs.ts'
 
 /**
  * Hole punching attempts before a connection stays relayed. An attempt fails if both sides start it, or one is busy.

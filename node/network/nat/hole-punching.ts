@@ -9,7 +9,7 @@ import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
 import { loopTimeout } from '../../scopes/loop-timer.ts'
 import { ownInterfaces } from '../connections/local-interfaces.ts'
-import { isOfThisMachine, relayIn } from './relay.ts'
+import { isOfThisMachine, relayIn } from '../connections/multiaddrs.ts'
 import { MAX_SEEN_BYTES, readAddress, type SeenPort, SeenPorts } from './observed-ports.ts'
 
 /** Exchanges two actors' observed addresses and starts their simultaneous dials. */

@@ -1,11 +1,13 @@
 import type { CircuitRelayTransportComponents as Components } from '@libp2p/circuit-relay-v2'
 import { serviceDependencies, start, stop, type Transport, transportSymbol } from '@libp2p/interface'
-import type { Multiaddr } from '@multiformats/multiaddr'
-import { isRelayed } from './relay.ts'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { isRelayed, relayedBy } from '../connections/multiaddrs.ts'
+import type { InnerParts } from '../connections/dialling.ts'
+import type { RelayListener } from './relay-listener.ts'
 
 /** Loads the circuit relay transport. */
 export async function relayTransport(): Promise<(components: Components) => Transport> {
-  return (await import('../libp2p-internals/circuit-relay.ts')).relayTransport()
+  return (await import('./circuit-relay.ts')).relayTransport()
 }
 
 /** The relay transport of an actor that starts without listening at a relay. */
@@ -45,4 +47,25 @@ export function lazyRelay(): LazyRelay {
     } as Transport & { stop(): Promise<void> }
   }
   return { make, load: async () => void (await loaded()) }
+}
+
+/**
+ * Takes a reservation at a relay. Each relay keeps one listener, however often this is called.
+ *
+ * @param relay the relay's address, with its peer id
+ * @throws Error when the relay refuses or does not answer
+ */
+export async function listenAt({ transportManager, loadRelay }: InnerParts, relay: string): Promise<void> {
+  await loadRelay?.()
+  const { RelayListener } = await import('./relay-listener.ts')
+  const peer = relay.slice(relay.lastIndexOf('/p2p/'))
+  const find = (): RelayListener | undefined =>
+    transportManager
+      .getListeners()
+      .filter((listener) => listener instanceof RelayListener)
+      .find((listener) => listener.relay.endsWith(peer))
+  const address = multiaddr(relayedBy(relay))
+  await (find()?.listen(address) ?? transportManager.listen([address]))
+  const failure = find()?.failure
+  if (failure !== undefined) throw failure
 }

@@ -6,7 +6,7 @@ import { firstToAnswer } from '../connections/dial-race.ts'
 import type { InnerParts } from '../connections/dialling.ts'
 import { loopTimeout } from '../../scopes/loop-timer.ts'
 import { ipOf } from '../connections/local-interfaces.ts'
-import { SEEN_PROTOCOL } from './relay.ts'
+import { SEEN_PROTOCOL } from '../connections/duplicate-connections.ts'
 
 /** Timeout in milliseconds for an observed-address request, on both sides. */
 export const SEEN_MS = 5_000

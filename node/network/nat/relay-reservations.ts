@@ -1,9 +1,9 @@
-import type { Host } from '../host.ts'
+import type { ConnectionEnds } from '../connections/connection-ends.ts'
 import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
 import { loopTimeout } from '../../scopes/loop-timer.ts'
 import { interfacesNow } from '../connections/local-interfaces.ts'
-import { leadsOutside } from './relay.ts'
+import { leadsOutside } from '../connections/multiaddrs.ts'
 
 /** Maximum relays at which an actor keeps reservations. */
 export const MAX_RELAYS = 2
@@ -21,7 +21,15 @@ export interface Relay {
   readonly addrs: readonly string[]
 }
 
-type RelayedHost = Pick<Host, 'addresses' | 'ends' | 'isReachedBy' | 'listenAt' | 'reach' | 'peerId'>
+/** The part of a host that reservations need. */
+interface RelayedHost {
+  readonly peerId: string
+  readonly ends: ConnectionEnds
+  addresses(): string[]
+  reach(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<unknown>
+  isReachedBy(relay: string, signal: AbortSignal): Promise<boolean>
+  listenAt(relay: string): Promise<void>
+}
 
 /** Maintains the relay reservations of an actor behind NAT, and replaces lost ones. */
 export class RelayPlaces {

@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { acceptInvitation, invite, joinMesh, observeMesh, waitForActor } from '../../../index.ts'
-import { readAddresses } from '../../../node/input/address.ts'
+import { readAddresses } from '../../../node/network/read-addresses.ts'
 import { startGreenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

@@ -1,13 +1,8 @@
 import type os from 'node:os'
 import { networkInterfaces } from 'node:os'
 import { expect, test, vi } from 'vitest'
-import {
-  inOrderOfReach,
-  ipOf,
-  isOwn,
-  ownInterfaces,
-  plainIp,
-} from '../../../../node/network/connections/local-interfaces.ts'
+import { inOrderOfReach, ipOf, isOwn, ownInterfaces } from '../../../../node/network/connections/local-interfaces.ts'
+import { plainIp } from '../../../../node/network/libp2p-internals/connection-fields.ts'
 
 const system = vi.hoisted(() => ({ tells: true }))
 vi.mock('node:os', async (importActual) => {

@@ -10,7 +10,7 @@ import { clearLeftoverTimers } from '../../../../node/network/libp2p-internals/l
 import { guardOpens } from '../../../../node/network/libp2p-internals/open-guard.ts'
 import { reservationStoreOf } from '../../../../node/network/libp2p-internals/reservation-store.ts'
 import { redirectLogs } from '../../../../node/actor/log.ts'
-import { relayAddress, relayedBy } from '../../../../node/network/nat/relay.ts'
+import { relayAddress, relayedBy } from '../../../../node/network/connections/multiaddrs.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 
 expectNothingLeft()

@@ -6,7 +6,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import type { InnerParts } from '../../../../node/network/connections/dialling.ts'
 import { HolePunching, MAX_PUNCHING, PUNCH_MS, PUNCH_PROTOCOL } from '../../../../node/network/nat/hole-punching.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
-import { SEEN_PROTOCOL } from '../../../../node/network/nat/relay.ts'
+import { SEEN_PROTOCOL } from '../../../../node/network/connections/duplicate-connections.ts'
 import { MAX_SEEN_BYTES, SEEN_MS, tellSeen } from '../../../../node/network/nat/observed-ports.ts'
 import { eventually } from '../../../support/eventually.ts'
 

@@ -1,9 +1,9 @@
 import { isIP } from 'node:net'
 import { isMultiaddr } from '@multiformats/multiaddr'
 import { InvalidArgument } from '../errors/errors.ts'
-import { isOwn, ownInterfaces } from '../network/connections/local-interfaces.ts'
-import { showGiven } from './read-options.ts'
-import { unquote } from './unquote.ts'
+import { isOwn, ownInterfaces } from './connections/local-interfaces.ts'
+import { showGiven } from '../input/read-options.ts'
+import { unquote } from '../input/unquote.ts'
 
 /** What an address is for. It decides which host `:port` stands for. */
 export type AddressUse = 'listen' | 'dial' | 'announce'

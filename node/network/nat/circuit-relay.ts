@@ -7,11 +7,17 @@ import {
 } from '@libp2p/circuit-relay-v2'
 import { type Connection, type Listener, type PeerId, serviceDependencies, type Transport } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { RelayListener } from '../nat/relay-listener.ts'
-import { isRelayed, MAX_RELAYED_ACTORS, MAX_RELAYED_CONNECTIONS, relayIn } from '../nat/relay.ts'
-import { withSingleReader } from './hop-streams.ts'
-import { tieReservationsToConnections } from './relay-server.ts'
-import { reservationStoreOf } from './reservation-store.ts'
+import { RelayListener } from './relay-listener.ts'
+import { isRelayed, relayIn } from '../connections/multiaddrs.ts'
+import { withSingleReader } from '../libp2p-internals/hop-streams.ts'
+import { tieReservationsToConnections } from '../libp2p-internals/relay-server.ts'
+import { reservationStoreOf } from '../libp2p-internals/reservation-store.ts'
+
+/** Maximum reservations per relay. Further actors are reachable only from their own machine. */
+export const MAX_RELAYED_ACTORS = 4_096
+
+/** Maximum concurrent relayed connections, per relay and per client. */
+export const MAX_RELAYED_CONNECTIONS = 4_096
 
 /** Milliseconds that a request to or through a relay may take. A busy peer answers late; callers set shorter limits. */
 const RELAY_REQUEST_MS = 3_600_000

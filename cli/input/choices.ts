@@ -1,4 +1,11 @@
-import type { MeshEvent } from '../../index.ts'
+import type { LogLevel, MeshEvent } from '../../index.ts'
+
+/** Log levels, from most to least verbose. */
+export const LEVELS: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'silent']
+
+/** The values of `top --sort`. */
+export const TOP_ORDERS = ['calls', 'failures', 'latency', 'streams', 'bytes', 'cpu', 'memory', 'loop'] as const
+export type TopOrder = (typeof TOP_ORDERS)[number]
 
 const SHOWN: Readonly<Record<MeshEvent['type'], true>> = {
   joined: true,

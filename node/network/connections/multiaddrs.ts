@@ -1,25 +1,9 @@
-import type { Libp2p, PeerId } from '@libp2p/interface'
-import { ipOf } from '../connections/local-interfaces.ts'
-
-/** Maximum reservations per relay. Further actors are reachable only from their own machine. */
-export const MAX_RELAYED_ACTORS = 4_096
-/** Maximum concurrent relayed connections, per relay and per client. */
-export const MAX_RELAYED_CONNECTIONS = 4_096
-
-/** Reports the requester's address as the relay observes it. */
-export const SEEN_PROTOCOL = '/greenroom/seen/1'
+import { ipOf } from './local-interfaces.ts'
 
 const CIRCUIT = '/p2p-circuit'
 
 export function isRelayed(address: string): boolean {
   return address.includes(CIRCUIT)
-}
-
-/** Whether either of two connected actors holds a relay reservation at the other. */
-export function hasPlace(node: Libp2p, peer: PeerId): boolean {
-  const { relay } = node.services as { readonly relay?: { readonly reservations: Pick<Set<PeerId>, 'has'> } }
-  const at = relayedBy(`/p2p/${peer.toString()}`)
-  return relay?.reservations.has(peer) === true || node.getMultiaddrs().some((one) => one.toString().includes(at))
 }
 
 /** The listen address for a relay, whose own address must end in its peer id. */
