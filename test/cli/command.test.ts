@@ -317,7 +317,7 @@ describe('greenroom logs, level, events, cancel and kill', () => {
       expect(await greenroom(...nothing, ...mesh)).toMatchObject({
         code: 0,
         stdout: '',
-        stderr: expect.stringContaining('such') as string,
+        stderr: expect.stringMatching(/no (actor|log line|recent event) matches/) as string,
       })
     const follower = await startGreenroom('logs', 'clown', '--follow', '--recent', '0', '--json', ...mesh)
     await eventually(
