@@ -1,12 +1,9 @@
 import { fileURLToPath } from 'node:url'
 import { configDefaults, defineConfig } from 'vitest/config'
+import { LONG_TESTS } from './test/long-tests.ts'
 
-// Most of the processor time of a test process is its start. Hundreds of them load the same sources: who comes later
-// finds them stripped of their types and compiled.
+// Hundreds of test processes load the same sources. The cache spares them type stripping and compilation.
 process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('node_modules/.cache/compiled', import.meta.url))
-
-/** Folders whose tests start several processes each: two files at a time, since most of their time is waiting. */
-const processTests = ['test/{nursery,examples,cli,package,hosts,bench}/**/*.test.ts']
 
 /** The longest that one test, or one hook, may take, in milliseconds. */
 const limit = 60_000
@@ -24,9 +21,9 @@ export default defineConfig({
       {
         extends: true,
         test: {
-          name: 'units',
+          name: 'quick',
           include: ['test/**/*.test.ts', 'examples/**/*.test.ts'],
-          exclude: [...configDefaults.exclude, ...processTests],
+          exclude: [...configDefaults.exclude, ...LONG_TESTS],
           maxWorkers: 2,
           sequence: { groupOrder: 0 },
         },
@@ -34,8 +31,8 @@ export default defineConfig({
       {
         extends: true,
         test: {
-          name: 'processes',
-          include: processTests,
+          name: 'long',
+          include: LONG_TESTS,
           maxWorkers: 2,
           sequence: { groupOrder: 1 },
         },

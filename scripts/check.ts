@@ -1,8 +1,10 @@
-// Every check of the project, one after the other, each in a line: what `npm test` and CI run.
+// Runs the project's checks in order.
 //
-//   npm test                          all of them
-//   npm test -- --only=types,lint     only these
-//   npm test -- test/rpc              only the tests of files whose path contains this
+//   npm test                          the static checks and the quick tests
+//   npm run test:long                 the long tests (test/long-tests.ts)
+//   npm test -- --all                 both, as CI does
+//   npm test -- --only=types,lint     only these checks
+//   npm test -- test/rpc              the test files, quick or long, whose path contains this
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
@@ -12,8 +14,6 @@ import type { CommandResult } from './run-command.ts'
 
 /** The longest that one tool may take, in milliseconds. */
 const toolLimit = 5 * 60_000
-/** Ends a test run that hangs, in milliseconds. Each test has its own, much shorter timeout. */
-const testLimit = 60 * 60_000
 /** How many lines of a failed check's output are shown: the last ones. */
 const shownLines = 300
 /** Characters of what a failed test says that are shown once more at the end. */
@@ -42,7 +42,7 @@ interface Report {
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { only: { type: 'string' } },
+  options: { only: { type: 'string' }, long: { type: 'boolean' }, all: { type: 'boolean' } },
 })
 const temporary = mkdtempSync(join(tmpdir(), 'greenroom-check-'))
 const report = join(temporary, 'tests.json')
@@ -54,11 +54,11 @@ const checks: Record<string, () => Promise<CommandResult>> = {
   unused: () => runCommand('knip', ['--no-progress'], toolLimit),
   build,
   package: checkPackage,
-  tests: () => runCommand('vitest', ['run', ...vitestReporters(), ...positionals], testLimit),
+  tests: () => runCommand('vitest', ['run', ...vitestReporters(), ...vitestProjects(), ...positionals], Infinity, true),
 }
 
 /** A test run of chosen files needs no other check, unless it is asked for. */
-const defaultSelection = positionals.length > 0 ? ['tests'] : Object.keys(checks)
+const defaultSelection = positionals.length > 0 || values.long === true ? ['tests'] : Object.keys(checks)
 const selection = values.only?.split(',') ?? defaultSelection
 const unknown = selection.filter((name) => checks[name] === undefined)
 if (unknown.length > 0) {
@@ -123,8 +123,18 @@ async function checkPackage(): Promise<CommandResult> {
   return { ok: publint.ok && attw.ok, output: `${publint.output}\n${attw.output}` }
 }
 
+function vitestProjects(): string[] {
+  if (values.long === true) return ['--project=long']
+  return values.all === true || positionals.length > 0 ? [] : ['--project=quick']
+}
+
 function vitestReporters(): string[] {
-  return ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`]
+  return [
+    '--reporter=./scripts/progress-reporter.ts',
+    '--reporter=minimal',
+    '--reporter=json',
+    `--outputFile.json=${report}`,
+  ]
 }
 
 function readCounts(): Counts {

@@ -22,10 +22,15 @@ const running = new Set<number>()
  *
  * The command gets a process group of its own, so that at its limit everything that it started ends with it.
  *
- * @param limit the longest that the command may take, in milliseconds; past it the group is killed and the result is
- * a failure
+ * @param limit milliseconds after which the group is killed and the command counts as failed; may be `Infinity`
+ * @param live prints the output as it arrives instead of returning it
  */
-export async function runCommand(command: string, args: readonly string[], limit: number): Promise<CommandResult> {
+export async function runCommand(
+  command: string,
+  args: readonly string[],
+  limit: number,
+  live = false,
+): Promise<CommandResult> {
   const path = [join(root, 'node_modules', '.bin'), process.env['PATH'] ?? ''].join(delimiter)
   // On Windows the tools are batch files, which only a shell runs.
   const child = spawn(windows ? [command, ...args.map((arg) => `"${arg}"`)].join(' ') : command, windows ? [] : args, {
@@ -38,13 +43,19 @@ export async function runCommand(command: string, args: readonly string[], limit
   let output = ''
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8')
-    stream.on('data', (text: string) => (output += text))
+    stream.on('data', (text: string) => {
+      if (live) process.stdout.write(text)
+      else output += text
+    })
   }
   if (child.pid !== undefined) running.add(child.pid)
-  const timer = setTimeout(() => {
-    output += `\n${command} took longer than ${limit / 1000} s and was killed\n`
-    killGroup(child.pid, 'SIGKILL')
-  }, limit)
+  const timer =
+    limit === Infinity
+      ? undefined
+      : setTimeout(() => {
+          output += `\n${command} took longer than ${limit / 1000} s and was killed\n`
+          killGroup(child.pid, 'SIGKILL')
+        }, limit)
   const ok = await new Promise<boolean>((resolve) => {
     child.on('error', (error) => {
       output += `${command} could not be started: ${error.message}\n`

@@ -135,7 +135,7 @@ describe('copies of greenroom', () => {
     const folder = mkdtempSync(join(tmpdir(), 'greenroom-copy-'))
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
     cpSync(new URL('../../../node', import.meta.url), join(folder, 'node'), { recursive: true })
-    const url = (file: string): string => pathToFileURL(join(folder, 'node', file)).href
+    const url = (file: string): string => pathToFileURL(join(folder, 'node', 'errors', file)).href
     const copy = (await import(url('error-classes.ts'))) as { registerError: typeof registerError }
     return { errors: (await import(url('errors.ts'))) as typeof errors, registerError: copy.registerError }
   }

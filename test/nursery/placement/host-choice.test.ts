@@ -127,7 +127,10 @@ test('output is held within a bound while the owner is out of reach, and what wa
   stdout.write(Buffer.alloc(MAX_HELD_OUTPUT))
   await new Promise((resolve) => setImmediate(resolve))
   const heard: [number, string][] = []
-  output.setSink({ drained: undefined, send: (fd, bytes) => void heard.push([fd, Buffer.from(bytes).toString('latin1')]) })
+  output.setSink({
+    drained: undefined,
+    send: (fd, bytes) => void heard.push([fd, Buffer.from(bytes).toString('latin1')]),
+  })
   expect(heard[0]).toEqual([1, 'kept'])
   expect(heard.at(-1)?.[1]).toMatch(/65536 bytes of output were lost/)
   stderr.write('after')

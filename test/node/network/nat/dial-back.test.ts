@@ -29,6 +29,12 @@ vi.mock('../../../../node/network/connections/local-interfaces.ts', async (origi
   interfacesNow: () => [...interfaces.keys()].join(),
 }))
 
+// Lets the tests below shorten or trigger a timeout.
+vi.mock('../../../../node/scopes/loop-timer.ts', async (original) => ({
+  ...(await original<object>()),
+  loopTimeout: (ms: number) => AbortSignal.timeout(ms),
+}))
+
 afterEach(() => void vi.restoreAllMocks())
 
 /** Lets DIAL_BACK_MS pass in a moment. */

@@ -10,6 +10,12 @@ import { SEEN_PROTOCOL } from '../../../../node/network/connections/duplicate-co
 import { MAX_SEEN_BYTES, SEEN_MS, tellSeen } from '../../../../node/network/nat/observed-ports.ts'
 import { eventually } from '../../../support/eventually.ts'
 
+// Lets the tests below shorten or trigger a timeout.
+vi.mock('../../../../node/scopes/loop-timer.ts', async (original) => ({
+  ...(await original<object>()),
+  loopTimeout: (ms: number) => AbortSignal.timeout(ms),
+}))
+
 afterEach(() => void vi.restoreAllMocks())
 
 type Handler = (stream: Stream, connection: Connection) => void

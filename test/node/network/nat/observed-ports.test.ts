@@ -15,6 +15,12 @@ import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 
 expectNothingLeft()
+// Lets the tests below shorten or trigger a timeout.
+vi.mock('../../../../node/scopes/loop-timer.ts', async (original) => ({
+  ...(await original<object>()),
+  loopTimeout: (ms: number) => AbortSignal.timeout(ms),
+}))
+
 afterEach(() => void vi.restoreAllMocks())
 
 const secret = new Uint8Array(randomBytes(32))
