@@ -1,6 +1,6 @@
 import { step } from '../discovery/core/core.ts'
 import type { Effect } from '../discovery/core/state/effect.ts'
-import type { Fact, Known } from '../discovery/core/registry/fact.ts'
+import type { Fact, VerifiedRecord } from '../discovery/core/registry/fact.ts'
 import type { Input, TimerName } from '../discovery/core/state/input.ts'
 import { createCore } from '../discovery/core/state/state.ts'
 import { profiles } from '../discovery/records/profile.ts'
@@ -165,7 +165,7 @@ function idOf(index: number): string {
 }
 
 /** Even indexes are roots. Each is followed by its child. */
-function known(index: number, version: number): Known {
+function known(index: number, version: number): VerifiedRecord {
   const peerId = idOf(index)
   const root = idOf(index - (index % 2))
   const record: ActorRecord = {

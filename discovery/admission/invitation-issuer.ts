@@ -72,8 +72,8 @@ export class Invitations {
     for (const name of await this.#list()) {
       if (hasExpired(name)) continue
       const used = await this.#list(name)
-      for (const place of await this.#open(name))
-        for (const file of used.difference(new Set(await namesIn(place)))) await createNew(join(place, file))
+      for (const path of await this.#open(name))
+        for (const file of used.difference(new Set(await namesIn(path)))) await createNew(join(path, file))
     }
   }
 
@@ -82,12 +82,12 @@ export class Invitations {
       return 'its uses are counted on the machine that made it: join through that machine'
     const used = await this.#list(name)
     if (used.has(peer)) return undefined
-    const places = await this.#open(name)
+    const paths = await this.#open(name)
     for (let use = 0; use < uses; use++) {
       // The number is taken first, so two roots that count at the same moment cannot both take the last one.
-      if (used.has(`.${use}`) || !(await createInAll(places, `.${use}`))) continue
-      await createInAll(places, peer)
-      for (const place of places) await syncDirectory(place)
+      if (used.has(`.${use}`) || !(await createInAll(paths, `.${use}`))) continue
+      await createInAll(paths, peer)
+      for (const path of paths) await syncDirectory(path)
       return undefined
     }
     return `it was used ${uses === 1 ? 'already' : `${uses} times already, which is its limit`}: ask for a new one`
@@ -95,18 +95,18 @@ export class Invitations {
 
   /** Creates an invitation's directory in each writable folder, and returns their paths. */
   async #open(name: string): Promise<string[]> {
-    const places: string[] = []
-    for (const place of this.#directories.map((directory) => join(directory, name))) {
+    const paths: string[] = []
+    for (const path of this.#directories.map((directory) => join(directory, name))) {
       try {
-        await openPrivateDirectory(dirname(place))
-        await access(await openPrivateDirectory(place), constants.W_OK)
-        places.push(place)
+        await openPrivateDirectory(dirname(path))
+        await access(await openPrivateDirectory(path), constants.W_OK)
+        paths.push(path)
       } catch (error) {
-        const isLastChance = places.length === 0 && dirname(place) === this.#directories.at(-1)
+        const isLastChance = paths.length === 0 && dirname(path) === this.#directories.at(-1)
         if (isLastChance || !isDenied(error)) throw error
       }
     }
-    return places
+    return paths
   }
 
   /** The invitations of all folders, or the files of one invitation. */

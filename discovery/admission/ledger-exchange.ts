@@ -6,7 +6,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { loopTimeout } from '../../node/scopes/loop-timer.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
-import type { Ledger, Teller } from './ledger.ts'
+import type { Ledger, LedgerPeer } from './ledger.ts'
 import {
   encodeSummary,
   type LedgerNews,
@@ -30,9 +30,9 @@ type Frames = ReturnType<typeof lpStream>
 /** Receives the results of ledger exchanges. */
 export interface LedgerListener {
   /** Must merge the peer's update before it returns. */
-  onNews(news: LedgerNews, from: Teller): void
+  onNews(news: LedgerNews, from: LedgerPeer): void
   /** The peer has a newer secret but did not send it. */
-  onWithheld(rotation: NonNullable<LedgerSummary['rotation']>, from: Teller): void
+  onWithheld(rotation: NonNullable<LedgerSummary['rotation']>, from: LedgerPeer): void
 }
 
 /** Syncs ledgers between roots. Each side receives the entries that it lacks and is allowed to know. */
@@ -70,14 +70,14 @@ export class LedgerExchange {
     try {
       const connection = await this.#host.connect(peer, [], signal)
       const stream = await connection.newStream(LEDGER_PROTOCOL, { signal })
-      await this.#over(stream, peer, signal, async (frames, from) => {
+      await this.#withFrames(stream, peer, signal, async (frames, from) => {
         await frames.write(encodeSummary(summaryOf(this.#ledger)), { signal })
         const answer = decode((await frames.read({ signal })).subarray())
         if (!Array.isArray(answer) || answer.length !== 2)
           throw new GreenroomError('BAD_LEDGER', 'the ledger response is malformed')
         const theirs = readSummary(answer[0] as Uint8Array)
         const news = this.#newsFor(theirs, from)
-        this.#hear(answer[1], theirs, from)
+        this.#receive(answer[1], theirs, from)
         await frames.write(encode(packNews(news)).slice(), { signal })
         // The peer confirms once it has merged the update.
         await frames.read({ signal })
@@ -96,12 +96,12 @@ export class LedgerExchange {
   async #answer(stream: Stream, peer: string): Promise<void> {
     const signal = this.#signal()
     try {
-      await this.#over(stream, peer, signal, async (frames, from) => {
+      await this.#withFrames(stream, peer, signal, async (frames, from) => {
         const theirs = readSummary((await frames.read({ signal })).subarray())
         const news = packNews(this.#newsFor(theirs, from))
         await frames.write(encode([encodeSummary(summaryOf(this.#ledger)), news]).slice(), { signal })
         const told = decode((await frames.read({ signal })).subarray())
-        this.#hear(told, theirs, from)
+        this.#receive(told, theirs, from)
         await frames.write(encode('done').slice(), { signal })
       })
     } catch (error) {
@@ -109,11 +109,11 @@ export class LedgerExchange {
     }
   }
 
-  async #over(
+  async #withFrames(
     stream: Stream,
     peer: string,
     signal: AbortSignal,
-    talk: (frames: Frames, from: Teller) => Promise<void>,
+    talk: (frames: Frames, from: LedgerPeer) => Promise<void>,
   ): Promise<void> {
     const frames = lpStream(stream, { maxDataLength: MAX_LEDGER_BYTES })
     try {
@@ -129,7 +129,7 @@ export class LedgerExchange {
     }
   }
 
-  #hear(told: unknown, theirs: LedgerSummary, from: Teller): void {
+  #receive(told: unknown, theirs: LedgerSummary, from: LedgerPeer): void {
     const news = unpackNews(told, this.#ledger.mesh, Date.now())
     this.#listener.onNews(news, from)
     if (news.rotation === undefined && theirs.rotation !== undefined && this.#ledger.isBehind(theirs.rotation))
@@ -137,7 +137,7 @@ export class LedgerExchange {
   }
 
   /** Call this before merging the peer's update. */
-  #newsFor(theirs: LedgerSummary, to: Teller): LedgerNews {
+  #newsFor(theirs: LedgerSummary, to: LedgerPeer): LedgerNews {
     const { rotation, words } = this.#ledger
     const isNews =
       rotation !== undefined &&

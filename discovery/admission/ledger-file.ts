@@ -38,7 +38,7 @@ export async function keepLedger(path: string, ledger: Ledger): Promise<boolean>
 /** Adds the bans and the rotation of a stored ledger. Returns whether anything was new. */
 export function mergeLedger(ledger: Ledger, there: Ledger): boolean {
   let news = false
-  for (const word of there.words) if (ledger.mergeBan(word)) news = true
+  for (const entry of there.words) if (ledger.mergeBan(entry)) news = true
   if (there.rotation !== undefined) {
     const { rotation } = there
     // A file in this user's private directory is trusted.

@@ -11,7 +11,7 @@ import type { Discovery } from '../shell/discovery.ts'
 import { newInvitationAdvice, renew } from './join-requests.ts'
 import { LedgerExchange } from './ledger-exchange.ts'
 import type { LedgerNews } from './ledger-messages.ts'
-import type { Ledger, Teller } from './ledger.ts'
+import type { Ledger, LedgerPeer } from './ledger.ts'
 import type { MeshFiles } from './mesh-files.ts'
 import type { Observation } from '../shell/observation.ts'
 import { proves } from '../records/secret-proof.ts'
@@ -77,15 +77,15 @@ export class LedgerKeeper {
   readonly #log = areaLog('discovery')
   readonly #closing = new AbortController()
   #round: NodeJS.Timeout | undefined
-  #keeping: NodeJS.Timeout | undefined
-  #kept: Promise<void> = Promise.resolve()
+  #saveTimer: NodeJS.Timeout | undefined
+  #saved: Promise<void> = Promise.resolve()
   #missedEpoch = 0
-  #untold: NodeJS.Timeout | undefined
-  #foundShut = false
+  #withheldTimer: NodeJS.Timeout | undefined
+  #warnedOfRejection = false
   #renewing = false
   #renewAt = 0
   #renewPause = RENEW_PAUSE_MS
-  #uncurrent = (): void => {}
+  #unregister = (): void => {}
 
   private constructor(options: LedgerKeeperOptions) {
     const { host, files, secrets, discovery } = options
@@ -100,7 +100,7 @@ export class LedgerKeeper {
 
   static async start(options: LedgerKeeperOptions): Promise<LedgerKeeper> {
     const keeper = new LedgerKeeper(options)
-    keeper.#uncurrent = keepers.set(keeper, options.scope)
+    keeper.#unregister = keepers.set(keeper, options.scope)
     await keeper.#exchange.listen()
     keeper.#seeAll()
     if (keeper.ledger.banned.length > 0) keeper.#apply()
@@ -123,34 +123,34 @@ export class LedgerKeeper {
       now,
     )
     this.#apply()
-    await this.#keep()
+    await this.#save()
     discovery.report({ type: 'rotated', epoch: rotation.epoch, by })
-    return { ...(await this.#tellNeighbours()), epoch: rotation.epoch, until: now + overlapMs }
+    return { ...(await this.#syncNeighbours()), epoch: rotation.epoch, until: now + overlapMs }
   }
 
   /** Bans or unbans a member. */
   async setBan(peer: string, name: string, banned: boolean, why: string): Promise<Telling & { readonly ban: Ban }> {
     const { identity, self } = this.#options
     const by = { id: self.id, name: self.name }
-    const word = this.ledger.ban(peer, name, banned, why, by, identity, Date.now())
+    const entry = this.ledger.ban(peer, name, banned, why, by, identity, Date.now())
     this.#apply()
-    await this.#keep()
-    this.#reportBan(word)
-    return { ...(await this.#tellNeighbours()), ban: word.ban }
+    await this.#save()
+    this.#reportBan(entry)
+    return { ...(await this.#syncNeighbours()), ban: entry.ban }
   }
 
   async close(): Promise<void> {
-    this.#uncurrent()
+    this.#unregister()
     this.#closing.abort(new Error('the actor is shutting down'))
     this.#exchange.close()
     this.#unlisten()
     clearTimeout(this.#round)
-    clearTimeout(this.#untold)
-    if (this.#keeping !== undefined) {
-      clearTimeout(this.#keeping)
-      void this.#keep()
+    clearTimeout(this.#withheldTimer)
+    if (this.#saveTimer !== undefined) {
+      clearTimeout(this.#saveTimer)
+      void this.#save()
     }
-    await this.#kept
+    await this.#saved
   }
 
   #onEvent(event: Observation): void {
@@ -173,12 +173,12 @@ export class LedgerKeeper {
   }
 
   #see(record: ActorRecord): void {
-    if (this.#isMember(record) && this.ledger.see(record.peerId, Date.now(), record.name)) this.#keepSoon()
+    if (this.#isMember(record) && this.ledger.see(record.peerId, Date.now(), record.name)) this.#saveSoon()
   }
 
   #seeAll(): void {
     const { id, name } = this.#options.self
-    if (this.ledger.see(id, Date.now(), name)) this.#keepSoon()
+    if (this.ledger.see(id, Date.now(), name)) this.#saveSoon()
     for (const root of this.#options.discovery.state.registry.roots()) this.#see(root)
   }
 
@@ -191,8 +191,8 @@ export class LedgerKeeper {
     return [...this.#options.discovery.state.links.keys()].filter((peer) => this.#isNeighbour(peer))
   }
 
-  #merge({ rotation, bans }: LedgerNews, from: Teller): void {
-    const fresh = bans.filter((word) => this.ledger.mergeBan(word))
+  #merge({ rotation, bans }: LedgerNews, from: LedgerPeer): void {
+    const fresh = bans.filter((entry) => this.ledger.mergeBan(entry))
     const merged = rotation === undefined ? 'known' : this.ledger.mergeRotation(rotation, from, Date.now())
     if (merged === 'refused') this.#log.warn(`ignored an unauthorised secret rotation from ${from.id.slice(-8)}`)
     this.#onMerged(fresh, merged === 'taken')
@@ -202,27 +202,27 @@ export class LedgerKeeper {
   #awaitSecret(rotation: Pick<Rotation, 'epoch' | 'at' | 'by'>): void {
     if (rotation.epoch <= this.#missedEpoch) return
     this.#missedEpoch = rotation.epoch
-    clearTimeout(this.#untold)
-    this.#untold = setTimeout(() => {
+    clearTimeout(this.#withheldTimer)
+    this.#withheldTimer = setTimeout(() => {
       if (!this.ledger.isBehind(rotation)) return
       this.#log.warn(
         `the secret of the mesh has changed, and this actor joined too late to receive it. It will lose access when the old secret expires: ${newInvitationAdvice(this.ledger.mesh)}`,
       )
     }, TOLD_WITHIN_MS)
-    this.#untold.unref()
+    this.#withheldTimer.unref()
   }
 
   #onMerged(fresh: readonly SignedBan[], rotated: boolean): void {
     if (fresh.length === 0 && !rotated) return
     this.#apply()
-    this.#keepSoon()
-    for (const word of fresh) this.#reportBan(word)
+    this.#saveSoon()
+    for (const entry of fresh) this.#reportBan(entry)
     const rotation = this.ledger.rotation?.rotation
     if (rotated && rotation !== undefined) {
       this.#log.info(`${rotation.by.name} has changed the secret of the mesh`)
       this.#options.discovery.report({ type: 'rotated', epoch: rotation.epoch, by: rotation.by })
     }
-    void this.#tellNeighbours()
+    void this.#syncNeighbours()
   }
 
   #reportBan({ ban }: SignedBan): void {
@@ -246,7 +246,7 @@ export class LedgerKeeper {
     onChange({ secrets: this.ledger.secrets, banned })
   }
 
-  async #tellNeighbours(): Promise<Telling> {
+  async #syncNeighbours(): Promise<Telling> {
     const { registry } = this.#options.discovery.state
     const told: string[] = []
     const untold: string[] = []
@@ -283,11 +283,11 @@ export class LedgerKeeper {
       const signal = this.#closing.signal
       // This machine may have rejoined with a new invitation.
       const { newest } = this.ledger
-      await this.#keep()
+      await this.#save()
       if (this.ledger.newest !== newest) return this.#options.discovery.hint([{ peerId: peer, addrs, eager: true }])
       const answer = await renew({ peer, addrs, identity, ledger: this.ledger, signal })
       const from = { id: peer, hasNewest: false }
-      const fresh = answer.bans.filter((word) => this.ledger.mergeBan(word))
+      const fresh = answer.bans.filter((entry) => this.ledger.mergeBan(entry))
       const merged =
         answer.rotation === undefined ? 'known' : this.ledger.mergeRotation(answer.rotation, from, Date.now(), true)
       this.#onMerged(fresh, merged === 'taken')
@@ -308,31 +308,31 @@ export class LedgerKeeper {
   #levelOf(error: unknown): 'warn' | 'debug' {
     const code = error instanceof GreenroomError ? error.code : undefined
     if (code === 'RENEWAL_REFUSED' || error instanceof FutureRotation) return 'warn'
-    if (code !== 'DOORS_SHUT' || this.#foundShut || this.#neighbours().length > 0) return 'debug'
-    this.#foundShut = true
+    if (code !== 'DOORS_SHUT' || this.#warnedOfRejection || this.#neighbours().length > 0) return 'debug'
+    this.#warnedOfRejection = true
     return 'warn'
   }
 
-  #keepSoon(): void {
-    this.#keeping ??= setTimeout(() => void this.#keep(), KEEP_MS)
+  #saveSoon(): void {
+    this.#saveTimer ??= setTimeout(() => void this.#save(), KEEP_MS)
   }
 
   /** Saves the ledger, one write at a time. A failure is only logged. */
-  async #keep(): Promise<void> {
-    clearTimeout(this.#keeping)
-    this.#keeping = undefined
+  async #save(): Promise<void> {
+    clearTimeout(this.#saveTimer)
+    this.#saveTimer = undefined
     const write = async (): Promise<void> => {
       try {
         // Another local program made a change, and reports it itself.
         if (await this.#options.files.keep()) {
           this.#apply()
-          void this.#tellNeighbours()
+          void this.#syncNeighbours()
         }
       } catch (error) {
         this.#log.error(`bans and secret of the mesh could not be saved: ${describeError(error)}`)
       }
     }
-    this.#kept = this.#kept.then(write)
-    await this.#kept
+    this.#saved = this.#saved.then(write)
+    await this.#saved
   }
 }

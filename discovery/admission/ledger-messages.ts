@@ -22,7 +22,9 @@ export interface LedgerNews {
 
 export function summaryOf(ledger: Ledger): LedgerSummary {
   const hash = createHash('sha256')
-  for (const signature of ledger.words.map((word) => Buffer.from(word.signature)).sort((a, b) => Buffer.compare(a, b)))
+  for (const signature of ledger.words
+    .map((entry) => Buffer.from(entry.signature))
+    .sort((a, b) => Buffer.compare(a, b)))
     hash.update(signature)
   return { rotation: ledger.rotation?.rotation, bans: new Uint8Array(hash.digest()) }
 }

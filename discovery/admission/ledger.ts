@@ -51,7 +51,7 @@ export interface LedgerContent {
 }
 
 /** The other side of a ledger exchange. */
-export interface Teller {
+export interface LedgerPeer {
   readonly id: string
   /** Whether its connection was made with the newest secret. */
   readonly hasNewest: boolean
@@ -218,7 +218,7 @@ export class Ledger {
    *
    * @param chosen this actor asked `from` for the rotation, and may have missed several
    */
-  mergeRotation(signed: SignedRotation, from: Teller, now: number, chosen = false): 'taken' | 'known' | 'refused' {
+  mergeRotation(signed: SignedRotation, from: LedgerPeer, now: number, chosen = false): 'taken' | 'known' | 'refused' {
     const { rotation } = signed
     const head = this.#rotation?.rotation
     if (head !== undefined && compareRotations(rotation, head) <= 0) return 'known'
@@ -237,7 +237,7 @@ export class Ledger {
   }
 
   /** Whether a peer may receive the newest secret. */
-  mayKnow({ id, hasNewest }: Teller): boolean {
+  mayKnow({ id, hasNewest }: LedgerPeer): boolean {
     return this.banOf(id) === undefined && (hasNewest || this.#roster.has(id) || this.#sawBefore(id))
   }
 

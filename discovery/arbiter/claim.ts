@@ -128,7 +128,7 @@ class HeldName implements Claim {
     this.#discovery = discovery
     this.#id = id
     this.#wait = wait
-    this.#unlisten = discovery.onEvent((event) => this.#hear(event))
+    this.#unlisten = discovery.onEvent((event) => this.#onEvent(event))
   }
 
   get [CANNOT_TRAVEL](): string {
@@ -188,7 +188,7 @@ class HeldName implements Claim {
     await this.release()
   }
 
-  #hear(event: Observation): void {
+  #onEvent(event: Observation): void {
     switch (event.type) {
       case 'claimed':
         if (event.id === this.#id) this.#grant(event.fence)

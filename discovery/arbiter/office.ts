@@ -2,7 +2,7 @@ import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { FencedOut, InvalidArgument } from '../../node/errors/errors.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
-import type { Office as Books } from '../core/state/claim-state.ts'
+import type { GrantTable } from '../core/state/claim-state.ts'
 import { compareTokens } from '../core/state/token.ts'
 import type { Token } from '../core/state/token.ts'
 import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
@@ -41,10 +41,10 @@ export async function enterOffice(): Promise<HeldOffice> {
   try {
     for (;;) {
       scope.throwIfCancelled()
-      const books = booksOf(discovery)
-      const left = books === undefined ? Infinity : books.clearAt - discovery.now()
-      if (books !== undefined && left <= 0 && until(discovery, books.token) > discovery.now())
-        return new HeldOffice(discovery, books.token)
+      const table = grantTableOf(discovery)
+      const left = table === undefined ? Infinity : table.clearAt - discovery.now()
+      if (table !== undefined && left <= 0 && until(discovery, table.token) > discovery.now())
+        return new HeldOffice(discovery, table.token)
       await nextChange(discovery, left)
     }
   } finally {
@@ -67,8 +67,8 @@ export class HeldOffice implements Office {
     this.#token = token
     this.term = token.term
     this.token = fencingToken(token)
-    this.#unlisten = onArbiter(discovery, () => this.#look())
-    this.#look()
+    this.#unlisten = onArbiter(discovery, () => this.#checkLease())
+    this.#checkLease()
   }
 
   get signal(): AbortSignal {
@@ -76,7 +76,7 @@ export class HeldOffice implements Office {
   }
 
   check(): void {
-    this.#look()
+    this.#checkLease()
     if (this.#lost.signal.aborted) throw this.#lost.signal.reason
   }
 
@@ -87,12 +87,12 @@ export class HeldOffice implements Office {
   }
 
   /** Heartbeats extend the lease without an event, so it is checked again when it would have expired. */
-  #look(): void {
+  #checkLease(): void {
     if (this.#lost.signal.aborted) return
     const left = until(this.#discovery, this.#token) - this.#discovery.now()
     clearTimeout(this.#timer)
     if (left > 0) {
-      this.#timer = setTimeout(() => this.#look(), Math.min(left, MAX_TIMEOUT_MS))
+      this.#timer = setTimeout(() => this.#checkLease(), Math.min(left, MAX_TIMEOUT_MS))
       return
     }
     this.#unlisten()
@@ -102,18 +102,18 @@ export class HeldOffice implements Office {
 
 /** The time until which work under this token may continue; -Infinity when leadership is lost. */
 function until({ state }: Discovery, token: Token): number {
-  const { reign } = state.election
-  if (reign === undefined || compareTokens(reign.token, token) !== 0) return -Infinity
-  return reign.leaseUntil - state.profile.lease * STOPPING
+  const { leadership } = state.election
+  if (leadership === undefined || compareTokens(leadership.token, token) !== 0) return -Infinity
+  return leadership.leaseUntil - state.profile.lease * STOPPING
 }
 
 /** The grant table of the current term, if this root is the arbiter. */
-function booksOf({ state }: Discovery): Books | undefined {
-  const { reign } = state.election
-  const { office } = state.claims
-  return reign === undefined || office === undefined || compareTokens(office.token, reign.token) !== 0
+function grantTableOf({ state }: Discovery): GrantTable | undefined {
+  const { leadership } = state.election
+  const { table } = state.claims
+  return leadership === undefined || table === undefined || compareTokens(table.token, leadership.token) !== 0
     ? undefined
-    : office
+    : table
 }
 
 function onArbiter(discovery: Discovery, listener: () => void): () => void {

@@ -1,22 +1,22 @@
-import { absorb } from './swim/merge.ts'
+import { mergeFacts } from './swim/merge.ts'
 import { onBanned } from './swim/banned.ts'
 import * as claims from './leases/claims.ts'
 import { planDials } from './swim/dials.ts'
 import type { Effect } from './state/effect.ts'
 import * as election from './election/election.ts'
-import type { Known } from './registry/fact.ts'
+import type { VerifiedRecord } from './registry/fact.ts'
 import { noteHeard, noteLag } from './swim/health.ts'
 import type { Input, TimerName } from './state/input.ts'
-import { onBooks } from './leases/grants.ts'
+import { onGrantHandover } from './leases/grants.ts'
 import * as links from './swim/links.ts'
 import type { Message } from './state/messages.ts'
-import { flush, handDown } from './state/outbox.ts'
+import { flush, flushToChildren } from './state/outbox.ts'
 import { compare, onBuckets } from './swim/pull.ts'
-import { requestNext, sayGoodbye, takeOwn } from './swim/own-record.ts'
+import { requestNext, announceLeave, mergeOwnRecord } from './swim/own-record.ts'
 import { onPersisted, onPersistFailed } from './election/persisted.ts'
 import * as probes from './swim/probes.ts'
 import { onProbe, onProbeRequest } from './swim/indirect-probes.ts'
-import { onRoll, onRollCall, recallVotes } from './election/elector-roll.ts'
+import { onRoll, onRollCall, restoreVotes } from './election/elector-roll.ts'
 import { ownRecord } from './state/state.ts'
 import type { CoreState, Turn } from './state/state.ts'
 import { onSuspicionTimer, reviewSuspicions } from './swim/suspicion.ts'
@@ -47,7 +47,7 @@ export function step(state: CoreState, now: number, rng: () => number, input: In
     ownRecord(state)
     election.checkLease(turn)
     claims.checkClaims(turn)
-    take(turn, input)
+    dispatch(turn, input)
   }
   settle(turn)
   return turn.effects
@@ -63,7 +63,7 @@ function start(
   state.claims.life = own.record.inc
   onOwn(turn, own)
   for (const { peerId } of state.registry.roots()) state.liveness.rings.add(peerId, own.record.peerId)
-  if (state.elector !== undefined && state.quorum !== undefined) recallVotes(turn, state.elector, state.quorum, votes)
+  if (state.elector !== undefined && state.quorum !== undefined) restoreVotes(turn, state.elector, state.quorum, votes)
   sync.onSyncTimer(turn)
   const root = own.record.parent === undefined
   if (root && !expectPeers) {
@@ -72,10 +72,10 @@ function start(
   }
   if (root) state.joinBy = now + state.profile.joinWait
   if (answer === undefined) sync.awaitJoin(turn)
-  else sync.takeAnswer(turn, answer)
+  else sync.applyInitialState(turn, answer)
 }
 
-function take(turn: Turn, input: Exclude<Input, { type: 'start' }>): void {
+function dispatch(turn: Turn, input: Exclude<Input, { type: 'start' }>): void {
   const { state } = turn
   switch (input.type) {
     case 'own':
@@ -135,7 +135,7 @@ function take(turn: Turn, input: Exclude<Input, { type: 'start' }>): void {
 
 const timers: Readonly<Record<TimerName, (turn: Turn) => void>> = {
   batch: flush,
-  handDown,
+  handDown: flushToChildren,
   sync: sync.onSyncTimer,
   join: sync.onJoinTimer,
   links: planDials,
@@ -143,10 +143,10 @@ const timers: Readonly<Record<TimerName, (turn: Turn) => void>> = {
   suspicion: onSuspicionTimer,
   election: election.onElectionTimer,
   ballot: election.onBallotTimer,
-  beat: election.onBeatTimer,
+  beat: election.onHeartbeatTimer,
   lease: election.onLeaseTimer,
   claims: claims.onClaimsTimer,
-  office: claims.onOfficeTimer,
+  office: claims.onGrantsTimer,
 }
 
 function onMessage(turn: Turn, from: string, via: 'stream' | 'gossip', message: Message): void {
@@ -155,8 +155,8 @@ function onMessage(turn: Turn, from: string, via: 'stream' | 'gossip', message: 
   if (message.type === 'facts') {
     if (via === 'stream') election.adopt(turn, message.claim, from)
     else election.adopt(turn, message.claim)
-    const isNew = turn.state.registry.kept(from) === undefined
-    absorb(turn, from, via, message.facts)
+    const isNew = turn.state.registry.stored(from) === undefined
+    mergeFacts(turn, from, via, message.facts)
     if (isNew) sync.onChildKnown(turn, from)
     return
   }
@@ -183,10 +183,10 @@ function onMessage(turn: Turn, from: string, via: 'stream' | 'gossip', message: 
       election.onBallot(turn, from, message)
       return
     case 'beat':
-      election.onBeat(turn, from, message)
+      election.onHeartbeat(turn, from, message)
       return
     case 'beaten':
-      election.onBeaten(turn, from, message)
+      election.onHeartbeatAck(turn, from, message)
       return
     case 'release':
       election.onRelease(turn, from, message)
@@ -221,15 +221,15 @@ function onMessage(turn: Turn, from: string, via: 'stream' | 'gossip', message: 
       claims.onGranted(turn, message)
       return
     case 'books':
-      onBooks(turn, from, message)
+      onGrantHandover(turn, from, message)
   }
 }
 
-function onOwn(turn: Turn, own: Known): void {
-  const changes = takeOwn(turn, own)
+function onOwn(turn: Turn, own: VerifiedRecord): void {
+  const changes = mergeOwnRecord(turn, own)
   if (changes === undefined) return
   applyChanges(turn, changes)
-  if (own.record.status === 'left') sayGoodbye(turn, own)
+  if (own.record.status === 'left') announceLeave(turn, own)
 }
 
 /** A parent sees its child's exit directly, so no suspicion is needed. */
@@ -238,7 +238,7 @@ function onChildExited(turn: Turn, peerId: string): void {
   state.exited.add(peerId)
   evictOldest(state.exited, state.limits.exited)
   claims.onClaimantExited(turn, peerId)
-  const known = state.registry.kept(peerId)
+  const known = state.registry.stored(peerId)
   if (known !== undefined) declareDead(turn, known.record)
 }
 

@@ -40,7 +40,7 @@ export type BroadcastOutcome<T> = { readonly actor: ActorRef } & (
 )
 
 /** `never` for streaming functions, so that the compiler rejects them. */
-type GivesValue<F extends AnyFunction> = [ReturnType<F>] extends [never]
+type ReturnsValue<F extends AnyFunction> = [ReturnType<F>] extends [never]
   ? unknown
   : ReturnType<F> extends AsyncIterable<unknown>
     ? never
@@ -71,7 +71,7 @@ type GivesValue<F extends AnyFunction> = [ReturnType<F>] extends [never]
  */
 export async function broadcast<F extends AnyFunction>(
   to: string | BroadcastTo,
-  fn: F & GivesValue<F>,
+  fn: F & ReturnsValue<F>,
   ...args: Parameters<F>
 ): Promise<BroadcastOutcome<Awaited<ReturnType<F>>>[]> {
   const { id: functionId, kind } = exposedFunction(fn)

@@ -104,7 +104,7 @@ export function onDiscoveryEvent(
 
 function eventOf(observed: Observation, { registry, election }: CoreState): DiscoveryEvent | undefined {
   const at = Date.now()
-  const refOf = (id: string): ActorRef => ({ name: registry.kept(id)?.record.name ?? '', id })
+  const refOf = (id: string): ActorRef => ({ name: registry.stored(id)?.record.name ?? '', id })
   switch (observed.type) {
     case 'up':
     case 'updated':

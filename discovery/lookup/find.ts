@@ -34,7 +34,7 @@ export async function findActor(
   nameOrOptions: string | FindOptions,
   options?: FindOptions,
 ): Promise<Portal | undefined> {
-  const selection = selectSomeone(nameOrOptions, options)
+  const selection = requireSelection(nameOrOptions, options)
   return (await lookUp(currentDiscovery(), selection)).portal
 }
 
@@ -72,7 +72,7 @@ export function findActors(nameOrOptions?: string | FindOptions, options?: FindO
  * ```
  */
 export async function waitForActor(nameOrOptions: string | FindOptions, options?: FindOptions): Promise<Portal> {
-  const selection = selectSomeone(nameOrOptions, options)
+  const selection = requireSelection(nameOrOptions, options)
   const scope = currentScope()
   const discovery = currentDiscovery()
   const wait = beginWait(`waiting for ${selection.words}`)
@@ -142,7 +142,7 @@ async function lookUp(discovery: Discovery, selection: Selection): Promise<LookU
   }
 }
 
-function selectSomeone(nameOrOptions: string | FindOptions, options: FindOptions | undefined): Selection {
+function requireSelection(nameOrOptions: string | FindOptions, options: FindOptions | undefined): Selection {
   const given: unknown = nameOrOptions
   if (given === undefined) throw new InvalidArgument("a look-up of one actor needs a name, or options with 'where'")
   return selectionOf(nameOrOptions, options)

@@ -2,9 +2,9 @@ import type { ActorRef } from '../../node/errors/errors.ts'
 import { infoOf } from '../records/actor-info.ts'
 import { committeeOf, isMember } from '../core/state/electorate.ts'
 import type { Digest } from '../core/registry/fact.ts'
-import { stretchOf } from '../core/swim/health.ts'
+import { healthMultiplier } from '../core/swim/health.ts'
 import type { CoreState } from '../core/state/state.ts'
-import { compareAge, compareTexts, type Seniority } from '../core/registry/version.ts'
+import { compareAge, compareStrings, type Seniority } from '../core/registry/version.ts'
 import type { ActorRecord } from '../records/record.ts'
 import type { ReignSnapshot } from '../shell/leadership-history.ts'
 import {
@@ -41,7 +41,7 @@ export function readSnapshot(state: CoreState, request: SnapshotRequest): Discov
   const { count } = registry.digest
   const page = oldest(registry.actors(), limit, after)
   const last = page.records.at(-1)
-  const refOf = (id: string): ActorRef => ({ name: registry.kept(id)?.record.name ?? '', id })
+  const refOf = (id: string): ActorRef => ({ name: registry.stored(id)?.record.name ?? '', id })
   return {
     at,
     mesh,
@@ -84,8 +84,8 @@ function selfOf(state: CoreState, { name, id }: ActorRef): SelfSnapshot {
     incarnation: own?.record.inc ?? 0,
     joined,
     leaving,
-    stretch: stretchOf(state),
-    heard: Math.round(liveness.health.heard * 1_000) / 1_000,
+    stretch: healthMultiplier(state),
+    heard: Math.round(liveness.health.answerRate * 1_000) / 1_000,
   }
 }
 
@@ -104,7 +104,7 @@ function electionOf(state: CoreState): ElectionSnapshot {
     mode: quorum === undefined ? 'elastic' : 'quorum',
     term: election.term,
     committee: [...committee],
-    role: election.reign === undefined ? present : 'arbiter',
+    role: election.leadership === undefined ? present : 'arbiter',
   }
 }
 
@@ -134,9 +134,9 @@ function suspicionOf({ liveness }: CoreState, id: string, now: number, refOf: Re
   const { accusers, since, deadline } = liveness.suspicions.get(id)!
   return {
     accused: refOf(id),
-    by: [...accusers].sort(compareTexts).map(refOf),
-    forMs: inTheFuture(now, since),
-    inMs: inTheFuture(deadline, now),
+    by: [...accusers].sort(compareStrings).map(refOf),
+    forMs: msBetween(now, since),
+    inMs: msBetween(deadline, now),
   }
 }
 
@@ -147,13 +147,13 @@ function endedOf({ registry }: CoreState, now: number, refOf: RefOf): EndedSnaps
     incarnation: inc,
     how: state,
     by: refOf(by),
-    agoMs: inTheFuture(now, at),
+    agoMs: msBetween(now, at),
   }))
 }
 
 function dialOf({ dials }: CoreState, id: string, now: number, refOf: RefOf): DialSnapshot {
   const { nextAt, deadline, refusals, failures } = dials.get(id)!
-  return { ...refOf(id), inMs: deadline === undefined ? inTheFuture(nextAt, now) : 0, refusals, failures }
+  return { ...refOf(id), inMs: deadline === undefined ? msBetween(nextAt, now) : 0, refusals, failures }
 }
 
 function claimsOf({ claims }: CoreState, refOf: RefOf): ClaimSnapshot[] {
@@ -187,10 +187,10 @@ function oldest(
 }
 
 function firstKeys(map: ReadonlyMap<string, unknown>): string[] {
-  return [...map.keys()].sort(compareTexts).slice(0, MAX_SNAPSHOT_ENTRIES)
+  return [...map.keys()].sort(compareStrings).slice(0, MAX_SNAPSHOT_ENTRIES)
 }
 
-function inTheFuture(later: number, earlier: number): number {
+function msBetween(later: number, earlier: number): number {
   const ms = Math.max(0, Math.round(later - earlier))
   return Number.isFinite(ms) ? ms : 0
 }

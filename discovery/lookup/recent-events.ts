@@ -6,7 +6,7 @@ import type { Observation } from '../shell/observation.ts'
 export const MAX_KEPT_NEWS = 128
 
 /** Mesh-wide events only. Events of child actors are kept by their parents, in more detail. */
-const NEWS: ReadonlySet<Observation['type']> = new Set<Observation['type']>([
+const KEPT_TYPES: ReadonlySet<Observation['type']> = new Set<Observation['type']>([
   'up',
   'down',
   'joined',
@@ -30,7 +30,7 @@ export function keepNews(discovery: Discovery): { recent(): readonly DiscoveryEv
       kept.push(event)
       if (kept.length > MAX_KEPT_NEWS) kept.shift()
     },
-    (observed) => NEWS.has(observed.type) && !('record' in observed && observed.record?.parent !== undefined),
+    (observed) => KEPT_TYPES.has(observed.type) && !('record' in observed && observed.record?.parent !== undefined),
   )
   return { recent: () => [...kept] }
 }

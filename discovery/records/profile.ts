@@ -26,7 +26,7 @@ export interface Profile {
   /** Bounds of the exponential backoff between failed dials. */
   readonly dialBackoff: { readonly min: number; readonly max: number }
   /** The arbiter's heartbeat interval. */
-  readonly beat: number
+  readonly heartbeat: number
   /** The arbiter's lease, counted from sending a heartbeat that a majority acknowledged. */
   readonly lease: number
   /** The lease of claims, counted from sending a renewal that an arbiter answered. */
@@ -71,7 +71,7 @@ export const profiles: Readonly<Record<ProfileName, Profile>> = {
     dialTimeout: 1_000,
     dialFallback: 300,
     dialBackoff: { min: 250, max: 5_000 },
-    beat: 500,
+    heartbeat: 500,
     lease: 1_500,
     claimLease: 4_500,
     claimRenew: 1_000,
@@ -95,7 +95,7 @@ export const profiles: Readonly<Record<ProfileName, Profile>> = {
     dialTimeout: 3_000,
     dialFallback: 1_000,
     dialBackoff: { min: 500, max: 15_000 },
-    beat: 1_000,
+    heartbeat: 1_000,
     lease: 3_000,
     claimLease: 9_000,
     claimRenew: 2_000,
@@ -119,7 +119,7 @@ export const profiles: Readonly<Record<ProfileName, Profile>> = {
     dialTimeout: 10_000,
     dialFallback: 3_000,
     dialBackoff: { min: 1_000, max: 60_000 },
-    beat: 3_000,
+    heartbeat: 3_000,
     lease: 10_000,
     claimLease: 30_000,
     claimRenew: 6_000,

@@ -34,7 +34,7 @@ export class AddressBook {
   readonly #options: AddressBookOptions
   readonly #unlisten: () => void
   #kept: readonly KeptRoot[] = []
-  #keeping: NodeJS.Timeout | undefined
+  #saveTimer: NodeJS.Timeout | undefined
   #written: Promise<void> = Promise.resolve()
 
   private constructor(options: AddressBookOptions) {
@@ -46,27 +46,27 @@ export class AddressBook {
     const book = new AddressBook(options)
     book.#kept = await readRoots(options.path)
     options.discovery.hint(book.#kept.map((root) => ({ ...root, eager: true })))
-    book.#keepSoon()
+    book.#saveSoon()
     return book
   }
 
   async close(): Promise<void> {
     this.#unlisten()
-    if (this.#keeping !== undefined) this.#keep()
+    if (this.#saveTimer !== undefined) this.#save()
     await this.#written
   }
 
   #onEvent(event: Observation): void {
-    if ((event.type === 'up' || event.type === 'updated') && event.record.parent === undefined) this.#keepSoon()
+    if ((event.type === 'up' || event.type === 'updated') && event.record.parent === undefined) this.#saveSoon()
   }
 
-  #keepSoon(): void {
-    this.#keeping ??= setTimeout(() => this.#keep(), KEEP_ADDRESSES_MS)
+  #saveSoon(): void {
+    this.#saveTimer ??= setTimeout(() => this.#save(), KEEP_ADDRESSES_MS)
   }
 
-  #keep(): void {
-    clearTimeout(this.#keeping)
-    this.#keeping = undefined
+  #save(): void {
+    clearTimeout(this.#saveTimer)
+    this.#saveTimer = undefined
     this.#written = this.#written.then(async () => {
       try {
         await this.#write()

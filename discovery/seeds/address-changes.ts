@@ -5,7 +5,7 @@ import { isRelayed, leadsOutside } from '../../node/network/connections/multiadd
 import type { Discovery } from '../shell/discovery.ts'
 import type { Observation } from '../shell/observation.ts'
 import { recordLimits } from '../records/record.ts'
-import { sameTexts } from '../core/registry/version.ts'
+import { sameStrings } from '../core/registry/version.ts'
 
 /** Polling interval of the local addresses. An address is gone when it is replaced, or missing twice in a row. */
 export const ADDRESS_CHECK_MS = 500
@@ -31,12 +31,12 @@ export class AddressChanges {
   readonly #log = areaLog('discovery')
   #known: ReadonlySet<string>
   #missing: ReadonlySet<string> = new Set()
-  #told: readonly string[]
+  #published: readonly string[]
 
   /** @param told the addresses that are currently published */
   constructor(options: AddressChangesOptions, told: readonly string[]) {
     this.#options = options
-    this.#told = told
+    this.#published = told
     this.#known = this.#present()
     const timer = setInterval(() => this.check(), ADDRESS_CHECK_MS)
     timer.unref()
@@ -45,7 +45,7 @@ export class AddressChanges {
       () => clearInterval(timer),
       host.ends.onListening(() => this.check()),
       host.ends.watchMoves(discovery.state.profile.dialTimeout),
-      discovery.onEvent((event) => this.#hear(event)),
+      discovery.onEvent((event) => this.#onEvent(event)),
     ]
     this.check()
   }
@@ -68,27 +68,27 @@ export class AddressChanges {
       const count = this.#options.host.ends.abortStranded(gone)
       this.#log.info(`this machine no longer has ${[...gone].join(', ')}: closed ${count} connections`)
     }
-    if (doubtful.length === 0) this.#tell()
+    if (doubtful.length === 0) this.#publish()
   }
 
-  #tell(): void {
+  #publish(): void {
     const { host, discovery, onChange } = this.#options
     const now = followRelays(host.addresses(), (peer) => discovery.state.registry.get(peer)?.addrs)
-    if (sameTexts(now, this.#told)) return
+    if (sameStrings(now, this.#published)) return
     this.#log.info(`the addresses of this actor are ${now.join(', ')} now`)
-    this.#told = now
+    this.#published = now
     onChange(now)
   }
 
-  #hear(event: Observation): void {
+  #onEvent(event: Observation): void {
     if (event.type !== 'updated') return
     const { record, previous } = event
-    if (sameTexts(record.addrs, previous.addrs)) return
+    if (sameStrings(record.addrs, previous.addrs)) return
     const left = ipsIn(record.addrs)
     const gone = new Set([...ipsIn(previous.addrs)].filter((ip) => !left.has(ip)))
     // A full record may have omitted addresses that still work.
     if (record.addrs.length < recordLimits.addrs) this.#options.host.ends.abortAt(record.peerId, gone)
-    if (this.#told.some((address) => relayOf(address) === record.peerId)) this.#tell()
+    if (this.#published.some((address) => relayOf(address) === record.peerId)) this.#publish()
   }
 
   #present(): ReadonlySet<string> {

@@ -39,9 +39,9 @@ export interface JoinPlaces {
  */
 export function readJoinPlaces(addresses: readonly string[], path = 'join'): JoinPlaces {
   if (!Array.isArray(addresses)) return { hints: readJoinAddresses(addresses), places: [] }
-  const places = (addresses as readonly string[]).filter(isPlace)
+  const places = (addresses as readonly string[]).filter(isHostAndPort)
   const hints = readJoinAddresses(
-    (addresses as readonly string[]).filter((address) => !isPlace(address)),
+    (addresses as readonly string[]).filter((address) => !isHostAndPort(address)),
     path,
   )
   if (places.length > MAX_JOIN_PLACES)
@@ -51,7 +51,7 @@ export function readJoinPlaces(addresses: readonly string[], path = 'join'): Joi
   return { hints, places }
 }
 
-function isPlace(address: string): boolean {
+function isHostAndPort(address: string): boolean {
   if (typeof address !== 'string' || address.length > MAX_ADDRESS_CHARACTERS) return false
   try {
     const [host, port, ...more] = multiaddr(address).getComponents()

@@ -50,7 +50,7 @@ export class LanWatch {
     this.#socket = socket
     this.#options = options
     this.#mdns = mdns
-    this.#mdns.on('response', (packet) => this.#hear(packet))
+    this.#mdns.on('response', (packet) => this.#onResponse(packet))
     // Expected while the network is down. The next announcement retries.
     this.#mdns.on('warning', (error) => this.#log.debug(`multicast DNS: ${describeError(error)}`))
     this.#mdns.on('error', (error) =>
@@ -108,7 +108,7 @@ export class LanWatch {
     })
   }
 
-  #hear({ answers = [] }: ResponsePacket): void {
+  #onResponse({ answers = [] }: ResponsePacket): void {
     for (const answer of answers) {
       if (answer.type !== 'TXT' || !answer.name.endsWith(`.${SERVICE}`) || !Array.isArray(answer.data)) continue
       if (!this.#mayRead()) return
@@ -116,7 +116,7 @@ export class LanWatch {
       for (const { secret } of this.#options.secrets.valid()) {
         const announcement = openAnnouncement(sealed, secret)
         if (announcement === undefined) continue
-        void this.#meet(announcement)
+        void this.#connect(announcement)
         break
       }
     }
@@ -129,7 +129,7 @@ export class LanWatch {
     return ++this.#reads <= MAX_LAN_READS
   }
 
-  async #meet({ peerId, addrs }: LanAnnouncement): Promise<void> {
+  async #connect({ peerId, addrs }: LanAnnouncement): Promise<void> {
     const { discovery, host } = this.#options
     const { registry, links, profile } = discovery.state
     if (peerId === host.peerId || links.has(peerId)) return

@@ -5,7 +5,7 @@ import type { Discovery } from './discovery.ts'
  * Calls back once an actor has been continuously absent from the registry for `ms`, counted from now at the earliest.
  * Never fires for an unknown actor. Returns a function that cancels the timeout.
  */
-export function onGivenUp(discovery: Discovery, peerId: string, ms: number, giveUp: () => void): () => void {
+export function onAbsenceTimeout(discovery: Discovery, peerId: string, ms: number, giveUp: () => void): () => void {
   let timer: LoopTimer | undefined
   const judge = (): void => {
     const isGone = hasGone(discovery, peerId)
@@ -26,5 +26,5 @@ export function onGivenUp(discovery: Discovery, peerId: string, ms: number, give
 /** Whether a known actor, or one of its ancestors, has left or been declared dead. */
 function hasGone({ state: { registry } }: Discovery, peerId: string): boolean {
   if (registry.get(peerId) !== undefined) return false
-  return registry.tombstone(peerId) !== undefined || registry.kept(peerId) !== undefined
+  return registry.tombstone(peerId) !== undefined || registry.stored(peerId) !== undefined
 }

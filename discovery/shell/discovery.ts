@@ -13,7 +13,7 @@ import type { EarlyStream } from './neighbours.ts'
 import type { Observation } from './observation.ts'
 import type { OwnMetadata } from './own-metadata.ts'
 import type { Profile } from '../records/profile.ts'
-import type { Reigns } from './leadership-history.ts'
+import type { LeadershipHistory } from './leadership-history.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
 import type { VoteFile } from './vote-file.ts'
@@ -73,7 +73,7 @@ export interface Discovery {
   readonly refusals: Refusals
   readonly traffic: DiscoveryTraffic
   /** Recent arbiter changes. */
-  readonly reigns: Reigns
+  readonly reigns: LeadershipHistory
   readonly metadata: OwnMetadata
   /** The core's clock in milliseconds. Compare the core's times only with this. */
   now(): number

@@ -4,24 +4,24 @@ import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { CoreState } from '../core/state/state.ts'
 import type { Profile } from '../records/profile.ts'
-import { Reigns } from './leadership-history.ts'
+import { LeadershipHistory } from './leadership-history.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 
-export interface ConsequencesOptions {
+export interface EventHandlersOptions {
   readonly host: Host
   readonly profile: Profile
   readonly rendezvous?: Rendezvous | undefined
 }
 
 /** Reacts to the core's events: logs them and cleans up connections and rendezvous entries. */
-export class Consequences {
+export class EventHandlers {
   readonly #state: CoreState
-  readonly #options: ConsequencesOptions
+  readonly #options: EventHandlersOptions
   readonly #joined = Promise.withResolvers<void>()
   readonly #log = areaLog('discovery')
-  readonly reigns = new Reigns()
+  readonly reigns = new LeadershipHistory()
 
-  constructor(state: CoreState, options: ConsequencesOptions) {
+  constructor(state: CoreState, options: EventHandlersOptions) {
     this.#state = state
     this.#options = options
   }
@@ -30,19 +30,19 @@ export class Consequences {
     await this.#joined.promise
   }
 
-  take(event: Event): void {
+  handle(event: Event): void {
     if (event.type === 'joined') this.#joined.resolve()
     else if (event.type === 'seedLost' && event.outcome === 'refused') this.#forget(event.peerId)
     else if (event.type === 'down') this.#onDown(event)
     else if (event.type === 'electorate') this.#log.error(describeElectorate(event.problem, event.names))
-    else if (event.type === 'arbiter') this.#noteReign(event)
+    else if (event.type === 'arbiter') this.#recordLeader(event)
     else if (event.type === 'conflict')
       this.#log.error('another process is running with the identity of this actor: stop one of them')
     this.#log.trace(describe(event))
   }
 
   /** Aborts the connection to a peer if it is unresponsive. */
-  abortDeaf(peerId: string): void {
+  abortIfUnresponsive(peerId: string): void {
     const { host, profile } = this.#options
     if (host.isConnected(peerId)) void host.abortDeaf(peerId, profile.dialTimeout)
   }
@@ -52,7 +52,7 @@ export class Consequences {
     // Older builds declare a child dead when their look-up of it times out. Only its parent knows.
     if (why === 'dead' && parent !== undefined && this.#state.registry.tombstone(peerId)?.by !== parent) return
     // This fails pending calls. A peer that returns gets a new connection.
-    if (why === 'dead' || why === 'subtree') this.abortDeaf(peerId)
+    if (why === 'dead' || why === 'subtree') this.abortIfUnresponsive(peerId)
   }
 
   /** A dead program cannot remove its own entry from the rendezvous. */
@@ -62,7 +62,7 @@ export class Consequences {
     })
   }
 
-  #noteReign({ token, provisional }: Event & { readonly type: 'arbiter' }): void {
+  #recordLeader({ token, provisional }: Event & { readonly type: 'arbiter' }): void {
     const { registry, election } = this.#state
     const arbiter = token && { name: registry.get(token.peerId)?.name ?? '', id: token.peerId }
     this.reigns.note({ since: Date.now(), term: token?.term ?? election.term, arbiter, provisional })

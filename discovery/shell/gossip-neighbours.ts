@@ -2,7 +2,7 @@ import type { Host } from '../../node/network/host.ts'
 import type { Registry } from '../core/registry/registry.ts'
 
 /** Registers neighbours with gossipsub once they are known to be roots. Only roots gossip. */
-export class Introductions {
+export class GossipNeighbours {
   readonly #host: Host
   readonly #registry: Registry
   /** Neighbours whose records have not arrived yet. */
@@ -16,13 +16,13 @@ export class Introductions {
   /** Call when a connection or stream to the neighbour opens. */
   expect(peerId: string): void {
     this.#waiting.add(peerId)
-    this.look(peerId)
+    this.check(peerId)
   }
 
   /** Call when the neighbour's record may have arrived. */
-  look(peerId: string): void {
+  check(peerId: string): void {
     if (!this.#waiting.has(peerId)) return
-    const known = this.#registry.kept(peerId)
+    const known = this.#registry.stored(peerId)
     if (known === undefined) return
     this.#waiting.delete(peerId)
     if (known.record.parent === undefined) this.#host.introduce(peerId)

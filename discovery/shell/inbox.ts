@@ -30,12 +30,12 @@ export interface Refusals {
   excessMessages: number
 }
 
-export interface IntakeOptions {
+export interface InboxOptions {
   /** Verifies a record received from a neighbour. @throws BadRecord */
   readonly open: (signed: SignedRecord, from: string, via: Via) => ActorRecord
   readonly onMessage: (from: string, via: Via, message: Message) => void
   /** Reports a protocol violation. */
-  readonly onBreach: (peer: string, error: ProtocolError) => void
+  readonly onViolation: (peer: string, error: ProtocolError) => void
 }
 
 interface Unread {
@@ -48,7 +48,7 @@ interface Unread {
 
 interface Sender {
   /** The `performance.now()` time at which this peer's leaky bucket is empty. */
-  paidUntil: number
+  drainedAt: number
   excess: number
   unread: Unread[]
   unreadBytes: number
@@ -61,9 +61,9 @@ interface Sender {
  * An invalid message is refused whole and counts as a protocol violation by its sender. This holds for gossip too,
  * because peers validate messages before forwarding them.
  */
-export class Intake {
+export class Inbox {
   readonly refusals: Refusals = { refusedMessages: 0, excessMessages: 0 }
-  readonly #options: IntakeOptions
+  readonly #options: InboxOptions
   readonly #senders = new Map<string, Sender>()
   /** Senders with queued messages, in round-robin order. */
   readonly #waiting = new Set<Sender>()
@@ -72,15 +72,15 @@ export class Intake {
   #readUntil = 0
   #closed = false
 
-  constructor(options: IntakeOptions) {
+  constructor(options: InboxOptions) {
     this.#options = options
   }
 
   /** Handles a decoded message. Returns a promise only if its signature checks must be deferred. */
-  take(from: string, via: Via, value: unknown, bytes: number): Verdict | Promise<Verdict> {
+  receive(from: string, via: Via, value: unknown, bytes: number): Verdict | Promise<Verdict> {
     if (this.#closed) return 'left out'
     const sender = this.#senderOf(from)
-    if (!this.#mayCome(from, via, sender)) return 'left out'
+    if (!this.#isWithinRate(from, via, sender)) return 'left out'
     const reading = readMessage(value, (signed) => this.#options.open(signed, from, via))
     // Messages without records skip the queue, so that a probe's ack never waits behind a page.
     if (!carriesFacts(value)) return this.#read({ from, via, bytes, reading, done: ignore }, Infinity) ?? 'left out'
@@ -112,12 +112,12 @@ export class Intake {
   #beginTurn(): number {
     if (this.#turn === undefined) {
       this.#readUntil = performance.now() + READING_MS
-      this.#turn = setImmediate(() => this.#goOn())
+      this.#turn = setImmediate(() => this.#resume())
     }
     return this.#readUntil
   }
 
-  #goOn(): void {
+  #resume(): void {
     this.#turn = undefined
     if (this.#waiting.size === 0) return
     const until = this.#beginTurn()
@@ -162,20 +162,20 @@ export class Intake {
     this.refusals.refusedMessages++
     const what = via === 'gossip' ? 'gossip' : 'a message'
     this.#log.warn(`${what} from ${from.slice(-8)} was refused: ${describeError(error)}`)
-    this.#options.onBreach(from, new ProtocolError(describeError(error), { cause: error }))
+    this.#options.onViolation(from, new ProtocolError(describeError(error), { cause: error }))
     return 'refused'
   }
 
-  #mayCome(from: string, via: Via, sender: Sender): boolean {
+  #isWithinRate(from: string, via: Via, sender: Sender): boolean {
     const now = performance.now()
     const cost = 1_000 / MESSAGES_PER_SECOND
-    sender.paidUntil = Math.max(now, sender.paidUntil) + cost
-    if (sender.paidUntil - now <= MESSAGES_AT_ONCE * cost) return true
-    sender.paidUntil -= cost
+    sender.drainedAt = Math.max(now, sender.drainedAt) + cost
+    if (sender.drainedAt - now <= MESSAGES_AT_ONCE * cost) return true
+    sender.drainedAt -= cost
     this.refusals.excessMessages++
     // A forwarder is not to blame for the rate of gossip.
     if (via === 'stream' && ++sender.excess % EXCESS_PER_STRIKE === 0)
-      this.#options.onBreach(
+      this.#options.onViolation(
         from,
         new ProtocolError(`${sender.excess} messages exceeded the limit of ${MESSAGES_PER_SECOND} a second`),
       )
@@ -183,7 +183,7 @@ export class Intake {
   }
 
   #senderOf(peer: string): Sender {
-    const sender = this.#senders.get(peer) ?? { paidUntil: 0, excess: 0, unread: [], unreadBytes: 0 }
+    const sender = this.#senders.get(peer) ?? { drainedAt: 0, excess: 0, unread: [], unreadBytes: 0 }
     // Reinsert to keep the map in LRU order.
     this.#senders.delete(peer)
     this.#senders.set(peer, sender)

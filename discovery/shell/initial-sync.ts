@@ -1,5 +1,5 @@
 import { encodeMessage, parseMessage, type State } from '../core/state/messages.ts'
-import { answerAhead } from '../core/swim/pull.ts'
+import { initialState } from '../core/swim/pull.ts'
 import type { CoreState } from '../core/state/state.ts'
 import { openRecord } from '../records/record.ts'
 
@@ -12,13 +12,13 @@ export interface AnswerAhead {
 }
 
 /** Returns undefined if the registry does not fit into one message. */
-export function tellAhead(state: CoreState, now: number): AnswerAhead | undefined {
-  const answer = answerAhead(state, now)
+export function encodeInitialSync(state: CoreState, now: number): AnswerAhead | undefined {
+  const answer = initialState(state, now)
   return answer && { at: Date.now(), message: encodeMessage(answer) }
 }
 
 /** Returns undefined if it is older than `withinMs`, as after slow imports. The child then syncs as usual. */
-export function readAhead({ at, message }: AnswerAhead, mesh: string, withinMs: number): State | undefined {
+export function readInitialSync({ at, message }: AnswerAhead, mesh: string, withinMs: number): State | undefined {
   if (Math.abs(Date.now() - at) >= withinMs) return undefined
   // The parent has already verified the signatures.
   const answer = parseMessage(message, (signed) => openRecord(signed, mesh, () => signed))

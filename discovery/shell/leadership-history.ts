@@ -15,11 +15,11 @@ export interface ReignSnapshot {
 }
 
 /** Recent arbiter changes, oldest first. */
-export class Reigns {
+export class LeadershipHistory {
   readonly #kept: ReignSnapshot[] = []
 
-  note(reign: ReignSnapshot): void {
-    this.#kept.push(reign)
+  note(change: ReignSnapshot): void {
+    this.#kept.push(change)
     if (this.#kept.length > MAX_KEPT_REIGNS) this.#kept.shift()
   }
 

@@ -3,7 +3,7 @@ import { describeError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { encodeMessage, type Message } from '../core/state/messages.ts'
-import type { Intake, Verdict } from './inbox.ts'
+import type { Inbox, Verdict } from './inbox.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
 
 /** Gossipsub forwards only accepted messages, and penalises only rejected ones. */
@@ -13,7 +13,7 @@ const verdicts = { taken: 'accept', refused: 'reject', 'left out': 'ignore' } as
 export class MeshGossip {
   readonly #gossip: GossipSub
   readonly #topic: string
-  readonly #intake: Intake
+  readonly #inbox: Inbox
   readonly #traffic: DiscoveryTraffic
   readonly #onSubscription: (event: GossipSubEvents['subscription-change']) => void
   readonly #log = areaLog('discovery')
@@ -22,14 +22,14 @@ export class MeshGossip {
   constructor(
     gossip: GossipSub,
     mesh: string,
-    intake: Intake,
+    inbox: Inbox,
     traffic: DiscoveryTraffic,
     onSubscribed: (peerId: string) => void,
   ) {
     this.#traffic = traffic
     this.#gossip = gossip
     this.#topic = `greenroom/1/${mesh}`
-    this.#intake = intake
+    this.#inbox = inbox
     this.#onSubscription = ({ detail }) => {
       if (detail.subscriptions.some(({ topic, subscribe }) => subscribe && topic === this.#topic))
         onSubscribed(detail.peerId.toString())
@@ -46,9 +46,9 @@ export class MeshGossip {
       try {
         value = decode(data)
       } catch (error) {
-        return verdicts[this.#intake.refuse(from, 'gossip', error)]
+        return verdicts[this.#inbox.refuse(from, 'gossip', error)]
       }
-      const verdict = this.#intake.take(from, 'gossip', value, data.length)
+      const verdict = this.#inbox.receive(from, 'gossip', value, data.length)
       return typeof verdict === 'string' ? verdicts[verdict] : verdict.then((late) => verdicts[late])
     })
     this.#gossip.addEventListener('subscription-change', this.#onSubscription)

@@ -25,7 +25,7 @@ export interface NeighbourEvents {
   /** `bytes` is the size of the message on the wire. */
   onMessage(peer: string, message: unknown, bytes: number): void
   /** The peer sent an invalid frame. */
-  onBreach(peer: string, error: ProtocolError): void
+  onViolation(peer: string, error: ProtocolError): void
 }
 
 /** A stream to the parent, opened before discovery has started. */
@@ -159,7 +159,7 @@ export class Neighbours {
   #add(libp2pStream: Stream, peer: string, isEarly = false): FrameStream {
     let streams: Set<FrameStream> | undefined
     const wire = libp2pWire(libp2pStream, {
-      blame: (error) => this.#events.onBreach(peer, error),
+      blame: (error) => this.#events.onViolation(peer, error),
       isPeerAlive: () => this.#host.liveness.isAlive(peer),
     })
     const stream: FrameStream = new FrameStream(wire, {

@@ -1,6 +1,6 @@
 import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { checkGroup, checkTags, MAX_GROUPS, type Metadata } from '../records/metadata.ts'
-import { sameTexts } from '../core/registry/version.ts'
+import { sameStrings } from '../core/registry/version.ts'
 
 /** This actor's current tags, groups and version. */
 export class OwnMetadata {
@@ -34,7 +34,7 @@ export class OwnMetadata {
   setTags(tags: readonly string[]): void {
     const checked = checkTags(tags)
     const now = this.#value.tags ?? []
-    if (sameTexts(now, checked)) return
+    if (sameStrings(now, checked)) return
     this.#change({ ...this.#value, tags: checked })
   }
 

@@ -1,13 +1,13 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import type { Known } from '../core/registry/fact.ts'
+import type { VerifiedRecord } from '../core/registry/fact.ts'
 import type { Version } from '../core/registry/version.ts'
 import type { Metadata } from '../records/metadata.ts'
 import type { OwnMetadata } from './own-metadata.ts'
 import { proofOf } from '../records/secret-proof.ts'
 import { checkRoom, recordLimits, signRecord, type ActorRecord, type ActorStatus } from '../records/record.ts'
-import { sameTexts } from '../core/registry/version.ts'
+import { sameStrings } from '../core/registry/version.ts'
 
 export interface OwnRecordOptions {
   readonly identity: Identity
@@ -31,16 +31,16 @@ export class OwnRecord {
   constructor(options: OwnRecordOptions, onChange: () => void) {
     this.#options = options
     this.#onChange = onChange
-    this.#addresses = told(options.self.addresses)
+    this.#addresses = limitAddresses(options.self.addresses)
     const version = { inc: Date.now(), rev: 0, seq: 0 }
     options.metadata.link((next) => checkRoom(this.#make(version, 'up', next)), onChange)
   }
 
   /** Sets the addresses and returns whether they changed. @throws InvalidArgument when the list is empty */
   move(addresses: readonly string[]): boolean {
-    const next = told(addresses)
+    const next = limitAddresses(addresses)
     if (next.length === 0) throw new InvalidArgument('addresses are empty: an actor needs at least one address')
-    if (sameTexts(next, this.#addresses)) return false
+    if (sameStrings(next, this.#addresses)) return false
     const before = this.#addresses
     this.#addresses = next
     try {
@@ -53,7 +53,7 @@ export class OwnRecord {
     return true
   }
 
-  sign(version: Version, status: ActorStatus): Known {
+  sign(version: Version, status: ActorStatus): VerifiedRecord {
     const { identity, metadata } = this.#options
     const record = this.#make(version, status, metadata.value)
     return { record, signed: signRecord(record, identity.privateKey) }
@@ -79,6 +79,6 @@ export class OwnRecord {
   }
 }
 
-function told(addresses: readonly string[]): readonly string[] {
+function limitAddresses(addresses: readonly string[]): readonly string[] {
   return addresses.slice(0, recordLimits.addrs)
 }

@@ -5,26 +5,26 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import { targetOf } from '../records/actor-info.ts'
-import { type AnswerAhead, readAhead, tellAhead } from './initial-sync.ts'
-import { Consequences } from './event-handlers.ts'
+import { type AnswerAhead, readInitialSync, encodeInitialSync } from './initial-sync.ts'
+import { EventHandlers } from './event-handlers.ts'
 import { CoreLoop, type OutwardEffect } from './core-loop.ts'
 import type { DialOutcome, Input, PeerHint } from '../core/state/input.ts'
 import { encodeMessage } from '../core/state/messages.ts'
-import { declareQuorum, type KeptVotes } from '../core/state/quorum.ts'
+import { declareQuorum, type PersistedVotes } from '../core/state/quorum.ts'
 import { createCore, type CoreState } from '../core/state/state.ts'
 import { isSecretRefused, outcomeOf } from './dial-outcome.ts'
 import { type Discovery, type DiscoveryOptions, makeCurrent } from './discovery.ts'
 import { followLiveness } from './follow-liveness.ts'
-import { onGivenUp } from './absence-timeout.ts'
-import { Intake, type Refusals } from './inbox.ts'
-import { Introductions } from './gossip-neighbours.ts'
+import { onAbsenceTimeout } from './absence-timeout.ts'
+import { Inbox, type Refusals } from './inbox.ts'
+import { GossipNeighbours } from './gossip-neighbours.ts'
 import { MeshGossip } from './mesh-gossip.ts'
 import { Neighbours } from './neighbours.ts'
 import type { Observation } from './observation.ts'
 import type { OwnMetadata } from './own-metadata.ts'
 import { OwnRecord } from './own-record.ts'
 import { openRecord } from '../records/record.ts'
-import type { Reigns } from './leadership-history.ts'
+import type { LeadershipHistory } from './leadership-history.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import { newTraffic } from './traffic.ts'
 
@@ -58,23 +58,23 @@ class Shell implements Discovery {
   readonly traffic = newTraffic()
   readonly #options: DiscoveryOptions
   readonly #core: CoreLoop
-  readonly #consequences: Consequences
+  readonly #handlers: EventHandlers
   readonly #neighbours: Neighbours
   /** Roots only. */
   readonly #gossip: MeshGossip | undefined
   /** Roots only. */
-  readonly #introductions: Introductions | undefined
+  readonly #gossipNeighbours: GossipNeighbours | undefined
   readonly #record: OwnRecord
   readonly #listeners = new Set<(event: Observation) => void>()
   readonly #log = areaLog('discovery')
-  readonly #intake: Intake
-  readonly #resign: () => void
+  readonly #inbox: Inbox
+  readonly #unregister: () => void
   #closed = false
   #unwatch: (() => void) | undefined
   #rejoin: NodeJS.Timeout | undefined
   /** On the clock of the core. */
-  #retellUntil = -Infinity
-  #retelling: NodeJS.Timeout | undefined
+  #republishUntil = -Infinity
+  #republishTimer: NodeJS.Timeout | undefined
 
   constructor(options: DiscoveryOptions) {
     this.#options = options
@@ -88,49 +88,49 @@ class Shell implements Discovery {
     this.state = createCore({ profile, quorum: quorum === undefined ? undefined : declareQuorum(quorum) })
     const onTimer = followLiveness(options.host.liveness, this)
     this.#core = new CoreLoop(this.state, (effect) => this.#perform(effect), onTimer)
-    this.#consequences = new Consequences(this.state, options)
+    this.#handlers = new EventHandlers(this.state, options)
     this.metadata = options.metadata
     this.#record = new OwnRecord(options, () => this.#feed({ type: 'changed' }))
-    this.#intake = new Intake({
+    this.#inbox = new Inbox({
       // Skip signature checks on records from the parent: it has verified them, and a child must trust it anyway.
       open: (signed, from) =>
         openRecord(
           signed,
           options.mesh,
-          from === options.parent?.id ? () => signed : (peerId) => this.state.registry.kept(peerId)?.signed,
+          from === options.parent?.id ? () => signed : (peerId) => this.state.registry.stored(peerId)?.signed,
         ),
       onMessage: (from, via, message) => {
         this.#feed({ type: 'message', from, via, message })
-        this.#introductions?.look(from)
+        this.#gossipNeighbours?.check(from)
       },
-      onBreach: (peerId, error) => options.rpc.breach(peerId, error),
+      onViolation: (peerId, error) => options.rpc.breach(peerId, error),
     })
     const { gossip } = options.host
     if (gossip !== undefined) {
-      this.#gossip = new MeshGossip(gossip, options.mesh, this.#intake, this.traffic, (peerId) =>
+      this.#gossip = new MeshGossip(gossip, options.mesh, this.#inbox, this.traffic, (peerId) =>
         this.#feed({ type: 'subscribed', peerId }),
       )
-      this.#introductions = new Introductions(options.host, this.state.registry)
+      this.#gossipNeighbours = new GossipNeighbours(options.host, this.state.registry)
     }
     this.#neighbours = new Neighbours(
       options.host,
       this.traffic,
       {
         onEarly: (peerId) => options.rpc.expect(peerId),
-        onStream: (peerId) => this.#introductions?.expect(peerId),
+        onStream: (peerId) => this.#gossipNeighbours?.expect(peerId),
         onConnected: (peerId) => {
           this.#feed({ type: 'connected', peerId })
-          this.#introductions?.expect(peerId)
-          if (this.now() < this.#retellUntil) this.#retell()
+          this.#gossipNeighbours?.expect(peerId)
+          if (this.now() < this.#republishUntil) this.#republish()
           this.report({ type: 'linkUp', peerId })
         },
         onDisconnected: (peerId) => {
-          this.#introductions?.forget(peerId)
+          this.#gossipNeighbours?.forget(peerId)
           this.#feed({ type: 'disconnected', peerId })
           this.report({ type: 'linkDown', peerId })
         },
-        onMessage: (peerId, message, bytes) => void this.#intake.take(peerId, 'stream', message, bytes),
-        onBreach: (peerId, error) => options.rpc.breach(peerId, error),
+        onMessage: (peerId, message, bytes) => void this.#inbox.receive(peerId, 'stream', message, bytes),
+        onViolation: (peerId, error) => options.rpc.breach(peerId, error),
       },
       options.early,
     )
@@ -139,19 +139,19 @@ class Shell implements Discovery {
       return record?.root === this.self.id ? targetOf(record) : undefined
     })
     options.rpc.onBreach((peerId, error) => this.report({ type: 'breach', peerId, why: error.message }))
-    this.#resign = makeCurrent(this)
+    this.#unregister = makeCurrent(this)
   }
 
   async start(): Promise<void> {
     const { host, parent, rendezvous, identity, answer, mesh, profile, join = [] } = this.#options
     host.follow(
       (peerId) => this.state.registry.get(peerId)?.addrs,
-      (peerId, giveUp) => onGivenUp(this, peerId, profile.dialTimeout, giveUp),
+      (peerId, giveUp) => onAbsenceTimeout(this, peerId, profile.dialTimeout, giveUp),
     )
     host.former.follow((peerId) => this.state.registry.get(peerId) !== undefined)
     this.#gossip?.subscribe()
     await this.#neighbours.listen()
-    const peers = await this.#meet(parent, rendezvous)
+    const peers = await this.#findSeeds(parent, rendezvous)
     const own = this.#record.sign({ inc: this.inc, rev: 0, seq: 0 }, 'up')
     this.#core.begin({
       type: 'start',
@@ -159,7 +159,7 @@ class Shell implements Discovery {
       expectPeers: peers.length > 0,
       votes: this.#options.votes?.votes,
       resumed: identity.resumed,
-      answer: answer && readAhead(answer, mesh, profile.batch),
+      answer: answer && readInitialSync(answer, mesh, profile.batch),
     })
     this.#feed({ type: 'peers', peers })
     this.#unwatch = rendezvous?.watch((entries) => {
@@ -171,11 +171,11 @@ class Shell implements Discovery {
   }
 
   get refusals(): Refusals {
-    return this.#intake.refusals
+    return this.#inbox.refusals
   }
 
-  get reigns(): Reigns {
-    return this.#consequences.reigns
+  get reigns(): LeadershipHistory {
+    return this.#handlers.reigns
   }
 
   now(): number {
@@ -183,7 +183,7 @@ class Shell implements Discovery {
   }
 
   async joined(): Promise<void> {
-    await this.#consequences.joined()
+    await this.#handlers.joined()
   }
 
   onEvent(listener: (event: Observation) => void): () => void {
@@ -217,7 +217,7 @@ class Shell implements Discovery {
 
   async moved(addresses: readonly string[]): Promise<void> {
     if (this.#closed || !this.#record.move(addresses)) return
-    this.#retellUntil = this.now() + RETELL_MS
+    this.#republishUntil = this.now() + RETELL_MS
     const { id, name } = this.self
     await this.#options.rendezvous?.announce({ peerId: id, addrs: addresses, name })
   }
@@ -227,11 +227,11 @@ class Shell implements Discovery {
   }
 
   answerAhead(): AnswerAhead | undefined {
-    return tellAhead(this.state, this.now())
+    return encodeInitialSync(this.state, this.now())
   }
 
   async met(peerId: string): Promise<void> {
-    const isKnown = (): boolean => this.state.registry.kept(peerId) !== undefined
+    const isKnown = (): boolean => this.state.registry.stored(peerId) !== undefined
     if (isKnown()) return
     const heard = Promise.withResolvers<void>()
     const unlisten = this.onEvent(() => {
@@ -267,18 +267,18 @@ class Shell implements Discovery {
     this.life.cancel(this.scope.reason ?? `${this.self.name} has ended`)
     this.#unwatch?.()
     clearInterval(this.#rejoin)
-    clearTimeout(this.#retelling)
+    clearTimeout(this.#republishTimer)
     this.#core.close()
     this.#neighbours.close()
-    this.#intake.close()
+    this.#inbox.close()
     this.#gossip?.close()
-    this.#resign()
+    this.#unregister()
     await this.#options.rendezvous?.close()
     await this.#options.votes?.close()
   }
 
   /** Announces before reading, so that of two programs that start together at least one sees the other. */
-  async #meet(parent: Target | undefined, rendezvous: Rendezvous | undefined): Promise<PeerHint[]> {
+  async #findSeeds(parent: Target | undefined, rendezvous: Rendezvous | undefined): Promise<PeerHint[]> {
     if (parent !== undefined) return [{ peerId: parent.id, addrs: parent.addresses, eager: true }]
     const { join = [] } = this.#options
     if (rendezvous === undefined) return [...join]
@@ -289,9 +289,9 @@ class Shell implements Discovery {
   }
 
   /** An actor has no links right after an address change. Republishing makes peers drop their stale connections. */
-  #retell(): void {
-    this.#retelling ??= setTimeout(() => {
-      this.#retelling = undefined
+  #republish(): void {
+    this.#republishTimer ??= setTimeout(() => {
+      this.#republishTimer = undefined
       this.#feed({ type: 'changed' })
     }, this.#options.profile.batch)
   }
@@ -310,7 +310,7 @@ class Shell implements Discovery {
         return
       case 'drop':
         this.#neighbours.drop(effect.peerId)
-        if (effect.deaf) this.#consequences.abortDeaf(effect.peerId)
+        if (effect.deaf) this.#handlers.abortIfUnresponsive(effect.peerId)
         return
       case 'dial':
         void this.#dial(effect.peerId, effect.addrs, effect.within)
@@ -322,12 +322,12 @@ class Shell implements Discovery {
         void this.#persist(effect.id, effect.votes)
         return
       case 'emit':
-        this.#consequences.take(effect.event)
+        this.#handlers.handle(effect.event)
         this.report(effect.event)
     }
   }
 
-  async #persist(id: number, kept: KeptVotes): Promise<void> {
+  async #persist(id: number, kept: PersistedVotes): Promise<void> {
     const { votes } = this.#options
     try {
       if (votes === undefined) throw new Error('it has no vote file')

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { decodeLoosely } from '../../node/input/decode-text.ts'
 import { stateDirectory, userDirectory } from '../../node/system/platform.ts'
-import { MAX_ELECTORS, type KeptVotes } from '../core/state/quorum.ts'
+import { MAX_ELECTORS, type PersistedVotes } from '../core/state/quorum.ts'
 import {
   clearTemporaryFiles,
   openPrivateDirectory,
@@ -29,9 +29,9 @@ export interface VoteFileOptions {
 export interface VoteFile {
   readonly path: string
   /** The content at opening; undefined for a new file. */
-  readonly votes: KeptVotes | undefined
+  readonly votes: PersistedVotes | undefined
   /** Resolves once the votes are flushed to disk. Writes are serialised. */
-  write(votes: KeptVotes): Promise<void>
+  write(votes: PersistedVotes): Promise<void>
   /** Waits for a write under way and unlocks it. */
   close(): Promise<void>
 }
@@ -77,19 +77,19 @@ export async function openVoteFile({ mesh, name, stateDir = stateDirectory() }: 
 
 class LockedVoteFile implements VoteFile {
   readonly path: string
-  readonly votes: KeptVotes | undefined
+  readonly votes: PersistedVotes | undefined
   readonly #name: string
   readonly #lock: ProcessLock
   #writing: Promise<void> = Promise.resolve()
 
-  constructor(path: string, name: string, votes: KeptVotes | undefined, lock: ProcessLock) {
+  constructor(path: string, name: string, votes: PersistedVotes | undefined, lock: ProcessLock) {
     this.path = path
     this.votes = votes
     this.#name = name
     this.#lock = lock
   }
 
-  async write(votes: KeptVotes): Promise<void> {
+  async write(votes: PersistedVotes): Promise<void> {
     const turn = this.#writing.then(async () => await this.#replace(encode(votes, this.#name)))
     this.#writing = turn.catch(() => {})
     await turn
@@ -117,12 +117,12 @@ class LockedVoteFile implements VoteFile {
   }
 }
 
-function encode({ roll, settled, term, candidate }: KeptVotes, name: string): string {
+function encode({ roll, settled, term, candidate }: PersistedVotes, name: string): string {
   const body = JSON.stringify({ version: 1, elector: name, roll, settled, term, candidate })
   return `${body}\n${checksum(body)}\n`
 }
 
-function decode(bytes: Uint8Array, name: string, path: string): KeptVotes {
+function decode(bytes: Uint8Array, name: string, path: string): PersistedVotes {
   const [body = '', sum, end] = decodeLoosely(bytes).split(/\r?\n/)
   if (sum !== checksum(body) || end !== '') throw corrupt(path, name, 'its checksum is wrong')
   const { version, elector, roll, settled, term, candidate } = JSON.parse(body) as Record<string, unknown>
@@ -135,7 +135,7 @@ function decode(bytes: Uint8Array, name: string, path: string): KeptVotes {
   return { roll: roll as string[], settled, term, candidate }
 }
 
-function isCandidate(value: unknown): value is KeptVotes['candidate'] {
+function isCandidate(value: unknown): value is PersistedVotes['candidate'] {
   if (value === null) return true
   if (typeof value !== 'object') return false
   const { peerId, inc } = value as { peerId?: unknown; inc?: unknown }

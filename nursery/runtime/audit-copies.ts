@@ -15,7 +15,7 @@ export const WITNESS_MS = 200
 /** Copies the event that stops this root to other roots. A root has no parent to remember it. */
 export async function tellWitnesses(rpc: Rpc, discovery: Discovery, act: ActorEvent): Promise<void> {
   // The oldest roots are likely to stay the longest.
-  const others = discovery.state.registry.elders().filter(({ peerId }) => peerId !== discovery.self.id)
+  const others = discovery.state.registry.oldestRoots().filter(({ peerId }) => peerId !== discovery.self.id)
   const send = async (): Promise<unknown> =>
     await Promise.allSettled(
       others

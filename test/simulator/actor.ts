@@ -1,4 +1,4 @@
-import type { Known } from '../../discovery/core/registry/fact.ts'
+import type { VerifiedRecord } from '../../discovery/core/registry/fact.ts'
 import type { TimerName } from '../../discovery/core/state/input.ts'
 import type { CoreState } from '../../discovery/core/state/state.ts'
 import type { ActorRecord, SignedRecord } from '../../discovery/records/record.ts'
@@ -84,7 +84,7 @@ export class SimulatedActor {
   }
 
   /** The own record as this actor would sign it. */
-  sign(version: Pick<ActorRecord, 'inc' | 'rev' | 'seq' | 'status'>): Known {
+  sign(version: Pick<ActorRecord, 'inc' | 'rev' | 'seq' | 'status'>): VerifiedRecord {
     return signAs(this, version)
   }
 }
@@ -96,7 +96,7 @@ type Described = Pick<SimulatedActor, 'id' | 'name' | 'parent' | 'root' | 'addre
 export function signAs(
   { id, name, parent, root, address, edits }: Described,
   { inc, rev, seq, status }: Pick<ActorRecord, 'inc' | 'rev' | 'seq' | 'status'>,
-): Known {
+): VerifiedRecord {
   const record: ActorRecord = {
     mesh: 'sim',
     peerId: id,

@@ -22,7 +22,7 @@ function settled(roots: number): Simulation {
 }
 
 function arbiterOf(simulation: Simulation): SimulatedActor {
-  const arbiter = simulation.roots().find(({ core }) => core.election.reign !== undefined)
+  const arbiter = simulation.roots().find(({ core }) => core.election.leadership !== undefined)
   if (arbiter === undefined) throw new Error('no arbiter')
   return arbiter
 }
@@ -148,7 +148,7 @@ describe.each([4, 40])('among %i roots', (roots) => {
     simulation.crash(first)
     // it holds the name for its lease, and the next arbiter does not hear of it
     simulation.pause(child, 1_500)
-    const rulesAnew = (): boolean => simulation.roots().some(({ core }) => core.election.reign !== undefined)
+    const rulesAnew = (): boolean => simulation.roots().some(({ core }) => core.election.leadership !== undefined)
     timeUntil(simulation, rulesAnew)
     simulation.give(arbiterOf(simulation), { type: 'leave' })
     simulation.give(heir, { type: 'claim', id: 2, name: 'crown' })

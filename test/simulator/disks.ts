@@ -1,5 +1,5 @@
 import type { Input } from '../../discovery/core/state/input.ts'
-import type { KeptVotes } from '../../discovery/core/state/quorum.ts'
+import type { PersistedVotes } from '../../discovery/core/state/quorum.ts'
 import type { SimulatedActor } from './actor.ts'
 import { between } from './rng.ts'
 import type { Rng } from './rng.ts'
@@ -16,8 +16,8 @@ export class Disks {
   readonly #clock: VirtualClock
   readonly #rng: Rng
   readonly #give: (actor: SimulatedActor, input: Input) => void
-  readonly #kept = new Map<string, KeptVotes>()
-  readonly #writing = new Map<SimulatedActor, { readonly id: number; readonly votes: KeptVotes }>()
+  readonly #kept = new Map<string, PersistedVotes>()
+  readonly #writing = new Map<SimulatedActor, { readonly id: number; readonly votes: PersistedVotes }>()
   readonly #full = new Set<string>()
 
   constructor(clock: VirtualClock, rng: Rng, give: (actor: SimulatedActor, input: Input) => void) {
@@ -26,7 +26,7 @@ export class Disks {
     this.#give = give
   }
 
-  read(name: string): KeptVotes | undefined {
+  read(name: string): PersistedVotes | undefined {
     return this.#kept.get(name)
   }
 
@@ -41,7 +41,7 @@ export class Disks {
     return () => this.#full.delete(name)
   }
 
-  write(actor: SimulatedActor, id: number, votes: KeptVotes): void {
+  write(actor: SimulatedActor, id: number, votes: PersistedVotes): void {
     const writing = { id, votes }
     this.#writing.set(actor, writing)
     const most = this.#rng() < write.rarely ? write.rare : write.usual

@@ -174,7 +174,9 @@ describe('seen from outside', () => {
   test.each([16, 40])('of %i roots, one that gossip does not reach knows within a second who was killed', (roots) => {
     const simulation = settled(roots)
     const [deaf, ...others] = simulation.roots()
-    const victim = others.find(({ id, core }) => deaf?.links.has(id) === false && core.election.reign === undefined)
+    const victim = others.find(
+      ({ id, core }) => deaf?.links.has(id) === false && core.election.leadership === undefined,
+    )
     if (deaf === undefined || victim === undefined) throw new Error('all are neighbours')
     const give = simulation.give.bind(simulation)
     simulation.give = (actor, input) => {
@@ -186,7 +188,7 @@ describe('seen from outside', () => {
 
   test.each([2, 3, 8, 16])('of %i roots, a new arbiter is known everywhere within 1.2 s of a kill', (roots) => {
     const simulation = settled(roots)
-    const victim = simulation.roots().find(({ core }) => core.election.reign !== undefined)
+    const victim = simulation.roots().find(({ core }) => core.election.leadership !== undefined)
     if (victim === undefined) throw new Error('no arbiter')
     simulation.crash(victim)
     simulation.clock.runUntil(simulation.now + 205)
@@ -216,7 +218,7 @@ describe('seen from outside', () => {
       }
     }
     simulation.clock.runUntil(simulation.now + 10_000)
-    const rulers = () => simulation.roots().filter(({ core }) => core.election.reign !== undefined).length
+    const rulers = () => simulation.roots().filter(({ core }) => core.election.leadership !== undefined).length
     expect(rulers()).toBe(2)
     mend?.()
     expect(timeUntil(simulation, () => settledBreaches(simulation).length === 0)).toBeLessThan(20_000)

@@ -3,7 +3,7 @@ import type { Effect } from '../../discovery/core/state/effect.ts'
 import { isArbiter } from '../../discovery/core/election/election.ts'
 import type { Input, PeerHint } from '../../discovery/core/state/input.ts'
 import type { Message } from '../../discovery/core/state/messages.ts'
-import { answerAhead } from '../../discovery/core/swim/pull.ts'
+import { initialState } from '../../discovery/core/swim/pull.ts'
 import { declareQuorum } from '../../discovery/core/state/quorum.ts'
 import type { Quorum } from '../../discovery/core/state/quorum.ts'
 import * as discoveryState from '../../discovery/core/state/state.ts'
@@ -146,7 +146,7 @@ export class Simulation implements World {
   /** Starts a child; it dials its parent. */
   startChild(id: string, parent: SimulatedActor): SimulatedActor {
     const actor = this.#begin(id, parent.place, parent)
-    const answer = this.#options.warm === true ? answerAhead(parent.core, parent.localTime(this.now)) : undefined
+    const answer = this.#options.warm === true ? initialState(parent.core, parent.localTime(this.now)) : undefined
     this.give(actor, { type: 'start', own: firstRecord(actor), answer: answer && this.#arrived(answer) })
     this.give(actor, { type: 'peers', peers: [{ peerId: parent.id, addrs: [parent.address], eager: true }] })
     return actor
@@ -204,7 +204,7 @@ export class Simulation implements World {
     const local = actor.localTime(now)
     const effects = this.#core.step(actor.core, local, this.rng, input)
     this.#note(actor, input, effects)
-    const { reign } = actor.core.election
+    const { leadership: reign } = actor.core.election
     if (reign !== undefined && !this.#reigns.has(reign)) {
       this.#reigns.add(reign)
       this.elections++

@@ -1,39 +1,39 @@
 import { committeeOf, electorateOfClaims, electorateOfVotes, holderOf, ownSeat, promised } from '../state/electorate.ts'
 import type { Candidacy } from '../state/election-state.ts'
-import { keepVote } from '../state/persist.ts'
-import { flush, tellClaim } from '../state/outbox.ts'
-import { beginReign } from './leadership.ts'
+import { persistVote } from '../state/persist.ts'
+import { flush, enqueueLeaderClaim } from '../state/outbox.ts'
+import { beginLeadership } from './leadership.ts'
 import { firstStanding } from './partition-weight.ts'
-import { arm, disarm, emit, ownRecord, send } from '../state/state.ts'
+import { setTimer, clearTimer, emit, ownRecord, send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 import type { Message } from '../state/messages.ts'
 import { majority } from '../state/token.ts'
 
 /** Starts a candidacy with a PreVote round. */
-export function ask(turn: Turn, committee: readonly string[]): void {
+export function startPreVote(turn: Turn, committee: readonly string[]): void {
   const { state, now } = turn
   const candidacy = newCandidacy(turn, committee)
-  disarm(turn, 'election')
-  arm(turn, 'ballot', now + state.profile.ballot)
+  clearTimer(turn, 'election')
+  setTimer(turn, 'ballot', now + state.profile.ballot)
   const { inc } = ownRecord(state)
   sendToOthers(turn, committee, { type: 'prevote', term: candidacy.term, inc, ...electorateOfVotes(state) })
-  count(turn, candidacy)
+  countVotes(turn, candidacy)
 }
 
 /** Starts a candidacy without a PreVote, after a handover (Raft's TimeoutNow). */
-export function standAtOnce(turn: Turn, committee: readonly string[]): void {
+export function campaignNow(turn: Turn, committee: readonly string[]): void {
   const candidacy = newCandidacy(turn, committee)
-  disarm(turn, 'election')
-  stand(turn, candidacy)
+  clearTimer(turn, 'election')
+  becomeCandidate(turn, candidacy)
 }
 
 /** Advances on a majority, and withdraws when a majority is impossible. */
-export function count(turn: Turn, candidacy: Candidacy): void {
+export function countVotes(turn: Turn, candidacy: Candidacy): void {
   const { committee, granted, refused, phase } = candidacy
   const needed = majority(committee.length)
   if (granted.size >= needed) {
-    if (phase === 'asking') stand(turn, candidacy)
-    else win(turn, candidacy)
+    if (phase === 'asking') becomeCandidate(turn, candidacy)
+    else becomeLeader(turn, candidacy)
   } else if (committee.length - refused.size < needed) {
     withdraw(turn, candidacy)
     retry(turn)
@@ -56,10 +56,10 @@ export function requestVotes(turn: Turn, candidacy: Candidacy): void {
   election.promise = { to: peerId, term, until: now + state.profile.lease }
   const { ballot, lease } = state.profile
   // Declared electors need time to persist their votes.
-  arm(turn, 'ballot', now + (state.elector === undefined ? ballot : Math.max(ballot, lease / 2)))
+  setTimer(turn, 'ballot', now + (state.elector === undefined ? ballot : Math.max(ballot, lease / 2)))
   const claim = election.claim ?? null
   sendToOthers(turn, committee, { type: 'vote', term, inc, claim, ...electorateOfVotes(state) })
-  count(turn, candidacy)
+  countVotes(turn, candidacy)
 }
 
 /** Abandons a candidacy and releases its voters. */
@@ -68,9 +68,9 @@ export function withdraw(turn: Turn, { phase, term, granted }: Candidacy): void 
   const { election } = state
   const { peerId } = ownRecord(state)
   election.candidacy = undefined
-  disarm(turn, 'ballot')
+  clearTimer(turn, 'ballot')
   // An arbiter that ran again still depends on its voters' promises.
-  if (phase === 'asking' || election.reign !== undefined) return
+  if (phase === 'asking' || election.leadership !== undefined) return
   if (election.promise?.to === peerId) election.promise = undefined
   for (const seat of granted) sendTo(turn, seat, { type: 'release', term })
 }
@@ -79,8 +79,8 @@ export function withdraw(turn: Turn, { phase, term, granted }: Candidacy): void 
 export function retry(turn: Turn): void {
   const { state, now, rng } = turn
   const rank = Math.max(0, committeeOf(state).indexOf(ownSeat(state)))
-  disarm(turn, 'election')
-  arm(turn, 'election', now + state.profile.rankDelay * (2 + rank + rng() * 4))
+  clearTimer(turn, 'election')
+  setTimer(turn, 'election', now + state.profile.rankDelay * (2 + rank + rng() * 4))
 }
 
 /** Sends a message to a seat's holder, unless that is this root. */
@@ -92,7 +92,7 @@ export function sendTo(turn: Turn, seat: string, message: Message): void {
 /** Whether a promise forbids this root's candidacy. The arbiter itself may run again. */
 function isBound(turn: Turn): boolean {
   const { state } = turn
-  return state.election.reign === undefined && promised(turn, ownRecord(state).peerId)
+  return state.election.leadership === undefined && promised(turn, ownRecord(state).peerId)
 }
 
 function newCandidacy({ state, now }: Turn, committee: readonly string[]): Candidacy {
@@ -113,13 +113,13 @@ function sendToOthers(turn: Turn, committee: readonly string[], message: Message
   for (const seat of committee) if (seat !== own) sendTo(turn, seat, message)
 }
 
-function stand(turn: Turn, candidacy: Candidacy): void {
+function becomeCandidate(turn: Turn, candidacy: Candidacy): void {
   const { state } = turn
   const { election, elector } = state
   const { peerId, inc } = ownRecord(state)
   const { term, granted, refused } = candidacy
   if (
-    elector?.keeping !== undefined ||
+    elector?.pendingWrite !== undefined ||
     (election.voted !== undefined && term <= election.voted.term) ||
     isBound(turn)
   ) {
@@ -137,12 +137,12 @@ function stand(turn: Turn, candidacy: Candidacy): void {
   election.voted = { term, candidate: peerId, inc }
   if (elector === undefined) requestVotes(turn, candidacy)
   else {
-    disarm(turn, 'ballot')
-    keepVote(turn, elector, term, { peerId, inc }, { do: 'stand', candidacy })
+    clearTimer(turn, 'ballot')
+    persistVote(turn, elector, term, { peerId, inc }, { do: 'stand', candidacy })
   }
 }
 
-function win(turn: Turn, { term, committee, granted, sentAt }: Candidacy): void {
+function becomeLeader(turn: Turn, { term, committee, granted, sentAt }: Candidacy): void {
   const { state } = turn
   const { election } = state
   const { peerId, inc } = ownRecord(state)
@@ -151,10 +151,10 @@ function win(turn: Turn, { term, committee, granted, sentAt }: Candidacy): void 
   const former = before?.held === true ? { peerId: before.token.peerId, until: election.quietUntil } : undefined
   election.candidacy = undefined
   election.rival = undefined
-  disarm(turn, 'ballot')
+  clearTimer(turn, 'ballot')
   election.claim = { token, held: true, ...electorateOfClaims(state), ...firstStanding(turn) }
-  election.reign = beginReign(turn, token, committee, granted, sentAt, former)
+  election.leadership = beginLeadership(turn, token, committee, granted, sentAt, former)
   turn.review = true
-  tellClaim(turn, 'mesh')
+  enqueueLeaderClaim(turn, 'mesh')
   flush(turn)
 }

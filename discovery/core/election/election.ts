@@ -1,5 +1,5 @@
-import { adopt, arbiterOf } from './follow-leader.ts'
-import { ask, count, retry, standAtOnce, withdraw } from './candidacy.ts'
+import { mergeLeaderClaim, arbiterOf } from './follow-leader.ts'
+import { startPreVote, countVotes, retry, campaignNow, withdraw } from './candidacy.ts'
 import {
   boundUntil,
   committeeOf,
@@ -7,26 +7,26 @@ import {
   electorateOfVotes,
   holderOf,
   isMember,
-  isOurs,
+  isSameElectorate,
   ownSeat,
   promised,
   seatOf,
   takesPart,
 } from '../state/electorate.ts'
-import type { Ballot, Beat, Beaten, Handover, Release } from '../state/election-messages.ts'
+import type { Ballot, Heartbeat, HeartbeatAck, Handover, Release } from '../state/election-messages.ts'
 import type { Elector } from '../state/election-state.ts'
 import { stepDown } from './step-down.ts'
 import type { Quorum } from '../state/quorum.ts'
-import { beatNow, onAcknowledged, reviewReign } from './leadership.ts'
-import { callRoll, reviewRoll, tell } from './elector-roll.ts'
+import { sendHeartbeat, onAcknowledged, reviewCommittee } from './leadership.ts'
+import { callRoll, reviewRoll, reportProblem } from './elector-roll.ts'
 import { reviewStanding, saysProvisional } from './partition-weight.ts'
-import { arm, disarm, emit, ownRecord, send } from '../state/state.ts'
+import { setTimer, clearTimer, emit, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 import { raiseTerm } from './terms.ts'
 import { compareTokens } from '../state/token.ts'
-import { sameTexts } from '../registry/version.ts'
+import { sameStrings } from '../registry/version.ts'
 
-export { adopt, arbiterOf, reviewRival } from './follow-leader.ts'
+export { mergeLeaderClaim as adopt, arbiterOf, reviewRival } from './follow-leader.ts'
 
 /*
  * Raft's leader election (Ongaro 2014) without the log: terms, one vote per term, PreVote and a lease. The leader is
@@ -40,43 +40,43 @@ export function reviewElection(turn: Turn): void {
   const { election } = state
   if (!takesPart(state)) {
     if (election.candidacy !== undefined) withdraw(turn, election.candidacy)
-    if (election.reign !== undefined) stepDown(turn)
-    disarm(turn, 'election')
+    if (election.leadership !== undefined) stepDown(turn)
+    clearTimer(turn, 'election')
     return
   }
   if (state.elector !== undefined && state.quorum !== undefined && !reviewElector(turn, state.elector, state.quorum))
     return
   const committee = committeeOf(state)
   const member = isMember(state, committee)
-  if (election.reign !== undefined) {
+  if (election.leadership !== undefined) {
     if (!member) stepDown(turn)
     else {
-      reviewReign(turn, election.reign, committee)
+      reviewCommittee(turn, election.leadership, committee)
       reviewStanding(turn, false)
     }
     return
   }
-  if (election.candidacy !== undefined && !sameTexts(election.candidacy.committee, committee)) {
+  if (election.candidacy !== undefined && !sameStrings(election.candidacy.committee, committee)) {
     withdraw(turn, election.candidacy)
   }
-  if (!member) disarm(turn, 'election')
+  if (!member) clearTimer(turn, 'election')
   else schedule(turn)
 }
 
 /** Raft's election timeout: starts a candidacy unless a promise forbids it. */
 export function onElectionTimer(turn: Turn): void {
   const { state } = turn
-  const { candidacy, reign } = state.election
+  const { candidacy, leadership } = state.election
   if (!takesPart(state)) return
   if (state.elector !== undefined && !state.elector.settled) {
-    if (state.elector.keeping === undefined) callRoll(turn, state.elector)
+    if (state.elector.pendingWrite === undefined) callRoll(turn, state.elector)
     return
   }
   const committee = committeeOf(state)
-  if (candidacy !== undefined || reign !== undefined || !isMember(state, committee)) return
+  if (candidacy !== undefined || leadership !== undefined || !isMember(state, committee)) return
   if (promised(turn, ownRecord(state).peerId)) schedule(turn)
   else if (mayHaveArbiter(state)) retry(turn)
-  else ask(turn, committee)
+  else startPreVote(turn, committee)
 }
 
 /** The votes did not come in time. */
@@ -91,11 +91,11 @@ export function onBallotTimer(turn: Turn): void {
 export function onBallot(turn: Turn, from: string, message: Ballot): void {
   const { state } = turn
   const { election } = state
-  if (!isOurs(turn, from, message.electorate, electorateOfVotes(state).electorate)) return
+  if (!isSameElectorate(turn, from, message.electorate, electorateOfVotes(state).electorate)) return
   raiseTerm(turn, message.seen)
-  adopt(turn, message.claim)
-  const { candidacy, reign } = election
-  if (message.type === 'voted' && message.granted && (candidacy ?? reign?.token)?.term !== message.term) {
+  mergeLeaderClaim(turn, message.claim)
+  const { candidacy, leadership } = election
+  if (message.type === 'voted' && message.granted && (candidacy ?? leadership?.token)?.term !== message.term) {
     // Release a voter whose vote came too late.
     send(turn, from, { type: 'release', term: message.term })
   }
@@ -108,15 +108,15 @@ export function onBallot(turn: Turn, from: string, message: Ballot): void {
   if ((message.type === 'prevoted') !== (candidacy.phase === 'asking')) return
   if (message.granted) candidacy.granted.add(seat)
   else candidacy.refused.add(seat)
-  count(turn, candidacy)
+  countVotes(turn, candidacy)
 }
 
 /** Acknowledges a heartbeat, promising not to vote for another candidate for one lease. */
-export function onBeat(turn: Turn, from: string, { token, beat, ...side }: Beat): void {
+export function onHeartbeat(turn: Turn, from: string, { token, beat, ...side }: Heartbeat): void {
   const { state, now } = turn
   const { election } = state
   if (token.peerId !== from || ownRecord(state).parent !== undefined) return
-  adopt(turn, { token, held: true, ...claimed(side) }, from)
+  mergeLeaderClaim(turn, { token, held: true, ...claimed(side) }, from)
   const { claim } = election
   if (claim === undefined || compareTokens(claim.token, token) !== 0 || claim.electorate !== side.electorate) return
   if (!claim.held) {
@@ -130,10 +130,10 @@ export function onBeat(turn: Turn, from: string, { token, beat, ...side }: Beat)
   send(turn, from, { type: 'beaten', token, beat })
 }
 
-export function onBeaten(turn: Turn, from: string, { token, beat }: Beaten): void {
-  const { reign } = turn.state.election
-  if (reign === undefined || compareTokens(reign.token, token) !== 0) return
-  onAcknowledged(turn, reign, from, beat)
+export function onHeartbeatAck(turn: Turn, from: string, { token, beat }: HeartbeatAck): void {
+  const { leadership } = turn.state.election
+  if (leadership === undefined || compareTokens(leadership.token, token) !== 0) return
+  onAcknowledged(turn, leadership, from, beat)
 }
 
 /** A candidate or arbiter releases this root from its promise. */
@@ -146,7 +146,7 @@ export function onRelease(turn: Turn, from: string, { term }: Release): void {
   }
   const { claim } = election
   if (claim?.held === true && claim.token.peerId === from && claim.token.term === term) {
-    adopt(turn, { token: claim.token, held: false, ...electorateOfClaims(turn.state) }, from)
+    mergeLeaderClaim(turn, { token: claim.token, held: false, ...electorateOfClaims(turn.state) }, from)
   }
 }
 
@@ -155,37 +155,37 @@ export function onHandover(turn: Turn, from: string, { token, electorate }: Hand
   const { state } = turn
   const { election } = state
   if (token.peerId !== from) return
-  adopt(turn, { token, held: false, ...(electorate === undefined ? {} : { electorate }) }, from)
-  const { claim, reign, candidacy } = election
-  if (claim === undefined || claim.held || compareTokens(claim.token, token) !== 0 || reign !== undefined) return
+  mergeLeaderClaim(turn, { token, held: false, ...(electorate === undefined ? {} : { electorate }) }, from)
+  const { claim, leadership, candidacy } = election
+  if (claim === undefined || claim.held || compareTokens(claim.token, token) !== 0 || leadership !== undefined) return
   const committee = committeeOf(state)
   if (!takesPart(state) || !isMember(state, committee) || promised(turn, ownRecord(state).peerId)) return
   if (candidacy !== undefined) withdraw(turn, candidacy)
-  standAtOnce(turn, committee)
+  campaignNow(turn, committee)
 }
 
-export function onBeatTimer(turn: Turn): void {
-  const { reign } = turn.state.election
-  if (reign === undefined) return
+export function onHeartbeatTimer(turn: Turn): void {
+  const { leadership } = turn.state.election
+  if (leadership === undefined) return
   reviewStanding(turn, true)
-  beatNow(turn, reign)
+  sendHeartbeat(turn, leadership)
 }
 
 /** Steps down if the lease has expired. Runs before every input, so a process pause cannot be missed. */
 export function checkLease(turn: Turn): void {
-  const { reign } = turn.state.election
-  if (reign !== undefined && turn.now >= reign.leaseUntil) stepDown(turn)
+  const { leadership } = turn.state.election
+  if (leadership !== undefined && turn.now >= leadership.leaseUntil) stepDown(turn)
 }
 
 /** The timer only ensures that `checkLease` runs. */
 export function onLeaseTimer(turn: Turn): void {
-  const { reign } = turn.state.election
-  if (reign !== undefined) arm(turn, 'lease', reign.leaseUntil)
+  const { leadership } = turn.state.election
+  if (leadership !== undefined) setTimer(turn, 'lease', leadership.leaseUntil)
 }
 
 /** Whether this actor is the arbiter and may act as such at this moment. */
 export function isArbiter({ election }: CoreState, now: number): boolean {
-  return election.reign !== undefined && now < election.reign.leaseUntil
+  return election.leadership !== undefined && now < election.leadership.leaseUntil
 }
 
 /** Emits an event when the arbiter or its `provisional` flag changed. */
@@ -218,26 +218,30 @@ function schedule(turn: Turn): void {
   const bound = boundUntil(turn, own)
   const due = state.timers.get('election')
   if (now >= bound && committee.length === 1 && !mayHaveArbiter(state)) {
-    ask(turn, committee)
+    startPreVote(turn, committee)
     return
   }
   const at = Math.max(now, bound) + profile.rankDelay * (rank + rng())
   // Never postpone the timer, or a busy mesh could delay it for ever. If it fires early it is set again.
-  if (due === undefined || due > at) arm(turn, 'election', at)
+  if (due === undefined || due > at) setTimer(turn, 'election', at)
 }
 
 /** Returns whether the declared electorate is settled. */
 function reviewElector(turn: Turn, elector: Elector, quorum: Quorum): boolean {
   const { state } = turn
   const { name, peerId } = ownRecord(state)
-  if (elector.roll?.includes(name) === true && holderOf(state, name) !== peerId) tell(turn, elector, 'doubled', [name])
+  if (elector.roll?.includes(name) === true && holderOf(state, name) !== peerId)
+    reportProblem(turn, elector, 'doubled', [name])
   if (elector.settled) return true
-  if (state.election.reign !== undefined) stepDown(turn)
+  if (state.election.leadership !== undefined) stepDown(turn)
   reviewRoll(turn, elector, quorum)
   return false
 }
 
-function claimed({ electorate, standing }: Omit<Beat, 'token' | 'beat'>): Pick<Beat, 'electorate' | 'standing'> {
+function claimed({
+  electorate,
+  standing,
+}: Omit<Heartbeat, 'token' | 'beat'>): Pick<Heartbeat, 'electorate' | 'standing'> {
   return {
     ...(electorate === undefined ? {} : { electorate }),
     ...(standing === undefined ? {} : { standing }),

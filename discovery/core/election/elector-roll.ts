@@ -1,13 +1,13 @@
-import { electorateOfClaims, holderOf, isOurs } from '../state/electorate.ts'
+import { electorateOfClaims, holderOf, isSameElectorate } from '../state/electorate.ts'
 import type { ElectorateProblem } from '../state/effect.ts'
 import type { Roll, RollCall, RollEntry } from '../state/election-messages.ts'
 import type { Elector } from '../state/election-state.ts'
-import { keep } from '../state/persist.ts'
+import { persist } from '../state/persist.ts'
 import { MAX_ELECTORS } from '../state/quorum.ts'
-import type { KeptVotes, Quorum } from '../state/quorum.ts'
-import { arm, disarm, emit, ownRecord, send } from '../state/state.ts'
+import type { PersistedVotes, Quorum } from '../state/quorum.ts'
+import { setTimer, clearTimer, emit, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
-import { compareTexts, sameTexts } from '../registry/version.ts'
+import { compareStrings, sameStrings } from '../registry/version.ts'
 
 /*
  * Bootstraps a declared electorate. The roll is the list of the electors' names.
@@ -24,16 +24,16 @@ import { compareTexts, sameTexts } from '../registry/version.ts'
  */
 
 /** Restores the votes that an earlier process of this elector stored. */
-export function recallVotes(turn: Turn, elector: Elector, quorum: Quorum, votes: KeptVotes | undefined): void {
+export function restoreVotes(turn: Turn, elector: Elector, quorum: Quorum, votes: PersistedVotes | undefined): void {
   const { state, now } = turn
   elector.awakeAt = now + state.profile.lease
   if (votes === undefined) return
   const { roll, settled, term, candidate } = votes
-  const same = quorum.electors === undefined ? roll.length === quorum.size : sameTexts(roll, quorum.electors)
+  const same = quorum.electors === undefined ? roll.length === quorum.size : sameStrings(roll, quorum.electors)
   if (same && roll.includes(ownRecord(state).name)) {
     elector.roll = roll
     elector.settled = settled
-    elector.kept = votes
+    elector.persisted = votes
   }
   elector.floor = term
   state.election.term = Math.max(state.election.term, term)
@@ -43,17 +43,17 @@ export function recallVotes(turn: Turn, elector: Elector, quorum: Quorum, votes:
 /** Takes the next step towards a settled roll. */
 export function reviewRoll(turn: Turn, elector: Elector, quorum: Quorum): void {
   const { state } = turn
-  if (elector.settled || elector.keeping !== undefined) return
+  if (elector.settled || elector.pendingWrite !== undefined) return
   for (const [name, { peerId }] of elector.heard) if (holderOf(state, name) !== peerId) elector.heard.delete(name)
   if (quorum.electors === undefined) reconsider(turn, elector)
   elector.roll ??= joinRoll(turn, elector, quorum)
   if (elector.roll !== undefined && !elector.roll.includes(ownRecord(state).name)) {
-    disarm(turn, 'election')
+    clearTimer(turn, 'election')
     return
   }
   if (elector.roll !== undefined) settle(turn, elector, elector.roll)
-  if (elector.keeping !== undefined) return
-  if (state.timers.has('election')) ask(turn, elector)
+  if (elector.pendingWrite !== undefined) return
+  if (state.timers.has('election')) sendRollCalls(turn, elector)
   else callRoll(turn, elector)
 }
 
@@ -64,15 +64,15 @@ export function reviewRoll(turn: Turn, elector: Elector, quorum: Quorum): void {
 export function callRoll(turn: Turn, elector: Elector): void {
   const { state, now } = turn
   const beganAt = elector.awakeAt - state.profile.lease
-  if (elector.roll === undefined && now >= beganAt + state.profile.beat) gather(turn, elector)
-  if (elector.keeping !== undefined) return
+  if (elector.roll === undefined && now >= beganAt + state.profile.heartbeat) proposeRoll(turn, elector)
+  if (elector.pendingWrite !== undefined) return
   elector.asked.clear()
-  tell(turn, elector, 'incomplete', ask(turn, elector))
-  arm(turn, 'election', now + state.profile.beat)
+  reportProblem(turn, elector, 'incomplete', sendRollCalls(turn, elector))
+  setTimer(turn, 'election', now + state.profile.heartbeat)
 }
 
 /** Sends this round's remaining roll calls. Returns the names of the electors that have not agreed. */
-function ask(turn: Turn, elector: Elector): readonly string[] {
+function sendRollCalls(turn: Turn, elector: Elector): readonly string[] {
   const { state } = turn
   const { name, inc } = ownRecord(state)
   const { roll, asked } = elector
@@ -92,7 +92,7 @@ export function onRollCall(turn: Turn, from: string, { inc, electorate, ...entry
   const { elector } = state
   const ours = electorateOfClaims(state)
   const answer = { type: 'roll', inc, ...ours } as const
-  if (!isOurs(turn, from, electorate, ours.electorate) || elector === undefined) {
+  if (!isSameElectorate(turn, from, electorate, ours.electorate) || elector === undefined) {
     send(turn, from, { ...answer, roll: null, settled: false, term: 0 })
     return
   }
@@ -102,7 +102,7 @@ export function onRollCall(turn: Turn, from: string, { inc, electorate, ...entry
 
 export function onRoll(turn: Turn, from: string, { inc, electorate, ...entry }: Roll): void {
   const { state } = turn
-  if (!isOurs(turn, from, electorate, electorateOfClaims(state).electorate)) return
+  if (!isSameElectorate(turn, from, electorate, electorateOfClaims(state).electorate)) return
   if (inc === ownRecord(state).inc) note(turn, from, entry)
 }
 
@@ -129,13 +129,18 @@ function rootLinks({ links, registry }: CoreState): string[] {
 }
 
 /** Reports an electorate problem once. */
-export function tell(turn: Turn, elector: Elector, problem: ElectorateProblem, names: readonly string[]): void {
+export function reportProblem(
+  turn: Turn,
+  elector: Elector,
+  problem: ElectorateProblem,
+  names: readonly string[],
+): void {
   const { state, now } = turn
   // An incomplete electorate is normal at start-up.
   if (problem === 'incomplete' && now < elector.awakeAt - state.profile.lease + state.profile.joinWait) return
   const told = `${problem} ${names.join(' ')}`
-  if (elector.told === told) return
-  elector.told = told
+  if (elector.lastReported === told) return
+  elector.lastReported = told
   emit(turn, { type: 'electorate', problem, names })
 }
 
@@ -152,14 +157,14 @@ function joinRoll(turn: Turn, elector: Elector, { size }: Quorum): readonly stri
 }
 
 /** With a declared size and no roll: proposes the roots present, if their number matches. */
-function gather(turn: Turn, elector: Elector): void {
+function proposeRoll(turn: Turn, elector: Elector): void {
   const { name } = ownRecord(turn.state)
   const size = turn.state.quorum?.size
   const there = new Set([name])
   for (const [other, { roll }] of elector.heard) if (roll === null) there.add(other)
-  const names = [...there].toSorted(compareTexts)
+  const names = [...there].toSorted(compareStrings)
   if (names.length === size) agree(turn, elector, names)
-  else if (size !== undefined && names.length > size) tell(turn, elector, 'crowded', names)
+  else if (size !== undefined && names.length > size) reportProblem(turn, elector, 'crowded', names)
 }
 
 /**
@@ -170,16 +175,16 @@ function reconsider(turn: Turn, elector: Elector): void {
   const { roll } = elector
   if (roll === undefined) return
   const others = roll.flatMap((name) => elector.heard.get(name) ?? [])
-  const odd = others.filter((other) => other.roll !== null && !sameTexts(other.roll, roll))
+  const odd = others.filter((other) => other.roll !== null && !sameStrings(other.roll, roll))
   if (odd.some(({ settled }) => settled)) elector.roll = undefined
   else if (odd.length > 0) {
     const all = new Set([...roll, ...odd.flatMap((other) => other.roll ?? [])])
-    tell(turn, elector, 'crowded', [...all].toSorted(compareTexts))
+    reportProblem(turn, elector, 'crowded', [...all].toSorted(compareStrings))
   }
 }
 
 function agree(turn: Turn, elector: Elector, roll: readonly string[]): void {
-  keep(turn, elector, { roll, settled: false, term: elector.floor, candidate: null }, { do: 'agree' })
+  persist(turn, elector, { roll, settled: false, term: elector.floor, candidate: null }, { do: 'agree' })
 }
 
 function settle(turn: Turn, elector: Elector, roll: readonly string[]): void {
@@ -192,10 +197,10 @@ function settle(turn: Turn, elector: Elector, roll: readonly string[]): void {
     if (!agrees(elector, other, roll)) return
     term = Math.max(term, elector.heard.get(other)?.term ?? 0)
   }
-  keep(turn, elector, { roll, settled: true, term, candidate: null }, { do: 'settle' })
+  persist(turn, elector, { roll, settled: true, term, candidate: null }, { do: 'settle' })
 }
 
 function agrees({ heard }: Elector, name: string, roll: readonly string[]): boolean {
   const theirs = heard.get(name)?.roll
-  return theirs !== undefined && theirs !== null && sameTexts(theirs, roll)
+  return theirs !== undefined && theirs !== null && sameStrings(theirs, roll)
 }

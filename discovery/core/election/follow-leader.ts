@@ -1,13 +1,13 @@
-import { ask, withdraw } from './candidacy.ts'
-import { electorateOfClaims, isOurs, promised } from '../state/electorate.ts'
-import { endReign, release } from './step-down.ts'
-import { tellClaim } from '../state/outbox.ts'
+import { startPreVote, withdraw } from './candidacy.ts'
+import { electorateOfClaims, isSameElectorate, promised } from '../state/electorate.ts'
+import { endLeadership, release } from './step-down.ts'
+import { enqueueLeaderClaim } from '../state/outbox.ts'
 import { outweighs } from './partition-weight.ts'
 import { ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 import { raiseTerm } from './terms.ts'
-import { compareClaims, compareTokens } from '../state/token.ts'
-import type { Claim, Token } from '../state/token.ts'
+import { compareLeaderClaims, compareTokens } from '../state/token.ts'
+import type { LeaderClaim, Token } from '../state/token.ts'
 
 /**
  * Accepts a higher leader claim, stepping down if necessary, and ignores a lower one.
@@ -17,31 +17,31 @@ import type { Claim, Token } from '../state/token.ts'
  *
  * @param from the neighbour that sent the claim; a stale arbiter is sent the newer one
  */
-export function adopt(turn: Turn, claim: Claim | null, from?: string): void {
+export function mergeLeaderClaim(turn: Turn, claim: LeaderClaim | null, from?: string): void {
   if (claim === null) return
   const { state } = turn
   const { election } = state
   const { token } = claim
-  if (!isOurs(turn, from, claim.electorate, electorateOfClaims(state).electorate)) return
-  if (!mayRule(state, token)) {
+  if (!isSameElectorate(turn, from, claim.electorate, electorateOfClaims(state).electorate)) return
+  if (!mayLead(state, token)) {
     state.counters.foreignVotes++
     return
   }
   if (!raiseTerm(turn, token.term)) return
   const previous = election.claim
-  const order = previous === undefined ? 1 : compareClaims(claim, previous)
+  const order = previous === undefined ? 1 : compareLeaderClaims(claim, previous)
   if (order < 0 && claim.held && from === token.peerId && previous !== undefined) {
     send(turn, from, { type: 'facts', facts: [], claim: previous })
   }
   if (order <= 0) return
   if (previous !== undefined && previous.held && claim.held && compareTokens(token, previous.token) === 0) {
     // The same arbiter has updated its standing.
-    if (election.reign !== undefined) return
+    if (election.leadership !== undefined) return
     election.claim = claim
-    tellClaim(turn, 'children')
+    enqueueLeaderClaim(turn, 'children')
     return
   }
-  if (previous !== undefined && waits(turn, previous, claim)) return
+  if (previous !== undefined && defersRival(turn, previous, claim)) return
   follow(turn, claim)
 }
 
@@ -52,7 +52,7 @@ export function arbiterOf({ election, registry }: CoreState): Token | null {
   return registry.get(claim.token.peerId)?.inc === claim.token.inc ? claim.token : null
 }
 
-function follow(turn: Turn, claim: Claim): void {
+function follow(turn: Turn, claim: LeaderClaim): void {
   const { state, now } = turn
   const { election } = state
   const { token } = claim
@@ -62,13 +62,13 @@ function follow(turn: Turn, claim: Claim): void {
   election.claim = { ...claim, held }
   election.rival = undefined
   turn.review = true
-  tellClaim(turn, 'children')
-  if (mine && claim.held) tellClaim(turn, 'mesh')
-  const { reign, candidacy } = election
-  if (reign !== undefined) {
-    endReign(turn)
+  enqueueLeaderClaim(turn, 'children')
+  if (mine && claim.held) enqueueLeaderClaim(turn, 'mesh')
+  const { leadership, candidacy } = election
+  if (leadership !== undefined) {
+    endLeadership(turn)
     // Release the followers so that they can acknowledge the new arbiter at once.
-    release(turn, reign.committee, reign.token.term)
+    release(turn, leadership.committee, leadership.token.term)
   }
   if (candidacy !== undefined && (candidacy.phase === 'asking' || candidacy.term <= token.term)) {
     withdraw(turn, candidacy)
@@ -83,19 +83,19 @@ function follow(turn: Turn, claim: Claim): void {
 }
 
 /** Whether to defer a higher claim that is resigned or from a smaller side, while the current arbiter outbids it. */
-function waits(turn: Turn, previous: Claim, claim: Claim): boolean {
+function defersRival(turn: Turn, previous: LeaderClaim, claim: LeaderClaim): boolean {
   const { state, now } = turn
   const { election } = state
   if (state.quorum !== undefined || arbiterOf(state) === null) return false
   if (claim.token.peerId === previous.token.peerId || (claim.held && !outweighs(previous, claim))) return false
   const known = election.rival
-  if (known === undefined || compareClaims(claim, known.claim) > 0) {
+  if (known === undefined || compareLeaderClaims(claim, known.claim) > 0) {
     election.rival = { claim, until: known?.until ?? now + state.profile.lease }
   }
   if (known === undefined || compareTokens(claim.token, known.claim.token) > 0) {
-    const { reign, candidacy } = election
-    if (reign === undefined) send(turn, previous.token.peerId, { type: 'facts', facts: [], claim })
-    else if (candidacy === undefined) ask(turn, reign.committee)
+    const { leadership, candidacy } = election
+    if (leadership === undefined) send(turn, previous.token.peerId, { type: 'facts', facts: [], claim })
+    else if (candidacy === undefined) startPreVote(turn, leadership.committee)
   }
   return now < (election.rival?.until ?? now)
 }
@@ -106,11 +106,11 @@ export function reviewRival(turn: Turn): void {
   const { rival, claim } = state.election
   if (rival === undefined || (now < rival.until && arbiterOf(state) !== null)) return
   state.election.rival = undefined
-  if (claim === undefined || compareClaims(rival.claim, claim) > 0) follow(turn, rival.claim)
+  if (claim === undefined || compareLeaderClaims(rival.claim, claim) > 0) follow(turn, rival.claim)
 }
 
 /** In a declared electorate only electors may lead. */
-function mayRule({ registry, elector }: CoreState, { peerId }: Token): boolean {
+function mayLead({ registry, elector }: CoreState, { peerId }: Token): boolean {
   const record = registry.get(peerId)
   if (elector?.roll === undefined || record === undefined) return true
   return record.parent === undefined && elector.roll.includes(record.name)

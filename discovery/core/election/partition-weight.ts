@@ -1,8 +1,8 @@
 import type { Change } from '../registry/change.ts'
-import { tellClaim } from '../state/outbox.ts'
+import { enqueueLeaderClaim } from '../state/outbox.ts'
 import { ownRecord } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
-import type { Claim, Standing } from '../state/token.ts'
+import type { LeaderClaim, Standing } from '../state/token.ts'
 
 /*
  * A partitioned mesh has one elastic arbiter per side, and each publishes the size of its side. `weight` decides which
@@ -10,7 +10,7 @@ import type { Claim, Standing } from '../state/token.ts'
  */
 
 /** The relative change in weight at which the arbiter republishes it. */
-const worthTelling = 1 / 8
+const republishThreshold = 1 / 8
 
 /** Updates the view after each change to a root. */
 export function noteRoot(turn: Turn, change: Change): void {
@@ -44,13 +44,13 @@ export function reviewStanding(turn: Turn, mayWeigh: boolean): void {
   const { rev, weight: before, provisional: wasProvisional } = claim.standing
   const provisional = isProvisional(turn)
   const weight = mayWeigh ? weigh(turn) : before
-  if (provisional === wasProvisional && Math.abs(weight - before) <= before * worthTelling) return
+  if (provisional === wasProvisional && Math.abs(weight - before) <= before * republishThreshold) return
   state.election.claim = { ...claim, standing: { rev: rev + 1, weight, provisional } }
-  tellClaim(turn, 'mesh')
+  enqueueLeaderClaim(turn, 'mesh')
 }
 
 /** Whether our arbiter's side has more roots than theirs. */
-export function outweighs(ours: Claim, theirs: Claim): boolean {
+export function outweighs(ours: LeaderClaim, theirs: LeaderClaim): boolean {
   return ours.standing !== undefined && theirs.standing !== undefined && ours.standing.weight > theirs.standing.weight
 }
 

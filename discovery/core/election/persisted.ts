@@ -1,6 +1,6 @@
 import { requestVotes, withdraw } from './candidacy.ts'
 import { callRoll } from './elector-roll.ts'
-import { arm, disarm } from '../state/state.ts'
+import { setTimer, clearTimer } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 import { answer, giveVote } from './voter.ts'
 
@@ -8,11 +8,11 @@ import { answer, giveVote } from './voter.ts'
 export function onPersisted(turn: Turn, id: number): void {
   const { state } = turn
   const { elector, election } = state
-  const keeping = elector?.keeping
-  if (elector === undefined || keeping === undefined || keeping.id !== id) return
-  const { votes, next } = keeping
-  elector.keeping = undefined
-  elector.kept = votes
+  const pendingWrite = elector?.pendingWrite
+  if (elector === undefined || pendingWrite === undefined || pendingWrite.id !== id) return
+  const { votes, next } = pendingWrite
+  elector.pendingWrite = undefined
+  elector.persisted = votes
   turn.review = true
   switch (next.do) {
     case 'agree':
@@ -27,7 +27,7 @@ export function onPersisted(turn: Turn, id: number): void {
       election.voted = { term: votes.term, candidate: '', inc: 0 }
       // There are no promises in a mesh that never had an arbiter.
       if (votes.term === 0) elector.awakeAt = -Infinity
-      disarm(turn, 'election')
+      clearTimer(turn, 'election')
       return
     case 'stand':
       if (election.candidacy === next.candidacy) requestVotes(turn, next.candidacy)
@@ -41,11 +41,11 @@ export function onPersisted(turn: Turn, id: number): void {
 export function onPersistFailed(turn: Turn, id: number): void {
   const { state, now } = turn
   const { elector, election } = state
-  const keeping = elector?.keeping
-  if (elector === undefined || keeping === undefined || keeping.id !== id) return
-  elector.keeping = undefined
-  const { next } = keeping
+  const pendingWrite = elector?.pendingWrite
+  if (elector === undefined || pendingWrite === undefined || pendingWrite.id !== id) return
+  elector.pendingWrite = undefined
+  const { next } = pendingWrite
   if (next.do === 'vote') answer(turn, next.to, 'voted', next.term, false)
   else if (next.do === 'stand' && election.candidacy === next.candidacy) withdraw(turn, next.candidacy)
-  if (election.reign === undefined) arm(turn, 'election', now + state.profile.lease)
+  if (election.leadership === undefined) setTimer(turn, 'election', now + state.profile.lease)
 }

@@ -1,21 +1,21 @@
 import { sendTo } from './candidacy.ts'
 import { committeeOf, electorateOfClaims, holderOf, ownSeat } from '../state/electorate.ts'
-import type { Reign } from '../state/election-state.ts'
-import { flush, tellClaim } from '../state/outbox.ts'
-import { disarm, ownRecord } from '../state/state.ts'
+import type { Leadership } from '../state/election-state.ts'
+import { flush, enqueueLeaderClaim } from '../state/outbox.ts'
+import { clearTimer, ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 
 /** Resigns, voluntarily or after losing the majority. */
 export function stepDown(turn: Turn): void {
   const { state } = turn
   const { election } = state
-  const { reign } = election
-  if (reign === undefined) return
-  if (state.leaving) election.successor = successorOf(turn, reign)
-  endReign(turn)
-  election.claim = { token: reign.token, held: false, ...electorateOfClaims(state) }
-  release(turn, [...new Set([...reign.committee, ...committeeOf(state)])], reign.token.term)
-  tellClaim(turn, 'mesh')
+  const { leadership } = election
+  if (leadership === undefined) return
+  if (state.leaving) election.successor = successorOf(turn, leadership)
+  endLeadership(turn)
+  election.claim = { token: leadership.token, held: false, ...electorateOfClaims(state) }
+  release(turn, [...new Set([...leadership.committee, ...committeeOf(state)])], leadership.token.term)
+  enqueueLeaderClaim(turn, 'mesh')
   flush(turn)
 }
 
@@ -25,19 +25,19 @@ export function release(turn: Turn, seats: readonly string[], term: number): voi
 }
 
 /** Clears the leader state without notifying peers. */
-export function endReign(turn: Turn): void {
+export function endLeadership(turn: Turn): void {
   const { election } = turn.state
-  election.reign = undefined
+  election.leadership = undefined
   if (election.promise?.to === ownRecord(turn.state).peerId) election.promise = undefined
   turn.review = true
-  disarm(turn, 'beat')
-  disarm(turn, 'lease')
+  clearTimer(turn, 'beat')
+  clearTimer(turn, 'lease')
 }
 
 /** The member that acknowledged the latest heartbeat is the most likely to be alive and up to date. */
 function successorOf(
   { state }: Turn,
-  { committee, acked, token }: Reign,
+  { committee, acked, token }: Leadership,
 ): { peerId: string; token: typeof token } | undefined {
   let best: { peerId: string; at: number } | undefined
   for (const seat of committee) {

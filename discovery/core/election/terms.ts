@@ -8,13 +8,13 @@ import type { Turn } from '../state/state.ts'
 
 /** Raises the term to a peer's. Returns false if it is implausibly high. */
 export function raiseTerm(turn: Turn, term: number): boolean {
-  if (!believable(turn, term)) return false
+  if (!isPlausibleTerm(turn, term)) return false
   turn.state.election.term = Math.max(turn.state.election.term, term)
   return true
 }
 
 /** Whether a peer's term is within the ceiling. Counts those that are not. */
-export function believable({ state, now }: Turn, term: number): boolean {
+export function isPlausibleTerm({ state, now }: Turn, term: number): boolean {
   const { election, profile, limits, counters } = state
   const { ceiling } = election
   if (term <= election.term) return true

@@ -1,17 +1,17 @@
 import { withdraw } from './candidacy.ts'
-import { adopt } from './follow-leader.ts'
-import { electorateOfVotes, isOurs, mayStand, promised, takesPart } from '../state/electorate.ts'
+import { mergeLeaderClaim } from './follow-leader.ts'
+import { electorateOfVotes, isSameElectorate, isEligible, promised, takesPart } from '../state/electorate.ts'
 import type { Ballot, PreVote, Vote } from '../state/election-messages.ts'
-import { keepVote } from '../state/persist.ts'
+import { persistVote } from '../state/persist.ts'
 import { send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
-import { believable } from './terms.ts'
+import { isPlausibleTerm } from './terms.ts'
 
 /** Answers whether this actor would vote for a candidate. */
 export function onPreVote(turn: Turn, from: string, { term, inc, electorate }: PreVote): void {
   const { state } = turn
-  const ours = isOurs(turn, from, electorate, electorateOfVotes(state).electorate)
-  const granted = ours && mayVote(turn, from, inc) && term > state.election.term && believable(turn, term)
+  const ours = isSameElectorate(turn, from, electorate, electorateOfVotes(state).electorate)
+  const granted = ours && mayVote(turn, from, inc) && term > state.election.term && isPlausibleTerm(turn, term)
   answer(turn, from, 'prevoted', term, granted)
 }
 
@@ -19,15 +19,16 @@ export function onPreVote(turn: Turn, from: string, { term, inc, electorate }: P
 export function onVote(turn: Turn, from: string, { term, inc, electorate, claim: theirs }: Vote): void {
   const { state, now } = turn
   const { election, elector } = state
-  const ours = isOurs(turn, from, electorate, electorateOfVotes(state).electorate)
-  if (ours) adopt(turn, theirs, from)
+  const ours = isSameElectorate(turn, from, electorate, electorateOfVotes(state).electorate)
+  if (ours) mergeLeaderClaim(turn, theirs, from)
   const { voted, claim, candidacy } = election
   const again = voted !== undefined && term === voted.term && voted.candidate === from && voted.inc === inc
-  if (again && elector?.keeping !== undefined) return
+  if (again && elector?.pendingWrite !== undefined) return
   const fresh = again || voted === undefined || term > voted.term
   const open = claim === undefined || term > claim.token.term
-  const granted = ours && mayVote(turn, from, inc) && fresh && open && term >= election.term && believable(turn, term)
-  if (!granted || (elector?.keeping !== undefined && !again)) {
+  const granted =
+    ours && mayVote(turn, from, inc) && fresh && open && term >= election.term && isPlausibleTerm(turn, term)
+  if (!granted || (elector?.pendingWrite !== undefined && !again)) {
     answer(turn, from, 'voted', term, false)
     return
   }
@@ -36,9 +37,9 @@ export function onVote(turn: Turn, from: string, { term, inc, electorate, claim:
   election.term = term
   election.promise = { to: from, term, until: now + state.profile.lease }
   turn.review = true
-  const isKept = elector?.kept?.term === term && elector.kept.candidate?.peerId === from
+  const isKept = elector?.persisted?.term === term && elector.persisted.candidate?.peerId === from
   if (elector === undefined || isKept) answer(turn, from, 'voted', term, true)
-  else keepVote(turn, elector, term, { peerId: from, inc }, { do: 'vote', to: from, term })
+  else persistVote(turn, elector, term, { peerId: from, inc }, { do: 'vote', to: from, term })
 }
 
 /** Sends a persisted vote, unless it was superseded during the write. */
@@ -54,7 +55,7 @@ export function giveVote(turn: Turn, to: string, term: number): void {
 function mayVote(turn: Turn, candidate: string, inc: number): boolean {
   const { state } = turn
   if (!takesPart(state) || state.elector?.settled === false) return false
-  if (!mayStand(state, candidate, inc)) {
+  if (!isEligible(state, candidate, inc)) {
     state.counters.foreignVotes++
     return false
   }

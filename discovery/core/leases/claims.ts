@@ -1,11 +1,11 @@
 import type { CoreState, Turn } from '../state/state.ts'
-import { lifeKey } from '../state/claim-state.ts'
+import { incarnationKey } from '../state/claim-state.ts'
 import type { ClaimState, OwnClaim } from '../state/claim-state.ts'
 import type { ClaimLoss } from '../state/effect.ts'
-import { onCertainEnd, onOfficeTimer as takeUp, reviewOffice, takeClaims } from './grants.ts'
+import { releaseAllOf, sweepGrants, reviewGrantTable, handleRenewal } from './grants.ts'
 import type { Reply } from './grants.ts'
 import type { Answer, Claims, Granted } from '../state/claim-messages.ts'
-import { arm, disarm, emit, ownRecord, send } from '../state/state.ts'
+import { setTimer, clearTimer, emit, ownRecord, send } from '../state/state.ts'
 import { evictOldest } from '../registry/limits.ts'
 
 /*
@@ -18,7 +18,7 @@ import { evictOldest } from '../registry/limits.ts'
 
 export function onClaim(turn: Turn, id: number, name: string): void {
   turn.state.claims.own.set(id, { id, name, since: turn.now, fence: undefined, holder: undefined })
-  tellClaims(turn)
+  sendRenewal(turn)
 }
 
 /** Releases held or waiting claims; all of them if `ids` is undefined. */
@@ -31,7 +31,7 @@ export function onUnclaim(turn: Turn, ids: readonly number[] | undefined): void 
     lose(turn, claim, 'released', null)
     fewer = true
   }
-  if (fewer) tellClaims(turn)
+  if (fewer) sendRenewal(turn)
 }
 
 /** Drops held claims if their lease has expired. Runs before every input, so a process pause cannot be missed. */
@@ -56,18 +56,18 @@ export function onClaimsTimer(turn: Turn): void {
   const { claims, profile } = turn.state
   const due = (claims.sentAt.get(claims.round) ?? -Infinity) + profile.claimRenew
   if (claims.own.size === 0) return
-  if (turn.now >= due) tellClaims(turn)
+  if (turn.now >= due) sendRenewal(turn)
   else armRenewal(turn, due)
 }
 
 /** Reviews the grant table, and sends this actor's claims to a new arbiter. */
 export function reviewClaims(turn: Turn, newArbiter: boolean): void {
   const { own } = turn.state.claims
-  reviewOffice(turn)
+  reviewGrantTable(turn)
   if (!newArbiter) return
   // Their senders will renew with the new arbiter too.
   turn.state.claims.undelivered.clear()
-  if (own.size > 0) tellClaims(turn)
+  if (own.size > 0) sendRenewal(turn)
 }
 
 /** Forwards a renewal towards the arbiter, or handles it as the arbiter. */
@@ -78,20 +78,20 @@ export function onClaims(turn: Turn, from: string, message: Claims): void {
     state.counters.dropped++
     return
   }
-  const key = lifeKey(message.actor, message.life)
+  const key = incarnationKey(message.actor, message.life)
   // Reinsert to keep the map in LRU order.
   claims.routes.delete(key)
   claims.routes.set(key, { actor: message.actor, life: message.life, via: from })
   evictOldest(claims.routes, limits.claimRoutes)
-  const fromRoot = state.registry.kept(from)?.record.parent === undefined
-  pass(turn, from, message, !fromRoot)
+  const fromRoot = state.registry.stored(from)?.record.parent === undefined
+  forward(turn, from, message, !fromRoot)
 }
 
 /** Applies the arbiter's reply, or forwards it to the claimant. */
 export function onGranted(turn: Turn, message: Granted): void {
   const { claims } = turn.state
   if (message.actor !== ownRecord(turn.state).peerId) {
-    const route = claims.routes.get(lifeKey(message.actor, message.life))
+    const route = claims.routes.get(incarnationKey(message.actor, message.life))
     if (route !== undefined) send(turn, route.via, message)
     return
   }
@@ -105,7 +105,7 @@ export function onGranted(turn: Turn, message: Granted): void {
   }
   for (const answer of message.answers) {
     const claim = claims.own.get(answer.id)
-    if (claim !== undefined) take(turn, claim, answer)
+    if (claim !== undefined) applyAnswer(turn, claim, answer)
   }
   armLease(turn)
 }
@@ -123,21 +123,21 @@ export function onClaimantExited(turn: Turn, peerId: string): void {
   const { state } = turn
   for (const { actor, life, via } of state.claims.routes.values()) {
     if (actor !== peerId || via !== peerId) continue
-    pass(turn, peerId, { type: 'claims', actor, life, round: Number.MAX_SAFE_INTEGER, wants: [] }, true)
+    forward(turn, peerId, { type: 'claims', actor, life, round: Number.MAX_SAFE_INTEGER, wants: [] }, true)
   }
 }
 
 /** Releases the claims of a root whose port refuses connections, which proves that it has exited. */
 export function onClaimantRefused(turn: Turn, peerId: string): void {
-  deliver(turn, onCertainEnd(turn, peerId))
+  deliver(turn, releaseAllOf(turn, peerId))
 }
 
-export function onOfficeTimer(turn: Turn): void {
-  deliver(turn, takeUp(turn))
+export function onGrantsTimer(turn: Turn): void {
+  deliver(turn, sweepGrants(turn))
 }
 
 /** Sends a renewal with all names that this actor wants or holds. */
-function tellClaims(turn: Turn): void {
+function sendRenewal(turn: Turn): void {
   const { state, now } = turn
   const { claims, limits, profile } = state
   const { peerId } = ownRecord(state)
@@ -150,37 +150,37 @@ function tellClaims(turn: Turn): void {
     fence,
     waited: Math.round(Math.min(now - since, limits.age)),
   }))
-  if (claims.own.size === 0) disarm(turn, 'claims')
+  if (claims.own.size === 0) clearTimer(turn, 'claims')
   else armRenewal(turn, now + profile.claimRenew)
-  pass(turn, peerId, { type: 'claims', actor: peerId, life: claims.life, round: claims.round, wants }, true)
+  forward(turn, peerId, { type: 'claims', actor: peerId, life: claims.life, round: claims.round, wants }, true)
 }
 
 /** @param ahead whether this actor is the claimant or its ancestor, rather than a root mistaken for the arbiter */
-function pass(turn: Turn, from: string, message: Claims, ahead: boolean): void {
+function forward(turn: Turn, from: string, message: Claims, ahead: boolean): void {
   const { state } = turn
   const { parent, peerId } = ownRecord(state)
   if (parent !== undefined) {
     send(turn, parent, message)
-  } else if (state.election.reign !== undefined) {
-    reviewOffice(turn)
-    deliver(turn, takeClaims(turn, from, message))
+  } else if (state.election.leadership !== undefined) {
+    reviewGrantTable(turn)
+    deliver(turn, handleRenewal(turn, from, message))
   } else if (ahead) {
     const { arbiter } = state
-    if (arbiter !== null && arbiter.peerId !== peerId) passTo(turn, arbiter.peerId, message)
+    if (arbiter !== null && arbiter.peerId !== peerId) forwardTo(turn, arbiter.peerId, message)
   } else {
     // The sender has the wrong arbiter, so send it the current leader claim.
     send(turn, from, { type: 'facts', facts: [], claim: state.election.claim ?? null })
   }
 }
 
-function passTo(turn: Turn, arbiter: string, message: Claims): void {
+function forwardTo(turn: Turn, arbiter: string, message: Claims): void {
   const { claims, links, limits } = turn.state
   claims.passedAt = turn.now
   if (links.has(arbiter)) {
     send(turn, arbiter, message)
     return
   }
-  const key = lifeKey(message.actor, message.life)
+  const key = incarnationKey(message.actor, message.life)
   if (claims.undelivered.size < limits.claimRoutes || claims.undelivered.has(key)) claims.undelivered.set(key, message)
   // The review dials the arbiter.
   turn.review = true
@@ -188,9 +188,9 @@ function passTo(turn: Turn, arbiter: string, message: Claims): void {
 
 /** Renewals may come from the actor, its root or within this tree. For an unknown actor any sender is accepted. */
 function maySpeakFor({ state: { registry, own } }: Turn, from: string, actor: string): boolean {
-  const record = registry.kept(actor)?.record
+  const record = registry.stored(actor)?.record
   if (record === undefined || actor === from || record.root === from) return true
-  return record.root === own?.record.root && registry.kept(from)?.record.root === record.root
+  return record.root === own?.record.root && registry.stored(from)?.record.root === record.root
 }
 
 function deliver(turn: Turn, replies: readonly Reply[]): void {
@@ -201,7 +201,7 @@ function deliver(turn: Turn, replies: readonly Reply[]): void {
   }
 }
 
-function take(turn: Turn, claim: OwnClaim, answer: Answer): void {
+function applyAnswer(turn: Turn, claim: OwnClaim, answer: Answer): void {
   const { id, name } = claim
   switch (answer.outcome) {
     case 'held':
@@ -233,7 +233,7 @@ function lose(turn: Turn, { id, name }: OwnClaim, why: ClaimLoss, holder: string
 function armRenewal(turn: Turn, due: number): void {
   const { state } = turn
   const until = anyHeld(state.claims) ? claimsUntil(state) : Infinity
-  arm(turn, 'claims', Math.max(turn.now, Math.min(due, until)))
+  setTimer(turn, 'claims', Math.max(turn.now, Math.min(due, until)))
 }
 
 function armLease(turn: Turn): void {
@@ -250,10 +250,10 @@ function anyHeld({ own }: ClaimState): boolean {
 /** The links needed for claims: from the arbiter to roots with claims, and from those roots to the arbiter. */
 export function claimLinks({ state, now }: Turn): string[] {
   const { claims, election, registry, profile, arbiter } = state
-  if (election.reign === undefined) {
+  if (election.leadership === undefined) {
     return arbiter !== null && now < claims.passedAt + profile.claimLease ? [arbiter.peerId] : []
   }
   const roots = new Set<string>()
-  for (const { via, claims: kept } of claims.office?.parties.values() ?? []) if (kept.size > 0) roots.add(via)
+  for (const { via, claims: kept } of claims.table?.parties.values() ?? []) if (kept.size > 0) roots.add(via)
   return [...roots].filter((via) => registry.get(via)?.parent === undefined)
 }

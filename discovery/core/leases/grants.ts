@@ -1,9 +1,9 @@
-import { lifeKey } from '../state/claim-state.ts'
-import type { Claimant, Entry, Office, Party } from '../state/claim-state.ts'
+import { incarnationKey } from '../state/claim-state.ts'
+import type { Claimant, Entry, GrantTable, Party } from '../state/claim-state.ts'
 import { compareFences, compareTokens } from '../state/token.ts'
 import type { Fence, Token } from '../state/token.ts'
-import type { Answer, Books, Claims, Grant, Granted, Want } from '../state/claim-messages.ts'
-import { arm, disarm, send } from '../state/state.ts'
+import type { Answer, GrantHandover, Claims, Grant, Granted, ClaimRequest } from '../state/claim-messages.ts'
+import { setTimer, clearTimer, send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 
 /*
@@ -20,12 +20,15 @@ export interface Reply {
 }
 
 /** Sends the grants to the successor, unless there are too many or the grace period is still running. */
-export function sendBooks(turn: Turn, { peerId, token }: { readonly peerId: string; readonly token: Token }): void {
+export function sendGrantHandover(
+  turn: Turn,
+  { peerId, token }: { readonly peerId: string; readonly token: Token },
+): void {
   const { claims, limits } = turn.state
-  const { office } = claims
-  if (office === undefined || compareTokens(office.token, token) !== 0 || turn.now < office.openAt) return
+  const { table } = claims
+  if (table === undefined || compareTokens(table.token, token) !== 0 || turn.now < table.openAt) return
   const grants: Grant[] = []
-  for (const { holder } of office.names.values()) {
+  for (const { holder } of table.names.values()) {
     if (holder?.fence === undefined) continue
     const { party, id, name, fence } = holder
     grants.push({ actor: party.actor, life: party.life, id, name, fence })
@@ -34,32 +37,32 @@ export function sendBooks(turn: Turn, { peerId, token }: { readonly peerId: stri
 }
 
 /** Stores a leaving arbiter's grants, in case this actor succeeds it. */
-export function onBooks(turn: Turn, from: string, books: Books): void {
+export function onGrantHandover(turn: Turn, from: string, handover: GrantHandover): void {
   const { claims, election } = turn.state
   const { claim } = election
-  if (books.token.peerId !== from || claim === undefined || compareTokens(claim.token, books.token) !== 0) return
-  claims.inherited = books
+  if (handover.token.peerId !== from || claim === undefined || compareTokens(claim.token, handover.token) !== 0) return
+  claims.inherited = handover
 }
 
 /** Opens a new grant table when this actor has become the arbiter. */
-export function reviewOffice(turn: Turn): void {
+export function reviewGrantTable(turn: Turn): void {
   const { claims, election } = turn.state
-  const { office } = claims
-  const { reign, claim } = election
-  if (reign === undefined) {
+  const { table } = claims
+  const { leadership, claim } = election
+  if (leadership === undefined) {
     // The table can be reused until another arbiter has led.
-    if (office === undefined) return
-    if (claim !== undefined && compareTokens(claim.token, office.token) > 0) close(turn)
+    if (table === undefined) return
+    if (claim !== undefined && compareTokens(claim.token, table.token) > 0) close(turn)
     return
   }
-  const { token } = reign
-  if (office !== undefined && compareTokens(office.token, token) === 0) return
-  if (office !== undefined && office.token.peerId === token.peerId && office.token.inc === token.inc) {
+  const { token } = leadership
+  if (table !== undefined && compareTokens(table.token, token) === 0) return
+  if (table !== undefined && table.token.peerId === token.peerId && table.token.inc === token.inc) {
     // The terms are consecutive, so the table is still complete.
-    if (office.token.term + 1 === token.term) {
-      office.token = token
-      office.serial = 0
-      arm(turn, 'office', turn.now)
+    if (table.token.term + 1 === token.term) {
+      table.token = token
+      table.serial = 0
+      setTimer(turn, 'office', turn.now)
       return
     }
   }
@@ -67,201 +70,206 @@ export function reviewOffice(turn: Turn): void {
 }
 
 /** Handles a renewal and returns the replies. */
-export function takeClaims(turn: Turn, via: string, message: Claims): Reply[] {
+export function handleRenewal(turn: Turn, via: string, message: Claims): Reply[] {
   const { state, now } = turn
-  const { office } = state.claims
-  if (office === undefined || state.election.reign === undefined) return []
+  const { table } = state.claims
+  if (table === undefined || state.election.leadership === undefined) return []
   // A newer arbiter granted one of these, so this arbiter is stale.
-  if (message.wants.some(({ fence }) => fence !== undefined && compareTokens(fence, office.token) > 0)) return []
-  const party = partyOf(turn, office, via, message)
+  if (message.wants.some(({ fence }) => fence !== undefined && compareTokens(fence, table.token) > 0)) return []
+  const party = partyOf(turn, table, via, message)
   if (party === undefined || message.round <= party.round) return []
   party.round = message.round
   party.heardAt = now
   party.via = via
-  const told = new Set([party])
+  const toNotify = new Set([party])
   const listed = new Set(message.wants.map(({ id }) => id))
   const before = [...party.claims.values()]
-  for (const claimant of before) if (!listed.has(claimant.id)) drop(turn, office, claimant, told)
+  for (const claimant of before) if (!listed.has(claimant.id)) drop(turn, table, claimant, toNotify)
   for (const want of message.wants) {
-    const claimant = party.claims.get(want.id) ?? add(turn, office, party, want)
+    const claimant = party.claims.get(want.id) ?? add(turn, table, party, want)
     if (want.fence !== undefined && claimant.fence === undefined && claimant.over === undefined) {
-      assertAgain(turn, office, claimant, want.fence, told)
+      restoreGrant(turn, table, claimant, want.fence, toNotify)
     }
-    advance(turn, office, claimant.name, told)
+    grantNext(turn, table, claimant.name, toNotify)
   }
   // An existing timer is due before this lease expires.
-  if (!state.timers.has('office')) arm(turn, 'office', expiryOf(turn, party))
-  return [...told].map((one) => answer(office, one))
+  if (!state.timers.has('office')) setTimer(turn, 'office', expiryOf(turn, party))
+  return [...toNotify].map((one) => answer(table, one))
 }
 
 /** Expires leases, and grants the names that waited for the grace period. */
-export function onOfficeTimer(turn: Turn): Reply[] {
+export function sweepGrants(turn: Turn): Reply[] {
   const { state, now } = turn
-  const { office } = state.claims
-  if (office === undefined || state.election.reign === undefined) return []
-  const told = new Set<Party>()
-  for (const party of office.parties.values()) if (now >= expiryOf(turn, party)) remove(turn, office, party, told)
-  if (now >= office.openAt) for (const name of office.names.keys()) advance(turn, office, name, told)
-  armNext(turn, office)
-  return [...told].map((party) => answer(office, party))
+  const { table } = state.claims
+  if (table === undefined || state.election.leadership === undefined) return []
+  const toNotify = new Set<Party>()
+  for (const party of table.parties.values()) if (now >= expiryOf(turn, party)) remove(turn, table, party, toNotify)
+  if (now >= table.openAt) for (const name of table.names.keys()) grantNext(turn, table, name, toNotify)
+  armNext(turn, table)
+  return [...toNotify].map((party) => answer(table, party))
 }
 
 /** Releases the claims of an actor that has certainly exited. */
-export function onCertainEnd(turn: Turn, actor: string): Reply[] {
-  const { office } = turn.state.claims
-  if (office === undefined || turn.state.election.reign === undefined) return []
-  const told = new Set<Party>()
-  for (const party of office.parties.values()) {
+export function releaseAllOf(turn: Turn, actor: string): Reply[] {
+  const { table } = turn.state.claims
+  if (table === undefined || turn.state.election.leadership === undefined) return []
+  const toNotify = new Set<Party>()
+  for (const party of table.parties.values()) {
     if (party.actor !== actor) continue
-    for (const claimant of party.claims.values()) drop(turn, office, claimant, told)
+    for (const claimant of party.claims.values()) drop(turn, table, claimant, toNotify)
     // Ignore its renewals that are still in flight.
     party.round = Number.MAX_SAFE_INTEGER
-    told.delete(party)
+    toNotify.delete(party)
   }
-  return [...told].map((party) => answer(office, party))
+  return [...toNotify].map((party) => answer(table, party))
 }
 
 function open(turn: Turn): void {
   const { state, now } = turn
-  const { reign } = state.election
-  if (reign === undefined) return
+  const { leadership } = state.election
+  if (leadership === undefined) return
   const { claimLease, lease } = state.profile
   // The first term has no predecessor. Otherwise one that was wrongly declared dead may lead for another lease.
-  const first = reign.token.term === 1 && !state.claims.cautious
+  const first = leadership.token.term === 1 && !state.claims.cautious
   const { inherited } = state.claims
   state.claims.inherited = undefined
-  const complete = inherited !== undefined && inherited.token.term + 1 === reign.token.term
+  const complete = inherited !== undefined && inherited.token.term + 1 === leadership.token.term
   const openAt = first || complete ? now : now + claimLease + lease
   const clearAt = first ? now : now + lease
-  const { token } = reign
-  const office: Office = { token, openAt, clearAt, serial: 0, parties: new Map(), names: new Map(), size: 0 }
-  state.claims.office = office
-  if (complete) for (const grant of inherited.grants) inherit(turn, office, grant)
-  if (openAt > now) arm(turn, 'office', openAt)
+  const { token } = leadership
+  const table: GrantTable = { token, openAt, clearAt, serial: 0, parties: new Map(), names: new Map(), size: 0 }
+  state.claims.table = table
+  if (complete) for (const grant of inherited.grants) inherit(turn, table, grant)
+  if (openAt > now) setTimer(turn, 'office', openAt)
 }
 
 /** Adds an inherited grant as if it were renewed now, which outlasts the holder's own lease. */
-function inherit(turn: Turn, office: Office, { actor, life, id, name, fence }: Grant): void {
-  const party = partyOf(turn, office, actor, { actor, life })
+function inherit(turn: Turn, table: GrantTable, { actor, life, id, name, fence }: Grant): void {
+  const party = partyOf(turn, table, actor, { actor, life })
   if (party === undefined) return
-  const claimant = add(turn, office, party, { id, name, waited: 0 })
+  const claimant = add(turn, table, party, { id, name, waited: 0 })
   if (claimant.over !== undefined) return
-  assertAgain(turn, office, claimant, fence, new Set())
-  if (!turn.state.timers.has('office')) arm(turn, 'office', expiryOf(turn, party))
+  restoreGrant(turn, table, claimant, fence, new Set())
+  if (!turn.state.timers.has('office')) setTimer(turn, 'office', expiryOf(turn, party))
 }
 
 function close(turn: Turn): void {
-  turn.state.claims.office = undefined
-  disarm(turn, 'office')
+  turn.state.claims.table = undefined
+  clearTimer(turn, 'office')
 }
 
 function partyOf(
   turn: Turn,
-  office: Office,
+  table: GrantTable,
   via: string,
   { actor, life }: Pick<Claims, 'actor' | 'life'>,
 ): Party | undefined {
-  const key = lifeKey(actor, life)
-  const known = office.parties.get(key)
+  const key = incarnationKey(actor, life)
+  const known = table.parties.get(key)
   if (known !== undefined) return known
-  if (office.parties.size >= turn.state.limits.claims) return undefined
+  if (table.parties.size >= turn.state.limits.claims) return undefined
   const party: Party = { key, actor, life, via, round: -1, heardAt: turn.now, claims: new Map() }
-  office.parties.set(key, party)
+  table.parties.set(key, party)
   return party
 }
 
-function add({ state, now }: Turn, office: Office, party: Party, { id, name, waited }: Omit<Want, 'fence'>): Claimant {
+function add(
+  { state, now }: Turn,
+  table: GrantTable,
+  party: Party,
+  { id, name, waited }: Omit<ClaimRequest, 'fence'>,
+): Claimant {
   const claimant: Claimant = { id, name, party, since: now - waited, fence: undefined, over: undefined }
   party.claims.set(id, claimant)
-  const entry = office.names.get(keyOf(name)) ?? { holder: undefined, line: [] }
-  if (office.size >= state.limits.claims) claimant.over = 'claims'
-  else if (entry.line.length >= state.limits.claimLine) claimant.over = 'claimLine'
+  const entry = table.names.get(keyOf(name)) ?? { holder: undefined, queue: [] }
+  if (table.size >= state.limits.claims) claimant.over = 'claims'
+  else if (entry.queue.length >= state.limits.claimLine) claimant.over = 'claimLine'
   if (claimant.over !== undefined) return claimant
-  office.size++
-  office.names.set(keyOf(name), entry)
-  const behind = entry.line.findIndex((other) => other.since > claimant.since)
-  entry.line.splice(behind === -1 ? entry.line.length : behind, 0, claimant)
+  table.size++
+  table.names.set(keyOf(name), entry)
+  const behind = entry.queue.findIndex((other) => other.since > claimant.since)
+  entry.queue.splice(behind === -1 ? entry.queue.length : behind, 0, claimant)
   return claimant
 }
 
 /** Restores a grant from another arbiter. In a conflict the higher fence wins. */
-function assertAgain(turn: Turn, office: Office, claimant: Claimant, fence: Fence, told: Set<Party>): void {
-  const entry = office.names.get(keyOf(claimant.name))
+function restoreGrant(turn: Turn, table: GrantTable, claimant: Claimant, fence: Fence, toNotify: Set<Party>): void {
+  const entry = table.names.get(keyOf(claimant.name))
   if (entry === undefined) return
   const { holder } = entry
   if (holder?.fence !== undefined && compareFences(fence, holder.fence) <= 0) {
-    lose(office, claimant)
+    lose(table, claimant)
     return
   }
   if (holder !== undefined) {
-    lose(office, holder)
-    told.add(holder.party)
+    lose(table, holder)
+    toNotify.add(holder.party)
   }
-  leaveLine(entry, claimant)
+  dequeue(entry, claimant)
   claimant.fence = fence
   entry.holder = claimant
 }
 
 /** Grants a free name to the longest waiting claim. */
-function advance({ now }: Turn, office: Office, name: string, told: Set<Party>): void {
-  const entry = office.names.get(keyOf(name))
+function grantNext({ now }: Turn, table: GrantTable, name: string, toNotify: Set<Party>): void {
+  const entry = table.names.get(keyOf(name))
   if (entry === undefined || entry.holder !== undefined) return
-  const [next] = entry.line
+  const [next] = entry.queue
   if (next === undefined) {
-    office.names.delete(keyOf(name))
+    table.names.delete(keyOf(name))
     return
   }
-  if (now < office.openAt) return
-  entry.line.shift()
-  office.serial++
-  next.fence = { ...office.token, serial: office.serial }
+  if (now < table.openAt) return
+  entry.queue.shift()
+  table.serial++
+  next.fence = { ...table.token, serial: table.serial }
   entry.holder = next
-  told.add(next.party)
+  toNotify.add(next.party)
 }
 
 /** A lost claim no longer counts towards limits. It is reported until its actor stops listing it. */
-function lose(office: Office, claimant: Claimant): void {
-  vacate(office, claimant)
+function lose(table: GrantTable, claimant: Claimant): void {
+  vacate(table, claimant)
   claimant.over = 'lost'
   claimant.fence = undefined
 }
 
-function drop(turn: Turn, office: Office, claimant: Claimant, told: Set<Party>): void {
+function drop(turn: Turn, table: GrantTable, claimant: Claimant, toNotify: Set<Party>): void {
   claimant.party.claims.delete(claimant.id)
   if (claimant.over !== undefined) return
-  vacate(office, claimant)
-  advance(turn, office, claimant.name, told)
+  vacate(table, claimant)
+  grantNext(turn, table, claimant.name, toNotify)
 }
 
-function remove(turn: Turn, office: Office, party: Party, told: Set<Party>): void {
-  office.parties.delete(party.key)
-  for (const claimant of party.claims.values()) drop(turn, office, claimant, told)
-  told.delete(party)
+function remove(turn: Turn, table: GrantTable, party: Party, toNotify: Set<Party>): void {
+  table.parties.delete(party.key)
+  for (const claimant of party.claims.values()) drop(turn, table, claimant, toNotify)
+  toNotify.delete(party)
 }
 
-function vacate(office: Office, claimant: Claimant): void {
-  office.size--
-  const entry = office.names.get(keyOf(claimant.name))
+function vacate(table: GrantTable, claimant: Claimant): void {
+  table.size--
+  const entry = table.names.get(keyOf(claimant.name))
   if (entry === undefined) return
   if (entry.holder === claimant) entry.holder = undefined
-  else leaveLine(entry, claimant)
+  else dequeue(entry, claimant)
 }
 
-function leaveLine({ line }: Entry, claimant: Claimant): void {
-  const at = line.indexOf(claimant)
-  if (at !== -1) line.splice(at, 1)
+function dequeue({ queue }: Entry, claimant: Claimant): void {
+  const at = queue.indexOf(claimant)
+  if (at !== -1) queue.splice(at, 1)
 }
 
-function answer(office: Office, party: Party): Reply {
+function answer(table: GrantTable, party: Party): Reply {
   const answers = [...party.claims.values()].map((claimant): Answer => {
     const { id, fence, over } = claimant
-    const holder = office.names.get(keyOf(claimant.name))?.holder?.party.actor ?? null
+    const holder = table.names.get(keyOf(claimant.name))?.holder?.party.actor ?? null
     if (over === 'lost') return { id, outcome: over, holder }
     if (over !== undefined) return { id, outcome: 'full', limit: over }
     return fence === undefined ? { id, outcome: 'waits', holder } : { id, outcome: 'held', fence }
   })
   const { via, actor, life, round } = party
-  return { via, message: { type: 'granted', actor, life, round, arbiter: office.token, answers } }
+  return { via, message: { type: 'granted', actor, life, round, arbiter: table.token, answers } }
 }
 
 /** When a silent holder's lease has certainly expired, allowing for a slower clock. */
@@ -269,10 +277,10 @@ function expiryOf({ state: { profile } }: Turn, { heardAt }: Party): number {
   return heardAt + profile.claimLease + profile.lease / 3
 }
 
-function armNext(turn: Turn, office: Office): void {
-  let next = turn.now < office.openAt ? office.openAt : Infinity
-  for (const party of office.parties.values()) next = Math.min(next, expiryOf(turn, party))
-  if (next < Infinity) arm(turn, 'office', next)
+function armNext(turn: Turn, table: GrantTable): void {
+  let next = turn.now < table.openAt ? table.openAt : Infinity
+  for (const party of table.parties.values()) next = Math.min(next, expiryOf(turn, party))
+  if (next < Infinity) setTimer(turn, 'office', next)
 }
 
 /** Names that differ only in Unicode normalisation are one lock. */

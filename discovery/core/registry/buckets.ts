@@ -7,7 +7,7 @@ export const SPAN = 65_536
 /** A bucket entry. Its position is a hash of the peer id, so it is the same in every registry. */
 export interface Slot {
   /** 32 bits, the upper 16 of which are its position. */
-  readonly place: number
+  readonly hash: number
   shown: boolean
   /** Its contribution to the bucket's sums; 0 while hidden. */
   first: number
@@ -22,7 +22,7 @@ export interface Difference {
 }
 
 /** The slots in a range of positions that ends at `until`. */
-export interface Stretch {
+export interface SlotRange {
   readonly until: number
   readonly slots: readonly Slot[]
 }
@@ -64,9 +64,9 @@ export class Buckets {
     this.#insert(slot)
   }
 
-  take(slot: Slot): void {
+  remove(slot: Slot): void {
     this.hide(slot)
-    const bucket = this.#bucketOf(slot.place)
+    const bucket = this.#bucketOf(slot.hash)
     let at = this.#heads[bucket]
     if (at === slot) this.#heads[bucket] = slot.next
     else {
@@ -114,7 +114,7 @@ export class Buckets {
       if (width <= part && start >= from) add(start, this.#sums[2 * bucket] ?? 0, this.#sums[2 * bucket + 1] ?? 0)
       else {
         for (let slot = this.#heads[bucket]; slot !== undefined; slot = slot.next) {
-          const position = slot.place >>> 16
+          const position = slot.hash >>> 16
           if (position >= from) add(position, slot.first, slot.second)
         }
       }
@@ -123,7 +123,7 @@ export class Buckets {
   }
 
   /** Yields the differing ranges. Each must be sent whole; a later page can resume at its `until`. */
-  *stretches(from: number, until: number, difference: Difference): Generator<Stretch> {
+  *ranges(from: number, until: number, difference: Difference): Generator<SlotRange> {
     const width = SPAN / 2 ** Math.max(this.#bits, difference.level)
     for (let start = from; start < until;) {
       const end = Math.min(until, (Math.floor(start / width) + 1) * width)
@@ -137,17 +137,17 @@ export class Buckets {
 
   *#between(from: number, until: number): Generator<Slot> {
     for (let slot = this.#heads[this.#bucketOf(from << 16)]; slot !== undefined; slot = slot.next) {
-      const position = slot.place >>> 16
+      const position = slot.hash >>> 16
       if (position >= from && position < until) yield slot
     }
   }
 
-  #bucketOf(place: number): number {
-    return place >>> (32 - this.#bits)
+  #bucketOf(hash: number): number {
+    return hash >>> (32 - this.#bits)
   }
 
   #insert(slot: Slot): void {
-    const bucket = this.#bucketOf(slot.place)
+    const bucket = this.#bucketOf(slot.hash)
     slot.next = this.#heads[bucket]
     this.#heads[bucket] = slot
     this.#add(bucket, slot.first, slot.second)
@@ -156,7 +156,7 @@ export class Buckets {
   #count(slot: Slot, first: number, second: number): void {
     this.#first = (this.#first + first) | 0
     this.#second = (this.#second + second) | 0
-    this.#add(this.#bucketOf(slot.place), first, second)
+    this.#add(this.#bucketOf(slot.hash), first, second)
   }
 
   #add(bucket: number, first: number, second: number): void {

@@ -2,7 +2,7 @@
 export type VersionHash = readonly [number, number]
 
 /** A uniformly distributed, signed 32-bit hash. */
-export function placeOf(peerId: string): number {
+export function hashOf(peerId: string): number {
   return mix(fnv(peerId))
 }
 

@@ -1,13 +1,13 @@
 import type { ActorRecord, SignedRecord } from '../../records/record.ts'
 
 /** A record that was verified, with the signed bytes to pass on. */
-export interface Known {
+export interface VerifiedRecord {
   readonly record: ActorRecord
   readonly signed: SignedRecord
 }
 
 /** A notice that an actor has ended, from the actor itself (`left`) or from a peer that monitors it (`dead`). */
-export interface End {
+export interface EndNotice {
   readonly peerId: string
   readonly inc: number
   readonly rev: number
@@ -31,8 +31,8 @@ export interface Accusation {
 
 /** The unit of gossip. The registry stores records and ends. */
 export type Fact =
-  | { readonly kind: 'record'; readonly known: Known }
-  | { readonly kind: 'end'; readonly end: End }
+  | { readonly kind: 'record'; readonly known: VerifiedRecord }
+  | { readonly kind: 'end'; readonly end: EndNotice }
   | { readonly kind: 'suspect'; readonly accusation: Accusation }
 
 /** The actor that a fact is about. */

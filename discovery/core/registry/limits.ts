@@ -37,10 +37,10 @@ export const coreLimits = {
   /** Neighbours asked for an indirect probe. */
   helpers: 3,
   /** Concurrent indirect probes for one neighbour, and for all neighbours. */
-  relaysEach: 4,
-  relays: 64,
+  indirectProbesEach: 4,
+  indirectProbes: 64,
   /** Consecutive probes answered only indirectly before a connection is replaced. */
-  deaf: 3,
+  unansweredProbes: 3,
   /** Ended children that a parent remembers. */
   exited: 4_096,
   /** Concurrent dials, excluding urgent ones. More would cause each other to time out. */
@@ -52,9 +52,9 @@ export const coreLimits = {
   /** How far peers may raise the term within one lease. */
   termJump: 2 ** 20,
   /** Peers reported for having a different electorate. */
-  strangers: 64,
+  foreignPeers: 64,
   /** Heartbeats whose send time an arbiter remembers. */
-  beats: 16,
+  heartbeats: 16,
   /** How often an actor supersedes another incarnation of its peer id before it reports a conflict. */
   reclaims: 8,
   /** Names that one actor holds or waits for. */

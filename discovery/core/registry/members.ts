@@ -1,13 +1,13 @@
 import { Buckets } from './buckets.ts'
-import type { Difference, Slot, Stretch } from './buckets.ts'
-import { hashVersion, placeOf } from './digest.ts'
-import type { Digest, Known } from './fact.ts'
+import type { Difference, Slot, SlotRange } from './buckets.ts'
+import { hashVersion, hashOf } from './digest.ts'
+import type { Digest, VerifiedRecord } from './fact.ts'
 import { Multimap } from './multimap.ts'
-import { Rounds } from './round-robin.ts'
+import { RoundRobin } from './round-robin.ts'
 
 /** A stored record. It is `shown` while the actor and all its ancestors are alive. */
 export interface Member extends Slot {
-  known: Known
+  known: VerifiedRecord
   /** When it was last hidden; only read while it is not shown. */
   hiddenAt: number
 }
@@ -26,7 +26,7 @@ export class Members {
   readonly #groups = new Multimap<Member>()
   readonly #roots = new Map<string, Member>()
   readonly #hidden = new Map<string, Member>()
-  readonly #rounds = new Rounds(this.#hidden)
+  readonly #rounds = new RoundRobin(this.#hidden)
 
   get size(): number {
     return this.#all.size
@@ -80,20 +80,20 @@ export class Members {
     return this.buckets.sums(level, from)
   }
 
-  stretches(from: number, until: number, difference: Difference): Iterable<Stretch> {
-    return this.buckets.stretches(from, until, difference)
+  ranges(from: number, until: number, difference: Difference): Iterable<SlotRange> {
+    return this.buckets.ranges(from, until, difference)
   }
 
   /** Returns a mutable member. A subclass that shares members between registries copies it here. */
-  own(member: Member): Member {
+  mutable(member: Member): Member {
     return member
   }
 
   /** Adds a new actor as hidden. */
-  insert(known: Known, now: number): Member {
+  insert(known: VerifiedRecord, now: number): Member {
     const { peerId } = known.record
-    const place = placeOf(peerId)
-    const member = { place, shown: false, first: 0, second: 0, next: undefined, known, hiddenAt: now }
+    const hash = hashOf(peerId)
+    const member = { hash, shown: false, first: 0, second: 0, next: undefined, known, hiddenAt: now }
     this.#all.set(peerId, member)
     this.buckets.put(member)
     this.#attach(member)
@@ -101,14 +101,14 @@ export class Members {
   }
 
   /** Replaces a hidden member's record. */
-  exchange(member: Member, known: Known): void {
+  replace(member: Member, known: VerifiedRecord): void {
     this.#detach(member)
     member.known = known
     this.#attach(member)
   }
 
   /** Replaces a visible member's record. The name, groups and parent must be unchanged. */
-  refresh(member: Member, known: Known): void {
+  refresh(member: Member, known: VerifiedRecord): void {
     const { record, signed } = known
     member.known = known
     this.buckets.hide(member)
@@ -140,7 +140,7 @@ export class Members {
     const { peerId } = member.known.record
     this.#hidden.delete(peerId)
     this.#all.delete(peerId)
-    this.buckets.take(member)
+    this.buckets.remove(member)
   }
 
   #attach(member: Member): void {

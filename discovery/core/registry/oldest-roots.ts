@@ -2,7 +2,7 @@ import type { ActorRecord } from '../../records/record.ts'
 import { compareAge } from './version.ts'
 
 /** Tracks the oldest roots incrementally, without scanning all roots at each change. */
-export class Elders {
+export class OldestRoots {
   readonly #size: number
   /** Spare entries are kept so that a few removals need no rescan. */
   readonly #most: number

@@ -2,15 +2,15 @@ import type { ActorRecord } from '../../records/record.ts'
 import { differenceOf } from './buckets.ts'
 import type { Difference } from './buckets.ts'
 import type { Change, Merge } from './change.ts'
-import type { Digest, End, Fact, Known } from './fact.ts'
+import type { Digest, EndNotice, Fact, VerifiedRecord } from './fact.ts'
 import { coreLimits } from './limits.ts'
 import type { CoreLimits } from './limits.ts'
 import { Members } from './members.ts'
 import type { Member } from './members.ts'
 import { endOf, Tombstones } from './tombstones.ts'
 import type { Tombstone } from './tombstones.ts'
-import { compareAge, compareBytes, compareLives, compareVersions } from './version.ts'
-import type { Life } from './version.ts'
+import { compareAge, compareBytes, compareGenerations, compareVersions } from './version.ts'
+import type { Generation } from './version.ts'
 import { Visibility } from './visibility.ts'
 
 /** Retention times in milliseconds. */
@@ -75,7 +75,7 @@ export class Registry {
   }
 
   /** The record kept for a peer id, visible or not. */
-  kept(peerId: string): Known | undefined {
+  stored(peerId: string): VerifiedRecord | undefined {
     return this.#members.get(peerId)?.known
   }
 
@@ -114,8 +114,8 @@ export class Registry {
   }
 
   /** The oldest roots that are up, oldest first: the committee of an election. */
-  elders(): readonly ActorRecord[] {
-    return this.#visibility.elders()
+  oldestRoots(): readonly ActorRecord[] {
+    return this.#visibility.oldestRoots()
   }
 
   /** The whole registry as facts: visible actors, parents before children, then tombstones. */
@@ -150,25 +150,25 @@ export class Registry {
     difference: Difference,
     now: number,
   ): Generator<{ readonly until: number; readonly facts: Fact[] }> {
-    for (const stretch of this.#members.stretches(from, until, difference)) {
+    for (const range of this.#members.ranges(from, until, difference)) {
       const facts: Fact[] = []
-      for (const slot of stretch.slots) {
+      for (const slot of range.slots) {
         const fact = 'known' in slot ? recordFact(slot as Member) : this.#endFact(slot as Tombstone, now)
         if (fact !== undefined) facts.push(fact)
       }
-      if (facts.length > 0) yield { until: stretch.until, facts }
+      if (facts.length > 0) yield { until: range.until, facts }
     }
   }
 
   /** Merges a verified record. */
-  mergeRecord(known: Known, now: number): Merge {
+  mergeRecord(known: VerifiedRecord, now: number): Merge {
     const { record } = known
     if (record.status === 'left') {
       const { peerId, inc, rev } = record
       return this.mergeEnd({ peerId, inc, rev, state: 'left', by: peerId, age: 0 }, now)
     }
     const tombstone = this.#tombstones.get(record.peerId)
-    if (tombstone !== undefined && compareLives(record, tombstone) <= 0) {
+    if (tombstone !== undefined && compareGenerations(record, tombstone) <= 0) {
       return { outcome: 'accused', changes: nothing }
     }
     const member = this.#members.get(record.peerId)
@@ -189,18 +189,18 @@ export class Registry {
     return { outcome: 'new', changes }
   }
 
-  mergeEnd(end: End, now: number): Merge {
-    if (this.#tombstones.isOver(end.age)) return { outcome: 'older', changes: nothing }
+  mergeEnd(end: EndNotice, now: number): Merge {
+    if (this.#tombstones.isExpired(end.age)) return { outcome: 'older', changes: nothing }
     const tombstone = this.#tombstones.get(end.peerId)
     if (tombstone !== undefined) {
-      const order = compareLives(end, tombstone) || rank[end.state] - rank[tombstone.state]
+      const order = compareGenerations(end, tombstone) || rank[end.state] - rank[tombstone.state]
       if (order <= 0) return { outcome: order === 0 ? 'same' : 'older', changes: nothing }
     }
     const member = this.#members.get(end.peerId)
-    if (member !== undefined && compareLives(end, member.known.record) < 0)
+    if (member !== undefined && compareGenerations(end, member.known.record) < 0)
       return { outcome: 'older', changes: nothing }
-    if (!this.isCredible(end)) return { outcome: 'incredible', changes: nothing }
-    this.#tombstones.bury(end, now, member !== undefined)
+    if (!this.isPlausible(end)) return { outcome: 'incredible', changes: nothing }
+    this.#tombstones.add(end, now, member !== undefined)
     const changes: Change[] = []
     if (member !== undefined) this.#visibility.remove(member, end.state, now, changes)
     return { outcome: 'new', changes }
@@ -215,10 +215,10 @@ export class Registry {
    * Whether an accusation's generation is plausible. A very high one needs a matching signed record. Otherwise forged
    * accusations could exhaust an actor's version numbers.
    */
-  isCredible({ peerId, inc, rev }: Life & { readonly peerId: string }): boolean {
+  isPlausible({ peerId, inc, rev }: Generation & { readonly peerId: string }): boolean {
     if (inc <= this.#limits.inc && rev <= this.#limits.rev) return true
     const record = this.#members.get(peerId)?.known.record
-    return record !== undefined && compareLives({ inc, rev }, record) <= 0
+    return record !== undefined && compareGenerations({ inc, rev }, record) <= 0
   }
 
   /** Removes one batch of expired tombstones and hidden records. */
@@ -237,7 +237,7 @@ export class Registry {
 
   #endFact(tombstone: Tombstone, now: number): Fact | undefined {
     const end = endOf(tombstone, now)
-    return this.#tombstones.isOver(end.age) ? undefined : { kind: 'end', end }
+    return this.#tombstones.isExpired(end.age) ? undefined : { kind: 'end', end }
   }
 
   #makeRoom(): boolean {

@@ -1,9 +1,9 @@
 /** The minimum batch size, and the number of batches that cover a large map. */
-const least = 1_024
-const goes = 32
+const minBatch = 1_024
+const batchesPerCycle = 32
 
 /** Cycles through a changing map in batches, to keep each step short. */
-export class Rounds<Key, Value> {
+export class RoundRobin<Key, Value> {
   readonly #map: ReadonlyMap<Key, Value>
   #at: Iterator<[Key, Value]> | undefined
 
@@ -13,7 +13,7 @@ export class Rounds<Key, Value> {
 
   /** The next batch. A small map is one batch. */
   *next(): Generator<[Key, Value]> {
-    const most = Math.max(least, Math.ceil(this.#map.size / goes))
+    const most = Math.max(minBatch, Math.ceil(this.#map.size / batchesPerCycle))
     let restarted = false
     for (let count = Math.min(most, this.#map.size); count > 0; count--) {
       this.#at ??= this.#map.entries()

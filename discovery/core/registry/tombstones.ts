@@ -1,7 +1,7 @@
 import type { Buckets, Slot } from './buckets.ts'
-import { placeOf } from './digest.ts'
-import type { End } from './fact.ts'
-import { Rounds } from './round-robin.ts'
+import { hashOf } from './digest.ts'
+import type { EndNotice } from './fact.ts'
+import { RoundRobin } from './round-robin.ts'
 
 /** Marks an ended generation of an actor. */
 export interface Tombstone extends Slot {
@@ -20,8 +20,8 @@ export interface Tombstone extends Slot {
  */
 export class Tombstones {
   readonly #all = new Map<string, Tombstone>()
-  readonly #hearsay = new Set<string>()
-  readonly #rounds = new Rounds(this.#all)
+  readonly #neverSeen = new Set<string>()
+  readonly #rounds = new RoundRobin(this.#all)
   readonly #ttl: number
   readonly #most: number
   readonly #buckets: Buckets
@@ -45,17 +45,17 @@ export class Tombstones {
   }
 
   /** Whether a tombstone of this age has expired. */
-  isOver(age: number): boolean {
+  isExpired(age: number): boolean {
     return age >= this.#ttl
   }
 
   /** @param witnessed whether the registry had the actor's record */
-  bury({ peerId, inc, rev, state, by, age }: End, now: number, witnessed: boolean): void {
-    const known = witnessed || (this.#all.has(peerId) && !this.#hearsay.has(peerId))
+  add({ peerId, inc, rev, state, by, age }: EndNotice, now: number, witnessed: boolean): void {
+    const known = witnessed || (this.#all.has(peerId) && !this.#neverSeen.has(peerId))
     // Reinsert to keep the map ordered by age.
     this.delete(peerId)
     const tombstone: Tombstone = {
-      place: placeOf(peerId),
+      hash: hashOf(peerId),
       shown: false,
       first: 0,
       second: 0,
@@ -69,9 +69,9 @@ export class Tombstones {
     }
     this.#all.set(peerId, tombstone)
     this.#buckets.put(tombstone)
-    if (!known) this.#hearsay.add(peerId)
+    if (!known) this.#neverSeen.add(peerId)
     if (this.#all.size <= this.#most) return
-    const [oldest] = this.#hearsay.size > 0 ? this.#hearsay : this.#all.keys()
+    const [oldest] = this.#neverSeen.size > 0 ? this.#neverSeen : this.#all.keys()
     if (oldest !== undefined) this.delete(oldest)
   }
 
@@ -79,17 +79,17 @@ export class Tombstones {
     const tombstone = this.#all.get(peerId)
     if (tombstone === undefined) return
     this.#all.delete(peerId)
-    this.#hearsay.delete(peerId)
-    this.#buckets.take(tombstone)
+    this.#neverSeen.delete(peerId)
+    this.#buckets.remove(tombstone)
   }
 
   /** Removes one batch of expired tombstones. */
   sweep(now: number): void {
-    for (const [peerId, { at }] of this.#rounds.next()) if (this.isOver(now - at)) this.delete(peerId)
+    for (const [peerId, { at }] of this.#rounds.next()) if (this.isExpired(now - at)) this.delete(peerId)
   }
 }
 
 /** Converts a tombstone to an end notice with its current age. */
-export function endOf({ peerId, inc, rev, state, by, at }: Tombstone, now: number): End {
+export function endOf({ peerId, inc, rev, state, by, at }: Tombstone, now: number): EndNotice {
   return { peerId, inc, rev, state, by, age: Math.max(0, now - at) }
 }

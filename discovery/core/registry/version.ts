@@ -6,24 +6,24 @@ export interface Version {
 }
 
 /** The part of a version that accusations name (SWIM's incarnation number). Only the actor itself raises it. */
-export interface Life {
+export interface Generation {
   readonly inc: number
   readonly rev: number
 }
 
 /** Negative when `a` is older than `b`, 0 when they are equal. */
-export function compareLives(a: Life, b: Life): number {
+export function compareGenerations(a: Generation, b: Generation): number {
   return a.inc - b.inc || a.rev - b.rev
 }
 
 /** Orders versions of one peer id's record: negative when `a` is older than `b`. */
 export function compareVersions(a: Version, b: Version): number {
-  return compareLives(a, b) || a.seq - b.seq
+  return compareGenerations(a, b) || a.seq - b.seq
 }
 
 /** Orders actors by seniority, oldest first; the peer id decides between two that booted in the same millisecond. */
 export function compareAge(a: Seniority, b: Seniority): number {
-  return a.inc - b.inc || compareTexts(a.peerId, b.peerId)
+  return a.inc - b.inc || compareStrings(a.peerId, b.peerId)
 }
 
 export interface Seniority {
@@ -32,11 +32,11 @@ export interface Seniority {
 }
 
 /** Orders strings by code unit, independently of the locale. */
-export function compareTexts(a: string, b: string): number {
+export function compareStrings(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-export function sameTexts(a: readonly string[], b: readonly string[]): boolean {
+export function sameStrings(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((text, index) => text === b[index])
 }
 

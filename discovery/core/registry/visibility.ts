@@ -1,10 +1,10 @@
 import type { ActorRecord } from '../../records/record.ts'
 import type { Change, Gone } from './change.ts'
-import { Elders } from './oldest-roots.ts'
-import type { Known } from './fact.ts'
+import { OldestRoots } from './oldest-roots.ts'
+import type { VerifiedRecord } from './fact.ts'
 import type { CoreLimits } from './limits.ts'
 import type { Member, Members } from './members.ts'
-import { sameTexts } from './version.ts'
+import { sameStrings } from './version.ts'
 
 const nothing: readonly never[] = []
 
@@ -16,37 +16,37 @@ const nothing: readonly never[] = []
  */
 export class Visibility {
   readonly #members: Members
-  readonly #elders: Elders
+  readonly #oldestRoots: OldestRoots
   readonly #limits: CoreLimits
 
   constructor(members: Members, limits: CoreLimits) {
     this.#members = members
     this.#limits = limits
-    this.#elders = new Elders(limits.committee)
-    for (const root of this.#rootsUp()) this.#elders.add(root)
+    this.#oldestRoots = new OldestRoots(limits.committee)
+    for (const root of this.#rootsUp()) this.#oldestRoots.add(root)
   }
 
   /** The oldest roots that are up, oldest first. */
-  elders(): readonly ActorRecord[] {
-    return this.#elders.first(() => this.#rootsUp())
+  oldestRoots(): readonly ActorRecord[] {
+    return this.#oldestRoots.first(() => this.#rootsUp())
   }
 
   /** Inserts or replaces an actor's record. */
-  put(known: Known, now: number, changes: Change[]): void {
+  put(known: VerifiedRecord, now: number, changes: Change[]): void {
     const { record } = known
     const before = this.#members.get(record.peerId)
     const previous = before?.shown === true ? before.known.record : undefined
     let member: Member
     if (before === undefined) member = this.#members.insert(known, now)
-    else if (previous !== undefined && isAlike(previous, record)) {
-      this.#refresh(this.#members.own(before), known)
+    else if (previous !== undefined && hasSameIndexKeys(previous, record)) {
+      this.#refresh(this.#members.mutable(before), known)
       changes.push({ type: 'updated', record, previous })
       return
     } else {
-      member = this.#members.own(before)
+      member = this.#members.mutable(before)
       // Keep `hiddenAt` of a hidden record, or repeated updates would stop it from expiring.
       if (member.shown) this.#hide(member, now)
-      this.#members.exchange(member, known)
+      this.#members.replace(member, known)
     }
     if (this.#isAlive(record)) this.#show(member)
     const restarted = previous !== undefined && previous.inc !== record.inc
@@ -59,17 +59,17 @@ export class Visibility {
   }
 
   /** Updates a visible record whose index keys are unchanged. */
-  #refresh(member: Member, known: Known): void {
+  #refresh(member: Member, known: VerifiedRecord): void {
     const before = member.known.record
     const { record } = known
     this.#members.refresh(member, known)
     if (record.parent !== undefined) return
-    this.#elders.delete(before)
-    if (record.status === 'up') this.#elders.add(record)
+    this.#oldestRoots.delete(before)
+    if (record.status === 'up') this.#oldestRoots.add(record)
   }
 
   remove(found: Member, why: Gone, now: number, changes: Change[]): void {
-    const member = this.#members.own(found)
+    const member = this.#members.mutable(found)
     const { record } = member.known
     if (member.shown) {
       changes.push({ type: 'down', record, why })
@@ -89,10 +89,10 @@ export class Visibility {
       const alive = this.#isAlive(record)
       if (alive === member.shown) continue
       if (alive) {
-        this.#show(this.#members.own(member))
+        this.#show(this.#members.mutable(member))
         changes.push({ type: 'up', record })
       } else {
-        this.#hide(this.#members.own(member), now)
+        this.#hide(this.#members.mutable(member), now)
         changes.push({ type: 'down', record, why: 'subtree' })
       }
       for (const child of this.#members.children(record.peerId)) queue.push(child)
@@ -120,13 +120,13 @@ export class Visibility {
   #show(member: Member): void {
     const { record } = member.known
     this.#members.show(member)
-    if (record.parent === undefined && record.status === 'up') this.#elders.add(record)
+    if (record.parent === undefined && record.status === 'up') this.#oldestRoots.add(record)
   }
 
   #hide(member: Member, now: number): void {
     const { record } = member.known
     this.#members.hide(member, now)
-    if (record.parent === undefined) this.#elders.delete(record)
+    if (record.parent === undefined) this.#oldestRoots.delete(record)
   }
 
   *#rootsUp(): Generator<ActorRecord> {
@@ -135,13 +135,13 @@ export class Visibility {
 }
 
 /** Whether one record can replace the other without changing any index. */
-function isAlike(a: ActorRecord, b: ActorRecord): boolean {
+function hasSameIndexKeys(a: ActorRecord, b: ActorRecord): boolean {
   const groups = [a.meta.groups ?? nothing, b.meta.groups ?? nothing] as const
   return (
     a.inc === b.inc &&
     a.name === b.name &&
     a.parent === b.parent &&
     a.root === b.root &&
-    sameTexts(groups[0], groups[1])
+    sameStrings(groups[0], groups[1])
   )
 }

@@ -4,7 +4,7 @@ import type { Fence, Token } from './token.ts'
 import { BadMessage, encodeToken, readNumber, readPeerId, readToken } from './wire-fields.ts'
 
 /** One name that an actor wants or holds. */
-export interface Want {
+export interface ClaimRequest {
   /** Unique within the actor. */
   readonly id: number
   readonly name: string
@@ -25,7 +25,7 @@ export interface Claims {
   readonly life: number
   /** Sequence number. A renewal replaces all earlier ones. */
   readonly round: number
-  readonly wants: readonly Want[]
+  readonly wants: readonly ClaimRequest[]
 }
 
 /** The arbiter's decision on one claim. */
@@ -60,13 +60,13 @@ export interface Grant {
 }
 
 /** All grants of a leaving arbiter, sent to its successor before `handover`. */
-export interface Books {
+export interface GrantHandover {
   readonly type: 'books'
   readonly token: Token
   readonly grants: readonly Grant[]
 }
 
-export function encodeBooks({ type, token, grants }: Books): unknown {
+export function encodeGrantHandover({ type, token, grants }: GrantHandover): unknown {
   return {
     type,
     token: encodeToken(token),
@@ -75,7 +75,7 @@ export function encodeBooks({ type, token, grants }: Books): unknown {
 }
 
 /** @throws BadMessage */
-export function readBooks(fields: Record<string, unknown>): Books {
+export function readGrantHandover(fields: Record<string, unknown>): GrantHandover {
   const grants = readList('grants', fields['grants'], coreLimits.handedClaims)
   return { type: 'books', token: readToken(fields['token']), grants: grants.map(readGrant) }
 }
@@ -89,7 +89,7 @@ export function readClaims(fields: Record<string, unknown>): Claims {
   return {
     type: 'claims',
     ...readHead(fields),
-    wants: readList('wants', fields['wants'], coreLimits.claimsPerActor).map(readWant),
+    wants: readList('wants', fields['wants'], coreLimits.claimsPerActor).map(readRequest),
   }
 }
 
@@ -124,7 +124,7 @@ function readList(field: string, value: unknown, most: number): unknown[][] {
   })
 }
 
-function readWant([id, name, fence, waited]: unknown[]): Want {
+function readRequest([id, name, fence, waited]: unknown[]): ClaimRequest {
   return {
     id: readNumber('id', id),
     name: readName(name),

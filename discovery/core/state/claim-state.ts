@@ -1,4 +1,4 @@
-import type { Books, Claims } from './claim-messages.ts'
+import type { GrantHandover, Claims } from './claim-messages.ts'
 import type { Fence, Token } from './token.ts'
 
 /** A name that this actor wants or holds. */
@@ -30,9 +30,9 @@ export interface ClaimState {
   readonly undelivered: Map<string, Claims>
   /** When a renewal was last sent or queued for a remote arbiter. */
   passedAt: number
-  office: Office | undefined
+  table: GrantTable | undefined
   /** The grants that a leaving arbiter handed over. */
-  inherited: Books | undefined
+  inherited: GrantHandover | undefined
   /** Seeds did not answer, so there may be an arbiter that this actor does not know of. */
   cautious: boolean
 }
@@ -72,11 +72,11 @@ export interface Party {
 export interface Entry {
   holder: Claimant | undefined
   /** Longest waiting first. */
-  readonly line: Claimant[]
+  readonly queue: Claimant[]
 }
 
 /** The arbiter's table of claims. */
-export interface Office {
+export interface GrantTable {
   token: Token
   /** The end of the grace period, after which free names are granted. */
   readonly openAt: number
@@ -100,13 +100,13 @@ export function newClaimState(): ClaimState {
     routes: new Map(),
     undelivered: new Map(),
     passedAt: -Infinity,
-    office: undefined,
+    table: undefined,
     inherited: undefined,
     cautious: false,
   }
 }
 
 /** A map key for one incarnation of an actor. */
-export function lifeKey(actor: string, life: number): string {
+export function incarnationKey(actor: string, life: number): string {
   return `${actor}/${life}`
 }

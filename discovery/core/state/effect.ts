@@ -1,7 +1,7 @@
 import type { ActorRecord, ActorStatus } from '../../records/record.ts'
 import type { TimerName } from './input.ts'
 import type { Facts, Message } from './messages.ts'
-import type { KeptVotes } from './quorum.ts'
+import type { PersistedVotes } from './quorum.ts'
 import type { Change } from '../registry/change.ts'
 import type { Fence, Token } from './token.ts'
 import type { ClaimLimit } from './claim-messages.ts'
@@ -28,7 +28,7 @@ export type Effect =
       readonly status: ActorStatus
     }
   /** Replace the stored votes. Answer with `persisted` once they are flushed, or `persistFailed`. One at a time. */
-  | { readonly type: 'persist'; readonly id: number; readonly votes: KeptVotes }
+  | { readonly type: 'persist'; readonly id: number; readonly votes: PersistedVotes }
   | { readonly type: 'emit'; readonly event: Event }
 
 /**

@@ -1,5 +1,5 @@
 import { show } from '../../records/preview-value.ts'
-import type { Claim, Standing, Token } from './token.ts'
+import type { LeaderClaim, Standing, Token } from './token.ts'
 import { BadMessage, encodeToken, readFlag, readNumber, readPeerId, readToken } from './wire-fields.ts'
 import { MAX_ELECTORS } from './quorum.ts'
 
@@ -19,7 +19,7 @@ export interface Vote {
   readonly inc: number
   readonly electorate?: string
   /** The latest leader claim that the candidate knows, usually a resignation. */
-  readonly claim: Claim | null
+  readonly claim: LeaderClaim | null
 }
 
 /** The answer to `prevote` and `vote`: `term` is the one asked for, `seen` the highest that the voter knows. */
@@ -29,11 +29,11 @@ export interface Ballot {
   readonly granted: boolean
   readonly seen: number
   readonly electorate?: string
-  readonly claim: Claim | null
+  readonly claim: LeaderClaim | null
 }
 
 /** The arbiter's heartbeat to its committee. */
-export interface Beat {
+export interface Heartbeat {
   readonly type: 'beat'
   readonly token: Token
   readonly beat: number
@@ -42,7 +42,7 @@ export interface Beat {
 }
 
 /** Acknowledges a heartbeat, and promises not to vote for another candidate for one lease. */
-export interface Beaten {
+export interface HeartbeatAck {
   readonly type: 'beaten'
   readonly token: Token
   readonly beat: number
@@ -84,14 +84,14 @@ export interface Roll extends RollEntry {
   readonly inc: number
 }
 
-export type ElectionMessage = PreVote | Vote | Ballot | Beat | Beaten | Release | Handover | RollCall | Roll
+export type ElectionMessage = PreVote | Vote | Ballot | Heartbeat | HeartbeatAck | Release | Handover | RollCall | Roll
 
 export function encodeElection(message: ElectionMessage): unknown {
   switch (message.type) {
     case 'vote':
     case 'prevoted':
     case 'voted':
-      return { ...message, claim: encodeClaim(message.claim) }
+      return { ...message, claim: encodeLeaderClaim(message.claim) }
     case 'beat':
     case 'beaten':
     case 'handover':
@@ -105,7 +105,7 @@ export function encodeElection(message: ElectionMessage): unknown {
 export function parseElection(type: unknown, fields: Record<string, unknown>): ElectionMessage | undefined {
   const term = (): number => readNumber('term', fields['term'])
   const inc = (): number => readNumber('inc', fields['inc'])
-  const claim = (): Claim | null => readClaim(fields['claim'])
+  const claim = (): LeaderClaim | null => readLeaderClaim(fields['claim'])
   const token = (): Token => readToken(fields['token'])
   const electorate = readElectorate(fields['electorate'])
   switch (type) {
@@ -141,7 +141,7 @@ export function parseElection(type: unknown, fields: Record<string, unknown>): E
 }
 
 /** Encodes a leader claim as a list, omitting absent trailing fields. */
-export function encodeClaim(claim: Claim | null): unknown {
+export function encodeLeaderClaim(claim: LeaderClaim | null): unknown {
   if (claim === null) return null
   const { token, held, electorate, standing } = claim
   const list = [...encodeToken(token), held]
@@ -151,7 +151,7 @@ export function encodeClaim(claim: Claim | null): unknown {
 }
 
 /** @throws BadMessage */
-export function readClaim(value: unknown): Claim | null {
+export function readLeaderClaim(value: unknown): LeaderClaim | null {
   if (value === null || value === undefined) return null
   const token = readToken(value)
   const [, , , held, electorate, rev, weight, provisional] = value as unknown[]

@@ -1,6 +1,6 @@
 import type { RollEntry } from './election-messages.ts'
-import type { KeptVotes, Quorum } from './quorum.ts'
-import type { Claim, Token } from './token.ts'
+import type { PersistedVotes, Quorum } from './quorum.ts'
+import type { LeaderClaim, Token } from './token.ts'
 
 /** A candidacy; its committee is fixed when it begins. */
 export interface Candidacy {
@@ -15,15 +15,15 @@ export interface Candidacy {
 }
 
 /** The state that only the arbiter has (Raft's leader state). */
-export interface Reign {
+export interface Leadership {
   readonly token: Token
   /** The committee whose majority sustains the lease: the one that voted, or a later one that has acknowledged. */
   committee: readonly string[]
   /** A changed committee that has not acknowledged yet. */
-  coming: { readonly committee: readonly string[]; readonly since: number } | undefined
+  pending: { readonly committee: readonly string[]; readonly since: number } | undefined
   /** Since when the registry has shown another committee than the confirmed one. */
   unsettledSince: number | undefined
-  beat: number
+  heartbeat: number
   readonly sentAt: Map<number, number>
   /** By committee member: the send time of the last heartbeat that it acknowledged. */
   readonly acked: Map<string, number>
@@ -38,9 +38,9 @@ interface Heard extends RollEntry {
 }
 
 /** A vote file write in progress, and the action that follows it. */
-export interface Keeping {
+export interface PendingWrite {
   readonly id: number
-  readonly votes: KeptVotes
+  readonly votes: PersistedVotes
   readonly next:
     | { readonly do: 'agree' | 'settle' }
     | { readonly do: 'stand'; readonly candidacy: Candidacy }
@@ -61,11 +61,11 @@ export interface Elector {
   /** Peers that were asked since the last round. */
   readonly asked: Set<string>
   /** The votes on disk. */
-  kept: KeptVotes | undefined
-  keeping: Keeping | undefined
+  persisted: PersistedVotes | undefined
+  pendingWrite: PendingWrite | undefined
   writes: number
   /** The last reported problem, to avoid repeating it. */
-  told: string
+  lastReported: string
 }
 
 /** Tracks the number of visible roots, to detect a partition. */
@@ -88,7 +88,7 @@ export interface Election {
   /** The latest vote (Raft's votedFor). */
   voted: { readonly term: number; readonly candidate: string; readonly inc: number } | undefined
   /** The highest leader claim accepted. */
-  claim: Claim | undefined
+  claim: LeaderClaim | undefined
   /** A promise not to vote for another candidate before `until`. */
   promise: { readonly to: string; readonly term: number; readonly until: number } | undefined
   /** No candidacy before this time, because the arbiter was recently heard from. */
@@ -96,14 +96,14 @@ export interface Election {
   /** No votes or acknowledgements before this time. */
   awakeAt: number
   candidacy: Candidacy | undefined
-  reign: Reign | undefined
+  leadership: Leadership | undefined
   /** A higher claim from the smaller side of a healed partition. It is not followed before `until`. */
-  rival: { readonly claim: Claim; readonly until: number } | undefined
+  rival: { readonly claim: LeaderClaim; readonly until: number } | undefined
   /** The root that a leaving arbiter hands over to. */
   successor: { readonly peerId: string; readonly token: Token } | undefined
   readonly view: View
   /** Roots already reported for having another electorate. */
-  readonly strangers: Set<string>
+  readonly foreignPeers: Set<string>
 }
 
 export function newElection(): Election {
@@ -116,11 +116,11 @@ export function newElection(): Election {
     quietUntil: -Infinity,
     awakeAt: -Infinity,
     candidacy: undefined,
-    reign: undefined,
+    leadership: undefined,
     rival: undefined,
     successor: undefined,
     view: { stable: 0, lostAt: -Infinity, least: 0, leastBefore: 0, windowAt: -Infinity },
-    strangers: new Set(),
+    foreignPeers: new Set(),
   }
 }
 
@@ -132,9 +132,9 @@ export function newElector({ electors }: Quorum): Elector {
     awakeAt: -Infinity,
     heard: new Map(),
     asked: new Set(),
-    kept: undefined,
-    keeping: undefined,
+    persisted: undefined,
+    pendingWrite: undefined,
     writes: 0,
-    told: '',
+    lastReported: '',
   }
 }

@@ -1,4 +1,4 @@
-import { nameOfRoll } from './quorum.ts'
+import { hashOfRoll } from './quorum.ts'
 import { emit, ownRecord } from './state.ts'
 import type { CoreState, Turn } from './state.ts'
 
@@ -15,7 +15,7 @@ export function takesPart(state: CoreState): boolean {
 
 /** The committee's seats in candidate order; empty while a declared electorate is unsettled. */
 export function committeeOf({ registry, elector }: CoreState): readonly string[] {
-  if (elector === undefined) return registry.elders().map(({ peerId }) => peerId)
+  if (elector === undefined) return registry.oldestRoots().map(({ peerId }) => peerId)
   return elector.settled && elector.roll !== undefined ? elector.roll : []
 }
 
@@ -48,7 +48,7 @@ export function isMember(state: CoreState, committee: readonly string[]): boolea
 }
 
 /** Whether a peer may be elected by this root. */
-export function mayStand(state: CoreState, peerId: string, inc: number): boolean {
+export function isEligible(state: CoreState, peerId: string, inc: number): boolean {
   if (state.registry.get(peerId)?.inc !== inc) return false
   return seatOf(state, committeeOf(state), peerId) !== undefined
 }
@@ -63,8 +63,8 @@ export function electorsToLink(state: CoreState): readonly string[] {
   if (own.parent !== undefined) return []
   let seats: readonly string[]
   if (elector === undefined) {
-    const { reign } = state.election
-    seats = [...new Set([...committeeOf(state), ...(reign?.committee ?? [])])]
+    const { leadership } = state.election
+    seats = [...new Set([...committeeOf(state), ...(leadership?.committee ?? [])])]
     if (!seats.includes(own.peerId)) return []
   } else if (elector.roll === undefined) {
     const peers: string[] = []
@@ -87,7 +87,7 @@ export function electorsToLink(state: CoreState): readonly string[] {
 export function electorateOfVotes({ quorum, elector }: CoreState): { electorate?: string } {
   if (quorum === undefined) return {}
   const agreed = quorum.electors === undefined ? elector?.roll : undefined
-  return { electorate: agreed === undefined ? quorum.name : `${quorum.name}:${nameOfRoll(agreed)}` }
+  return { electorate: agreed === undefined ? quorum.name : `${quorum.name}:${hashOfRoll(agreed)}` }
 }
 
 /** The electorate id in leader claims. */
@@ -96,13 +96,18 @@ export function electorateOfClaims({ quorum }: CoreState): { electorate?: string
 }
 
 /** Whether a message is from this root's electorate. Mismatches are counted, and reported once per peer. */
-export function isOurs(turn: Turn, from: string | undefined, theirs: string | undefined, ours: string | undefined) {
+export function isSameElectorate(
+  turn: Turn,
+  from: string | undefined,
+  theirs: string | undefined,
+  ours: string | undefined,
+) {
   if (theirs === ours) return true
   const { state } = turn
-  const { strangers } = state.election
+  const { foreignPeers } = state.election
   state.counters.foreignVotes++
-  if (from !== undefined && !strangers.has(from) && strangers.size < state.limits.strangers) {
-    strangers.add(from)
+  if (from !== undefined && !foreignPeers.has(from) && foreignPeers.size < state.limits.foreignPeers) {
+    foreignPeers.add(from)
     emit(turn, { type: 'electorate', problem: 'differs', names: [state.registry.get(from)?.name ?? from] })
   }
   return false
@@ -115,9 +120,9 @@ export function promised(turn: Turn, candidate: string): boolean {
 
 /** Until when a vote for this candidate is forbidden; -Infinity when it is not. */
 export function boundUntil({ state }: Turn, candidate: string): number {
-  const { promise, claim, quietUntil, awakeAt, reign } = state.election
-  if (reign !== undefined) return Infinity
-  const binds = (to: string, until: number): boolean => to !== candidate && !isOver(state, to, until)
+  const { promise, claim, quietUntil, awakeAt, leadership } = state.election
+  if (leadership !== undefined) return Infinity
+  const binds = (to: string, until: number): boolean => to !== candidate && !isPromiseVoid(state, to, until)
   const byPromise = promise !== undefined && binds(promise.to, promise.until) ? promise.until : -Infinity
   const byArbiter = claim?.held === true && binds(claim.token.peerId, quietUntil) ? quietUntil : -Infinity
   return Math.max(byPromise, byArbiter, state.elector?.awakeAt ?? awakeAt)
@@ -130,7 +135,7 @@ export function boundUntil({ state }: Turn, candidate: string): number {
  * would otherwise raise the term with every message. A death notice is not trusted while a link to the peer is up. A
  * declared electorate trusts only `left`, because an arbiter that refuses dials may still lead.
  */
-function isOver({ registry, links, elector, profile }: CoreState, peerId: string, until: number): boolean {
+function isPromiseVoid({ registry, links, elector, profile }: CoreState, peerId: string, until: number): boolean {
   const end = registry.tombstone(peerId)
   if (end === undefined) return false
   if (end.state === 'left') return true

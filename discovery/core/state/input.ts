@@ -1,6 +1,6 @@
-import type { Known } from '../registry/fact.ts'
+import type { VerifiedRecord } from '../registry/fact.ts'
 import type { Message, State } from './messages.ts'
-import type { KeptVotes } from './quorum.ts'
+import type { PersistedVotes } from './quorum.ts'
 
 /** The core has at most one timer of each name. */
 export type TimerName =
@@ -39,14 +39,14 @@ export type Input =
    */
   | {
       readonly type: 'start'
-      readonly own: Known
+      readonly own: VerifiedRecord
       readonly expectPeers?: boolean
-      readonly votes?: KeptVotes | undefined
+      readonly votes?: PersistedVotes | undefined
       readonly resumed?: boolean | undefined
       readonly answer?: State | undefined
     }
   /** The result of a `sign` effect. */
-  | { readonly type: 'own'; readonly own: Known }
+  | { readonly type: 'own'; readonly own: VerifiedRecord }
   /** This actor's addresses, modules or metadata changed, so its record must be re-signed. */
   | { readonly type: 'changed' }
   /** Addresses from the rendezvous, an invitation or the parent. */

@@ -1,8 +1,8 @@
 import { Rings } from './rings.ts'
-import type { Life } from '../registry/version.ts'
+import type { Generation } from '../registry/version.ts'
 
 /** An unrefuted suspicion of a root. */
-export interface Suspicion extends Life {
+export interface Suspicion extends Generation {
   readonly peerId: string
   /** Peer ids. */
   readonly accusers: Set<string>
@@ -13,15 +13,15 @@ export interface Suspicion extends Life {
   /** Whether it comes from a late death notice, and so needs no confirmations. */
   readonly verdict: boolean
   /** The local health multiplier of the timeout. */
-  readonly stretch: number
+  readonly multiplier: number
   /** Random extra delay, so that one root's death notice makes the others' unnecessary. */
-  readonly patience: number
+  readonly jitter: number
   /** When it is declared dead. */
   deadline: number
 }
 
 /** A probe that waits for its answer. */
-export interface ProbeUnderWay {
+export interface PendingProbe {
   readonly target: string
   readonly sentAt: number
   /**
@@ -36,7 +36,7 @@ export interface ProbeUnderWay {
 }
 
 /** An indirect probe on behalf of a neighbour. */
-interface Relay {
+interface IndirectProbe {
   readonly from: string
   /** The sequence number of the neighbour's request. */
   readonly seq: number
@@ -47,11 +47,11 @@ interface Relay {
 }
 
 /** Lifeguard's local health. */
-interface Health {
+interface LocalHealth {
   /** 0 when healthy. Timeouts are multiplied by `1 + score`. */
   score: number
   /** The fraction of recent probes that their targets answered directly, however late. */
-  heard: number
+  answerRate: number
   /** Few probes are answered, so accusations against this actor may be right. */
   cutOff: boolean
   /** When it was last cut off, and how often recently. */
@@ -60,9 +60,9 @@ interface Health {
   /** When any message last arrived from another root. */
   heardAt: number
   /** Since when enough probes have been answered. */
-  wellAt: number | undefined
+  healthySince: number | undefined
   /** An accusation to refute once this actor is no longer cut off. */
-  accused: (Life & { readonly by: string }) | undefined
+  accused: (Generation & { readonly by: string }) | undefined
   /** Pauses of this process are accounted for up to this time. */
   lagSeenAt: number
 }
@@ -73,14 +73,14 @@ export interface Liveness {
   /** By the suspect's peer id. */
   readonly suspicions: Map<string, Suspicion>
   /** Roots with a late death notice, to be verified by a dial. */
-  readonly doubted: Set<string>
+  readonly toVerify: Set<string>
   /** By root: the last gossiped accusation that came from the other side of a partition. */
-  readonly told: Map<string, { readonly rev: number; readonly at: number }>
+  readonly notified: Map<string, { readonly rev: number; readonly at: number }>
   /** By sequence number. */
-  readonly probes: Map<number, ProbeUnderWay>
+  readonly probes: Map<number, PendingProbe>
   /** By this actor's sequence number. */
-  readonly relays: Map<number, Relay>
-  readonly health: Health
+  readonly indirectProbes: Map<number, IndirectProbe>
+  readonly health: LocalHealth
   /** The last sequence number. */
   seq: number
   /** Round-robin index of the next probe target. */
@@ -94,18 +94,18 @@ export function createLiveness(): Liveness {
   return {
     rings: new Rings(),
     suspicions: new Map(),
-    doubted: new Set(),
-    told: new Map(),
+    toVerify: new Set(),
+    notified: new Map(),
     probes: new Map(),
-    relays: new Map(),
+    indirectProbes: new Map(),
     health: {
       score: 0,
-      heard: 1,
+      answerRate: 1,
       cutOff: false,
       cutOffAt: -Infinity,
       episodes: 0,
       heardAt: -Infinity,
-      wellAt: undefined,
+      healthySince: undefined,
       accused: undefined,
       lagSeenAt: -Infinity,
     },

@@ -1,27 +1,34 @@
-import type { Accusation, Digest, End, Fact } from '../registry/fact.ts'
+import type { Accusation, Digest, EndNotice, Fact } from '../registry/fact.ts'
 import type { ActorRecord, SignedRecord } from '../../records/record.ts'
 import { show } from '../../records/preview-value.ts'
 import { LEVELS, SPAN } from '../registry/buckets.ts'
-import { encodeClaim, encodeElection, parseElection, readClaim } from './election-messages.ts'
+import { encodeLeaderClaim, encodeElection, parseElection, readLeaderClaim } from './election-messages.ts'
 import type { ElectionMessage } from './election-messages.ts'
 import { coreLimits } from '../registry/limits.ts'
-import { encodeBooks, encodeClaims, encodeGranted, readBooks, readClaims, readGranted } from './claim-messages.ts'
-import type { Books, Claims, Granted } from './claim-messages.ts'
-import type { Claim } from './token.ts'
+import {
+  encodeGrantHandover,
+  encodeClaims,
+  encodeGranted,
+  readGrantHandover,
+  readClaims,
+  readGranted,
+} from './claim-messages.ts'
+import type { GrantHandover, Claims, Granted } from './claim-messages.ts'
+import type { LeaderClaim } from './token.ts'
 import { BadMessage, readBytes, readFlag, readNumber, readPeerId, readWithin } from './wire-fields.ts'
 
 /** Changes; by gossip to all, or directly to one neighbour. */
 export interface Facts {
   readonly type: 'facts'
   readonly facts: readonly Fact[]
-  readonly claim: Claim | null
+  readonly claim: LeaderClaim | null
 }
 
 /** Asks the receiver to compare digests and pull any difference. */
 export interface Sync {
   readonly type: 'sync'
   readonly digest: Digest
-  readonly claim: Claim | null
+  readonly claim: LeaderClaim | null
 }
 
 /** A pull request: the sender's bucket sums from a position on. */
@@ -34,7 +41,7 @@ export interface Buckets {
   /** 8 bytes per bucket, starting with the bucket of `position`. */
   readonly sums: Uint8Array
   readonly digest: Digest
-  readonly claim: Claim | null
+  readonly claim: LeaderClaim | null
 }
 
 /**
@@ -44,7 +51,7 @@ export interface Buckets {
 export interface State {
   readonly type: 'state'
   readonly facts: readonly Fact[]
-  readonly claim: Claim | null
+  readonly claim: LeaderClaim | null
   readonly digest: Digest
   readonly more: boolean
   readonly answer: boolean
@@ -55,20 +62,20 @@ export interface State {
 }
 
 /** Every message between the cores of two actors. */
-export type Message = Facts | Sync | Buckets | State | ElectionMessage | ProbeMessage | Claims | Granted | Books
+export type Message = Facts | Sync | Buckets | State | ElectionMessage | ProbeMessage | Claims | Granted | GrantHandover
 
 /** Converts a message to its wire value. The inverse of `parseMessage`. */
 export function encodeMessage(message: Message): unknown {
   switch (message.type) {
     case 'facts':
-      return { type: message.type, facts: message.facts.map(encodeFact), claim: encodeClaim(message.claim) }
+      return { type: message.type, facts: message.facts.map(encodeFact), claim: encodeLeaderClaim(message.claim) }
     case 'sync':
-      return { type: message.type, digest: encodeDigest(message.digest), claim: encodeClaim(message.claim) }
+      return { type: message.type, digest: encodeDigest(message.digest), claim: encodeLeaderClaim(message.claim) }
     case 'buckets':
-      return { ...message, digest: encodeDigest(message.digest), claim: encodeClaim(message.claim) }
+      return { ...message, digest: encodeDigest(message.digest), claim: encodeLeaderClaim(message.claim) }
     case 'state': {
       const { facts, claim, digest } = message
-      return { ...message, facts: facts.map(encodeFact), claim: encodeClaim(claim), digest: encodeDigest(digest) }
+      return { ...message, facts: facts.map(encodeFact), claim: encodeLeaderClaim(claim), digest: encodeDigest(digest) }
     }
     case 'probeRequest':
     case 'nack':
@@ -77,7 +84,7 @@ export function encodeMessage(message: Message): unknown {
     case 'ack':
       return { ...message, digest: encodeDigest(message.digest) }
     case 'books':
-      return encodeBooks(message)
+      return encodeGrantHandover(message)
     case 'claims':
       return encodeClaims(message)
     case 'granted':
@@ -112,9 +119,9 @@ export function* readMessage(
   const type = fields['type']
   switch (type) {
     case 'facts':
-      return { type, facts: yield* readFacts(fields['facts'], open), claim: readClaim(fields['claim']) }
+      return { type, facts: yield* readFacts(fields['facts'], open), claim: readLeaderClaim(fields['claim']) }
     case 'sync':
-      return { type, digest: readDigest(fields['digest']), claim: readClaim(fields['claim']) }
+      return { type, digest: readDigest(fields['digest']), claim: readLeaderClaim(fields['claim']) }
     case 'buckets': {
       const level = readWithin('level', fields['level'], LEVELS.least, LEVELS.most)
       const position = readWithin('position', fields['position'], 0, SPAN - 1)
@@ -125,14 +132,14 @@ export function* readMessage(
         position,
         sums,
         digest: readDigest(fields['digest']),
-        claim: readClaim(fields['claim']),
+        claim: readLeaderClaim(fields['claim']),
       }
     }
     case 'state':
       return {
         type,
         facts: yield* readFacts(fields['facts'], open),
-        claim: readClaim(fields['claim']),
+        claim: readLeaderClaim(fields['claim']),
         digest: readDigest(fields['digest']),
         more: readFlag('more', fields['more']),
         answer: readFlag('answer', fields['answer']),
@@ -147,7 +154,7 @@ export function* readMessage(
     case 'nack':
       return { type, seq: readNumber('seq', fields['seq']) }
     case 'books':
-      return readBooks(fields)
+      return readGrantHandover(fields)
     case 'claims':
       return readClaims(fields)
     case 'granted':
@@ -203,7 +210,7 @@ function readFact(value: unknown, open: (signed: SignedRecord) => ActorRecord): 
   if (kind !== 'end') throw new BadMessage(`a fact's kind is ${show(kind)}`)
   const [peerId, inc, rev, state, by, age] = rest
   if (state !== 'dead' && state !== 'left') throw new BadMessage(`an end's state is ${show(state)}`)
-  const end: End = {
+  const end: EndNotice = {
     peerId: readPeerId('an end', peerId),
     inc: readNumber('inc', inc),
     rev: readNumber('rev', rev),

@@ -1,6 +1,6 @@
 import { sizeOf, subjectOf } from '../registry/fact.ts'
 import type { Fact } from '../registry/fact.ts'
-import { arm, disarm, ownRecord, send } from './state.ts'
+import { setTimer, clearTimer, ownRecord, send } from './state.ts'
 import type { CoreState, Turn } from './state.ts'
 import { evictOldest } from '../registry/limits.ts'
 
@@ -10,14 +10,14 @@ export type Audience = 'mesh' | 'children'
  * A root's delay before forwarding to its children, in batch intervals. It is short because the sender has already
  * batched, and a child may be waiting. Children forward without delay.
  */
-const handDownBatches = 0.2
+const forwardDelay = 0.2
 
 /**
  * Queues a fact for the next batch, replacing an earlier fact about the same actor.
  *
  * @param batches the longest delay in batch intervals. A random one lets the first of many senders suppress the rest
  */
-export function tell(turn: Turn, audience: Audience, fact: Fact, batches = 1): void {
+export function enqueue(turn: Turn, audience: Audience, fact: Fact, batches = 1): void {
   const queue = turn.state.outbox[audience]
   const key = keyOf(fact)
   queue.delete(key)
@@ -27,7 +27,7 @@ export function tell(turn: Turn, audience: Audience, fact: Fact, batches = 1): v
 }
 
 /** Adds the leader claim to the next batch. */
-export function tellClaim(turn: Turn, audience: Audience): void {
+export function enqueueLeaderClaim(turn: Turn, audience: Audience): void {
   if (audience === 'mesh') turn.state.outbox.claimToMesh = true
   else turn.state.outbox.claimToChildren = true
   schedule(turn, audience, 1)
@@ -40,7 +40,7 @@ export function tellClaim(turn: Turn, audience: Audience): void {
 export function flush(turn: Turn): void {
   const { state } = turn
   const { outbox, links } = state
-  disarm(turn, 'batch')
+  clearTimer(turn, 'batch')
   const { parent } = ownRecord(state)
   const claim = state.election.claim ?? null
   // Without links there is nothing to send: the first sync will carry the changes.
@@ -54,14 +54,14 @@ export function flush(turn: Turn): void {
   outbox.claimToChildren ||= outbox.claimToMesh
   outbox.mesh.clear()
   outbox.claimToMesh = false
-  handDown(turn)
+  flushToChildren(turn)
 }
 
 /** Sends the children's batch. */
-export function handDown(turn: Turn): void {
+export function flushToChildren(turn: Turn): void {
   const { state } = turn
   const { outbox } = state
-  disarm(turn, 'handDown')
+  clearTimer(turn, 'handDown')
   const claim = state.election.claim ?? null
   const children = childLinks(state)
   if (children.length > 0)
@@ -99,13 +99,13 @@ function keyOf(fact: Fact): string {
 /** The linked children, including hidden ones, which need to learn why they are hidden. */
 export function childLinks(state: CoreState): string[] {
   const self = ownRecord(state).peerId
-  return [...state.links.keys()].filter((peerId) => state.registry.kept(peerId)?.record.parent === self)
+  return [...state.links.keys()].filter((peerId) => state.registry.stored(peerId)?.record.parent === self)
 }
 
 function schedule(turn: Turn, audience: Audience, batches: number): void {
   const { state, now } = turn
   const timer = audience === 'mesh' ? 'batch' : 'handDown'
-  const gathered = ownRecord(state).parent === undefined ? (audience === 'mesh' ? batches : handDownBatches) : 0
+  const gathered = ownRecord(state).parent === undefined ? (audience === 'mesh' ? batches : forwardDelay) : 0
   const at = now + state.profile.batch * gathered
-  if ((state.timers.get(timer) ?? Infinity) > at) arm(turn, timer, at)
+  if ((state.timers.get(timer) ?? Infinity) > at) setTimer(turn, timer, at)
 }

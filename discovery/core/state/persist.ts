@@ -1,21 +1,21 @@
-import type { Elector, Keeping } from './election-state.ts'
-import type { KeptVotes } from './quorum.ts'
+import type { Elector, PendingWrite } from './election-state.ts'
+import type { PersistedVotes } from './quorum.ts'
 import type { Turn } from './state.ts'
 
 /** Requests a vote file write and records the action that follows it. One at a time. */
-export function keep(turn: Turn, elector: Elector, votes: KeptVotes, next: Keeping['next']): void {
+export function persist(turn: Turn, elector: Elector, votes: PersistedVotes, next: PendingWrite['next']): void {
   const id = ++elector.writes
-  elector.keeping = { id, votes, next }
+  elector.pendingWrite = { id, votes, next }
   turn.effects.push({ type: 'persist', id, votes })
 }
 
 /** Persists a vote with the current roll. */
-export function keepVote(
+export function persistVote(
   turn: Turn,
   elector: Elector,
   term: number,
   candidate: { readonly peerId: string; readonly inc: number },
-  next: Keeping['next'],
+  next: PendingWrite['next'],
 ): void {
-  keep(turn, elector, { roll: elector.roll ?? [], settled: elector.settled, term, candidate }, next)
+  persist(turn, elector, { roll: elector.roll ?? [], settled: elector.settled, term, candidate }, next)
 }

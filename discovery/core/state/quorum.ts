@@ -1,5 +1,5 @@
-import { placeOf } from '../registry/digest.ts'
-import { compareTexts } from '../registry/version.ts'
+import { hashOf } from '../registry/digest.ts'
+import { compareStrings } from '../registry/version.ts'
 
 /** Most electors that can be declared. */
 export const MAX_ELECTORS = 15
@@ -15,12 +15,12 @@ export interface Quorum {
 
 export function declareQuorum(declared: readonly string[] | number): Quorum {
   if (typeof declared === 'number') return { electors: undefined, size: declared, name: `size:${declared}` }
-  const electors = declared.toSorted(compareTexts)
-  return { electors, size: electors.length, name: `names:${nameOfRoll(electors)}` }
+  const electors = declared.toSorted(compareStrings)
+  return { electors, size: electors.length, name: `names:${hashOfRoll(electors)}` }
 }
 
 /** An elector's persistent state. It is flushed to disk before any message that depends on it is sent. */
-export interface KeptVotes {
+export interface PersistedVotes {
   /** Names of all electors, sorted. */
   readonly roll: readonly string[]
   /** All electors have agreed on the roll, and this one knows an upper bound on the terms that it voted in. */
@@ -32,7 +32,7 @@ export interface KeptVotes {
 }
 
 /** A short hash of a list of names. */
-export function nameOfRoll(roll: readonly string[]): string {
+export function hashOfRoll(roll: readonly string[]): string {
   const text = JSON.stringify(roll)
-  return [placeOf(`1${text}`), placeOf(`2${text}`)].map((part) => (part >>> 0).toString(16).padStart(8, '0')).join('')
+  return [hashOf(`1${text}`), hashOf(`2${text}`)].map((part) => (part >>> 0).toString(16).padStart(8, '0')).join('')
 }

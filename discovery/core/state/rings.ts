@@ -6,7 +6,7 @@ export const RINGS = 6
 /** Maximum successors monitored per ring while few of them answer. */
 export const MAX_REACH = 16
 
-interface Place {
+interface Position {
   readonly peerId: string
   /** Distance from this root along the ring. */
   readonly distance: number
@@ -27,8 +27,8 @@ export class Rings {
   #stale = true
   #reach = 1
   #changes = 0
-  #after: Place[] = []
-  #before: Place[] = []
+  #after: Position[] = []
+  #before: Position[] = []
   #successors: readonly string[] = []
   #neighbours: ReadonlySet<string> = new Set()
 
@@ -52,21 +52,21 @@ export class Rings {
     const next = Math.min(reach, MAX_REACH)
     if (next === this.#reach) return
     this.#reach = next
-    this.#spoil()
+    this.#invalidate()
   }
 
   add(peerId: string, self: string): void {
     if (peerId === self) return
     this.#setSelf(self)
     this.#others++
-    if (this.#stale || this.#reach > 1 || this.#others <= RINGS + 1) this.#spoil()
+    if (this.#stale || this.#reach > 1 || this.#others <= RINGS + 1) this.#invalidate()
     else if (this.#place(peerId)) this.#collect()
   }
 
   remove(peerId: string, self: string): void {
     if (peerId === self) return
     this.#others--
-    if (this.#neighbours.has(peerId) || this.#others <= RINGS) this.#spoil()
+    if (this.#neighbours.has(peerId) || this.#others <= RINGS) this.#invalidate()
   }
 
   /** The roots that this root monitors. `roots` lists all live roots and is called only for a rescan. */
@@ -84,10 +84,10 @@ export class Rings {
   #setSelf(self: string): void {
     if (this.#self === self) return
     this.#self = self
-    this.#own = placesOf(self)
+    this.#own = positionsOf(self)
   }
 
-  #spoil(): void {
+  #invalidate(): void {
     this.#stale = true
     this.#changes++
   }
@@ -118,8 +118,8 @@ export class Rings {
     const seed = fnv(peerId)
     let closer = false
     for (let ring = 0; ring < RINGS; ring++) {
-      const away = (placeOn(ring, seed) - (this.#own[ring] ?? 0)) >>> 0
-      const place: Place = { peerId, distance: away === 0 && peerId < this.#self ? 2 ** 32 : away }
+      const away = (positionOn(ring, seed) - (this.#own[ring] ?? 0)) >>> 0
+      const place: Position = { peerId, distance: away === 0 && peerId < this.#self ? 2 ** 32 : away }
       const after = this.#after[ring]
       const before = this.#before[ring]
       if (after === undefined || isNearer(place, after)) {
@@ -139,7 +139,7 @@ export class Rings {
     const places = others.map((peerId) => ({ peerId, seed: fnv(peerId) }))
     return this.#own.flatMap((own, ring) =>
       places
-        .map(({ peerId, seed }) => ({ peerId, distance: (placeOn(ring, seed) - own) >>> 0 }))
+        .map(({ peerId, seed }) => ({ peerId, distance: (positionOn(ring, seed) - own) >>> 0 }))
         .toSorted((a, b) => (isNearer(a, b) ? -1 : 1))
         .slice(0, this.#reach)
         .map(({ peerId }) => peerId),
@@ -153,16 +153,16 @@ export class Rings {
   }
 }
 
-function isNearer(a: Place, b: Place): boolean {
+function isNearer(a: Position, b: Position): boolean {
   return a.distance < b.distance || (a.distance === b.distance && a.peerId < b.peerId)
 }
 
-function placesOf(peerId: string): number[] {
+function positionsOf(peerId: string): number[] {
   const seed = fnv(peerId)
-  return Array.from({ length: RINGS }, (_, ring) => placeOn(ring, seed))
+  return Array.from({ length: RINGS }, (_, ring) => positionOn(ring, seed))
 }
 
 // Similar seeds must map to distant positions.
-function placeOn(ring: number, seed: number): number {
+function positionOn(ring: number, seed: number): number {
   return mix(Math.imul(seed ^ Math.imul(ring + 1, 0x9e3779b1), 0x85ebca6b)) >>> 0
 }

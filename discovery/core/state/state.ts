@@ -7,7 +7,7 @@ import type { Counters } from './counters.ts'
 import type { Effect, Event } from './effect.ts'
 import { newElection, newElector } from './election-state.ts'
 import type { Election, Elector } from './election-state.ts'
-import type { Digest, Fact, Known } from '../registry/fact.ts'
+import type { Digest, Fact, VerifiedRecord } from '../registry/fact.ts'
 import type { TimerName } from './input.ts'
 import { createLiveness } from './liveness.ts'
 import type { Liveness, Lost, Sample } from './liveness.ts'
@@ -35,23 +35,23 @@ export interface Link {
   /** The seed addresses at which it was found, for redialling until its record is known. */
   readonly seed: readonly string[] | undefined
   /** The mismatch at the last digest comparison. */
-  differs: Differing | undefined
+  differs: DigestMismatch | undefined
   /** Nothing is pulled from it before that time. */
   pullAt: number
   /** Pulls in a row that changed nothing. */
   futile: number
   /** Rate limit of pages to this neighbour: the time at which its leaky bucket is empty. */
-  toldUntil: number
+  drainedAt: number
   /** Since when the link has been unneeded. */
   idleSince: number | undefined
   /** Consecutive probes that were answered only indirectly. */
-  deaf: number
+  unansweredProbes: number
   /** Set when the neighbour sees more actors than this isolated root; `settled` once sampling is done. */
   ahead: 'unsettled' | 'settled' | undefined
 }
 
 /** A digest mismatch. `since` is when this pair was first seen, `first` when the mismatch began. */
-interface Differing {
+interface DigestMismatch {
   readonly own: Digest
   readonly theirs: Digest
   readonly since: number
@@ -59,7 +59,7 @@ interface Differing {
 }
 
 /** Enough of a fact to compare it with another about the same actor. */
-export interface Told extends Version {
+export interface FactVersion extends Version {
   readonly state: 'up' | 'suspect' | 'dead' | 'left'
 }
 
@@ -77,7 +77,7 @@ export interface Pull {
   /** Whether it changed either registry. */
   news: boolean
   /** The versions in the page that is coming in, by peer id. */
-  readonly theirs: Map<string, Told>
+  readonly theirs: Map<string, FactVersion>
 }
 
 /** A wanted neighbour that is not connected. */
@@ -117,7 +117,7 @@ export interface CoreState {
   /** Only while an electorate is declared. */
   readonly elector: Elector | undefined
   readonly registry: Registry
-  own: Known | undefined
+  own: VerifiedRecord | undefined
   /** The pending `sign` effect. */
   signing: (Version & { readonly status: ActorStatus }) | undefined
   reclaims: number
@@ -134,7 +134,7 @@ export interface CoreState {
   /** Where the next pull resumes after a busy neighbour cut one short. */
   pullFrom: number
   /** Rate limit of pages to all neighbours: the time at which the leaky bucket is empty. */
-  toldUntil: number
+  drainedAt: number
   readonly dials: Map<string, Dial>
   /** Seed addresses that differ from a root's record. */
   readonly hints: Map<string, readonly string[]>
@@ -191,7 +191,7 @@ export function createCore({ profile, limits: lower, quorum, members }: CoreOpti
     links: new Map(),
     pulls: new Map(),
     pullFrom: 0,
-    toldUntil: 0,
+    drainedAt: 0,
     dials: new Map(),
     hints: new Map(),
     lost: new Map(),
@@ -222,9 +222,9 @@ export function newLink(seed: Link['seed']): Link {
     differs: undefined,
     pullAt: -Infinity,
     futile: 0,
-    toldUntil: -Infinity,
+    drainedAt: -Infinity,
     idleSince: undefined,
-    deaf: 0,
+    unansweredProbes: 0,
     ahead: undefined,
   }
 }
@@ -244,17 +244,17 @@ export function emit({ effects }: Turn, event: Event): void {
 }
 
 /** Sets a timer, unless it is set to that time already. */
-export function arm({ state, effects }: Turn, name: TimerName, at: number): void {
+export function setTimer({ state, effects }: Turn, name: TimerName, at: number): void {
   if (state.timers.get(name) === at) return
   state.timers.set(name, at)
   effects.push({ type: 'setTimer', name, at })
 }
 
 /** Clears a timer that is set. */
-export function disarm({ state, effects }: Turn, name: TimerName): void {
+export function clearTimer({ state, effects }: Turn, name: TimerName): void {
   if (state.timers.delete(name)) effects.push({ type: 'clearTimer', name })
 }
 
 export function isOwnChild(state: CoreState, peerId: string): boolean {
-  return state.registry.kept(peerId)?.record.parent === ownRecord(state).peerId
+  return state.registry.stored(peerId)?.record.parent === ownRecord(state).peerId
 }

@@ -1,4 +1,4 @@
-import { compareTexts } from '../registry/version.ts'
+import { compareStrings } from '../registry/version.ts'
 
 /** An arbiter's fencing token: totally ordered and unique. */
 export interface Token {
@@ -18,7 +18,7 @@ export interface Standing {
 }
 
 /** Announces that a token's holder is the arbiter (`held`) or has resigned. */
-export interface Claim {
+export interface LeaderClaim {
   readonly token: Token
   readonly held: boolean
   /** The electorate id; absent for an elastic one. */
@@ -28,11 +28,11 @@ export interface Claim {
 
 /** Orders tokens by term, then by seniority of the arbiter (younger is higher), then by peer id. */
 export function compareTokens(a: Token, b: Token): number {
-  return a.term - b.term || a.inc - b.inc || compareTexts(a.peerId, b.peerId)
+  return a.term - b.term || a.inc - b.inc || compareStrings(a.peerId, b.peerId)
 }
 
 /** Orders leader claims by token. For equal tokens a resignation wins, then the higher `rev`. */
-export function compareClaims(a: Claim, b: Claim): number {
+export function compareLeaderClaims(a: LeaderClaim, b: LeaderClaim): number {
   const order = compareTokens(a.token, b.token) || Number(b.held) - Number(a.held)
   return order || (a.standing?.rev ?? -1) - (b.standing?.rev ?? -1)
 }

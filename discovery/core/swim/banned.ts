@@ -14,7 +14,7 @@ export function onBanned(turn: Turn, peerIds: readonly string[]): void {
   for (const peerId of state.banned) {
     state.dials.delete(peerId)
     state.hints.delete(peerId)
-    const known = state.registry.kept(peerId)
+    const known = state.registry.stored(peerId)
     if (known !== undefined) declareDead(turn, known.record)
   }
   turn.review = true

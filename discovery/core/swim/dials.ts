@@ -2,12 +2,12 @@ import type { ActorRecord } from '../../records/record.ts'
 import { onClaimantRefused } from '../leases/claims.ts'
 import { dialLost, keepAddresses } from './lost-roots.ts'
 import { childLinks } from '../state/outbox.ts'
-import { arm, disarm, emit, ownRecord } from '../state/state.ts'
+import { setTimer, clearTimer, emit, ownRecord } from '../state/state.ts'
 import type { Dial, Turn } from '../state/state.ts'
 import { accuse } from './suspicion.ts'
 import { join } from './sync.ts'
 import { declareDead } from './verdict.ts'
-import { sameTexts } from '../registry/version.ts'
+import { sameStrings } from '../registry/version.ts'
 import { trimLinks } from './wanted-links.ts'
 
 /** Starts the dials that are due, a few at a time, and sets the timer for the next. */
@@ -38,8 +38,8 @@ export function planDials(turn: Turn): void {
     next = Math.min(next, dial.deadline ?? (dial.nextAt > now ? dial.nextAt : Infinity))
   }
   next = Math.min(next, dialLost(turn), trimLinks(turn))
-  if (next === Infinity) disarm(turn, 'links')
-  else arm(turn, 'links', next)
+  if (next === Infinity) clearTimer(turn, 'links')
+  else setTimer(turn, 'links', next)
 }
 
 /** @param first dial at once, because the peer does not know that a link is wanted */
@@ -55,7 +55,7 @@ export function wantRoot(turn: Turn, { peerId, addrs, inc }: ActorRecord, first:
       inc,
       first || ownRecord(state).peerId < peerId ? now : now + state.profile.dialFallback,
     )
-  } else if (dial.inc !== inc || !sameTexts(dial.addrs, addrs)) moveTo(dial, addrs, inc, now)
+  } else if (dial.inc !== inc || !sameStrings(dial.addrs, addrs)) moveTo(dial, addrs, inc, now)
 }
 
 /** Handles a refused dial. Repeated refusals declare the root dead. */
@@ -138,7 +138,7 @@ export function addDial(
 
 /** Updates a dial's addresses and incarnation. */
 export function moveTo(dial: Dial, addrs: readonly string[], inc: number | undefined, now: number): void {
-  const same = sameTexts(dial.addrs, addrs)
+  const same = sameStrings(dial.addrs, addrs)
   // Refusals do not carry over to a new incarnation.
   if (dial.inc !== inc) dial.refusals = 0
   dial.addrs = addrs

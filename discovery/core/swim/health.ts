@@ -1,4 +1,4 @@
-import { arm } from '../state/state.ts'
+import { setTimer } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 
 /*
@@ -7,52 +7,52 @@ import type { CoreState, Turn } from '../state/state.ts'
  */
 
 /** The highest local health multiplier. */
-export const MAX_STRETCH = 8
+export const MAX_MULTIPLIER = 8
 
 /**
  * The highest multiplier of suspicion timeouts. Probes slow down as well, and every survivor is unhealthy when half of
  * a mesh dies. With the full multiplier, dead roots stayed visible for over a minute in simulation.
  */
-export const MAX_SUSPICION_STRETCH = 2
+export const MAX_SUSPICION_MULTIPLIER = 2
 
 /** The answer rate is averaged over about this many probe rounds, and at least this many probes. */
 const memoryRounds = 2
 const memoryProbes = 4
 /** The answer rates at which an actor considers itself cut off, and recovered. */
 const cutOffBelow = 0.3
-const wellAbove = 0.7
+const healthyAbove = 0.7
 /** Above this rate, one of the last two probes or several earlier ones were answered. */
 const answeredAtTimes = 0.15
 
 /** A cut-off episode is forgotten after this many maximum suspicion timeouts. */
-const forgiven = 20
+const episodeMemory = 20
 
 /** The local health multiplier of the profile's timeouts. */
-export function stretchOf({ liveness }: CoreState): number {
+export function healthMultiplier({ liveness }: CoreState): number {
   return 1 + Math.floor(liveness.health.score)
 }
 
 /** Neither probe targets nor helpers answer, so the fault is local. */
 function isAlone({ liveness }: CoreState): boolean {
-  return liveness.health.cutOff && liveness.health.score >= MAX_STRETCH / 2
+  return liveness.health.cutOff && liveness.health.score >= MAX_MULTIPLIER / 2
 }
 
 /** Probes fail, and no root has sent anything for the longest suspicion timeout. */
 export function isIsolated(turn: Turn): boolean {
   const { liveness, profile } = turn.state
-  return isAlone(turn.state) && turn.now - liveness.health.heardAt >= profile.suspicion.max * MAX_SUSPICION_STRETCH
+  return isAlone(turn.state) && turn.now - liveness.health.heardAt >= profile.suspicion.max * MAX_SUSPICION_MULTIPLIER
 }
 
 /** Records that a message arrived. */
 export function noteHeard({ state, now }: Turn, from: string): void {
   // A child on the same machine says nothing about the network.
-  if (state.registry.kept(from)?.record.parent === undefined) state.liveness.health.heardAt = now
+  if (state.registry.stored(from)?.record.parent === undefined) state.liveness.health.heardAt = now
 }
 
 /** Records a failure that may be local. */
 export function worsen({ liveness }: CoreState, by: number): void {
   const { health } = liveness
-  health.score = Math.min(MAX_STRETCH - 1, health.score + by)
+  health.score = Math.min(MAX_MULTIPLIER - 1, health.score + by)
 }
 
 /** Records a success. */
@@ -69,28 +69,28 @@ export function recover({ liveness }: CoreState, by: number): void {
  */
 export function noteAnswer({ state, now }: Turn, answered: boolean, targets: number): boolean {
   const { health } = state.liveness
-  health.heard += (Number(answered) - health.heard) / Math.max(memoryProbes, targets * memoryRounds)
-  if (health.heard < cutOffBelow && !health.cutOff) {
+  health.answerRate += (Number(answered) - health.answerRate) / Math.max(memoryProbes, targets * memoryRounds)
+  if (health.answerRate < cutOffBelow && !health.cutOff) {
     health.cutOff = true
-    health.episodes = now - health.cutOffAt > forgiven * state.profile.suspicion.max ? 1 : health.episodes + 1
+    health.episodes = now - health.cutOffAt > episodeMemory * state.profile.suspicion.max ? 1 : health.episodes + 1
   }
   if (health.cutOff) health.cutOffAt = now
-  if (health.heard < wellAbove) health.wellAt = undefined
-  else health.wellAt ??= now
-  if (!health.cutOff || health.wellAt === undefined || now - health.wellAt < probation(state)) return false
+  if (health.answerRate < healthyAbove) health.healthySince = undefined
+  else health.healthySince ??= now
+  if (!health.cutOff || health.healthySince === undefined || now - health.healthySince < probation(state)) return false
   health.cutOff = false
   return true
 }
 
 export function isAnsweredAtTimes({ liveness }: CoreState): boolean {
-  return liveness.health.heard > answeredAtTimes
+  return liveness.health.answerRate > answeredAtTimes
 }
 
 /** Resets the answer rate when there is no root to probe. Returns whether this actor was cut off. */
 export function resetAnswers({ liveness }: CoreState): boolean {
   const { health } = liveness
   const was = health.cutOff
-  health.heard = 1
+  health.answerRate = 1
   health.cutOff = false
   return was
 }
@@ -120,5 +120,5 @@ export function noteLag(turn: Turn, dueAt: number): void {
     suspicion.deadline += lag
   }
   const due = state.timers.get('suspicion')
-  if (due !== undefined) arm(turn, 'suspicion', due + lag)
+  if (due !== undefined) setTimer(turn, 'suspicion', due + lag)
 }

@@ -1,6 +1,6 @@
 import type { Ack, Probe, ProbeRequest } from '../state/messages.ts'
 import { endOf } from '../registry/tombstones.ts'
-import { arm, ownRecord, send } from '../state/state.ts'
+import { setTimer, ownRecord, send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 
 /*
@@ -19,22 +19,26 @@ export function onProbe(turn: Turn, from: string, { seq }: Probe): void {
     send(turn, from, { type: 'facts', facts: [{ kind: 'suspect', accusation }], claim: null })
   }
   const tombstone = state.registry.tombstone(from)
-  if (tombstone !== undefined && state.registry.kept(from) === undefined)
+  if (tombstone !== undefined && state.registry.stored(from) === undefined)
     send(turn, from, { type: 'facts', facts: [{ kind: 'end', end: endOf(tombstone, now) }], claim: null })
 }
 
 /** Probes another root for a neighbour that gets no answer from it. */
 export function onProbeRequest(turn: Turn, from: string, { seq, target }: ProbeRequest): void {
   const { state, now } = turn
-  const { relays } = state.liveness
+  const { indirectProbes } = state.liveness
   if (target === ownRecord(state).peerId) {
     send(turn, from, { type: 'ack', seq, digest: state.registry.digest })
     return
   }
   if (!state.registry.hasRoot(from)) return
   let each = 0
-  for (const relay of relays.values()) if (relay.from === from) each++
-  if (!state.registry.hasRoot(target) || each >= state.limits.relaysEach || relays.size >= state.limits.relays) {
+  for (const relay of indirectProbes.values()) if (relay.from === from) each++
+  if (
+    !state.registry.hasRoot(target) ||
+    each >= state.limits.indirectProbesEach ||
+    indirectProbes.size >= state.limits.indirectProbes
+  ) {
     send(turn, from, { type: 'nack', seq })
     return
   }
@@ -42,18 +46,18 @@ export function onProbeRequest(turn: Turn, from: string, { seq, target }: ProbeR
   // The nack must arrive before the requester's timeout.
   const until = now + state.profile.probe.indirect * 0.8
   const relay = { from, seq, target, until, sent: false, done: false }
-  relays.set(own, relay)
+  indirectProbes.set(own, relay)
   if (state.links.has(target)) {
     relay.sent = true
     send(turn, target, { type: 'probe', seq: own, digest: state.registry.digest })
   } else turn.review = true
-  if ((state.timers.get('probe') ?? Infinity) > until) arm(turn, 'probe', until)
+  if ((state.timers.get('probe') ?? Infinity) > until) setTimer(turn, 'probe', until)
 }
 
 /** Sends the indirect probes that were waiting for this link. */
 export function onLinked(turn: Turn, peerId: string): void {
   const { state } = turn
-  for (const [seq, relay] of state.liveness.relays) {
+  for (const [seq, relay] of state.liveness.indirectProbes) {
     if (relay.target !== peerId || relay.sent) continue
     relay.sent = true
     send(turn, peerId, { type: 'probe', seq, digest: state.registry.digest })
@@ -61,9 +65,9 @@ export function onLinked(turn: Turn, peerId: string): void {
 }
 
 /** Forwards the ack of an indirect probe. Returns false for any other ack. */
-export function relayAck(turn: Turn, from: string, { seq }: Ack): boolean {
+export function forwardAck(turn: Turn, from: string, { seq }: Ack): boolean {
   const { state } = turn
-  const relay = state.liveness.relays.get(seq)
+  const relay = state.liveness.indirectProbes.get(seq)
   if (relay === undefined || relay.target !== from) return false
   // The entry stays until it expires, which limits the rate of requests.
   if (!relay.done) send(turn, relay.from, { type: 'ack', seq: relay.seq, digest: state.registry.digest })
@@ -72,16 +76,16 @@ export function relayAck(turn: Turn, from: string, { seq }: Ack): boolean {
 }
 
 /** Removes expired indirect probes and nacks unanswered ones. Returns the next deadline. */
-export function endRelays(turn: Turn): number {
+export function expireIndirectProbes(turn: Turn): number {
   const { state, now } = turn
-  const { relays } = state.liveness
+  const { indirectProbes } = state.liveness
   let next = Infinity
-  for (const [seq, relay] of relays) {
+  for (const [seq, relay] of indirectProbes) {
     if (now < relay.until) {
       next = Math.min(next, relay.until)
       continue
     }
-    relays.delete(seq)
+    indirectProbes.delete(seq)
     if (!relay.done) send(turn, relay.from, { type: 'nack', seq: relay.seq })
   }
   return next

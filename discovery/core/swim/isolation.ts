@@ -1,6 +1,6 @@
 import type { Digest } from '../registry/fact.ts'
 import type { DialOutcome } from '../state/input.ts'
-import { tell } from '../state/outbox.ts'
+import { enqueue } from '../state/outbox.ts'
 import type { CoreState, Link, Turn } from '../state/state.ts'
 
 /*
@@ -16,9 +16,9 @@ const mostOfAMesh = 2
  * Whether to postpone syncing with a neighbour that sees more actors, because this root has lost most of its mesh. The
  * neighbour's view proves nothing: it may be cut off too and not have noticed yet.
  */
-export function holdsBack(turn: Turn, link: Link, digest: Digest): boolean {
+export function shouldDeferSync(turn: Turn, link: Link, digest: Digest): boolean {
   const { state, now } = turn
-  if (!isStranded(state) || digest.count <= state.registry.digest.count) {
+  if (!hasLostMostRoots(state) || digest.count <= state.registry.digest.count) {
     link.ahead = undefined
     return false
   }
@@ -49,14 +49,14 @@ export function reviewSample(turn: Turn): boolean {
   if (!isBack && -sample.balance < sample.open.size) return false
   state.sample = undefined
   for (const link of links.values()) if (link.ahead === 'unsettled') link.ahead = 'settled'
-  if (!isBack || !isStranded(state)) return true
+  if (!isBack || !hasLostMostRoots(state)) return true
   counters.returns++
   for (const peerId of lost.keys()) registry.revive(peerId)
   // Republish: an earlier refutation may have reached only this side of the partition.
-  if (own !== undefined) tell(turn, 'mesh', { kind: 'record', known: own })
+  if (own !== undefined) enqueue(turn, 'mesh', { kind: 'record', known: own })
   return true
 }
 
-function isStranded({ lost, registry, liveness }: CoreState): boolean {
+function hasLostMostRoots({ lost, registry, liveness }: CoreState): boolean {
   return Math.min(lost.size, registry.ended) >= mostOfAMesh * (liveness.rings.others + 1)
 }

@@ -3,14 +3,14 @@ import { claimLinks, onClaimLink } from '../leases/claims.ts'
 import { addDial, moveTo, onFailed, onRefused, planDials, wantRoot } from './dials.ts'
 import { noteSample } from './isolation.ts'
 import type { DialOutcome, PeerHint } from '../state/input.ts'
-import { remind } from './probes.ts'
+import { notifySuspect } from './probes.ts'
 import { startPull } from './pull.ts'
 import { onLinked } from './indirect-probes.ts'
 import { RINGS } from '../state/rings.ts'
-import { disarm, newLink, ownRecord } from '../state/state.ts'
+import { clearTimer, newLink, ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
-import { meetParent, startSync } from './sync.ts'
-import { sameTexts } from '../registry/version.ts'
+import { syncWithParent, startSync } from './sync.ts'
+import { sameStrings } from '../registry/version.ts'
 import { wantedLinks } from './wanted-links.ts'
 import { evictOldest } from '../registry/limits.ts'
 
@@ -40,7 +40,7 @@ export function addPeers(turn: Turn, peers: readonly PeerHint[]): void {
     }
     if (peerId !== own.parent && seedsOf(turn) >= state.limits.seeds) continue
     const first = eager === true || peerId === own.parent || own.peerId < peerId
-    addDial(turn, peerId, addrs, undefined, now + (first ? 0 : state.profile.dialFallback) + spread(turn, eager))
+    addDial(turn, peerId, addrs, undefined, now + (first ? 0 : state.profile.dialFallback) + dialJitter(turn, eager))
   }
   planDials(turn)
 }
@@ -58,10 +58,10 @@ export function onConnected(turn: Turn, peerId: string): void {
   if (peerId === own.parent) state.parentLinks++
   onLinked(turn, peerId)
   onClaimLink(turn, peerId)
-  remind(turn, peerId)
+  notifySuspect(turn, peerId)
   const record = state.registry.get(peerId)
   if (own.parent !== undefined) {
-    if (peerId === own.parent) meetParent(turn, peerId)
+    if (peerId === own.parent) syncWithParent(turn, peerId)
   } else if (record?.parent === undefined && (record === undefined || !state.joined || own.peerId < peerId)) {
     startSync(turn, peerId)
   }
@@ -75,7 +75,7 @@ export function onDisconnected(turn: Turn, peerId: string): void {
   state.links.delete(peerId)
   turn.review = true
   // While the link seemed open, the suspect was not verified by a dial.
-  if (state.liveness.suspicions.has(peerId)) state.liveness.doubted.add(peerId)
+  if (state.liveness.suspicions.has(peerId)) state.liveness.toVerify.add(peerId)
   const own = ownRecord(state)
   if (state.leaving) return
   const record = state.registry.get(peerId)
@@ -129,12 +129,12 @@ export function reviewLinks(turn: Turn): void {
   const own = ownRecord(state)
   if (state.leaving) {
     state.dials.clear()
-    disarm(turn, 'links')
+    clearTimer(turn, 'links')
     return
   }
   if (own.parent === undefined) {
     takeHints(turn)
-    verifyDoubted(turn)
+    verifyLateDeaths(turn)
     const claimed = claimLinks(turn)
     const wanted = wantedLinks(turn)
     for (const peerId of wanted) {
@@ -168,12 +168,12 @@ export function verify(turn: Turn, { peerId, addrs, inc }: ActorRecord): void {
  * Dials roots with late death notices. Most are dead and refuse at once, which saves the suspicion timeout. Many
  * notices at once indicate a healed partition, whose roots are alive, so they are not dialled.
  */
-function verifyDoubted(turn: Turn): void {
+function verifyLateDeaths(turn: Turn): void {
   const { liveness, links, registry, limits } = turn.state
-  const doubted = [...liveness.doubted]
-  liveness.doubted.clear()
-  if (doubted.length > limits.dials) return
-  for (const peerId of doubted) {
+  const toVerify = [...liveness.toVerify]
+  liveness.toVerify.clear()
+  if (toVerify.length > limits.dials) return
+  for (const peerId of toVerify) {
     const root = links.has(peerId) ? undefined : registry.get(peerId)
     if (root !== undefined) verify(turn, root)
   }
@@ -181,7 +181,7 @@ function verifyDoubted(turn: Turn): void {
 
 /** Keeps seed addresses that differ from the record. The root may have restarted unnoticed. */
 function keepHint({ state }: Turn, peerId: string, addrs: readonly string[], known: readonly string[]): void {
-  if (sameTexts(addrs, known)) return
+  if (sameStrings(addrs, known)) return
   state.hints.set(peerId, addrs)
   evictOldest(state.hints, state.limits.seeds)
 }
@@ -191,7 +191,7 @@ function takeHints(turn: Turn): void {
   const { state } = turn
   for (const [peerId, addrs] of state.hints) {
     const record = state.registry.get(peerId)
-    if (record !== undefined && !state.links.has(peerId) && !sameTexts(record.addrs, addrs)) continue
+    if (record !== undefined && !state.links.has(peerId) && !sameStrings(record.addrs, addrs)) continue
     state.hints.delete(peerId)
     if (record === undefined && !state.links.has(peerId) && !state.dials.has(peerId))
       addDial(turn, peerId, addrs, undefined, turn.now)
@@ -199,7 +199,7 @@ function takeHints(turn: Turn): void {
 }
 
 /** A random dial delay for large meshes: all roots see a new rendezvous entry at once, and one dial is enough. */
-function spread({ state, rng }: Turn, eager: boolean | undefined): number {
+function dialJitter({ state, rng }: Turn, eager: boolean | undefined): number {
   const { others } = state.liveness.rings
   return eager === true || !state.joined || others <= RINGS ? 0 : rng() * others * state.profile.batch
 }

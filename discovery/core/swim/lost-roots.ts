@@ -6,7 +6,7 @@ import { evictOldest } from '../registry/limits.ts'
 /** Above this many roots, each redials lost roots proportionally less often. */
 const lostDialers = 32
 /** The highest multiplier of redials for a root that has lost most of its mesh. */
-export const EAGERNESS = 64
+export const MAX_REDIAL_MULTIPLIER = 64
 /** The multiplier grows by one for this many lost roots per remaining root. */
 const mostOfAMesh = 8
 
@@ -37,7 +37,7 @@ export function dialLost(turn: Turn): number {
   state.lostAt = now + pause * (0.5 + rng())
   // Roots that were cut off together must find each other among all the lost roots.
   const left = state.liveness.rings.others + 1
-  const eager = Math.max(1, Math.min(EAGERNESS, Math.floor(lost.size / (mostOfAMesh * left))))
+  const eager = Math.max(1, Math.min(MAX_REDIAL_MULTIPLIER, Math.floor(lost.size / (mostOfAMesh * left))))
   // Sample at random: roots that were lost together are adjacent, so a run would be biased.
   const all = [...lost.keys()]
   for (let count = Math.min(eager * limits.lostDials, all.length); count > 0; count--) {

@@ -1,14 +1,14 @@
 import { isBanned } from './banned.ts'
-import type { End, Fact, Known } from '../registry/fact.ts'
-import { pages, tell } from '../state/outbox.ts'
+import type { EndNotice, Fact, VerifiedRecord } from '../registry/fact.ts'
+import { pages, enqueue } from '../state/outbox.ts'
 import { followParent, outbid, refute } from './refutation.ts'
 import type { Merge } from '../registry/change.ts'
 import { isOwnChild, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
-import { suspend, takeAccusation } from './suspicion.ts'
+import { suspectInstead, mergeAccusation } from './suspicion.ts'
 import { applyChanges, declareDead } from './verdict.ts'
-import { compareLives, compareVersions } from '../registry/version.ts'
-import type { Life } from '../registry/version.ts'
+import { compareGenerations, compareVersions } from '../registry/version.ts'
+import type { Generation } from '../registry/version.ts'
 
 /** How a fact arrived: in a neighbour's message, in a page of a pull, or by gossip. */
 type Via = 'stream' | 'sync' | 'gossip'
@@ -22,7 +22,7 @@ type SuspectFact = Extract<Fact, { kind: 'suspect' }>
  * would briefly hide a live actor everywhere when only one root is wrong. Instead a neighbour pulls the tombstone,
  * treats it as a suspicion and notifies the actor, which refutes it (0.36 s instead of 0.15 s in simulation).
  */
-export function absorb(turn: Turn, from: string, via: Via, facts: readonly Fact[]): void {
+export function mergeFacts(turn: Turn, from: string, via: Via, facts: readonly Fact[]): void {
   const { state } = turn
   const self = ownRecord(state).peerId
   const news: Fact[] = []
@@ -31,15 +31,17 @@ export function absorb(turn: Turn, from: string, via: Via, facts: readonly Fact[
   for (const fact of facts) {
     const before = replies.length
     if (fact.kind === 'suspect') {
-      takeSuspect(turn, from, via, fact, replies)
+      mergeSuspect(turn, from, via, fact, replies)
       if (via !== 'stream') replies.length = before
       continue
     }
     // Roots gossip their own death notices. One that arrives on a stream is second-hand and may be old.
     const late = via !== 'gossip' && !fromChild
-    if (fact.kind === 'end' && via !== 'gossip' && isHearsay(state, fact.end, fromChild)) continue
+    if (fact.kind === 'end' && via !== 'gossip' && isIrrelevantDeath(state, fact.end, fromChild)) continue
     const merge =
-      fact.kind === 'record' ? takeRecord(turn, from, fact.known, replies) : takeEnd(turn, fact.end, via, late, replies)
+      fact.kind === 'record'
+        ? mergeRecord(turn, from, fact.known, replies)
+        : mergeEnd(turn, fact.end, via, late, replies)
     if (merge === undefined) continue
     applyChanges(turn, merge.changes)
     if (merge.changes.length > 0) news.push(fact)
@@ -52,19 +54,19 @@ export function absorb(turn: Turn, from: string, via: Via, facts: readonly Fact[
   }
   fromChild ||= isOwnChild(state, from)
   for (const fact of news) {
-    if (fromChild) tell(turn, 'mesh', fact)
+    if (fromChild) enqueue(turn, 'mesh', fact)
     // A pull may contain a whole mesh, so children pull it themselves.
-    else if (via !== 'sync') tell(turn, 'children', fact)
+    else if (via !== 'sync') enqueue(turn, 'children', fact)
   }
   if (via === 'stream') {
     for (const page of pages(state, replies, false)) {
       send(turn, from, { type: 'facts', facts: page, claim: state.election.claim ?? null })
     }
   }
-  for (const fact of news) warn(turn, from, self, fact)
+  for (const fact of news) notifyDeclaredDead(turn, from, self, fact)
 }
 
-function takeRecord(turn: Turn, from: string, known: Known, replies: Fact[]): Merge | undefined {
+function mergeRecord(turn: Turn, from: string, known: VerifiedRecord, replies: Fact[]): Merge | undefined {
   const { state, now } = turn
   const { record } = known
   const own = ownRecord(state)
@@ -85,32 +87,32 @@ function takeRecord(turn: Turn, from: string, known: Known, replies: Fact[]): Me
   if (merge.outcome === 'new' && tombstone?.by === own.peerId && tombstone.inc === record.inc)
     state.counters.falseVerdicts++
   if (merge.outcome === 'older') {
-    const newer = state.registry.kept(record.peerId)
+    const newer = state.registry.stored(record.peerId)
     if (newer !== undefined) replies.push({ kind: 'record', known: newer })
   }
   return merge
 }
 
-function takeEnd(turn: Turn, end: End, via: Via, late: boolean, replies: Fact[]): Merge | undefined {
+function mergeEnd(turn: Turn, end: EndNotice, via: Via, late: boolean, replies: Fact[]): Merge | undefined {
   const { state, now } = turn
   if (end.peerId === ownRecord(state).peerId) {
     answerAccusation(turn, end, replies)
     return undefined
   }
   // A notice from a dead root is also only a suspicion: an isolated root considers all others dead.
-  if (end.state === 'dead' && (late || state.registry.tombstone(end.by) !== undefined) && suspend(turn, end)) {
+  if (end.state === 'dead' && (late || state.registry.tombstone(end.by) !== undefined) && suspectInstead(turn, end)) {
     send(turn, end.peerId, { type: 'facts', facts: [{ kind: 'end', end }], claim: null })
     return undefined
   }
   const merge = state.registry.mergeEnd(end, now)
-  const kept = state.registry.kept(end.peerId)
+  const kept = state.registry.stored(end.peerId)
   if (merge.outcome === 'older' && kept !== undefined && via === 'stream') replies.push({ kind: 'record', known: kept })
   if (merge.outcome === 'same') {
     const queued = state.outbox.mesh.get(end.peerId)
-    if (via === 'gossip' && queued?.kind === 'end' && compareLives(queued.end, end) === 0) {
+    if (via === 'gossip' && queued?.kind === 'end' && compareGenerations(queued.end, end) === 0) {
       state.outbox.mesh.delete(end.peerId)
       // Children do not receive gossip.
-      tell(turn, 'children', queued)
+      enqueue(turn, 'children', queued)
     }
   }
   return merge
@@ -120,14 +122,14 @@ function takeEnd(turn: Turn, end: End, via: Via, late: boolean, replies: Fact[])
  * Whether to ignore a death notice. Notices about unknown actors are ignored, so a root that joins during a partition
  * has nothing to retract later. A child's notices about roots came from this actor, and may have been retracted since.
  */
-function isHearsay({ registry, own }: CoreState, { peerId, state }: End, fromChild: boolean): boolean {
+function isIrrelevantDeath({ registry, own }: CoreState, { peerId, state }: EndNotice, fromChild: boolean): boolean {
   if (state === 'left' || peerId === own?.record.peerId) return false
-  const kept = registry.kept(peerId)
+  const kept = registry.stored(peerId)
   if (kept === undefined) return registry.tombstone(peerId) === undefined
   return fromChild && kept.record.parent === undefined
 }
 
-function takeSuspect(turn: Turn, from: string, via: Via, fact: SuspectFact, replies: Fact[]): void {
+function mergeSuspect(turn: Turn, from: string, via: Via, fact: SuspectFact, replies: Fact[]): void {
   const { state } = turn
   const { accusation } = fact
   const { peerId } = accusation
@@ -135,24 +137,24 @@ function takeSuspect(turn: Turn, from: string, via: Via, fact: SuspectFact, repl
     answerAccusation(turn, accusation, replies)
     return
   }
-  const kept = state.registry.kept(peerId)
-  if (kept !== undefined && compareLives(accusation, kept.record) < 0) {
+  const kept = state.registry.stored(peerId)
+  if (kept !== undefined && compareGenerations(accusation, kept.record) < 0) {
     replies.push({ kind: 'record', known: kept })
     return
   }
-  if (takeAccusation(turn, accusation) && via === 'gossip' && peerId !== from)
+  if (mergeAccusation(turn, accusation) && via === 'gossip' && peerId !== from)
     send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
 }
 
 /** Refutes an accusation, or replies with the current record if it names an old generation. */
-function answerAccusation(turn: Turn, accusation: Life & { readonly by: string }, replies: Fact[]): void {
+function answerAccusation(turn: Turn, accusation: Generation & { readonly by: string }, replies: Fact[]): void {
   const { own } = turn.state
-  if (!refute(turn, accusation) && own !== undefined && compareLives(accusation, own.record) < 0)
+  if (!refute(turn, accusation) && own !== undefined && compareGenerations(accusation, own.record) < 0)
     replies.push({ kind: 'record', known: own })
 }
 
 /** Forwards a death notice to the neighbour that it names, so that it can refute. */
-function warn(turn: Turn, from: string, self: string, fact: Fact): void {
+function notifyDeclaredDead(turn: Turn, from: string, self: string, fact: Fact): void {
   if (fact.kind !== 'end' || fact.end.state !== 'dead') return
   const { peerId } = fact.end
   if (peerId !== from && peerId !== self) send(turn, peerId, { type: 'facts', facts: [fact], claim: null })

@@ -1,8 +1,8 @@
 import type { ActorStatus } from '../../records/record.ts'
 import { electorateOfClaims } from '../state/electorate.ts'
-import type { Fact, Known } from '../registry/fact.ts'
-import { sendBooks } from '../leases/grants.ts'
-import { flush, tell } from '../state/outbox.ts'
+import type { Fact, VerifiedRecord } from '../registry/fact.ts'
+import { sendGrantHandover } from '../leases/grants.ts'
+import { flush, enqueue } from '../state/outbox.ts'
 import type { Change } from '../registry/change.ts'
 import { emit, ownRecord, send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
@@ -25,7 +25,7 @@ export function requestNext(turn: Turn, status?: ActorStatus): void {
 }
 
 /** Merges and publishes this actor's signed record. Returns the registry changes, or undefined if it is stale. */
-export function takeOwn(turn: Turn, own: Known): readonly Change[] | undefined {
+export function mergeOwnRecord(turn: Turn, own: VerifiedRecord): readonly Change[] | undefined {
   const { state, now } = turn
   const before = state.own?.record
   if (before !== undefined && compareVersions(own.record, before) <= 0) return undefined
@@ -34,21 +34,21 @@ export function takeOwn(turn: Turn, own: Known): readonly Change[] | undefined {
   turn.review = true
   const { changes } = state.registry.mergeRecord(own, now)
   const fact = { kind: 'record', known: own } as const
-  tell(turn, 'mesh', fact)
-  if (before?.inc === own.record.inc && before.rev < own.record.rev) tellNeighbours(turn, fact)
+  enqueue(turn, 'mesh', fact)
+  if (before?.inc === own.record.inc && before.rev < own.record.rev) sendToNeighbours(turn, fact)
   return changes
 }
 
 /** Sends a refutation directly, because a just reconnected accuser may not receive gossip yet. */
-function tellNeighbours(turn: Turn, fact: Fact): void {
+function sendToNeighbours(turn: Turn, fact: Fact): void {
   const { links, registry } = turn.state
   for (const peerId of links.keys())
-    if (registry.kept(peerId)?.record.parent === undefined)
+    if (registry.stored(peerId)?.record.parent === undefined)
       send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
 }
 
 /** Sends the `left` record directly to every neighbour. The streams close next, so gossip might be lost. */
-export function sayGoodbye(turn: Turn, own: Known): void {
+export function announceLeave(turn: Turn, own: VerifiedRecord): void {
   const { state } = turn
   const facts = [{ kind: 'record', known: own }] as const
   for (const peerId of state.links.keys()) {
@@ -56,7 +56,7 @@ export function sayGoodbye(turn: Turn, own: Known): void {
   }
   const { successor } = state.election
   if (successor !== undefined) {
-    sendBooks(turn, successor)
+    sendGrantHandover(turn, successor)
     send(turn, successor.peerId, { type: 'handover', token: successor.token, ...electorateOfClaims(state) })
   }
   flush(turn)

@@ -1,11 +1,11 @@
-import { noteAnswer, recover, resetAnswers, stretchOf, worsen } from './health.ts'
-import type { ProbeUnderWay } from '../state/liveness.ts'
+import { noteAnswer, recover, resetAnswers, healthMultiplier, worsen } from './health.ts'
+import type { PendingProbe } from '../state/liveness.ts'
 import type { Ack, Nack } from '../state/messages.ts'
 import { refuteLate } from './refutation.ts'
-import { endRelays, relayAck } from './indirect-probes.ts'
-import { arm, disarm, dropLink, ownRecord, send } from '../state/state.ts'
+import { expireIndirectProbes, forwardAck } from './indirect-probes.ts'
+import { setTimer, clearTimer, dropLink, ownRecord, send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
-import { accuse, giveUpAllWhenDeaf } from './suspicion.ts'
+import { accuse, declareAllDeadIfIsolated } from './suspicion.ts'
 
 /*
  * SWIM's probes (Das et al. 2002). Targets are ring successors, whose links are already open, because a random target
@@ -19,7 +19,7 @@ import { accuse, giveUpAllWhenDeaf } from './suspicion.ts'
 const lateIntervals = 4
 
 /** The answer rate at which a cut-off actor returns to the normal reach. */
-const hearsAgain = 0.5
+const normalReachAbove = 0.5
 
 /** Starts or stops probing, depending on whether there are targets. */
 export function reviewProbes(turn: Turn): void {
@@ -31,40 +31,40 @@ export function reviewProbes(turn: Turn): void {
     liveness.nextProbeAt = Infinity
     liveness.probes.clear()
     if (resetAnswers(state)) refuteLate(turn)
-    if (liveness.relays.size === 0) disarm(turn, 'probe')
+    if (liveness.indirectProbes.size === 0) clearTimer(turn, 'probe')
     return
   }
   if (liveness.nextProbeAt < Infinity) return
   liveness.nextProbeAt = now + (rng() * state.profile.probe.interval) / targets.length
-  if ((state.timers.get('probe') ?? Infinity) > liveness.nextProbeAt) arm(turn, 'probe', liveness.nextProbeAt)
+  if ((state.timers.get('probe') ?? Infinity) > liveness.nextProbeAt) setTimer(turn, 'probe', liveness.nextProbeAt)
 }
 
 /** Handles probe timeouts and probes the next target. */
 export function onProbeTimer(turn: Turn): void {
   const { state, now } = turn
   const { liveness } = state
-  let next = endRelays(turn)
+  let next = expireIndirectProbes(turn)
   for (const [seq, probe] of liveness.probes) {
-    if (now >= probe.dueAt) goOn(turn, seq, probe)
+    if (now >= probe.dueAt) onProbeTimeout(turn, seq, probe)
     next = Math.min(next, probe.dueAt)
   }
-  giveUpAllWhenDeaf(turn)
+  declareAllDeadIfIsolated(turn)
   if (now >= liveness.nextProbeAt) probeNext(turn)
   next = Math.min(next, liveness.nextProbeAt)
-  if (next < Infinity) arm(turn, 'probe', Math.max(next, now + 1))
+  if (next < Infinity) setTimer(turn, 'probe', Math.max(next, now + 1))
 }
 
 /** A probe was answered: by its target, or by a neighbour that reached it. */
 export function onAck(turn: Turn, from: string, message: Ack): void {
   const { state } = turn
-  if (relayAck(turn, from, message)) return
+  if (forwardAck(turn, from, message)) return
   const { probes } = state.liveness
   const probe = probes.get(message.seq)
   if (probe === undefined) return
   const link = state.links.get(probe.target)
   if (from === probe.target) {
     probes.delete(message.seq)
-    if (link !== undefined) link.deaf = 0
+    if (link !== undefined) link.unansweredProbes = 0
     if (probe.phase !== 'late') {
       state.counters.acks++
       recover(state, 1 / Math.max(1, targetsOf(turn).length))
@@ -75,7 +75,7 @@ export function onAck(turn: Turn, from: string, message: Ack): void {
     state.counters.acks++
     settle(turn, probe)
     // The target is alive but this link is silent, so the connection may be half-open.
-    if (link === undefined || ++link.deaf < state.limits.deaf) return
+    if (link === undefined || ++link.unansweredProbes < state.limits.unansweredProbes) return
     dropLink(turn, probe.target, true)
     turn.review = true
   }
@@ -93,19 +93,19 @@ function probeSoon(turn: Turn): void {
   const at = now + profile.probe.interval / Math.max(1, targetsOf(turn).length)
   if (liveness.nextProbeAt <= at) return
   liveness.nextProbeAt = at
-  if ((timers.get('probe') ?? Infinity) > at) arm(turn, 'probe', at)
+  if ((timers.get('probe') ?? Infinity) > at) setTimer(turn, 'probe', at)
 }
 
 function probeNext(turn: Turn): void {
   const { state, now } = turn
   const { liveness, profile } = state
   // Not all the extra targets are linked, so the answer rate cannot recover until the reach is reset.
-  if (!liveness.health.cutOff || liveness.health.heard > hearsAgain) liveness.rings.watch(1)
+  if (!liveness.health.cutOff || liveness.health.answerRate > normalReachAbove) liveness.rings.watch(1)
   const targets = targetsOf(turn)
   // All roots were just declared dead. `reviewProbes` handles that.
   if (targets.length === 0) return
-  const stretch = stretchOf(state)
-  const step = (profile.probe.interval * stretch) / targets.length
+  const multiplier = healthMultiplier(state)
+  const step = (profile.probe.interval * multiplier) / targets.length
   // Do not catch up on probes missed during a pause.
   liveness.nextProbeAt = Math.max(liveness.nextProbeAt + step, now + step / 2)
   const target = targets[liveness.round++ % targets.length]
@@ -114,27 +114,27 @@ function probeNext(turn: Turn): void {
   // Until a dial has failed, a missing link may only mean that the two have not connected yet.
   if (!linked && (state.dials.get(target)?.failures ?? 0) === 0) return
   const seq = ++liveness.seq
-  const probe: ProbeUnderWay = {
+  const probe: PendingProbe = {
     target,
     sentAt: now,
     phase: 'direct',
-    dueAt: now + profile.probe.timeout * stretch,
+    dueAt: now + profile.probe.timeout * multiplier,
     helpers: new Set(),
     asked: 0,
   }
   liveness.probes.set(seq, probe)
   state.counters.probes++
   if (linked) {
-    remind(turn, target)
+    notifySuspect(turn, target)
     send(turn, target, { type: 'probe', seq, digest: state.registry.digest })
-  } else goOn(turn, seq, probe)
+  } else onProbeTimeout(turn, seq, probe)
 }
 
 /**
  * Notifies a suspect with every probe (Lifeguard's buddy system) and on every new link, because the first notice may
  * have been lost with the old link.
  */
-export function remind(turn: Turn, peerId: string): void {
+export function notifySuspect(turn: Turn, peerId: string): void {
   const suspicion = turn.state.liveness.suspicions.get(peerId)
   if (suspicion === undefined) return
   const { inc, rev } = suspicion
@@ -143,7 +143,7 @@ export function remind(turn: Turn, peerId: string): void {
 }
 
 /** Moves a probe to its next phase after a timeout. */
-function goOn(turn: Turn, seq: number, probe: ProbeUnderWay): void {
+function onProbeTimeout(turn: Turn, seq: number, probe: PendingProbe): void {
   const { state, now } = turn
   const { probes } = state.liveness
   const record = state.registry.get(probe.target)
@@ -151,14 +151,14 @@ function goOn(turn: Turn, seq: number, probe: ProbeUnderWay): void {
     probes.delete(seq)
   } else if (probe.phase === 'direct') {
     probe.phase = 'indirect'
-    probe.dueAt = now + state.profile.probe.indirect * stretchOf(state)
+    probe.dueAt = now + state.profile.probe.indirect * healthMultiplier(state)
     for (const helper of helpersFor(turn, probe.target)) {
       probe.helpers.add(helper)
       send(turn, helper, { type: 'probeRequest', seq, target: probe.target })
     }
     probe.asked = probe.helpers.size
     // In a mesh of two there are no helpers to wait for.
-    if (probe.asked === 0) goOn(turn, seq, probe)
+    if (probe.asked === 0) onProbeTimeout(turn, seq, probe)
   } else if (probe.phase === 'indirect') {
     state.counters.missed++
     // Only missing nacks suggest a local fault.
@@ -171,7 +171,7 @@ function goOn(turn: Turn, seq: number, probe: ProbeUnderWay): void {
   }
 }
 
-function settle({ state, now }: Turn, probe: ProbeUnderWay): void {
+function settle({ state, now }: Turn, probe: PendingProbe): void {
   probe.phase = 'late'
   probe.dueAt = Math.max(now + 1, probe.sentAt + state.profile.probe.interval * lateIntervals)
 }

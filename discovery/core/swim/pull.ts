@@ -1,13 +1,13 @@
 import { levelFor, SPAN } from '../registry/buckets.ts'
 import type { Difference } from '../registry/buckets.ts'
-import { holdsBack } from './isolation.ts'
+import { shouldDeferSync } from './isolation.ts'
 import { adopt } from '../election/election.ts'
 import { sameDigest, sizeOf, subjectOf } from '../registry/fact.ts'
 import type { Fact } from '../registry/fact.ts'
 import type { Buckets, State } from '../state/messages.ts'
 import { pages } from '../state/outbox.ts'
 import { ownRecord, send } from '../state/state.ts'
-import type { CoreState, Link, Pull, Told, Turn } from '../state/state.ts'
+import type { CoreState, Link, Pull, FactVersion, Turn } from '../state/state.ts'
 import { compareVersions } from '../registry/version.ts'
 
 /*
@@ -20,9 +20,9 @@ import { compareVersions } from '../registry/version.ts'
  */
 
 /** Batch intervals for which a mismatch is attributed to gossip in flight. */
-const settle = 4
+const gossipBatches = 4
 /** Batch intervals after which a mismatch is repaired even if the registries keep changing. */
-const patience = 24
+const maxMismatchBatches = 24
 /** Batch intervals between pulls from one neighbour. */
 const pause = 4
 /** The burst allowance of the rate limits, in milliseconds. */
@@ -48,8 +48,8 @@ export function compare(turn: Turn, from: string, digest: Pull['digest']): void 
   const moved = !sameDigest(differs.own, own) || !sameDigest(differs.theirs, digest)
   if (moved) link.differs = { own, theirs: digest, since: now, first: differs.first }
   const { batch } = state.profile
-  const lasting = !moved && now - differs.since >= settle * batch
-  if (!lasting && now - differs.first < patience * batch) return
+  const lasting = !moved && now - differs.since >= gossipBatches * batch
+  if (!lasting && now - differs.first < maxMismatchBatches * batch) return
   startPull(turn, from, digest)
 }
 
@@ -61,7 +61,7 @@ export function startPull(turn: Turn, from: string, digest?: Pull['digest']): bo
   for (const [peerId, pull] of state.pulls) if (isOver(turn, peerId, pull)) state.pulls.delete(peerId)
   // A joining actor pulls from one neighbour at a time, since all would send the same.
   if (state.pulls.has(from) || state.pulls.size >= (state.joined ? state.limits.pulls : 1)) return false
-  if (digest !== undefined && holdsBack(turn, link, digest)) return false
+  if (digest !== undefined && shouldDeferSync(turn, link, digest)) return false
   const own = state.registry.digest
   const pull: Pull = {
     link,
@@ -75,7 +75,7 @@ export function startPull(turn: Turn, from: string, digest?: Pull['digest']): bo
   }
   state.pulls.set(from, pull)
   state.counters.pulls++
-  ask(turn, from, pull)
+  requestPage(turn, from, pull)
   return true
 }
 
@@ -96,7 +96,7 @@ export function onBuckets(turn: Turn, from: string, message: Buckets): void {
     sendState(turn, from, [], { until: SPAN, differs: none, answer: false })
     return
   }
-  if (isBusy(turn, link) || holdsBack(turn, link, message.digest)) {
+  if (isBusy(turn, link) || shouldDeferSync(turn, link, message.digest)) {
     state.counters.busy++
     sendState(turn, from, [], { until: position, differs: none, answer: false })
     return
@@ -106,15 +106,15 @@ export function onBuckets(turn: Turn, from: string, message: Buckets): void {
   let bytes = 0
   let until = position
   let whole = true
-  for (const stretch of state.registry.difference(position, SPAN, difference, now)) {
-    const size = stretch.facts.reduce((sum, fact) => sum + sizeOf(fact), 0)
-    if (facts.length > 0 && !fits(turn, facts.length + stretch.facts.length, bytes + size)) {
+  for (const range of state.registry.difference(position, SPAN, difference, now)) {
+    const size = range.facts.reduce((sum, fact) => sum + sizeOf(fact), 0)
+    if (facts.length > 0 && !fits(turn, facts.length + range.facts.length, bytes + size)) {
       whole = false
       break
     }
-    facts.push(...stretch.facts)
+    facts.push(...range.facts)
     bytes += size
-    until = stretch.until
+    until = range.until
   }
   spend(turn, link, bytes + sums.length)
   sendState(turn, from, facts, { until: whole ? SPAN : until, differs: difference.bits, answer: false })
@@ -147,11 +147,11 @@ export function onPage(turn: Turn, from: string, message: State, news: boolean):
     finish(turn, from, pull)
     return 'busy'
   }
-  const all = giveBack(turn, from, pull, message)
+  const all = pushMissing(turn, from, pull, message)
   pull.theirs.clear()
   pull.position = message.until
   if (message.until < SPAN) {
-    ask(turn, from, pull)
+    requestPage(turn, from, pull)
     return 'going on'
   }
   state.pullFrom = 0
@@ -161,7 +161,7 @@ export function onPage(turn: Turn, from: string, message: State, news: boolean):
   return 'done'
 }
 
-function ask(turn: Turn, from: string, pull: Pull): void {
+function requestPage(turn: Turn, from: string, pull: Pull): void {
   const { state, now } = turn
   const { registry } = state
   const level = levelFor(Math.max(registry.digest.count, pull.digest.count))
@@ -177,7 +177,7 @@ function ask(turn: Turn, from: string, pull: Pull): void {
 }
 
 /** Sends back up to a page of facts that the peer lacks in this range. Returns whether all fitted. */
-function giveBack(turn: Turn, to: string, pull: Pull, { until, differs }: State): boolean {
+function pushMissing(turn: Turn, to: string, pull: Pull, { until, differs }: State): boolean {
   const { state, now } = turn
   if (differs.length === 0) return true
   const difference: Difference = { level: Math.log2(differs.length * 8), bits: differs }
@@ -211,7 +211,7 @@ function isDeath(fact: Fact): boolean {
 /** Records that the peer still shows, but whose newer version here has an ancestor that is gone. */
 function* outdatedAt({ state }: Turn, { theirs }: Pull): Generator<Fact> {
   for (const [peerId, told] of theirs) {
-    const kept = state.registry.kept(peerId)
+    const kept = state.registry.stored(peerId)
     if (kept === undefined || state.registry.get(peerId) !== undefined) continue
     const fact = { kind: 'record', known: kept } as const
     if (!isSame(told, versionOf(fact))) yield fact
@@ -238,13 +238,13 @@ function isOver({ state, now }: Turn, peerId: string, pull: Pull): boolean {
 
 /** Whether the per-neighbour or total rate limit is exceeded. */
 function isBusy({ state, now }: Turn, link: Link): boolean {
-  return Math.max(link.toldUntil, state.toldUntil) > now + burst
+  return Math.max(link.drainedAt, state.drainedAt) > now + burst
 }
 
 function spend({ state, now }: Turn, link: Link, bytes: number): void {
   const { neighbourBytes, answerBytes } = state.limits
-  link.toldUntil = Math.max(now, link.toldUntil) + (bytes / neighbourBytes) * 1_000
-  state.toldUntil = Math.max(now, state.toldUntil) + (bytes / answerBytes) * 1_000
+  link.drainedAt = Math.max(now, link.drainedAt) + (bytes / neighbourBytes) * 1_000
+  state.drainedAt = Math.max(now, state.drainedAt) + (bytes / answerBytes) * 1_000
 }
 
 const none = new Uint8Array(0)
@@ -268,7 +268,7 @@ function sendState(turn: Turn, to: string, facts: readonly Fact[], rest: Rest): 
 }
 
 /** The whole registry as one message for a new child; undefined if it does not fit. */
-export function answerAhead(state: CoreState, now: number): State | undefined {
+export function initialState(state: CoreState, now: number): State | undefined {
   const { registry, election } = state
   const [page = [], rest] = pages(state, registry.facts(now), false)
   if (rest !== undefined) return undefined
@@ -282,13 +282,13 @@ export function sendSame(turn: Turn, to: string): void {
   sendState(turn, to, [], { until: SPAN, differs: none, answer: false })
 }
 
-function versionOf(fact: Fact): Told {
+function versionOf(fact: Fact): FactVersion {
   if (fact.kind === 'end') return { inc: fact.end.inc, rev: fact.end.rev, seq: 0, state: fact.end.state }
   if (fact.kind === 'suspect') return { inc: fact.accusation.inc, rev: fact.accusation.rev, seq: 0, state: 'suspect' }
   const { inc, rev, seq } = fact.known.record
   return { inc, rev, seq, state: 'up' }
 }
 
-function isSame(a: Told, b: Told): boolean {
+function isSame(a: FactVersion, b: FactVersion): boolean {
   return compareVersions(a, b) === 0 && a.state === b.state
 }

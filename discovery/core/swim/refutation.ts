@@ -3,9 +3,9 @@ import { isAnsweredAtTimes, worsen } from './health.ts'
 import { requestSign } from './own-record.ts'
 import { emit, ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
-import { areFew } from './suspicion.ts'
-import { compareLives } from '../registry/version.ts'
-import type { Life } from '../registry/version.ts'
+import { isSmallMesh } from './suspicion.ts'
+import { compareGenerations } from '../registry/version.ts'
+import type { Generation } from '../registry/version.ts'
 
 /**
  * Refutes an accusation by raising this actor's version above it. Returns false if there is nothing to refute.
@@ -13,12 +13,12 @@ import type { Life } from '../registry/version.ts'
  * A cut-off actor defers the refutation, which would only restore an unreachable actor. In a small mesh most roots may
  * really be dead, so that every survivor considers itself cut off. There, occasional answers are enough.
  */
-export function refute(turn: Turn, accusation: Life & { readonly by: string }): boolean {
+export function refute(turn: Turn, accusation: Generation & { readonly by: string }): boolean {
   const { state } = turn
   const own = ownRecord(state)
   if (own.status === 'left' || state.signing?.status === 'left') return false
-  if (compareLives(accusation, own) < 0) return false
-  if (!state.registry.isCredible({ ...accusation, peerId: own.peerId })) {
+  if (compareGenerations(accusation, own) < 0) return false
+  if (!state.registry.isPlausible({ ...accusation, peerId: own.peerId })) {
     state.counters.incredible++
     return false
   }
@@ -27,11 +27,12 @@ export function refute(turn: Turn, accusation: Life & { readonly by: string }): 
     return true
   }
   const pending = state.signing
-  if (pending !== undefined && compareLives(accusation, pending) < 0) return true
+  if (pending !== undefined && compareGenerations(accusation, pending) < 0) return true
   const { health } = state.liveness
-  if (health.cutOff && !(areFew(state) && isAnsweredAtTimes(state))) {
+  if (health.cutOff && !(isSmallMesh(state) && isAnsweredAtTimes(state))) {
     const { inc, rev, by } = accusation
-    if (health.accused === undefined || compareLives(health.accused, accusation) < 0) health.accused = { inc, rev, by }
+    if (health.accused === undefined || compareGenerations(health.accused, accusation) < 0)
+      health.accused = { inc, rev, by }
     return true
   }
   health.accused = undefined

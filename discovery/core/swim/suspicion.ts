@@ -1,12 +1,12 @@
 import type { ActorRecord } from '../../records/record.ts'
-import type { Accusation, End } from '../registry/fact.ts'
-import { isIsolated, MAX_SUSPICION_STRETCH, stretchOf } from './health.ts'
+import type { Accusation, EndNotice } from '../registry/fact.ts'
+import { isIsolated, MAX_SUSPICION_MULTIPLIER, healthMultiplier } from './health.ts'
 import type { Suspicion } from '../state/liveness.ts'
-import { tell } from '../state/outbox.ts'
-import { arm, dropLink, emit, ownRecord, send } from '../state/state.ts'
+import { enqueue } from '../state/outbox.ts'
+import { setTimer, dropLink, emit, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 import { declareDead } from './verdict.ts'
-import { compareLives } from '../registry/version.ts'
+import { compareGenerations } from '../registry/version.ts'
 
 /*
  * SWIM's suspicion mechanism (Das et al. 2002): a suspect has time to refute before it is declared dead. As in
@@ -21,26 +21,26 @@ export function accuse(turn: Turn, { peerId, inc, rev }: ActorRecord): void {
   const { state } = turn
   const by = ownRecord(state).peerId
   const known = state.liveness.suspicions.get(peerId)
-  if (known?.own === true && compareLives(known, { inc, rev }) === 0) return
+  if (known?.own === true && compareGenerations(known, { inc, rev }) === 0) return
   const suspicion = suspect(turn, { peerId, inc, rev }, by, false)
   state.counters.suspicions++
   const fact = { kind: 'suspect', accusation: { peerId, inc, rev, by, age: 0 } } as const
   // Further confirmations would not shorten the timeout.
-  if (suspicion.accusers.size <= confirmations(state) + 1) tell(turn, 'mesh', fact)
+  if (suspicion.accusers.size <= confirmations(state) + 1) enqueue(turn, 'mesh', fact)
   // Notify the suspect directly (Lifeguard's buddy system).
   send(turn, peerId, { type: 'facts', facts: [fact], claim: null })
 }
 
 /** Merges another root's accusation. Returns whether it starts a new suspicion. */
-export function takeAccusation(turn: Turn, { peerId, inc, rev, by, age }: Accusation): boolean {
+export function mergeAccusation(turn: Turn, { peerId, inc, rev, by, age }: Accusation): boolean {
   const { state, now } = turn
   const record = state.registry.get(peerId)
   // Only roots suspect and are suspected.
   if (ownRecord(state).parent !== undefined || record === undefined || record.parent !== undefined) return false
-  if (compareLives(record, { inc, rev }) !== 0 || by === peerId) return false
+  if (compareGenerations(record, { inc, rev }) !== 0 || by === peerId) return false
   if (!state.registry.hasRoot(by)) {
     // The accuser is across a healing partition. The suspect has now been notified, so do not repeat it.
-    state.liveness.told.set(peerId, { rev, at: now })
+    state.liveness.notified.set(peerId, { rev, at: now })
     dropQueued(state, peerId)
     return false
   }
@@ -56,20 +56,20 @@ export function takeAccusation(turn: Turn, { peerId, inc, rev, by, age }: Accusa
  * Treats a late death notice as a suspicion: it may have been refuted long ago, or come from a healed partition.
  * Returns false if it does not name a live root.
  */
-export function suspend(turn: Turn, { peerId, inc, rev, by }: End): boolean {
+export function suspectInstead(turn: Turn, { peerId, inc, rev, by }: EndNotice): boolean {
   const { state, now, rng } = turn
   const record = state.registry.get(peerId)
   if (ownRecord(state).parent !== undefined || record === undefined || record.parent !== undefined) return false
-  if (compareLives(record, { inc, rev }) !== 0) return false
+  if (compareGenerations(record, { inc, rev }) !== 0) return false
   const before = state.liveness.suspicions.get(peerId)
   if (before?.verdict === true) return true
   suspect(turn, { peerId, inc, rev }, by, true)
-  state.liveness.doubted.add(peerId)
+  state.liveness.toVerify.add(peerId)
   turn.review = true
   // Gossip it, since the suspect may have no neighbour on this side. Many roots learn of it at once, so deduplicate.
-  if (wasTold(turn, peerId, rev)) return true
-  state.liveness.told.set(peerId, { rev, at: now })
-  tell(turn, 'mesh', { kind: 'suspect', accusation: { peerId, inc, rev, by, age: 0 } }, rng() / 2)
+  if (wasNotified(turn, peerId, rev)) return true
+  state.liveness.notified.set(peerId, { rev, at: now })
+  enqueue(turn, 'mesh', { kind: 'suspect', accusation: { peerId, inc, rev, by, age: 0 } }, rng() / 2)
   return true
 }
 
@@ -79,7 +79,7 @@ export function suspend(turn: Turn, { peerId, inc, rev, by }: End): boolean {
  */
 export function onSuspicionTimer(turn: Turn): void {
   const { state, now } = turn
-  giveUpAllWhenDeaf(turn)
+  declareAllDeadIfIsolated(turn)
   const watched = state.liveness.rings.successors(() => state.registry.roots())
   let next = Infinity
   for (const suspicion of state.liveness.suspicions.values()) {
@@ -89,29 +89,29 @@ export function onSuspicionTimer(turn: Turn): void {
     }
     state.liveness.suspicions.delete(suspicion.peerId)
     const record = state.registry.get(suspicion.peerId)
-    if (record === undefined || compareLives(record, suspicion) !== 0) continue
+    if (record === undefined || compareGenerations(record, suspicion) !== 0) continue
     if (!suspicion.verdict && !(suspicion.own && watched.includes(suspicion.peerId))) continue
     declareDead(turn, record)
     // The link is useless, and dropping it voids promises to that root.
     dropLink(turn, suspicion.peerId)
-    watchFurther(turn)
+    widenReach(turn)
   }
-  if (next < Infinity) arm(turn, 'suspicion', next)
+  if (next < Infinity) setTimer(turn, 'suspicion', next)
 }
 
 /** Shortens timeouts when too few roots remain to confirm a suspicion. */
 export function reviewSuspicions(turn: Turn): void {
   const { state } = turn
-  if (!areFew(state)) return
+  if (!isSmallMesh(state)) return
   for (const suspicion of state.liveness.suspicions.values())
-    if (suspicion.since + waitFor(state, suspicion) < suspicion.deadline) schedule(turn, suspicion)
+    if (suspicion.since + suspicionTimeout(state, suspicion) < suspicion.deadline) schedule(turn, suspicion)
 }
 
 /**
  * Doubles the reach while this root is cut off. Most of the mesh is then unreachable, and detecting that one successor
  * at a time would take time proportional to its size.
  */
-function watchFurther(turn: Turn): void {
+function widenReach(turn: Turn): void {
   const { state, now } = turn
   const { liveness, profile } = state
   if (!liveness.health.cutOff || now - liveness.widenedAt < profile.suspicion.min) return
@@ -124,7 +124,7 @@ function watchFurther(turn: Turn): void {
  * A fully isolated root declares all roots dead at once, rather than in time proportional to the mesh size. It notifies
  * only its children, because its outbound traffic may still work.
  */
-export function giveUpAllWhenDeaf(turn: Turn): void {
+export function declareAllDeadIfIsolated(turn: Turn): void {
   if (!isIsolated(turn)) return
   const { state } = turn
   const self = ownRecord(state).peerId
@@ -147,8 +147,8 @@ function suspect(turn: Turn, accused: Omit<Accusation, 'by' | 'age'>, by: string
     since: before?.since ?? now,
     own: own || before?.own === true,
     verdict: verdict || before?.verdict === true,
-    stretch: before?.stretch ?? Math.min(stretchOf(state), MAX_SUSPICION_STRETCH),
-    patience: verdict ? batch * (2 + 2 * rng()) : 0,
+    multiplier: before?.multiplier ?? Math.min(healthMultiplier(state), MAX_SUSPICION_MULTIPLIER),
+    jitter: verdict ? batch * (2 + 2 * rng()) : 0,
     deadline: Infinity,
   }
   if ((own || suspicion.accusers.size <= CONFIRMATIONS) && !suspicion.accusers.has(by)) {
@@ -163,20 +163,20 @@ function suspect(turn: Turn, accused: Omit<Accusation, 'by' | 'age'>, by: string
 function schedule(turn: Turn, suspicion: Suspicion): void {
   const { state, now } = turn
   // A confirmation can move the deadline into the past. Clamp it, or the late timer would look like a process pause.
-  suspicion.deadline = Math.max(now, suspicion.since + waitFor(state, suspicion))
-  if ((state.timers.get('suspicion') ?? Infinity) > suspicion.deadline) arm(turn, 'suspicion', suspicion.deadline)
+  suspicion.deadline = Math.max(now, suspicion.since + suspicionTimeout(state, suspicion))
+  if ((state.timers.get('suspicion') ?? Infinity) > suspicion.deadline) setTimer(turn, 'suspicion', suspicion.deadline)
 }
 
-function waitFor(state: CoreState, { accusers, verdict, stretch, patience }: Suspicion): number {
+function suspicionTimeout(state: CoreState, { accusers, verdict, multiplier, jitter }: Suspicion): number {
   const { min, max } = state.profile.suspicion
   const expected = confirmations(state)
   const confirmed = Math.min(accusers.size - 1, expected)
   const share = verdict || expected === 0 ? 1 : Math.log(confirmed + 1) / Math.log(expected + 1)
-  return (max - (max - min) * share) * stretch + patience
+  return (max - (max - min) * share) * multiplier + jitter
 }
 
 /** Whether too few roots remain for the full number of confirmations. */
-export function areFew({ liveness }: CoreState): boolean {
+export function isSmallMesh({ liveness }: CoreState): boolean {
   return liveness.rings.others < CONFIRMATIONS + 2
 }
 
@@ -192,7 +192,7 @@ function dropQueued(state: CoreState, peerId: string): void {
   if (queued?.kind === 'suspect' && queued.accusation.by !== ownRecord(state).peerId) mesh.delete(key)
 }
 
-function wasTold({ state, now }: Turn, peerId: string, rev: number): boolean {
-  const told = state.liveness.told.get(peerId)
+function wasNotified({ state, now }: Turn, peerId: string, rev: number): boolean {
+  const told = state.liveness.notified.get(peerId)
   return told !== undefined && told.rev >= rev && now - told.at < state.profile.suspicion.min / 2
 }

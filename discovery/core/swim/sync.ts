@@ -1,10 +1,10 @@
-import { absorb } from './merge.ts'
+import { mergeFacts } from './merge.ts'
 import { adopt } from '../election/election.ts'
 import { sameDigest } from '../registry/fact.ts'
 import type { State, Sync } from '../state/messages.ts'
 import { childLinks } from '../state/outbox.ts'
 import { onPage, sendSame, startPull } from './pull.ts'
-import { arm, disarm, emit, isOwnChild, ownRecord, send } from '../state/state.ts'
+import { setTimer, clearTimer, emit, isOwnChild, ownRecord, send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 import { applyChanges } from './verdict.ts'
 
@@ -22,35 +22,35 @@ export function startSync(turn: Turn, to: string): void {
     return
   }
   // Send the record first, so that the peer (especially a parent) knows this actor before it reports `joined`.
-  introduce(turn, to)
+  sendOwnRecord(turn, to)
   startPull(turn, to)
 }
 
 /** Syncs with the parent on connecting, unless its registry arrived at spawn. */
-export function meetParent(turn: Turn, parent: string): void {
+export function syncWithParent(turn: Turn, parent: string): void {
   const { state, now } = turn
   if (!state.joined || state.parentLinks > 1) {
     startSync(turn, parent)
     return
   }
-  introduce(turn, parent)
+  sendOwnRecord(turn, parent)
   state.outbox.mesh.delete(ownRecord(state).peerId)
   // Catch up on later changes after a delay, so as not to slow the first call.
-  arm(turn, 'sync', now + state.profile.batch)
+  setTimer(turn, 'sync', now + state.profile.batch)
 }
 
-function introduce(turn: Turn, to: string): void {
+function sendOwnRecord(turn: Turn, to: string): void {
   const { own, election } = turn.state
   if (own === undefined) return
   send(turn, to, { type: 'facts', facts: [{ kind: 'record', known: own }], claim: election.claim ?? null })
 }
 
 /** Joins with the registry that the parent sent at spawn. */
-export function takeAnswer(turn: Turn, { claim, facts }: State): void {
+export function applyInitialState(turn: Turn, { claim, facts }: State): void {
   const { parent } = ownRecord(turn.state)
   if (parent === undefined) return
   adopt(turn, claim, parent)
-  absorb(turn, parent, 'sync', facts)
+  mergeFacts(turn, parent, 'sync', facts)
   join(turn, false)
 }
 
@@ -63,19 +63,19 @@ export function onSyncTimer(turn: Turn): void {
   const partner = partners[Math.floor(rng() * partners.length)]
   if (partner !== undefined) startSync(turn, partner)
   // Jitter keeps roots that started together from syncing together.
-  arm(turn, 'sync', now + state.profile.sync * (0.75 + rng() / 2))
+  setTimer(turn, 'sync', now + state.profile.sync * (0.75 + rng() / 2))
 }
 
 /** Restores a child's own record, which is hidden and can expire until its parent is known. */
 function keepOwnRecord(turn: Turn): void {
   const { registry, own } = turn.state
-  if (own === undefined || own.record.status === 'left' || registry.kept(own.record.peerId) !== undefined) return
+  if (own === undefined || own.record.status === 'left' || registry.stored(own.record.peerId) !== undefined) return
   applyChanges(turn, registry.mergeRecord(own, turn.now).changes)
 }
 
 /** Begins to wait for a first sync. */
 export function awaitJoin(turn: Turn): void {
-  arm(turn, 'join', turn.now + turn.state.profile.joinRetry)
+  setTimer(turn, 'join', turn.now + turn.state.profile.joinRetry)
 }
 
 /** Tries once more to get the first sync, or gives up waiting. */
@@ -90,7 +90,7 @@ export function onJoinTimer(turn: Turn): void {
   // A neighbour that has not answered yet may be gone.
   for (const [peerId, pull] of state.pulls) if (!pull.answered) state.pulls.delete(peerId)
   pullFromAnyone(turn)
-  arm(turn, 'join', Math.min(now + state.profile.joinRetry, Math.max(state.joinBy, now + 1)))
+  setTimer(turn, 'join', Math.min(now + state.profile.joinRetry, Math.max(state.joinBy, now + 1)))
 }
 
 /** Marks this actor as joined: the first sync is done, or there is no peer. */
@@ -98,7 +98,7 @@ export function join(turn: Turn, alone: boolean): void {
   if (turn.state.joined) return
   turn.state.joined = true
   turn.review = true
-  disarm(turn, 'join')
+  clearTimer(turn, 'join')
   emit(turn, { type: 'joined', alone })
 }
 
@@ -122,7 +122,7 @@ export function onChildKnown(turn: Turn, child: string): void {
 function syncSoon(turn: Turn, parent: string): void {
   const { links, timers } = turn.state
   const { pullAt = -Infinity } = links.get(parent) ?? {}
-  if (pullAt > turn.now && pullAt < (timers.get('sync') ?? Infinity)) arm(turn, 'sync', pullAt)
+  if (pullAt > turn.now && pullAt < (timers.get('sync') ?? Infinity)) setTimer(turn, 'sync', pullAt)
 }
 
 /** Merges a page of a neighbour's registry. */
@@ -130,7 +130,7 @@ export function onState(turn: Turn, from: string, message: State): void {
   const { state } = turn
   adopt(turn, message.claim, from)
   const before = state.registry.digest
-  absorb(turn, from, 'sync', message.facts)
+  mergeFacts(turn, from, 'sync', message.facts)
   const news = !sameDigest(before, state.registry.digest)
   const progress = message.answer ? 'stray' : onPage(turn, from, message, news)
   // Children have no other source for these changes.
@@ -165,5 +165,5 @@ function sendDigest(turn: Turn, to: string): void {
 function partnersOf({ state }: Turn): string[] {
   const { parent } = ownRecord(state)
   if (parent !== undefined) return state.links.has(parent) ? [parent] : []
-  return [...state.links.keys()].filter((peerId) => state.registry.kept(peerId)?.record.parent === undefined)
+  return [...state.links.keys()].filter((peerId) => state.registry.stored(peerId)?.record.parent === undefined)
 }

@@ -1,23 +1,23 @@
 import type { ActorRecord } from '../../records/record.ts'
 import type { Change } from '../registry/change.ts'
-import type { End } from '../registry/fact.ts'
+import type { EndNotice } from '../registry/fact.ts'
 import { keepAddresses } from './lost-roots.ts'
-import { tell } from '../state/outbox.ts'
+import { enqueue } from '../state/outbox.ts'
 import type { Audience } from '../state/outbox.ts'
 import { noteRoot } from '../election/partition-weight.ts'
 import { emit, ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
-import { compareLives } from '../registry/version.ts'
+import { compareGenerations } from '../registry/version.ts'
 
 /** Declares an actor dead on local evidence and publishes the notice. */
 export function declareDead(turn: Turn, { peerId, inc, rev }: ActorRecord, audience: Audience = 'mesh'): void {
   const { state, now } = turn
-  const end: End = { peerId, inc, rev, state: 'dead', by: ownRecord(state).peerId, age: 0 }
+  const end: EndNotice = { peerId, inc, rev, state: 'dead', by: ownRecord(state).peerId, age: 0 }
   const merge = state.registry.mergeEnd(end, now)
   if (merge.outcome !== 'new') return
   state.counters.verdicts++
   applyChanges(turn, merge.changes)
-  tell(turn, audience, { kind: 'end', end })
+  enqueue(turn, audience, { kind: 'end', end })
 }
 
 /** Emits registry changes and updates the state that depends on the set of roots. */
@@ -40,7 +40,7 @@ function onRootChange(turn: Turn, { type, record }: Change): void {
   const { rings } = state.liveness
   if (type === 'up') rings.add(record.peerId, self)
   else if (type === 'down') rings.remove(record.peerId, self)
-  state.liveness.told.delete(record.peerId)
+  state.liveness.notified.delete(record.peerId)
   clearSuspicion(turn, record, type === 'down')
 }
 
@@ -49,7 +49,7 @@ function clearSuspicion(turn: Turn, { peerId, inc, rev }: ActorRecord, ended: bo
   const { state } = turn
   const { suspicions } = state.liveness
   const suspicion = suspicions.get(peerId)
-  if (suspicion === undefined || (!ended && compareLives({ inc, rev }, suspicion) <= 0)) return
+  if (suspicion === undefined || (!ended && compareGenerations({ inc, rev }, suspicion) <= 0)) return
   suspicions.delete(peerId)
   if (!ended && inc === suspicion.inc) emit(turn, { type: 'refuted', peerId })
   const mine = suspicion.accusers.has(ownRecord(state).peerId)

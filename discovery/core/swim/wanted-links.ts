@@ -7,12 +7,12 @@ import type { Turn } from '../state/state.ts'
 export function wantedLinks(turn: Turn): Set<string> {
   const { state } = turn
   const own = ownRecord(state)
-  const { rings, relays } = state.liveness
+  const { rings, indirectProbes } = state.liveness
   const wanted = new Set(rings.neighbours(() => state.registry.roots()))
   for (const peerId of electorsToLink(state)) wanted.add(peerId)
   for (const peerId of claimLinks(turn)) wanted.add(peerId)
   wanted.delete(own.peerId)
-  for (const { target, sent } of relays.values()) if (!sent) wanted.add(target)
+  for (const { target, sent } of indirectProbes.values()) if (!sent) wanted.add(target)
   return wanted
 }
 
@@ -26,7 +26,7 @@ export function trimLinks(turn: Turn): number {
   state.trimAt = now + pause
   const wanted = wantedLinks(turn)
   for (const [peerId, link] of state.links) {
-    if (wanted.has(peerId) || state.registry.kept(peerId)?.record.parent !== undefined) link.idleSince = undefined
+    if (wanted.has(peerId) || state.registry.stored(peerId)?.record.parent !== undefined) link.idleSince = undefined
     else if (link.idleSince === undefined) link.idleSince = now
     else if (now - link.idleSince >= pause) dropLink(turn, peerId)
   }

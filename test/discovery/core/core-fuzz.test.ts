@@ -3,15 +3,15 @@ import { Buckets, differenceOf, SPAN } from '../../../discovery/core/registry/bu
 import { step } from '../../../discovery/core/core.ts'
 import type { Effect } from '../../../discovery/core/state/effect.ts'
 import { sameDigest, subjectOf } from '../../../discovery/core/registry/fact.ts'
-import type { Fact, Known } from '../../../discovery/core/registry/fact.ts'
+import type { Fact, VerifiedRecord } from '../../../discovery/core/registry/fact.ts'
 import type { Input } from '../../../discovery/core/state/input.ts'
 import { coreLimits } from '../../../discovery/core/registry/limits.ts'
 import type { CoreLimits } from '../../../discovery/core/registry/limits.ts'
 import { encodeMessage, parseMessage } from '../../../discovery/core/state/messages.ts'
 import { Registry } from '../../../discovery/core/registry/registry.ts'
 import { createCore } from '../../../discovery/core/state/state.ts'
-import { compareLives } from '../../../discovery/core/registry/version.ts'
-import type { Life } from '../../../discovery/core/registry/version.ts'
+import { compareGenerations } from '../../../discovery/core/registry/version.ts'
+import type { Generation } from '../../../discovery/core/registry/version.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
 import type { ActorRecord } from '../../../discovery/records/record.ts'
 import { fuzz } from '../../rpc/fixtures/fuzz.ts'
@@ -33,7 +33,7 @@ class Victim {
   /** Every record that anybody signed. */
   readonly signed = new Set<string>()
   /** By peer id: the highest life that was seen to be over, and until when that must be remembered. */
-  readonly over = new Map<string, Life & { readonly until: number }>()
+  readonly over = new Map<string, Generation & { readonly until: number }>()
   readonly #random: RandomSource
 
   constructor(random: RandomSource, child: boolean) {
@@ -75,13 +75,13 @@ class Victim {
     this.give({ type: 'message', from, via: random.chance(0.7) ? 'stream' : 'gossip', message })
   }
 
-  #sign(record: ActorRecord): Known {
+  #sign(record: ActorRecord): VerifiedRecord {
     const known = { record, signed: seal(record) }
     this.#note(known)
     return known
   }
 
-  #note(known: Known): void {
+  #note(known: VerifiedRecord): void {
     this.signed.add(textOf(known))
   }
 
@@ -103,7 +103,7 @@ class Victim {
     const { registry, own, outbox, pulls, links, lost, dials, exited, timers, liveness, limits: most } = this.state
     if (before !== undefined && own !== undefined) {
       const { inc, rev, seq } = own.record
-      must(compareLives(own.record, before) >= 0, 'the own version fell')
+      must(compareGenerations(own.record, before) >= 0, 'the own version fell')
       must([inc, rev, seq].every(Number.isSafeInteger), 'the own version is no number')
     }
     const bounds: Record<string, [number, number]> = {
@@ -116,7 +116,7 @@ class Victim {
       exited: [exited.size, most.exited],
       dials: [dials.size, most.members + most.seeds],
       timers: [timers.size, 12],
-      relays: [liveness.relays.size, most.relays],
+      relays: [liveness.indirectProbes.size, most.indirectProbes],
       suspicions: [liveness.suspicions.size, registry.size],
     }
     for (const [what, [size, bound]] of Object.entries(bounds)) must(size <= bound, `${size} ${what}`)
@@ -130,9 +130,9 @@ class Victim {
     const shown = registry.get(peerId)
     const over = this.over.get(peerId)
     if (shown !== undefined && over !== undefined && this.now < over.until)
-      must(compareLives(shown, over) > 0, `${peerId} is back`)
+      must(compareGenerations(shown, over) > 0, `${peerId} is back`)
     const end = registry.tombstone(peerId)
-    if (end !== undefined && (over === undefined || compareLives(end, over) > 0))
+    if (end !== undefined && (over === undefined || compareGenerations(end, over) > 0))
       this.over.set(peerId, { inc: end.inc, rev: end.rev, until: end.at + profile.tombstoneTtl })
   }
 }
@@ -142,7 +142,7 @@ function must(holds: boolean, what: string): void {
   if (!holds) throw new Error(what)
 }
 
-function textOf({ signed }: Known): string {
+function textOf({ signed }: VerifiedRecord): string {
   return Buffer.from(signed.bytes).toString()
 }
 
@@ -192,7 +192,7 @@ describe('a core that hears anything in any order', () => {
     must(registry.ended === 0, 'ends are remembered for ever')
     // but the own one, of a child whose root is gone for its own part
     const self = victim.state.own?.record.peerId ?? ''
-    const own = registry.get(self) === undefined && registry.kept(self) !== undefined ? 1 : 0
+    const own = registry.get(self) === undefined && registry.stored(self) !== undefined ? 1 : 0
     must(registry.size === registry.digest.count + own, 'hidden records are kept for ever')
   })
 })
@@ -215,7 +215,7 @@ describe('a table of buckets', () => {
     const buckets = new Buckets()
     const [level, from] = [4 + random.int(8), random.int(SPAN)]
     const difference = differenceOf(buckets.sums(level, from), random.bytes(random.int(300)), level, from)
-    must([...buckets.stretches(0, SPAN, difference)].length === 0, 'an empty table tells something')
+    must([...buckets.ranges(0, SPAN, difference)].length === 0, 'an empty table tells something')
   })
 })
 
@@ -240,7 +240,7 @@ function tellAll(from: Registry, to: Registry, random: RandomSource): void {
   for (const { facts } of from.difference(0, SPAN, difference, 0)) {
     for (const fact of facts) {
       const outcome = take(to, fact)
-      const later = to.kept(subjectOf(fact))
+      const later = to.stored(subjectOf(fact))
       // what is hidden there is not told, but answers what is out of date
       if (outcome === 'older' && later !== undefined) take(from, { kind: 'record', known: later })
     }

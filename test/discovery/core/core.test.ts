@@ -6,7 +6,7 @@ import type { Digest, Fact } from '../../../discovery/core/registry/fact.ts'
 import { SPAN } from '../../../discovery/core/registry/buckets.ts'
 import { coreLimits } from '../../../discovery/core/registry/limits.ts'
 import type { Buckets, Message } from '../../../discovery/core/state/messages.ts'
-import { answerAhead, compare } from '../../../discovery/core/swim/pull.ts'
+import { initialState, compare } from '../../../discovery/core/swim/pull.ts'
 import { createCore } from '../../../discovery/core/state/state.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
 import type { ActorRecord } from '../../../discovery/records/record.ts'
@@ -113,7 +113,7 @@ describe('joining', () => {
   test('a child that its parent has answered beforehand has joined at once, and says who it is before it asks', () => {
     const parent = root()
     parent.meet('z')
-    const answer = answerAhead(parent.state, parent.now)
+    const answer = initialState(parent.state, parent.now)
     const core = new CoreHarness(record('c', { parent: 'm' }))
     const started = core.give({ type: 'start', own: known('c', { parent: 'm' }), answer })
     expect(changes(started).toSorted()).toEqual(['up c', 'up m', 'up z'])
@@ -129,9 +129,9 @@ describe('joining', () => {
   test('more than one message holds is not told beforehand', () => {
     const parent = root({}, { pageFacts: 3 })
     for (const peerId of ['x', 'y']) parent.meet(peerId)
-    expect(subjects(answerAhead(parent.state, parent.now)!.facts).toSorted()).toEqual(['m', 'x', 'y'])
+    expect(subjects(initialState(parent.state, parent.now)!.facts).toSorted()).toEqual(['m', 'x', 'y'])
     parent.meet('z')
-    expect(answerAhead(parent.state, parent.now)).toBeUndefined()
+    expect(initialState(parent.state, parent.now)).toBeUndefined()
   })
 })
 
@@ -599,7 +599,7 @@ describe('clocks that are hours off', () => {
   test('a root whose clock is hours ahead or behind changes who is the oldest, and nothing else', () => {
     const core = root({ inc: 1_000 + hours })
     core.learn([recordFact('ahead', { inc: 1_000 + 2 * hours }), recordFact('behind', { inc: 1_000 })])
-    expect(core.state.registry.elders().map(({ peerId }) => peerId)).toEqual(['behind', 'm', 'ahead'])
+    expect(core.state.registry.oldestRoots().map(({ peerId }) => peerId)).toEqual(['behind', 'm', 'ahead'])
     core.learn([endFact('ahead', { inc: 1_000 + 2 * hours }), endFact('behind', { inc: 1_000 })])
     expect([...core.state.registry.roots()].map(({ peerId }) => peerId)).toEqual(['m'])
   })

@@ -44,7 +44,7 @@ const arbiterIn = (actors: readonly SimulatedActor[]): string | undefined => {
 }
 
 const rulerOf = (simulation: Simulation): SimulatedActor => {
-  const ruler = simulation.roots().find(({ core }) => core.election.reign !== undefined)
+  const ruler = simulation.roots().find(({ core }) => core.election.leadership !== undefined)
   if (ruler === undefined) throw new Error('nobody rules')
   return ruler
 }
@@ -77,7 +77,7 @@ describe('two parts of an elastic mesh', () => {
       const { simulation, small, large, mend } = parted(withArbiter)
       // the smaller part has seen more elections
       for (let times = 0; times < 3; times++) {
-        const ruler = small.find(({ core }) => core.election.reign !== undefined)
+        const ruler = small.find(({ core }) => core.election.leadership !== undefined)
         if (ruler !== undefined) simulation.pause(ruler, 3 * simulation.profile.lease)
         simulation.clock.runUntil(simulation.now + 20 * simulation.profile.lease)
       }
@@ -193,7 +193,7 @@ describe('an arbiter that wakes up', () => {
     const { lease } = simulation.profile
     simulation.pause(ruler, 2 * lease)
     simulation.clock.runUntil(simulation.now + 2 * lease)
-    expect(ruler.core.election.reign).toBeUndefined()
+    expect(ruler.core.election.leadership).toBeUndefined()
     expect(termOf(rulerOf(simulation))).toBeGreaterThan(0)
   })
 })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Effect } from '../../../discovery/core/state/effect.ts'
 import type { Message } from '../../../discovery/core/state/messages.ts'
-import { answerAhead } from '../../../discovery/core/swim/pull.ts'
+import { initialState } from '../../../discovery/core/swim/pull.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
 import { CoreHarness, endFact, known, record, recordFact } from '../support/core-harness.ts'
 
@@ -26,7 +26,7 @@ class Family {
   }
 
   /** Starts children with what the parent knew some time ago. */
-  start(names: readonly string[], answer = answerAhead(this.parent.state, this.parent.now)): void {
+  start(names: readonly string[], answer = initialState(this.parent.state, this.parent.now)): void {
     for (const name of names) {
       const child = new CoreHarness(record(name, { parent: 'm' }))
       child.now = this.parent.now
@@ -70,7 +70,7 @@ const names = Array.from({ length: 12 }, (_, index) => `c${index}`)
 test('children that were answered beforehand hear soon what has changed since then, however many start at once', () => {
   const family = new Family()
   family.parent.learn([recordFact('gone')])
-  const answer = answerAhead(family.parent.state, family.parent.now)
+  const answer = initialState(family.parent.state, family.parent.now)
   family.parent.learn([endFact('gone'), recordFact('new')])
   family.parent.pass(1_000)
   family.start(names, answer)

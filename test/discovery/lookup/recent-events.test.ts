@@ -5,7 +5,7 @@ import { keepNews, MAX_KEPT_NEWS } from '../../../discovery/lookup/recent-events
 
 test('a root remembers the latest of what concerns the whole mesh, and not what concerns its links', () => {
   let tell: (observed: Observation) => void = () => {}
-  const registry = { kept: () => undefined }
+  const registry = { stored: () => undefined }
   const discovery = { state: { registry }, onEvent: (listener: typeof tell) => (tell = listener) }
   const news = keepNews(discovery as unknown as Discovery)
   for (let term = 1; term <= MAX_KEPT_NEWS + 2; term++) {

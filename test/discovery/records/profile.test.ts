@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { profiles } from '../../../discovery/records/profile.ts'
 
 describe.each(Object.values(profiles))('the times of $name', (profile) => {
-  test('a lease outlives two lost beats', () => expect(profile.lease).toBeGreaterThanOrEqual(3 * profile.beat))
+  test('a lease outlives two lost beats', () => expect(profile.lease).toBeGreaterThanOrEqual(3 * profile.heartbeat))
 
   test('a ballot and the head starts of a committee fit into a lease', () => {
     expect(profile.ballot + 5 * profile.rankDelay).toBeLessThan(profile.lease)

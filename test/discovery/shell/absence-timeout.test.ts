@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Discovery } from '../../../discovery/shell/discovery.ts'
-import { onGivenUp } from '../../../discovery/shell/absence-timeout.ts'
+import { onAbsenceTimeout } from '../../../discovery/shell/absence-timeout.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
@@ -13,7 +13,7 @@ test('who has gone is given up when its time is over, unless it comes back; who 
     state: {
       registry: {
         get: (id: string) => (shown.has(id) ? {} : undefined),
-        kept: (id: string) => (shown.has(id) ? {} : undefined),
+        stored: (id: string) => (shown.has(id) ? {} : undefined),
         tombstone: (id: string) => (known.has(id) && !shown.has(id) ? {} : undefined),
       },
     },
@@ -27,7 +27,7 @@ test('who has gone is given up when its time is over, unless it comes back; who 
     for (const listener of listeners) listener()
   }
   const given: string[] = []
-  const unlink = [...known, 'unknown'].map((id) => onGivenUp(discovery, id, 1_000, () => given.push(id)))
+  const unlink = [...known, 'unknown'].map((id) => onAbsenceTimeout(discovery, id, 1_000, () => given.push(id)))
   vi.advanceTimersByTime(500)
   change(() => shown.clear())
   vi.advanceTimersByTime(500)

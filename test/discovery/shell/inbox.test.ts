@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { encodeMessage, type Message } from '../../../discovery/core/state/messages.ts'
 import {
   EXCESS_PER_STRIKE,
-  Intake,
+  Inbox,
   MAX_UNREAD_BYTES,
   MESSAGES_AT_ONCE,
   MESSAGES_PER_SECOND,
@@ -15,7 +15,7 @@ import { unseal } from '../../simulator/actor.ts'
 import { within } from '../../support/within.ts'
 import { recordFact } from '../support/core-harness.ts'
 
-let intake: Intake
+let intake: Inbox
 let taken: { from: string; message: Message }[]
 let breaches: string[]
 let restoreLogs: () => void
@@ -34,8 +34,8 @@ function page(count: number, name = 'honest', prefix = 'r'): unknown {
   return encodeMessage({ type: 'facts', facts, claim: null })
 }
 
-async function verdictOn(...message: Parameters<Intake['take']>): Promise<Verdict> {
-  return await intake.take(...message)
+async function verdictOn(...message: Parameters<Inbox['receive']>): Promise<Verdict> {
+  return await intake.receive(...message)
 }
 
 const small = encodeMessage({ type: 'release', term: 1 })
@@ -44,10 +44,10 @@ beforeEach(() => {
   restoreLogs = redirectLogs(() => {})
   taken = []
   breaches = []
-  intake = new Intake({
+  intake = new Inbox({
     open: slowly,
     onMessage: (from, _, message) => taken.push({ from, message }),
-    onBreach: (peer) => breaches.push(peer),
+    onViolation: (peer) => breaches.push(peer),
   })
 })
 afterEach(() => {
@@ -60,24 +60,24 @@ test('a small message is read at once', () => {
   // a clock that only this process moves: on a busy machine the turn may be over meanwhile
   let now = 0
   vi.spyOn(performance, 'now').mockImplementation(() => (now += 0.01))
-  expect(intake.take('a', 'stream', page(1), 300)).toBe('taken')
+  expect(intake.receive('a', 'stream', page(1), 300)).toBe('taken')
   expect(taken).toHaveLength(1)
 })
 
 test('whoever checks a record knows which neighbour has told it, and how', async () => {
   const told: string[][] = []
   using open = new DisposableStack()
-  const other = new Intake({
+  const other = new Inbox({
     open: (signed, from, via) => {
       told.push([unseal(signed).peerId, from, via])
       return unseal(signed)
     },
     onMessage: () => {},
-    onBreach: () => {},
+    onViolation: () => {},
   })
   open.defer(() => other.close())
-  await other.take('a', 'stream', page(1), 300)
-  await other.take('b', 'gossip', page(1), 300)
+  await other.receive('a', 'stream', page(1), 300)
+  await other.receive('b', 'gossip', page(1), 300)
   expect(told).toEqual([
     ['r0', 'a', 'stream'],
     ['r0', 'b', 'gossip'],
@@ -92,10 +92,10 @@ test('many signatures are checked in many turns of the event loop, and others ar
     if (!over) setImmediate(turn)
   }
   setImmediate(turn)
-  const verdict = intake.take('a', 'stream', page(400), 100_000)
+  const verdict = intake.receive('a', 'stream', page(400), 100_000)
   expect(verdict).toBeInstanceOf(Promise)
-  expect(intake.take('a', 'stream', small, 20)).toBe('taken')
-  const other = intake.take('b', 'gossip', page(10), 3_000)
+  expect(intake.receive('a', 'stream', small, 20)).toBe('taken')
+  const other = intake.receive('b', 'gossip', page(10), 3_000)
   expect(await within('the verdict about the small page', Promise.resolve(other))).toBe('taken')
   expect(taken.map(({ from }) => from)).toEqual(['a', 'b'])
   expect(await within('the verdict about the large page', Promise.resolve(verdict))).toBe('taken')
@@ -119,7 +119,7 @@ test.each([
   ['no message', () => ({ type: 'nonsense' })],
   ['something else', () => 7],
 ])('%s is refused, counted, and a breach of whoever sent it', (_, value) => {
-  expect(intake.take('a', 'gossip', value(), 10)).toBe('refused')
+  expect(intake.receive('a', 'gossip', value(), 10)).toBe('refused')
   expect(taken).toEqual([])
   expect(breaches).toEqual(['a'])
   expect(intake.refusals.refusedMessages).toBe(1)
@@ -127,7 +127,7 @@ test.each([
 
 test('a page of forged records costs one signature', () => {
   const started = performance.now()
-  expect(intake.take('a', 'stream', page(4_000, 'forged'), 1_000_000)).toBe('refused')
+  expect(intake.receive('a', 'stream', page(4_000, 'forged'), 1_000_000)).toBe('refused')
   expect(performance.now() - started).toBeLessThan(100)
 })
 
@@ -135,16 +135,16 @@ test('messages above the rate of one peer are left out, and strikes when it goes
   const count = MESSAGES_AT_ONCE + 3 * EXCESS_PER_STRIKE
   const started = performance.now()
   let refused = 0
-  for (let index = 0; index < count; index++) if (intake.take('a', 'stream', small, 20) === 'left out') refused++
+  for (let index = 0; index < count; index++) if (intake.receive('a', 'stream', small, 20) === 'left out') refused++
   const earned = ((performance.now() - started) / 1_000) * MESSAGES_PER_SECOND + 1
   expect(refused).toBeGreaterThanOrEqual(count - MESSAGES_AT_ONCE - earned)
   expect(intake.refusals.excessMessages).toBe(refused)
   expect(breaches).toHaveLength(Math.floor(refused / EXCESS_PER_STRIKE))
-  expect(intake.take('b', 'stream', small, 20)).toBe('taken')
+  expect(intake.receive('b', 'stream', small, 20)).toBe('taken')
 })
 
 test('gossip above the rate is held against nobody', () => {
-  for (let index = 0; index < 3 * MESSAGES_AT_ONCE; index++) void intake.take('a', 'gossip', small, 20)
+  for (let index = 0; index < 3 * MESSAGES_AT_ONCE; index++) void intake.receive('a', 'gossip', small, 20)
   expect(intake.refusals.excessMessages).toBeGreaterThan(0)
   expect(breaches).toEqual([])
 })
@@ -156,8 +156,8 @@ test('what waits to be read is bounded in bytes', async () => {
 })
 
 test('when it is closed, what waits is left out', async () => {
-  const verdict = intake.take('a', 'gossip', page(400), 100_000)
+  const verdict = intake.receive('a', 'gossip', page(400), 100_000)
   intake.close()
   expect(await within('the verdict', Promise.resolve(verdict))).toBe('left out')
-  expect(intake.take('a', 'gossip', small, 1)).toBe('left out')
+  expect(intake.receive('a', 'gossip', small, 1)).toBe('left out')
 })

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { MAX_KEPT_REIGNS, Reigns } from '../../../discovery/shell/leadership-history.ts'
+import { MAX_KEPT_REIGNS, LeadershipHistory } from '../../../discovery/shell/leadership-history.ts'
 
 test('the latest reigns are kept, in the order in which they were heard of', () => {
-  const reigns = new Reigns()
+  const reigns = new LeadershipHistory()
   for (let term = 1; term <= MAX_KEPT_REIGNS + 5; term++)
     reigns.note({ since: term, term, arbiter: { name: 'a', id: 'x' }, provisional: false })
   const terms = reigns.list().map(({ term }) => term)

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import type { KeptVotes } from '../../../discovery/core/state/quorum.ts'
+import type { PersistedVotes } from '../../../discovery/core/state/quorum.ts'
 import { MAX_VOTE_FILE_BYTES, openVoteFile, type VoteFile } from '../../../discovery/shell/vote-file.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -11,7 +11,7 @@ import { useRuntimeDir } from '../../support/runtime-dir.ts'
 const runtimeDir = useRuntimeDir()
 expectNothingLeft()
 
-const votes: KeptVotes = { roll: ['a', 'b', 'c'], settled: true, term: 7, candidate: { peerId: 'b', inc: 5 } }
+const votes: PersistedVotes = { roll: ['a', 'b', 'c'], settled: true, term: 7, candidate: { peerId: 'b', inc: 5 } }
 
 const openFor = async (name: string): Promise<VoteFile> =>
   await openVoteFile({ mesh: 'demo', name, stateDir: join(runtimeDir.path, 'state') })

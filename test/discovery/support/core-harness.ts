@@ -1,11 +1,11 @@
 import { step } from '../../../discovery/core/core.ts'
 import type { Effect, Event } from '../../../discovery/core/state/effect.ts'
 import { SPAN } from '../../../discovery/core/registry/buckets.ts'
-import type { Digest, End, Fact, Known } from '../../../discovery/core/registry/fact.ts'
+import type { Digest, EndNotice, Fact, VerifiedRecord } from '../../../discovery/core/registry/fact.ts'
 import type { Input } from '../../../discovery/core/state/input.ts'
 import type { CoreLimits } from '../../../discovery/core/registry/limits.ts'
 import type { Message, State } from '../../../discovery/core/state/messages.ts'
-import type { KeptVotes, Quorum } from '../../../discovery/core/state/quorum.ts'
+import type { PersistedVotes, Quorum } from '../../../discovery/core/state/quorum.ts'
 import { createCore } from '../../../discovery/core/state/state.ts'
 import type { CoreState } from '../../../discovery/core/state/state.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
@@ -31,7 +31,7 @@ export function record(peerId: string, fields: Partial<ActorRecord> = {}): Actor
   }
 }
 
-export function known(peerId: string, fields: Partial<ActorRecord> = {}): Known {
+export function known(peerId: string, fields: Partial<ActorRecord> = {}): VerifiedRecord {
   const plain = record(peerId, fields)
   return { record: plain, signed: seal(plain) }
 }
@@ -40,11 +40,11 @@ export function recordFact(peerId: string, fields: Partial<ActorRecord> = {}): F
   return { kind: 'record', known: known(peerId, fields) }
 }
 
-export function end(peerId: string, fields: Partial<End> = {}): End {
+export function end(peerId: string, fields: Partial<EndNotice> = {}): EndNotice {
   return { peerId, inc: 1, rev: 0, state: 'dead', by: 'someone', age: 0, ...fields }
 }
 
-export function endFact(peerId: string, fields: Partial<End> = {}): Fact {
+export function endFact(peerId: string, fields: Partial<EndNotice> = {}): Fact {
   return { kind: 'end', end: end(peerId, fields) }
 }
 
@@ -65,7 +65,7 @@ export class CoreHarness {
   }
 
   /** Starts the core; the effects of the start. */
-  start(expectPeers = false, votes?: KeptVotes, resumed = false): Effect[] {
+  start(expectPeers = false, votes?: PersistedVotes, resumed = false): Effect[] {
     const own = { record: this.#own, signed: seal(this.#own) }
     return this.give({ type: 'start', own, expectPeers, votes, resumed })
   }

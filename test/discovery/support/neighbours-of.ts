@@ -21,7 +21,7 @@ export function neighboursOf(
       heard.push(String(message))
       onMessage(peer)
     },
-    onBreach: (_, error) => heard.push(error.message),
+    onViolation: (_, error) => heard.push(error.message),
   })
   return { neighbours, heard }
 }

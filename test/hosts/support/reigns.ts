@@ -30,16 +30,16 @@ export class Reigns {
   }
 
   #look(): void {
-    const { reign } = this.#discovery.state.election
+    const { leadership } = this.#discovery.state.election
     const now = monotonic()
     const last = this.#spans.at(-1)
-    if (reign === undefined) {
+    if (leadership === undefined) {
       // The arbiter may have resigned before its lease expired.
       if (last !== undefined) last.until = Math.min(last.until, now)
       return
     }
-    const until = now + reign.leaseUntil - performance.now()
-    const { term } = reign.token
+    const until = now + leadership.leaseUntil - performance.now()
+    const { term } = leadership.token
     if (last?.term === term) last.until = until
     else {
       if (last !== undefined) last.until = Math.min(last.until, now)

@@ -149,7 +149,7 @@ function placesOf(simulation: Simulation): Place[] {
 }
 
 function arbiterPlace(simulation: Simulation): Place | undefined {
-  return simulation.roots().find(({ core }) => core.election.reign !== undefined)?.place
+  return simulation.roots().find(({ core }) => core.election.leadership !== undefined)?.place
 }
 
 function someOf(places: readonly Place[], rng: Rng): Set<Place> {

@@ -25,7 +25,7 @@ export const powerLoss: Fault = (simulation, rng) => {
 
 export const crashArbiter: Fault = (simulation) => {
   const roots = simulation.roots()
-  const victim = roots.find(({ core }) => core.election.reign !== undefined)
+  const victim = roots.find(({ core }) => core.election.leadership !== undefined)
   if (victim !== undefined && roots.length > 2) simulation.crash(victim)
   return undefined
 }
@@ -114,7 +114,7 @@ export const manyPauses: Fault = (simulation, rng, lasts) => {
 
 /** The arbiter is stopped for longer than its lease. */
 export const pausedArbiter: Fault = (simulation, rng, lasts) => {
-  const victims = simulation.roots().filter(({ core }) => core.election.reign !== undefined)
+  const victims = simulation.roots().filter(({ core }) => core.election.leadership !== undefined)
   return pauseAll(simulation, victims, rng, lasts)
 }
 
@@ -128,7 +128,7 @@ export const leave: Fault = (simulation, rng) => {
 /** The arbiter goes by its own will. */
 export const arbiterLeaves: Fault = (simulation) => {
   const roots = simulation.roots()
-  const leaver = roots.find(({ core }) => core.election.reign !== undefined)
+  const leaver = roots.find(({ core }) => core.election.leadership !== undefined)
   if (leaver !== undefined && roots.length > 2) simulation.give(leaver, { type: 'leave' })
   return undefined
 }

@@ -45,7 +45,8 @@ function takesPartWhenJoined(): Law {
     title,
     onStep({ actor, effects }) {
       if (actor.core.joined) return
-      if (actor.core.election.reign !== undefined) throw new Broken(title, `${actor.id} rules before it has joined`)
+      if (actor.core.election.leadership !== undefined)
+        throw new Broken(title, `${actor.id} rules before it has joined`)
       for (const effect of effects) {
         if (effect.type !== 'send') continue
         const { message, to } = effect
@@ -63,11 +64,11 @@ function hearsOfOthersFirst(world: World): Law {
   return {
     title,
     onStep({ actor, now }) {
-      const { reign } = actor.core.election
-      if (reign === undefined || alone.has(reign)) return
-      alone.add(reign)
+      const { leadership } = actor.core.election
+      if (leadership === undefined || alone.has(leadership)) return
+      alone.add(leadership)
       const { lease } = actor.core.profile
-      if (world.electorate === 'quorum' || reign.committee.length > 1 || now - world.quietSince < 4 * lease) return
+      if (world.electorate === 'quorum' || leadership.committee.length > 1 || now - world.quietSince < 4 * lease) return
       const other = world
         .running()
         .find(

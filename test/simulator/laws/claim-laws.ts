@@ -16,12 +16,12 @@ export const claimLaws: LawFamily = (world) => {
   const reigns = new WeakSet<object>()
   const comparable = (actor: SimulatedActor): boolean => {
     if (torn || world.electorate === 'quorum') return !torn
-    const { reign } = actor.core.election
-    const begun = reign !== undefined && !reigns.has(reign)
+    const { leadership } = actor.core.election
+    const begun = leadership !== undefined && !reigns.has(leadership)
     // terms that begin anew: nobody was left who knew of the others
-    torn = world.quietSince > 0 || (begun && reign.token.term <= highest)
-    if (begun) reigns.add(reign)
-    highest = Math.max(highest, reign?.token.term ?? 0)
+    torn = world.quietSince > 0 || (begun && leadership.token.term <= highest)
+    if (begun) reigns.add(leadership)
+    highest = Math.max(highest, leadership?.token.term ?? 0)
     return !torn
   }
   return [oneHolder(comparable), fencesRise(comparable), nothingAfterItsLease(), nobodyWaitsInPeace(), freeInPeace()]
@@ -135,7 +135,7 @@ function nobodyWaitsInPeace(): Law {
     title: 'in peace, with an arbiter, every claim that waits is granted, and given up in its time',
     *settled(component) {
       // a declared electorate without a majority grants nothing
-      if (component.every(({ core }) => core.election.reign === undefined)) return
+      if (component.every(({ core }) => core.election.leadership === undefined)) return
       for (const { id, core } of component) {
         for (const { name, fence } of core.claims.own.values()) {
           yield `${id} still ${fence === undefined ? 'waits for' : 'holds'} '${name}'`
@@ -150,8 +150,8 @@ function freeInPeace(): Law {
     title: 'in peace the books of the arbiter hold nothing of actors that are gone',
     *settled(component) {
       for (const { id, core } of component) {
-        const { office } = core.claims
-        if (office === undefined || core.election.reign === undefined) continue
+        const { table: office } = core.claims
+        if (office === undefined || core.election.leadership === undefined) continue
         for (const party of office.parties.values()) {
           if (party.claims.size > 0) yield `${id} keeps ${party.claims.size} claims of ${party.actor}`
         }

@@ -1,5 +1,5 @@
 import { profiles } from '../../../discovery/records/profile.ts'
-import { compareLives } from '../../../discovery/core/registry/version.ts'
+import { compareGenerations } from '../../../discovery/core/registry/version.ts'
 import type { SimulatedActor } from '../actor.ts'
 import { Broken } from './law.ts'
 import type { Law, LawFamily, World } from './law.ts'
@@ -49,7 +49,7 @@ function hearsayIsNoVerdict(world: World): Law {
     onStep({ actor, input, effects }) {
       if (input.type !== 'message' || input.message.type !== 'state' || actor.parent !== undefined) return
       // what a child says is for its parent to say on
-      if (actor.core.registry.kept(input.from)?.record.parent === actor.id) return
+      if (actor.core.registry.stored(input.from)?.record.parent === actor.id) return
       for (const effect of effects) {
         if (effect.type !== 'emit' || effect.event.type !== 'down' || effect.event.why !== 'dead') continue
         const { record } = effect.event
@@ -57,7 +57,7 @@ function hearsayIsNoVerdict(world: World): Law {
         if (target === undefined || target.core.leaving || record.inc < target.inc) continue
         const end = actor.core.registry.tombstone(record.peerId)
         // a later life than the one that was shown: whatever that one was, it is over
-        if (end !== undefined && compareLives(end, record) > 0) continue
+        if (end !== undefined && compareGenerations(end, record) > 0) continue
         throw new Broken(title, `${actor.id} takes ${target.id} for dead because ${input.from} has it so`)
       }
     },

@@ -1,6 +1,6 @@
 import { arbiterOf } from '../../../discovery/core/election/election.ts'
-import { compareClaims } from '../../../discovery/core/state/token.ts'
-import type { Claim, Token } from '../../../discovery/core/state/token.ts'
+import { compareLeaderClaims } from '../../../discovery/core/state/token.ts'
+import type { LeaderClaim, Token } from '../../../discovery/core/state/token.ts'
 import type { SimulatedActor } from '../actor.ts'
 import { Broken } from './law.ts'
 import type { Law, LawFamily, World } from './law.ts'
@@ -26,33 +26,33 @@ function oneArbiterATerm(quorum: boolean): Law {
   return {
     title,
     onStep({ actor }) {
-      const { reign } = actor.core.election
-      if (reign === undefined) return
-      const { token } = reign
+      const { leadership } = actor.core.election
+      if (leadership === undefined) return
+      const { token } = leadership
       if (token.peerId !== actor.id) throw new Broken(title, `${actor.id} rules with the token of ${token.peerId}`)
-      give(showToken(token), reign, actor)
-      if (quorum) give(`term ${token.term}`, reign, actor)
+      give(showToken(token), leadership, actor)
+      if (quorum) give(`term ${token.term}`, leadership, actor)
     },
   }
 
-  function give(key: string, reign: object, { id }: SimulatedActor): void {
+  function give(key: string, leadership: object, { id }: SimulatedActor): void {
     const before = reigns.get(key)
-    if (before !== undefined && before !== reign)
+    if (before !== undefined && before !== leadership)
       throw new Broken(title, `${id} won ${key}, which was given out before`)
-    reigns.set(key, reign)
+    reigns.set(key, leadership)
   }
 }
 
 function tokenNeverFalls(): Law {
   const title = 'the token that an actor accepts never falls'
-  const claims = new WeakMap<SimulatedActor, Claim>()
+  const claims = new WeakMap<SimulatedActor, LeaderClaim>()
   return {
     title,
     onStep({ actor }) {
       const { claim } = actor.core.election
       const before = claims.get(actor)
       if (before === claim) return
-      if (before !== undefined && (claim === undefined || compareClaims(claim, before) < 0)) {
+      if (before !== undefined && (claim === undefined || compareLeaderClaims(claim, before) < 0)) {
         throw new Broken(title, `${actor.id} accepted ${showToken(claim?.token)} after ${showToken(before.token)}`)
       }
       if (claim !== undefined) claims.set(actor, claim)
@@ -72,8 +72,8 @@ function oneVoteATerm(quorum: boolean): Law {
         if (message.type === 'vote') vote(actor, message.term, actor.id)
         else if (message.type === 'voted' && message.granted) vote(actor, message.term, to)
       }
-      const { reign } = actor.core.election
-      if (reign !== undefined) vote(actor, reign.token.term, actor.id)
+      const { leadership } = actor.core.election
+      if (leadership !== undefined) vote(actor, leadership.token.term, actor.id)
     },
   }
 
@@ -95,7 +95,7 @@ function oneRules(world: World): Law {
   return {
     title,
     onStep({ actor }) {
-      if (actor.core.election.reign === undefined) {
+      if (actor.core.election.leadership === undefined) {
         ruling.delete(actor)
         return
       }
@@ -120,7 +120,7 @@ function oneArbiterInPeace(world: World): Law {
     *settled(component) {
       const [first] = component
       if (first === undefined) return
-      const ruling = component.filter(({ core }) => core.election.reign !== undefined).map(({ id }) => id)
+      const ruling = component.filter(({ core }) => core.election.leadership !== undefined).map(({ id }) => id)
       if (world.electorate === 'quorum' && !hasMajority(component)) {
         if (ruling.length > 0) yield `${ruling.join(', ')} rules without a majority`
         return
@@ -153,5 +153,5 @@ function hasMajority(component: readonly SimulatedActor[]): boolean {
 }
 
 function committeeOf({ core }: SimulatedActor): string {
-  return core.election.reign?.committee.join(' ') ?? ''
+  return core.election.leadership?.committee.join(' ') ?? ''
 }

@@ -1,8 +1,8 @@
 import { sameDigest, subjectOf } from '../../../discovery/core/registry/fact.ts'
 import type { Fact } from '../../../discovery/core/registry/fact.ts'
 import { Registry } from '../../../discovery/core/registry/registry.ts'
-import { compareLives, compareVersions } from '../../../discovery/core/registry/version.ts'
-import type { Life, Version } from '../../../discovery/core/registry/version.ts'
+import { compareGenerations, compareVersions } from '../../../discovery/core/registry/version.ts'
+import type { Generation, Version } from '../../../discovery/core/registry/version.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
 import type { SimulatedActor } from '../actor.ts'
 import { seeded, shuffled } from '../rng.ts'
@@ -50,7 +50,7 @@ function ownerRaisesVersion(): Law {
     if (fact.kind === 'record') return
     const { peerId, inc, rev } = fact.kind === 'end' ? fact.end : fact.accusation
     const most = signed.get(peerId)
-    if (most === undefined || compareLives({ inc, rev }, most) <= 0) return
+    if (most === undefined || compareGenerations({ inc, rev }, most) <= 0) return
     throw new Broken(title, `${id} accuses a life ${inc}.${rev} of ${peerId}, who signed ${show(most)}`)
   }
 }
@@ -89,7 +89,7 @@ function take(registry: Registry, fact: Fact): void {
   else if (fact.kind === 'end') registry.mergeEnd(fact.end, 0)
 }
 
-interface End extends Life {
+interface End extends Generation {
   readonly at: number
   readonly left: boolean
 }
@@ -121,7 +121,7 @@ function endedStaysEnded(): Law {
         } else if (event.type === 'up' || event.type === 'updated') {
           const { peerId, inc, rev } = event.record
           const end = ended.get(actor)?.get(peerId)
-          if (end === undefined || compareLives(event.record, end) > 0 || (parentSays && !end.left)) continue
+          if (end === undefined || compareGenerations(event.record, end) > 0 || (parentSays && !end.left)) continue
           if (local - end.at >= actor.core.profile.tombstoneTtl) continue
           throw new Broken(title, `${actor.id} shows ${peerId} at ${inc}.${rev}, whose end it knew`)
         }

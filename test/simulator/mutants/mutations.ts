@@ -91,29 +91,29 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'the lease is checked before anything is done',
     file: 'election/election.ts',
-    find: 'return election.reign !== undefined && now < election.reign.leaseUntil',
-    replace: 'return election.reign !== undefined',
+    find: 'return election.leadership !== undefined && now < election.leadership.leaseUntil',
+    replace: 'return election.leadership !== undefined',
     seed: 5,
   },
   {
     rule: 'an arbiter whose lease has run out steps down',
     file: 'election/election.ts',
-    find: 'if (reign !== undefined && turn.now >= reign.leaseUntil) stepDown(turn)',
+    find: 'if (leadership !== undefined && turn.now >= leadership.leaseUntil) stepDown(turn)',
     replace: '',
     seed: 0,
   },
   {
     rule: 'the lease counts from the sending of a beat',
     file: 'election/leadership.ts',
-    find: 'reign.acked.set(member, Math.max(sentAt, reign.acked.get(member) ?? sentAt))',
-    replace: 'reign.acked.set(member, turn.now)',
+    find: 'leadership.acked.set(member, Math.max(sentAt, leadership.acked.get(member) ?? sentAt))',
+    replace: 'leadership.acked.set(member, turn.now)',
     plan: leases,
     seed: 0,
   },
   {
     rule: 'the lease needs a majority that acknowledges (CheckQuorum)',
     file: 'election/leadership.ts',
-    find: 'const decisive = times[majority(reign.committee.length) - 1] ?? -Infinity',
+    find: 'const decisive = times[majority(leadership.committee.length) - 1] ?? -Infinity',
     replace: 'const decisive = now',
     seed: 27,
   },
@@ -149,8 +149,8 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'the end of a life is remembered (tombstones)',
     file: 'registry/registry.ts',
-    find: 'if (tombstone !== undefined && compareLives(record, tombstone) <= 0) {',
-    replace: 'if (tombstone !== undefined && compareLives(record, tombstone) < -1e15) {',
+    find: 'if (tombstone !== undefined && compareGenerations(record, tombstone) <= 0) {',
+    replace: 'if (tombstone !== undefined && compareGenerations(record, tombstone) < -1e15) {',
     seed: 0,
   },
   {
@@ -170,7 +170,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: "a root passes its children's news on",
     file: 'swim/merge.ts',
-    find: "if (fromChild) tell(turn, 'mesh', fact)",
+    find: "if (fromChild) enqueue(turn, 'mesh', fact)",
     replace: 'if (fromChild) continue',
     plan: { nodes: 6, faults: ['newChild', 'edits'] },
     seed: 2,
@@ -178,7 +178,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a parent hands news down to its children',
     file: 'swim/merge.ts',
-    find: "else if (via !== 'sync') tell(turn, 'children', fact)",
+    find: "else if (via !== 'sync') enqueue(turn, 'children', fact)",
     replace: '',
     plan: { nodes: 16, faults: ['newChild', 'edits'] },
     seed: 0,
@@ -210,7 +210,7 @@ export const mutations: readonly KnownMutation[] = [
     rule: 'a closed connection is a reason to dial, never a verdict',
     file: 'swim/links.ts',
     find: 'addDial(turn, peerId, record.addrs, record.inc, now + headStart).urgent = true',
-    replace: 'declareDead(turn, record)',
+    replace: 'onRefused(turn, { ...addDial(turn, peerId, record.addrs, record.inc, now), refusals: Infinity })',
     seed: 0,
   },
   {
@@ -238,7 +238,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'nobody waits for the word of those who have died meanwhile',
     file: 'swim/suspicion.ts',
-    find: 'if (suspicion.since + waitFor(state, suspicion) < suspicion.deadline) schedule(turn, suspicion)',
+    find: 'if (suspicion.since + suspicionTimeout(state, suspicion) < suspicion.deadline) schedule(turn, suspicion)',
     replace: 'continue',
     scenario: lostPower,
     seed: 1,
@@ -246,7 +246,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'among a few who is answered refutes, also while the others are silent',
     file: 'swim/refutation.ts',
-    find: 'health.cutOff && !(areFew(state) && isAnsweredAtTimes(state))',
+    find: 'health.cutOff && !(isSmallMesh(state) && isAnsweredAtTimes(state))',
     replace: 'health.cutOff',
     plan: { faults: ['slowPlace', 'muteArbiter', 'powerLoss', 'partition', 'weather'] },
     seed: 60_745,
@@ -270,8 +270,8 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a suspicion that one more accuser has ended is not taken for a late timer',
     file: 'swim/suspicion.ts',
-    find: 'Math.max(now, suspicion.since + waitFor(state, suspicion))',
-    replace: 'suspicion.since + waitFor(state, suspicion)',
+    find: 'Math.max(now, suspicion.since + suspicionTimeout(state, suspicion))',
+    replace: 'suspicion.since + suspicionTimeout(state, suspicion)',
     scenario: cutOffTogether(5, 4),
     seed: 1,
   },
@@ -359,7 +359,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a new committee carries the lease when its majority has acknowledged',
     file: 'election/leadership.ts',
-    find: 'agreed < majority(coming.committee.length) || ',
+    find: 'agreed < majority(pending.committee.length) || ',
     replace: '',
     plan: {
       mode: 'safety',
@@ -411,7 +411,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a leaving arbiter that may not know all holders hands nothing over',
     file: 'leases/grants.ts',
-    find: ' || turn.now < office.openAt',
+    find: ' || turn.now < table.openAt',
     replace: '',
     plan: { electorate: 'quorum', faults: ['arbiterLeaves', 'crashArbiter', 'manyPauses', 'claim'] },
     seed: 100,
@@ -419,7 +419,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a suspect hears of it as soon as there is a link to it',
     file: 'swim/links.ts',
-    find: '  remind(turn, peerId)\n',
+    find: '  notifySuspect(turn, peerId)\n',
     replace: '',
     scenario: newLinks,
     seed: 1,

@@ -83,7 +83,7 @@ export function times(roots: number): number {
 export function someRoot(simulation: Simulation): SimulatedActor {
   const root = pick(
     simulation.rng,
-    simulation.roots().filter(({ core, id }) => core.election.reign === undefined && !isSeed(id)),
+    simulation.roots().filter(({ core, id }) => core.election.leadership === undefined && !isSeed(id)),
   )
   if (root === undefined) throw new Error('there is no root to choose')
   return root

@@ -1,4 +1,4 @@
-import type { Known } from '../../../discovery/core/registry/fact.ts'
+import type { VerifiedRecord } from '../../../discovery/core/registry/fact.ts'
 import { addressOf, signAs } from '../actor.ts'
 import type { LawFamily } from '../laws/law.ts'
 import { epoch, Simulation } from '../simulation.ts'
@@ -55,7 +55,7 @@ export function formLargeMesh({ roots, children, seed, watch = [] }: LargeMeshOp
 }
 
 /** What all of them say when they start: all at the same moment, so that their numbers are those of their lives. */
-function* recordsOf(ids: readonly string[], children: number): Generator<Known> {
+function* recordsOf(ids: readonly string[], children: number): Generator<VerifiedRecord> {
   const version = { inc: epoch, rev: 0, seq: 0, status: 'up' } as const
   for (const [index, id] of ids.entries()) {
     const actor = { id, name: `name of ${id}`, parent: undefined, root: id, address: addressOf(id, index), edits: 0 }

@@ -15,7 +15,7 @@ export function succession(
   const took: number[] = []
   for (let round = 0; round < (bench.roots <= 10 ? 2 : 4); round++) {
     const { simulation } = bench
-    const arbiter = simulation.roots().find(({ core }) => core.election.reign !== undefined)
+    const arbiter = simulation.roots().find(({ core }) => core.election.leadership !== undefined)
     if (arbiter === undefined) throw new Error('there is no arbiter')
     const others = simulation.roots().filter((root) => root !== arbiter)
     happen(simulation, arbiter)
@@ -26,7 +26,7 @@ export function succession(
     took.push(
       timeUntil(
         simulation,
-        () => others.some(({ core }) => core.election.reign !== undefined) && others.every(follows),
+        () => others.some(({ core }) => core.election.leadership !== undefined) && others.every(follows),
         minute,
       ),
     )

@@ -1,10 +1,10 @@
 import { Buckets } from '../../../discovery/core/registry/buckets.ts'
 import type { Slot } from '../../../discovery/core/registry/buckets.ts'
-import { hashVersion, placeOf } from '../../../discovery/core/registry/digest.ts'
-import type { Known } from '../../../discovery/core/registry/fact.ts'
+import { hashVersion, hashOf } from '../../../discovery/core/registry/digest.ts'
+import type { VerifiedRecord } from '../../../discovery/core/registry/fact.ts'
 import type { Member } from '../../../discovery/core/registry/members.ts'
 import { Multimap } from '../../../discovery/core/registry/multimap.ts'
-import { sameTexts } from '../../../discovery/core/registry/version.ts'
+import { sameStrings } from '../../../discovery/core/registry/version.ts'
 
 /** An actor that registries of this process may know, with all records of it that were met. */
 export interface Entry extends Slot {
@@ -37,7 +37,7 @@ export class Pool {
   }
 
   /** The shared form of a record; undefined when it cannot be found by what the actor's first one is found by. */
-  add(known: Known): Pooled | undefined {
+  add(known: VerifiedRecord): Pooled | undefined {
     const { record, signed } = known
     const entry = this.#byId.get(record.peerId) ?? this.#enter(known)
     const [first] = entry.versions
@@ -46,16 +46,16 @@ export class Pool {
     if (entry.versions.length === mostVersions) return undefined
     const [a, b] = hashVersion(record.peerId, record, signed.signature)
     const number = entry.versions.length + 1
-    const { place } = entry
-    const pooled = { place, shown: true, first: a, second: b, next: undefined, known, hiddenAt: 0, entry, number }
+    const { hash } = entry
+    const pooled = { hash, shown: true, first: a, second: b, next: undefined, known, hiddenAt: 0, entry, number }
     entry.versions.push(pooled)
     return pooled
   }
 
-  #enter({ record }: Known): Entry {
+  #enter({ record }: VerifiedRecord): Entry {
     const { peerId, name, parent, meta } = record
     const entry: Entry = {
-      place: placeOf(peerId),
+      hash: hashOf(peerId),
       shown: false,
       first: 0,
       second: 0,
@@ -74,6 +74,6 @@ export class Pool {
   }
 }
 
-function isFoundAlike({ record: a }: Known, { record: b }: Known): boolean {
-  return a.name === b.name && a.parent === b.parent && sameTexts(a.meta.groups ?? [], b.meta.groups ?? [])
+function isFoundAlike({ record: a }: VerifiedRecord, { record: b }: VerifiedRecord): boolean {
+  return a.name === b.name && a.parent === b.parent && sameStrings(a.meta.groups ?? [], b.meta.groups ?? [])
 }

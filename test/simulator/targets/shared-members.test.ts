@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Known } from '../../../discovery/core/registry/fact.ts'
+import type { VerifiedRecord } from '../../../discovery/core/registry/fact.ts'
 import { coreLimits } from '../../../discovery/core/registry/limits.ts'
 import { Registry } from '../../../discovery/core/registry/registry.ts'
 import { signAs } from '../actor.ts'
@@ -10,7 +10,7 @@ import { membersOf, SharedMembers } from './shared-members.ts'
 
 const times = { tombstoneTtl: 10_000, hiddenTtl: 1_000 }
 
-function recordOf(index: number, rng?: Rng): Known {
+function recordOf(index: number, rng?: Rng): VerifiedRecord {
   const root = `r${index % 7}`
   const parent = index < 7 ? undefined : index < 30 ? root : `a${7 + (index % 7)}`
   const id = parent === undefined ? root : `a${index}`
@@ -31,7 +31,7 @@ function seen(registry: Registry, now: number): unknown {
     ended: registry.ended,
     roots: [...registry.roots()].map(({ peerId }) => peerId).toSorted(),
     actors: [...registry.actors()].map(({ peerId, rev, seq }) => `${peerId} ${rev} ${seq}`).toSorted(),
-    elders: registry.elders().map(({ peerId }) => peerId),
+    elders: registry.oldestRoots().map(({ peerId }) => peerId),
     named: registry.find('n1').map(({ peerId }) => peerId),
     told: [...registry.difference(0, 65_536, registry.compare(6, 0, none), now)]
       .flatMap(({ facts }) => facts.map((fact) => JSON.stringify(fact.kind === 'end' ? fact.end : fact.kind)))

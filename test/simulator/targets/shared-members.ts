@@ -1,6 +1,6 @@
 import { LEVELS, SPAN } from '../../../discovery/core/registry/buckets.ts'
-import type { Difference, Slot, Stretch } from '../../../discovery/core/registry/buckets.ts'
-import type { Digest, Known } from '../../../discovery/core/registry/fact.ts'
+import type { Difference, Slot, SlotRange } from '../../../discovery/core/registry/buckets.ts'
+import type { Digest, VerifiedRecord } from '../../../discovery/core/registry/fact.ts'
 import { Members } from '../../../discovery/core/registry/members.ts'
 import type { Member } from '../../../discovery/core/registry/members.ts'
 import type { Entry, Pool, Pooled } from './pool.ts'
@@ -98,7 +98,7 @@ export class SharedMembers extends Members {
     // the first part counts from the position on
     const everything = { level: 0, bits: new Uint8Array([1]) }
     if (from === first * width) return bytes
-    for (const { slots } of this.#pool.buckets.stretches(first * width, from, everything)) {
+    for (const { slots } of this.#pool.buckets.ranges(first * width, from, everything)) {
       for (const member of this.#among(slots as readonly Entry[])) {
         sums.setInt32(0, (sums.getInt32(0) - member.first) | 0)
         sums.setInt32(4, (sums.getInt32(4) - member.second) | 0)
@@ -107,23 +107,23 @@ export class SharedMembers extends Members {
     return bytes
   }
 
-  override *stretches(from: number, until: number, difference: Difference): Generator<Stretch> {
+  override *ranges(from: number, until: number, difference: Difference): Generator<SlotRange> {
     // by those of the pool, which are many; the own ones of the same stretch are told with them
     let told = from
-    for (const stretch of this.#pool.buckets.stretches(from, until, difference)) {
+    for (const stretch of this.#pool.buckets.ranges(from, until, difference)) {
       const slots: Slot[] = []
       for (const entry of stretch.slots as readonly Entry[]) {
         const member = this.#shown(entry)
         if (member !== undefined) slots.push(member)
       }
-      for (const own of super.stretches(told, stretch.until, difference)) slots.push(...own.slots)
+      for (const own of super.ranges(told, stretch.until, difference)) slots.push(...own.slots)
       told = stretch.until
       if (slots.length > 0) yield { until: stretch.until, slots }
     }
-    yield* super.stretches(told, until, difference)
+    yield* super.ranges(told, until, difference)
   }
 
-  override own(member: Member): Member {
+  override mutable(member: Member): Member {
     if (!isPooled(member) || this.#shown(member.entry) !== member) return member
     this.#note(member.entry, 0)
     const copy = super.insert(member.known, 0)
@@ -131,10 +131,10 @@ export class SharedMembers extends Members {
     return copy
   }
 
-  override insert(known: Known, now: number): Member {
+  override insert(known: VerifiedRecord, now: number): Member {
     // a root always shows, which is when it is taken in
     if (known.record.parent !== undefined) return super.insert(known, now)
-    return { place: 0, shown: false, first: 0, second: 0, next: undefined, known, hiddenAt: now }
+    return { hash: 0, shown: false, first: 0, second: 0, next: undefined, known, hiddenAt: now }
   }
 
   override show(member: Member): void {
@@ -149,9 +149,9 @@ export class SharedMembers extends Members {
     member.shown = true
   }
 
-  override refresh(member: Member, known: Known): void {
+  override refresh(member: Member, known: VerifiedRecord): void {
     super.hide(member, 0)
-    super.exchange(member, known)
+    super.replace(member, known)
     this.show(member)
   }
 
@@ -181,7 +181,7 @@ export class SharedMembers extends Members {
     if (after !== undefined) this.#add(after, 1)
   }
 
-  #add({ place, first, second, known }: Pooled, times: 1 | -1): void {
+  #add({ hash: place, first, second, known }: Pooled, times: 1 | -1): void {
     this.#count += times
     if (known.record.parent === undefined) this.#roots += times
     this.#first = (this.#first + times * first) | 0
@@ -198,7 +198,7 @@ function isPooled(member: Member): member is Pooled {
 }
 
 /** Members that many registries begin with, all of which show. */
-export function membersOf(pool: Pool, records: Iterable<Known>): SharedMembers {
+export function membersOf(pool: Pool, records: Iterable<VerifiedRecord>): SharedMembers {
   const members = new SharedMembers(pool)
   for (const known of records) members.show(members.insert(known, 0))
   return members

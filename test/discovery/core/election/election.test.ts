@@ -6,7 +6,7 @@ import { CLOCK_MARGIN } from '../../../../discovery/core/election/leadership.ts'
 import { profiles } from '../../../../discovery/records/profile.ts'
 import { CoreHarness, endFact, events, page, published, record, recordFact, sent } from '../../support/core-harness.ts'
 
-const { lease, beat, rankDelay } = profiles.loopback
+const { lease, heartbeat: beat, rankDelay } = profiles.loopback
 /** How long an arbiter itself counts a lease: clocks may differ by the rest. */
 const reign = lease * (1 - CLOCK_MARGIN)
 
@@ -348,7 +348,7 @@ describe('an arbiter', () => {
   test('is not ruling by members that never acknowledged, however the committee changes', () => {
     const core = rootAmong({ b: 11, c: 12, d: 13, e: 14 })
     acknowledge(core, elect(core, ['b', 'c']), ['b', 'c'])
-    const until = core.state.election.reign?.leaseUntil ?? 0
+    const until = core.state.election.leadership?.leaseUntil ?? 0
     for (let round = 0; core.now < until; round++) {
       core.pass(100)
       // the committee changes again and again, and nobody answers
@@ -366,7 +366,7 @@ describe('an arbiter', () => {
     elect(core, ['b', 'c'])
     expect(isArbiter(core.state, core.now)).toBe(true)
     core.meet('a', { inc: 9, rev: 1 })
-    const committee = (): readonly string[] => core.state.election.reign?.committee ?? []
+    const committee = (): readonly string[] => core.state.election.leadership?.committee ?? []
     const end = lease
     while (core.now < end - 1) {
       acknowledge(core, core.pass(Math.min(beat, end - 1 - core.now)), ['b', 'c'])

@@ -121,10 +121,10 @@ describe('a member that lies', () => {
     const core = new CoreHarness(record('me'))
     core.start()
     core.give({ type: 'connected', peerId: 'x' })
-    const token = core.state.election.reign?.token ?? { term: 0, inc: 0, peerId: '' }
+    const token = core.state.election.leadership?.token ?? { term: 0, inc: 0, peerId: '' }
     core.hear('x', { type: 'beaten', token, beat: 1 })
     expect(core.state.counters.foreignVotes).toBe(1)
-    expect(core.state.election.reign?.acked.has('x')).toBe(false)
+    expect(core.state.election.leadership?.acked.has('x')).toBe(false)
   })
 
   test('by handing over what it does not hold makes nobody stand', () => {

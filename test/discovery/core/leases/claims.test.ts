@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { holds } from '../../../../discovery/core/leases/claims.ts'
-import type { Answer, Claims, Want } from '../../../../discovery/core/state/claim-messages.ts'
+import type { Answer, Claims, ClaimRequest } from '../../../../discovery/core/state/claim-messages.ts'
 import type { Effect } from '../../../../discovery/core/state/effect.ts'
 import { coreLimits } from '../../../../discovery/core/registry/limits.ts'
 import { profiles } from '../../../../discovery/records/profile.ts'
@@ -20,7 +20,7 @@ function arbiter(limits: Partial<typeof coreLimits> = {}): CoreHarness {
   const core = new CoreHarness(record('arb'), limits as never)
   core.start()
   core.pass(1)
-  expect(core.state.election.reign).toBeDefined()
+  expect(core.state.election.leadership).toBeDefined()
   return core
 }
 
@@ -28,11 +28,11 @@ function nothingMore({ state }: CoreHarness): Pick<State, 'digest' | 'more' | 'a
   return { digest: state.registry.digest, more: false, answer: false, until: SPAN, differs: new Uint8Array(0) }
 }
 
-function want(id: number, name: string, more: Partial<Want> = {}): Want {
+function want(id: number, name: string, more: Partial<ClaimRequest> = {}): ClaimRequest {
   return { id, name, fence: undefined, waited: 0, ...more }
 }
 
-function claims(actor: string, round: number, wants: readonly Want[], life = 1): Claims {
+function claims(actor: string, round: number, wants: readonly ClaimRequest[], life = 1): Claims {
   return { type: 'claims', actor, life, round, wants }
 }
 
@@ -46,7 +46,7 @@ describe('an arbiter', () => {
     const core = arbiter()
     core.meet('a', { inc: 2 })
     const answers = answersTo(core.hear('a', claims('a', 1, [want(1, 'crown'), want(2, 'orb')])), 'a')
-    const { token } = core.state.election.reign ?? {}
+    const { token } = core.state.election.leadership ?? {}
     expect(answers).toEqual([
       { id: 1, outcome: 'held', fence: { ...token, serial: 1 } },
       { id: 2, outcome: 'held', fence: { ...token, serial: 2 } },
@@ -78,7 +78,7 @@ describe('an arbiter', () => {
     core.meet('a', { inc: 2 })
     core.hear('a', claims('a', 2, []))
     expect(core.hear('a', claims('a', 1, [want(1, 'crown')]))).toEqual([])
-    expect(core.state.claims.office?.size).toBe(0)
+    expect(core.state.claims.table?.size).toBe(0)
   })
 
   test('gives a name to the next one only after the lease of a holder that fell silent, and a margin', () => {
@@ -90,7 +90,7 @@ describe('an arbiter', () => {
       core.hear('b', claims('b', round, [want(1, 'crown')]))
       core.pass(claimRenew)
     }
-    expect(core.state.claims.office?.names.get('crown')?.holder?.party.actor).toBe('a')
+    expect(core.state.claims.table?.names.get('crown')?.holder?.party.actor).toBe('a')
     const effects = core.pass(now + claimLease + margin - core.now)
     expect(answersTo(effects, 'b')).toMatchObject([{ outcome: 'held' }])
   })
@@ -122,7 +122,7 @@ describe('an arbiter', () => {
     for (const id of ['a', 'b']) core.meet(id, { inc: 2 })
     core.hear('a', claims('a', 1, [want(1, 'crown')]))
     core.hear('b', claims('a', 2, []))
-    expect(core.state.claims.office?.names.get('crown')?.holder?.party.actor).toBe('a')
+    expect(core.state.claims.table?.names.get('crown')?.holder?.party.actor).toBe('a')
     expect(core.state.counters.dropped).toBe(1)
   })
 
@@ -147,7 +147,7 @@ describe('a new arbiter', () => {
     core.start()
     core.hear('x', { type: 'facts', facts: [], claim: { token: { ...earlier, term: 4 }, held: false } }, 'gossip')
     core.pass(2_000)
-    expect(core.state.election.reign?.token.term).toBeGreaterThan(4)
+    expect(core.state.election.leadership?.token.term).toBeGreaterThan(4)
     for (const id of ['a', 'b']) core.meet(id, below)
     return core
   }
@@ -161,7 +161,7 @@ describe('a new arbiter', () => {
 
   test('grants no free name before every older lease has run out', () => {
     const core = successor()
-    const openAt = core.state.claims.office?.openAt ?? 0
+    const openAt = core.state.claims.table?.openAt ?? 0
     expect(openAt).toBeGreaterThanOrEqual(core.now - 2_000 + claimLease + lease)
     expect(answersTo(core.hear('b', claims('b', 1, [want(1, 'crown')])), 'b')).toEqual([
       { id: 1, outcome: 'waits', holder: null },
@@ -194,7 +194,7 @@ describe('a new arbiter', () => {
     core.hear('old', { type: 'books', token, grants })
     core.hear('old', { type: 'facts', facts: [recordFact('old', { inc: 0, seq: 1, status: 'left' })], claim: null })
     core.pass(lease)
-    expect(core.state.election.reign?.token.term).toBe(2)
+    expect(core.state.election.leadership?.token.term).toBe(2)
     for (const id of ['a', 'b']) core.meet(id, below)
     const answers = answersTo(core.hear('b', claims('b', 1, [want(1, 'crown'), want(2, 'orb')])), 'b')
     expect(answers).toMatchObject([{ outcome: 'waits', holder: 'a' }, { outcome: 'held' }])

@@ -7,11 +7,11 @@ import {
   type Slot,
   SPAN,
 } from '../../../../discovery/core/registry/buckets.ts'
-import { placeOf } from '../../../../discovery/core/registry/digest.ts'
+import { hashOf } from '../../../../discovery/core/registry/digest.ts'
 import { pick, seeded, shuffled, wholeBetween } from '../../../simulator/rng.ts'
 
 function slot(place: number): Slot {
-  return { place, shown: false, first: 0, second: 0, next: undefined }
+  return { hash: place, shown: false, first: 0, second: 0, next: undefined }
 }
 
 function random32(rng: () => number): number {
@@ -36,10 +36,10 @@ describe('a table of buckets', () => {
         if (gone === undefined) continue
         left.delete(gone)
         if (rng() < 0.5) table.hide(gone)
-        else table.take(gone)
+        else table.remove(gone)
       }
       const again = new Buckets()
-      for (const [{ place }, hash] of shuffled(rng, left)) {
+      for (const [{ hash: place }, hash] of shuffled(rng, left)) {
         const copy = slot(place)
         again.put(copy)
         again.show(copy, hash)
@@ -77,8 +77,8 @@ describe('a table of buckets', () => {
         (part) => ((difference.bits[part >> 3] ?? 0) & (1 << (part & 7))) !== 0,
       )
       expect(found, `seed ${seed}`).toEqual([...parts].sort((a, b) => a - b))
-      const told = [...one.stretches(from, SPAN, difference)]
-      const places = told.flatMap(({ slots }) => slots.map(({ place }) => place >>> 16))
+      const told = [...one.ranges(from, SPAN, difference)]
+      const places = told.flatMap(({ slots }) => slots.map(({ hash: place }) => place >>> 16))
       for (const at of missing) expect(places.includes(at), `seed ${seed}`).toBe(at >= from)
       for (const at of places) expect(parts.has(Math.floor((at * 2 ** level) / SPAN))).toBe(true)
       expect(told.map(({ until }) => until)).toEqual(told.map(({ until }) => until).sort((a, b) => a - b))
@@ -91,7 +91,7 @@ describe('a table of buckets', () => {
 
   test('spreads peer ids evenly', () => {
     const counts = Array<number>(64).fill(0)
-    for (let index = 0; index < 64_000; index++) counts[placeOf(`12D3KooW${index}`) >>> 26]!++
+    for (let index = 0; index < 64_000; index++) counts[hashOf(`12D3KooW${index}`) >>> 26]!++
     expect(Math.max(...counts)).toBeLessThan(1_200)
     expect(Math.min(...counts)).toBeGreaterThan(800)
   })

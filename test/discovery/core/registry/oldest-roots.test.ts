@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { Elders } from '../../../../discovery/core/registry/oldest-roots.ts'
+import { OldestRoots } from '../../../../discovery/core/registry/oldest-roots.ts'
 import { Multimap } from '../../../../discovery/core/registry/multimap.ts'
-import { Rounds } from '../../../../discovery/core/registry/round-robin.ts'
+import { RoundRobin } from '../../../../discovery/core/registry/round-robin.ts'
 import { compareAge } from '../../../../discovery/core/registry/version.ts'
 import type { ActorRecord } from '../../../../discovery/records/record.ts'
 import { pick, seeded, wholeBetween } from '../../../simulator/rng.ts'
@@ -10,7 +10,7 @@ import { record } from '../../support/core-harness.ts'
 test('the elders are the oldest roots, whoever comes and goes (100 seeds)', () => {
   for (let seed = 1; seed <= 100; seed++) {
     const rng = seeded(seed)
-    const elders = new Elders(5)
+    const elders = new OldestRoots(5)
     const roots = new Set<ActorRecord>()
     for (let count = 0; count < 300; count++) {
       const gone = rng() < 0.45 ? pick(rng, [...roots].sort(compareAge).slice(0, 8)) : undefined
@@ -52,7 +52,7 @@ test('a map of many values gives those of a key in the order in which they came'
 
 test('a large map is gone through in stretches, everything in a bounded number of them, also while it shrinks', () => {
   const map = new Map(Array.from({ length: 50_000 }, (_, index) => [index, index]))
-  const rounds = new Rounds(map)
+  const rounds = new RoundRobin(map)
   const seen = new Set<number>()
   let goes = 0
   for (; seen.size < 50_000 && goes < 100; goes++) {
@@ -73,7 +73,7 @@ test('a small map is gone through at once, each time', () => {
     [1, 1],
     [2, 2],
   ])
-  const rounds = new Rounds(map)
+  const rounds = new RoundRobin(map)
   for (let go = 0; go < 3; go++) expect(new Map(rounds.next())).toEqual(map)
   map.clear()
   expect([...rounds.next()]).toEqual([])

@@ -25,7 +25,7 @@ function filled(facts: readonly Fact[]): Registry {
 /** Everything that a registry holds, in one order. */
 function contents(registry: Registry, peerIds: readonly string[]): unknown {
   return peerIds.map((peerId) => {
-    const kept = registry.kept(peerId)?.record
+    const kept = registry.stored(peerId)?.record
     const tombstone = registry.tombstone(peerId)
     return {
       peerId,
@@ -230,9 +230,9 @@ describe('looking up', () => {
       recordFact('c', { parent: 'r7' }),
       recordFact('r7', { inc: 93, status: 'leaving', seq: 1 }),
     ])
-    expect(registry.elders().map(({ peerId }) => peerId)).toEqual(['r6', 'r5', 'r4', 'r3', 'r2'])
+    expect(registry.oldestRoots().map(({ peerId }) => peerId)).toEqual(['r6', 'r5', 'r4', 'r3', 'r2'])
     merge(registry, endFact('r6', { inc: 94 }))
-    expect(registry.elders().map(({ peerId }) => peerId)).toEqual(['r5', 'r4', 'r3', 'r2', 'r1'])
+    expect(registry.oldestRoots().map(({ peerId }) => peerId)).toEqual(['r5', 'r4', 'r3', 'r2', 'r1'])
   })
 })
 
@@ -263,7 +263,7 @@ describe('bounds', () => {
     merge(registry, recordFact('hidden', { parent: 'r' }))
     merge(registry, recordFact('a'))
     merge(registry, recordFact('b'))
-    expect(registry.kept('hidden')).toBeUndefined()
+    expect(registry.stored('hidden')).toBeUndefined()
     expect(registry.mergeRecord(known('c'), 0).outcome).toBe('full')
     expect(registry.mergeRecord(known('a', { seq: 1 }), 0).outcome).toBe('new')
   })

@@ -1,6 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { compareClaims, compareTokens, majority } from '../../../../discovery/core/state/token.ts'
-import { compareAge, compareBytes, compareTexts, compareVersions } from '../../../../discovery/core/registry/version.ts'
+import { compareLeaderClaims, compareTokens, majority } from '../../../../discovery/core/state/token.ts'
+import {
+  compareAge,
+  compareBytes,
+  compareStrings,
+  compareVersions,
+} from '../../../../discovery/core/registry/version.ts'
 
 describe('versions', () => {
   test.each([
@@ -29,7 +34,7 @@ describe('versions', () => {
   })
 
   test('texts and bytes have one order everywhere', () => {
-    expect(compareTexts('Z', 'a')).toBeLessThan(0)
+    expect(compareStrings('Z', 'a')).toBeLessThan(0)
     expect(compareBytes(Uint8Array.of(1, 2), Uint8Array.of(1, 3))).toBeLessThan(0)
     expect(compareBytes(Uint8Array.of(1), Uint8Array.of(1, 0))).toBeLessThan(0)
     expect(compareBytes(Uint8Array.of(1), Uint8Array.of(1))).toBe(0)
@@ -49,8 +54,8 @@ describe('tokens', () => {
   })
 
   test('a resignation is later than the claim of the same token and earlier than any higher one', () => {
-    expect(compareClaims({ token, held: false }, { token, held: true })).toBeGreaterThan(0)
-    expect(compareClaims({ token: { ...token, term: 4 }, held: true }, { token, held: false })).toBeGreaterThan(0)
+    expect(compareLeaderClaims({ token, held: false }, { token, held: true })).toBeGreaterThan(0)
+    expect(compareLeaderClaims({ token: { ...token, term: 4 }, held: true }, { token, held: false })).toBeGreaterThan(0)
   })
 
   test.each([

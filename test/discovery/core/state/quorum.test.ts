@@ -2,17 +2,17 @@ import { describe, expect, test } from 'vitest'
 import { arbiterOf, isArbiter } from '../../../../discovery/core/election/election.ts'
 import type { Effect } from '../../../../discovery/core/state/effect.ts'
 import { declareQuorum } from '../../../../discovery/core/state/quorum.ts'
-import type { KeptVotes } from '../../../../discovery/core/state/quorum.ts'
+import type { PersistedVotes } from '../../../../discovery/core/state/quorum.ts'
 import { profiles } from '../../../../discovery/records/profile.ts'
 import { CoreHarness, events, record, sent } from '../../support/core-harness.ts'
 
-const { lease, beat, rankDelay } = profiles.loopback
+const { lease, heartbeat: beat, rankDelay } = profiles.loopback
 const quorum = declareQuorum(['a', 'b', 'c'])
 const electorate = quorum.name
 const roll = ['a', 'b', 'c']
 
 /** Elector `a` with peer id `A`, that knows electors `b` (`B`) and `c` (`C`) and an observer `D`. */
-function elector(votes?: KeptVotes, declared = quorum): CoreHarness {
+function elector(votes?: PersistedVotes, declared = quorum): CoreHarness {
   const core = new CoreHarness(record('A', { name: 'a', inc: 10 }), {}, declared)
   core.start(false, votes)
   for (const [peerId, inc] of [
@@ -25,7 +25,7 @@ function elector(votes?: KeptVotes, declared = quorum): CoreHarness {
   return core
 }
 
-const kept = (fields: Partial<KeptVotes> = {}): KeptVotes => ({
+const kept = (fields: Partial<PersistedVotes> = {}): PersistedVotes => ({
   roll,
   settled: true,
   term: 5,
@@ -34,13 +34,13 @@ const kept = (fields: Partial<KeptVotes> = {}): KeptVotes => ({
 })
 
 /** An elector that has its memory, and may vote. */
-function settled(fields: Partial<KeptVotes> = {}): CoreHarness {
+function settled(fields: Partial<PersistedVotes> = {}): CoreHarness {
   const core = elector(kept(fields))
   core.now += lease
   return core
 }
 
-function persists(effects: readonly Effect[]): { id: number; votes: KeptVotes }[] {
+function persists(effects: readonly Effect[]): { id: number; votes: PersistedVotes }[] {
   return effects.flatMap((effect) => (effect.type === 'persist' ? [effect] : []))
 }
 
@@ -231,7 +231,7 @@ describe('a declared electorate', () => {
     let effects = core.start()
     for (let round = 0; round < 20; round++) effects = [...persist(core, effects), ...core.pass(rankDelay)]
     expect(isArbiter(core.state, core.now)).toBe(true)
-    expect(core.state.elector?.kept?.candidate?.peerId).toBe('A')
+    expect(core.state.elector?.persisted?.candidate?.peerId).toBe('A')
   })
 })
 

@@ -80,10 +80,10 @@ describe('a root that has lost most of its mesh and meets somebody who shows mor
     const dials = core.hear('z0', { type: 'sync', digest: more, claim: null })
     core.pass(profiles.loopback.dialTimeout / 2)
     core.give({ type: 'connected', peerId: 'z1' })
-    expect(core.state.election).toMatchObject({ reign: undefined, candidacy: undefined })
+    expect(core.state.election).toMatchObject({ leadership: undefined, candidacy: undefined })
     answer(core, dials, 'refused')
     const { election } = core.state
-    const stands = (): boolean => election.reign !== undefined || election.candidacy !== undefined
+    const stands = (): boolean => election.leadership !== undefined || election.candidacy !== undefined
     for (let waited = 0; waited < profiles.loopback.lease && !stands(); waited += 10) core.pass(10)
     expect(stands()).toBe(true)
   })
@@ -173,7 +173,7 @@ describe('a child', () => {
     core.meet('child', { parent: 'me' })
     core.learn([recordFact('x')])
     core.learn([endFact('x')], 'child', 'stream')
-    expect(core.state.registry.kept('x')).toEqual(known('x'))
+    expect(core.state.registry.stored('x')).toEqual(known('x'))
     core.learn([recordFact('grandchild', { parent: 'child', root: 'me' })], 'child', 'stream')
     core.learn([endFact('grandchild')], 'child', 'stream')
     expect(core.state.registry.get('grandchild')).toBeUndefined()

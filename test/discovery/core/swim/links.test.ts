@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { DialOutcome } from '../../../../discovery/core/state/input.ts'
 import { coreLimits } from '../../../../discovery/core/registry/limits.ts'
-import { EAGERNESS } from '../../../../discovery/core/swim/lost-roots.ts'
+import { MAX_REDIAL_MULTIPLIER } from '../../../../discovery/core/swim/lost-roots.ts'
 import { profiles } from '../../../../discovery/records/profile.ts'
 import {
   CoreHarness,
@@ -226,7 +226,9 @@ describe('a root that was declared dead', () => {
     core.learn([endFact('z0')])
     core.pass(10)
     core.learn(all.map((peerId) => endFact(peerId)))
-    expect(dialled(core.pass(1.5 * lostRetry)).length).toBeGreaterThanOrEqual(EAGERNESS * coreLimits.lostDials)
+    expect(dialled(core.pass(1.5 * lostRetry)).length).toBeGreaterThanOrEqual(
+      MAX_REDIAL_MULTIPLIER * coreLimits.lostDials,
+    )
   })
 
   test('is dialled with more others at a time by one that has lost most of its mesh, up to a bound', () => {
@@ -240,7 +242,7 @@ describe('a root that was declared dead', () => {
     }
     expect(atOnce(8)).toBe(coreLimits.lostDials)
     expect(atOnce(40)).toBe(5 * coreLimits.lostDials)
-    expect(atOnce(900)).toBe(EAGERNESS * coreLimits.lostDials)
+    expect(atOnce(900)).toBe(MAX_REDIAL_MULTIPLIER * coreLimits.lostDials)
   })
 
   test('is dialled with others that were lost at other times: those that are lost together may be gone together', () => {

@@ -105,7 +105,7 @@ describe('a root', () => {
 
   test('makes a connection anew that leaves probes unanswered while others reach the root', () => {
     const core = rootAmong(5, ['p0'])
-    const effects = passHelped(core, (coreLimits.deaf + 2) * probe.interval, 'ack')
+    const effects = passHelped(core, (coreLimits.unansweredProbes + 2) * probe.interval, 'ack')
     expect(effects.filter(({ type }) => type === 'drop')).toEqual([{ type: 'drop', peerId: 'p0', deaf: true }])
     expect([...dialled(effects), ...dialled(passHelped(core, 1_000, 'ack'))]).toContain('p0')
   })
@@ -234,16 +234,16 @@ describe('a neighbour that is asked', () => {
     expect(sent(effects, 'ack').map(({ message }) => message.seq)).toEqual([5, 6])
   })
 
-  test(`does no more than ${coreLimits.relaysEach} things at a time for one neighbour, however much that asks for`, () => {
+  test(`does no more than ${coreLimits.indirectProbesEach} things at a time for one neighbour, however much that asks for`, () => {
     const core = rootAmong(3)
     const effects = Array.from({ length: 200 }, (_, seq) =>
       core.hear('p0', { type: 'probeRequest', seq, target: 'p1' }),
     ).flat()
-    expect(sent(effects, 'probe')).toHaveLength(coreLimits.relaysEach)
-    expect(sent(effects, 'nack')).toHaveLength(200 - coreLimits.relaysEach)
-    expect(core.state.liveness.relays.size).toBe(coreLimits.relaysEach)
+    expect(sent(effects, 'probe')).toHaveLength(coreLimits.indirectProbesEach)
+    expect(sent(effects, 'nack')).toHaveLength(200 - coreLimits.indirectProbesEach)
+    expect(core.state.liveness.indirectProbes.size).toBe(coreLimits.indirectProbesEach)
     core.pass(probe.indirect)
-    expect(core.state.liveness.relays.size).toBe(0)
+    expect(core.state.liveness.indirectProbes.size).toBe(0)
   })
 
   test('does nothing for actors that are no roots, and dials none that are unknown', () => {

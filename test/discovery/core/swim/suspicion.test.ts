@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { MAX_STRETCH } from '../../../../discovery/core/swim/health.ts'
+import { MAX_MULTIPLIER } from '../../../../discovery/core/swim/health.ts'
 import { CONFIRMATIONS } from '../../../../discovery/core/swim/suspicion.ts'
 import type { Fact } from '../../../../discovery/core/registry/fact.ts'
 import { profiles } from '../../../../discovery/records/profile.ts'
@@ -226,7 +226,7 @@ describe('whoever is accused', () => {
     expect(core.state.own?.record.rev).toBe(0)
     core.silent.clear()
     for (let index = 0; index < 6; index++) core.meet(`p${index}`, { rev: 1 })
-    core.pass(MAX_STRETCH * 4 * probe.interval)
+    core.pass(MAX_MULTIPLIER * 4 * probe.interval)
     expect(core.state.own?.record.rev).toBe(1)
   })
 
