@@ -26,7 +26,7 @@ export interface ReadOptions {
   /** Maximum actors to poll; default 64. */
   readonly most?: number
   /** Skip the per-host rate limit, for commands that poll only once or twice. */
-  readonly unsparing?: boolean
+  readonly unthrottled?: boolean
   readonly timeoutMs?: number
 }
 
@@ -82,7 +82,7 @@ export class MeshReader {
       for (const id of ofRoots.keys()) if (this.model.actor(id) === undefined) ofRoots.delete(id)
   }
 
-  #choose({ closely, seen, most = MAX_ASKED_A_ROUND, unsparing = false }: ReadOptions): MemberSnapshot[] {
+  #choose({ closely, seen, most = MAX_ASKED_A_ROUND, unthrottled = false }: ReadOptions): MemberSnapshot[] {
     const waiting = this.model.actors.toSorted((a, b) => a.askedAt - b.askedAt).map(({ member }) => member)
     const isSeen = new Set(seen)
     const [onScreen, unseen] = [[] as MemberSnapshot[], [] as MemberSnapshot[]]
@@ -98,7 +98,7 @@ export class MeshReader {
       let left = Math.min(bound, most - chosen.length)
       for (const member of members) {
         if (left === 0) break
-        if (!unsparing && !this.#takeToken(member)) continue
+        if (!unthrottled && !this.#takeToken(member)) continue
         chosen.push(member)
         left -= 1
       }
