@@ -20,7 +20,7 @@ const ROUND_MS = 800
 
 export interface ReadOptions {
   /** The id of the actor in the detail view, whose full vitals are read. */
-  readonly closely?: string | undefined
+  readonly detailId?: string | undefined
   /** Ids of the actors on screen; default all. */
   readonly seen?: readonly string[]
   /** Maximum actors to poll; default 64. */
@@ -59,7 +59,7 @@ export class MeshReader {
     const chosen = this.#choose(options)
     const timeoutMs = options.timeoutMs ?? ROUND_MS
     const ask = async (member: MemberSnapshot): Promise<void> =>
-      await this.#ask(member, member.id === options.closely, timeoutMs)
+      await this.#ask(member, member.id === options.detailId, timeoutMs)
     const answers = await askAll(chosen, ask, timeoutMs)
     for (const [i, { id }] of chosen.entries()) {
       const { silent } = answers[i]!
@@ -82,13 +82,13 @@ export class MeshReader {
       for (const id of ofRoots.keys()) if (this.model.actor(id) === undefined) ofRoots.delete(id)
   }
 
-  #choose({ closely, seen, most = MAX_ASKED_A_ROUND, unthrottled = false }: ReadOptions): MemberSnapshot[] {
+  #choose({ detailId, seen, most = MAX_ASKED_A_ROUND, unthrottled = false }: ReadOptions): MemberSnapshot[] {
     const waiting = this.model.actors.toSorted((a, b) => a.askedAt - b.askedAt).map(({ member }) => member)
     const isSeen = new Set(seen)
     const [onScreen, unseen] = [[] as MemberSnapshot[], [] as MemberSnapshot[]]
     for (const member of waiting)
-      if (member.id !== closely) (seen === undefined || isSeen.has(member.id) ? onScreen : unseen).push(member)
-    const first = closely === undefined ? undefined : this.model.actor(closely)?.member
+      if (member.id !== detailId) (seen === undefined || isSeen.has(member.id) ? onScreen : unseen).push(member)
+    const first = detailId === undefined ? undefined : this.model.actor(detailId)?.member
     const chosen = first === undefined ? [] : [first]
     if (first !== undefined) this.#takeToken(first)
     for (const [members, bound] of [
@@ -116,7 +116,7 @@ export class MeshReader {
     return may
   }
 
-  async #ask(member: MemberSnapshot, closely: boolean, timeoutMs: number): Promise<void> {
+  async #ask(member: MemberSnapshot, full: boolean, timeoutMs: number): Promise<void> {
     const { model } = this
     const { id } = member
     // A cancelled call waits for an acknowledgement. Show the actor as silent before that.
@@ -126,7 +126,7 @@ export class MeshReader {
     }, timeoutMs)
     try {
       const portal = this.#meshView.portal(member)
-      const vitals = await readVitals(portal, { brief: !closely })
+      const vitals = await readVitals(portal, { brief: !full })
       model.takeVitals(id, vitals, Date.now())
       if (this.#isPingDue(member)) model.takeRoundTrip(id, await portal.ping())
     } finally {

@@ -108,7 +108,7 @@ export class Watching {
       const started = performance.now()
       try {
         await Promise.all([
-          this.#reader.read({ closely: looked, ...(this.#shown === undefined ? {} : { seen: this.#shown }) }),
+          this.#reader.read({ detailId: looked, ...(this.#shown === undefined ? {} : { seen: this.#shown }) }),
           ...(looked === undefined ? [] : [this.#readTree(looked)]),
         ])
         this.#trouble = undefined

@@ -31,7 +31,7 @@ export interface HostOptions {
   /** Collects libp2p's metrics; default none. */
   readonly metrics?: HostMetrics | undefined
   /** Answers joiners that do not have the mesh secret yet; default none. */
-  readonly door?: Door | undefined
+  readonly joinEndpoint?: Door | undefined
   /** Use the fast path, which has the same wire format; default `on`, unless `GREENROOM_FAST_PATH=off` at start. */
   readonly fastPath?: 'on' | 'off' | undefined
 }

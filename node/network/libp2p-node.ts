@@ -88,7 +88,10 @@ export async function startNode(
     ...(options.metrics === undefined ? {} : { metrics: options.metrics }),
     addresses: { listen: at, announce: [...(options.announce ?? [])] },
     transports: [options.transport ?? tcpTransport(), relay],
-    connectionEncrypters: [encrypter, ...(options.door === undefined ? [] : [doorEncrypter(options.door)])],
+    connectionEncrypters: [
+      encrypter,
+      ...(options.joinEndpoint === undefined ? [] : [doorEncrypter(options.joinEndpoint)]),
+    ],
     streamMuxers: [guardOpens(fast ? fastMuxer(muxer) : muxer, onFlood)],
     connectionManager: {
       maxConnections: MAX_CONNECTIONS,

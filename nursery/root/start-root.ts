@@ -34,7 +34,7 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
         ...config.actor,
         ...access,
         identity: await openIdentity(config.keepsIdentity ? files?.keyFor(config.actor.name) : undefined),
-        network: { ...config.network, door: files && gatehouse(files.ledger, files.invitations) },
+        network: { ...config.network, joinEndpoint: files && gatehouse(files.ledger, files.invitations) },
         treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
         depth: 0,
         join: seeds.hints,

@@ -76,7 +76,7 @@ describe('the bounds of the command', () => {
 
   test('a round of the model asks so many actors, those first that are looked at, and them alone for everything', async () => {
     const { sight, asked } = sightOf(2 * MAX_ASKED_A_ROUND)
-    await new MeshReader(sight).read({ closely: 'x99' })
+    await new MeshReader(sight).read({ detailId: 'x99' })
     expect(asked).toHaveLength(MAX_ASKED_A_ROUND)
     expect(asked[0]).toEqual(['x99', false])
     expect(asked.slice(1).every(([, brief]) => brief === true)).toBe(true)

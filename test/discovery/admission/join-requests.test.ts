@@ -17,7 +17,7 @@ test('who asks for the newest secret hears whether it was refused, nobody has a 
   const refused = async (): Promise<Uint8Array> => encode(['refused', 'it was not known here']).slice()
   const door = { keys: () => [doorKeyOf(former)], answer: refused }
   const listen = ['/ip4/127.0.0.1/tcp/0']
-  const root = await startHost({ identity: await openIdentity(), secret: former, listen, door })
+  const root = await startHost({ identity: await openIdentity(), secret: former, listen, joinEndpoint: door })
   const identity = await openIdentity()
   const addrs = root.addresses()
   const ask = async (ledger: Ledger): Promise<unknown> =>
