@@ -18,7 +18,7 @@ import {
 } from './ledger-messages.ts'
 import { compareRotations, FutureRotation } from './rotation.ts'
 
-export const LEDGER_PROTOCOL = '/greenroom/ledger/1'
+const LEDGER_PROTOCOL = '/greenroom/ledger/1'
 /** Maximum size of one message. */
 export const MAX_LEDGER_BYTES: number = 1024 * 1024
 export const EXCHANGE_TIMEOUT_MS = 5_000

@@ -69,7 +69,7 @@ describe('a root', () => {
     const reachAt = (heard: number): number => {
       const core = rootAmong(60)
       const { health, rings } = core.state.liveness
-      Object.assign(health, { cutOff: true, heard })
+      Object.assign(health, { cutOff: true, answerRate: heard })
       rings.watch(8)
       while (sent(core.pass(1), 'probe').length === 0);
       expect(health.cutOff).toBe(true)
@@ -84,7 +84,7 @@ describe('a root', () => {
       const core = rootAmong(2, silent)
       let count = 0
       for (let ms = 0; ms < 20 * probe.interval; ms += 10) {
-        Object.assign(core.state.liveness.health, { cutOff: true, heard: 0.1, score: 3 })
+        Object.assign(core.state.liveness.health, { cutOff: true, answerRate: 0.1, score: 3 })
         count += sent(core.pass(10), 'probe').length
       }
       return count
