@@ -1,11 +1,11 @@
 import { Command } from 'commander'
 // Importing index.ts would make --help load the library.
 import { GREENROOM_VERSION } from '../node/system/version.ts'
-import { declareActing } from './declare/acting.ts'
+import { declareControl } from './declare/acting.ts'
 import { type Act, Declaration } from './declare/declaration.ts'
-import { declareJoining } from './declare/joining.ts'
-import { declareLooking } from './declare/looking.ts'
-import { declarePreparing } from './declare/preparing.ts'
+import { declareMembership } from './declare/joining.ts'
+import { declareInspect } from './declare/looking.ts'
+import { declareSetup } from './declare/preparing.ts'
 import { EXIT_CODES_HELP } from './exit-code.ts'
 
 /**
@@ -25,9 +25,9 @@ export function greenroomCommand(
     .enablePositionalOptions()
     .showHelpAfterError("('greenroom help <command>' shows its arguments and examples)")
     .addHelpText('after', EXIT_CODES_HELP)
-  declareLooking(new Declaration(program, 'Inspect a mesh:', act))
-  declareActing(new Declaration(program, 'Call and control actors:', act))
-  declareJoining(new Declaration(program, 'Manage membership:', act))
-  declarePreparing(new Declaration(program, 'Set up your shell:', act))
+  declareInspect(new Declaration(program, 'Inspect a mesh:', act))
+  declareControl(new Declaration(program, 'Call and control actors:', act))
+  declareMembership(new Declaration(program, 'Manage membership:', act))
+  declareSetup(new Declaration(program, 'Set up your shell:', act))
   return program
 }

@@ -3,8 +3,8 @@ import { ActorDied, Cancelled, describeDeath, describeError, RemoteActorError } 
 import { LoopTimer } from '../node/scopes/loop-timer.ts'
 import type { ActorProcess } from './process/actor-process.ts'
 import type { ActorRuntime } from './runtime/actor-runtime.ts'
-import type { Family } from './task-group.ts'
-import type { ChildPage } from './events/report.ts'
+import type { TaskGroup } from './task-group.ts'
+import type { ChildRecorder } from './events/report.ts'
 
 /**
  * The longest that a finished one-shot waits for the one-shots that ran alongside it. They may be about to call it, as
@@ -15,25 +15,25 @@ export const LINGER_MS = 5_000
 /** Tracks the main tasks of one nursery's one-shots, and stops each actor after its task. */
 export class MainTasks {
   readonly #runtime: ActorRuntime
-  readonly #group: Family
+  readonly #group: TaskGroup
   readonly #scope: CancelScope
   readonly #running = new Set<Promise<unknown>>()
 
   /** @param scope the nursery's scope */
-  constructor(runtime: ActorRuntime, group: Family, scope: CancelScope) {
+  constructor(runtime: ActorRuntime, group: TaskGroup, scope: CancelScope) {
     this.#runtime = runtime
     this.#group = group
     this.#scope = scope
   }
 
   /** Resolves when the one-shot has exited. @throws ActorDied unless the death already failed its main task */
-  async supervise(process: ActorProcess, id: string, main: Promise<unknown>, recorder: ChildPage): Promise<void> {
+  async supervise(process: ActorProcess, id: string, main: Promise<unknown>, recorder: ChildRecorder): Promise<void> {
     this.#running.add(main)
     let outcome: { error: unknown; counts: boolean } | undefined
     try {
       await main
     } catch (error) {
-      outcome = { error, counts: !this.#isOwnRequest(id, error) && !this.#group.isEcho(error) }
+      outcome = { error, counts: !this.#isOwnRequest(id, error) && !this.#group.isCancellationError(error) }
       if (outcome.counts) this.#group.fail(error)
     } finally {
       this.#running.delete(main)

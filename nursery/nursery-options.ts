@@ -3,7 +3,7 @@ import { checkActorName } from '../node/input/actor-name.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
-import { checkLogLevel, lastingLogLevel, type LogLevel } from '../node/actor/log.ts'
+import { checkLogLevel, permanentLogLevel, type LogLevel } from '../node/actor/log.ts'
 import { MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
 import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
 import { transferable } from '../rpc/codec/transferable.ts'
@@ -199,7 +199,12 @@ export function actorSpec(
   defaultMethod: StartMethod,
 ): ActorSpec {
   checkActorName(name)
-  const { modules = [], statespace = {}, logLevel: level = lastingLogLevel(), shutdownMs = settings.graceMs } = options
+  const {
+    modules = [],
+    statespace = {},
+    logLevel: level = permanentLogLevel(),
+    shutdownMs = settings.graceMs,
+  } = options
   transferable(options.statespace, 'statespace')
   const on = options.on === undefined ? undefined : hostSelection(options.on)
   if (on !== undefined && (options.startMethod ?? 'process') !== 'process')

@@ -7,14 +7,14 @@ import { leaveArguments } from '../rpc/streams/argument-pumps.ts'
 import { type AnyFunction, exposedFunction } from '../rpc/functions/exposed.ts'
 import type { RunResult } from '../rpc/caller/call-types.ts'
 import type { Portal } from '../rpc/caller/portal.ts'
-import { CANNOT_TRAVEL } from '../rpc/codec/unsupported-values.ts'
+import { UNSENDABLE } from '../rpc/codec/unsupported-values.ts'
 import { RemoteStream } from '../rpc/caller/remote-stream.ts'
 import { isStream } from '../rpc/streams/stream-sources.ts'
 import { transferable } from '../rpc/codec/transferable.ts'
 import type { ActorExit, ActorProcess } from './process/actor-process.ts'
 import type { ActorSpec } from './process/actor-spec.ts'
 import { type ActorRuntime, currentRuntime, type LiveNursery } from './runtime/actor-runtime.ts'
-import { Family, untilEnded } from './task-group.ts'
+import { TaskGroup, waitForResult } from './task-group.ts'
 import { MainTasks } from './main-tasks.ts'
 import {
   ACTOR_OPTIONS,
@@ -30,8 +30,8 @@ import {
   TASK_OPTIONS,
   type TaskOptions,
 } from './nursery-options.ts'
-import { attachReport, Books, type ChildPage, type NurseryReport } from './events/report.ts'
-import { assertKept, preparePlacing, spawnActor, untilReady } from './spawn.ts'
+import { attachReport, NurseryRecorder, type ChildRecorder, type NurseryReport } from './events/report.ts'
+import { throwIfStopped, loadPlacement, spawnActor, untilReady } from './spawn.ts'
 import { SupervisedActor } from './supervision/supervised-actor.ts'
 import { SupervisedTask } from './supervision/supervised-task.ts'
 import { Supervisor } from './supervision/supervisor.ts'
@@ -135,8 +135,8 @@ class NurseryBlock implements Nursery, LiveNursery {
   readonly #runtime: ActorRuntime
   readonly scope: CancelScope
   readonly #settings: NurserySettings
-  readonly books: Books
-  readonly #group: Family
+  readonly recorder: NurseryRecorder
+  readonly #group: TaskGroup
   readonly #supervisor: Supervisor | undefined
   readonly #unread = new Set<RemoteStream<unknown>>()
   readonly #mainTasks: MainTasks
@@ -147,8 +147,8 @@ class NurseryBlock implements Nursery, LiveNursery {
     this.#runtime = runtime
     this.scope = scope
     this.#settings = settings
-    this.books = new Books(runtime.actor.name, (fact) => runtime.events.emit(fact))
-    this.#group = new Family(runtime.actor.name, scope, (id) => runtime.children.find(id)?.endedFor)
+    this.recorder = new NurseryRecorder(runtime.actor.name, (fact) => runtime.events.emit(fact))
+    this.#group = new TaskGroup(runtime.actor.name, scope, (id) => runtime.children.find(id)?.endedFor)
     this.#mainTasks = new MainTasks(runtime, this.#group, scope)
     // The nursery waits for its actors to shut down anyway, so let its calls wait as long for clean-up errors.
     scope.onCancel(() => {
@@ -157,7 +157,7 @@ class NurseryBlock implements Nursery, LiveNursery {
     this.#supervisor = this.#supervise()
   }
 
-  get [CANNOT_TRAVEL](): string {
+  get [UNSENDABLE](): string {
     return 'a Nursery (start actors where it is, and send their names)'
   }
 
@@ -174,7 +174,7 @@ class NurseryBlock implements Nursery, LiveNursery {
   }
 
   get report(): NurseryReport {
-    return this.books.read()
+    return this.recorder.read()
   }
 
   cancel(): void {
@@ -206,12 +206,12 @@ class NurseryBlock implements Nursery, LiveNursery {
     }
     this.runningBody = undefined
     // Drain unread streams, or their producers would wait for ever.
-    for (const stream of this.#unread) this.#group.adopt(drain(stream))
-    await this.#group.gone()
+    for (const stream of this.#unread) this.#group.track(drain(stream))
+    await this.#group.join()
     unwatch()
     unlink?.()
     this.scope.close()
-    this.books.close()
+    this.recorder.close()
     this.#group.throwFailures()
     if (this.scope.reason !== this.#ownCancel) await this.scope.checkpoint()
     return value as T
@@ -229,30 +229,30 @@ class NurseryBlock implements Nursery, LiveNursery {
     const { restart } = readOptions('start', options, TASK_OPTIONS)
     checkRestart(restart, this.#settings.strategy)
     const name = task.name === '' ? 'task' : task.name
-    const recorder = this.books.open('task', name)
+    const recorder = this.recorder.open('task', name)
     if (restart !== undefined && this.#supervisor !== undefined) {
       const supervised = new SupervisedTask(name, task, restart, recorder, this.scope)
-      this.#group.adopt(this.#supervisor.add(supervised).then(async ({ done }) => await done))
-      return { result: () => this.#group.share(untilEnded(supervised.result, name)) }
+      this.#group.track(this.#supervisor.add(supervised).then(async ({ done }) => await done))
+      return { result: () => this.#group.share(waitForResult(supervised.result, name)) }
     }
     const running = this.scope.run(async () => await task())
     recorder.up()
-    this.#group.adopt(running, `task ${name}`)
+    this.#group.track(running, `task ${name}`)
     running.then(
       () => recorder.end('done'),
       (error: unknown) => this.#recordEnd(recorder, error),
     )
-    return { result: () => this.#group.share(untilEnded(running, name)) }
+    return { result: () => this.#group.share(waitForResult(running, name)) }
   }
 
   async startActor(name: string, given: ActorOptions = {}): Promise<Portal<never>> {
     const options = readOptions('startActor', given, ACTOR_OPTIONS)
-    if (options.on !== undefined) await preparePlacing()
+    if (options.on !== undefined) await loadPlacement()
     if (this.scope.cancelled) await this.scope.checkpoint()
     this.#group.assertOpen()
     checkRestart(options.restart, this.#settings.strategy)
     const spec = actorSpec(name, options, this.#settings, this.#runtime.options.startMethod)
-    const recorder = this.books.open('actor', name)
+    const recorder = this.recorder.open('actor', name)
     if (this.#supervisor !== undefined) {
       const actor = new SupervisedActor(this.#runtime, spec, options.restart ?? 'permanent', recorder, (id, exit) =>
         this.#onActorExit(id, exit),
@@ -261,7 +261,7 @@ class NurseryBlock implements Nursery, LiveNursery {
       // The process exists by now, so a scope that was already cancelled stops it too.
       const unlink = currentScope().onCancel((reason) => void actor.stop(reason).catch(() => {}))
       // Track the child from the start. A failed start is thrown only to the caller.
-      this.#group.adopt(
+      this.#group.track(
         adding.then(
           async ({ done }) => await done,
           () => {},
@@ -271,7 +271,7 @@ class NurseryBlock implements Nursery, LiveNursery {
       return this.#runtime.rpc.portal<never>(actor)
     }
     const { process, target } = await this.#boot(spec, recorder)
-    this.#group.adopt(this.#superviseDaemon(process, recorder))
+    this.#group.track(this.#superviseDaemon(process, recorder))
     return this.#runtime.rpc.portal<never>(target)
   }
 
@@ -283,11 +283,11 @@ class NurseryBlock implements Nursery, LiveNursery {
     const { module } = exposedFunction(fn)
     const { name, ...options } = oneShotOptions(nameOrOptions)
     for (const [i, arg] of args.entries()) if (!isStream(arg)) transferable(arg, `args[${i}]`)
-    if (options.on !== undefined) await preparePlacing()
+    if (options.on !== undefined) await loadPlacement()
     if (this.scope.cancelled) await this.scope.checkpoint()
     this.#group.assertOpen()
     const spec = actorSpec(name, { ...options, modules: [module] }, this.#settings, this.#runtime.options.startMethod)
-    const recorder = this.books.open('one-shot', name)
+    const recorder = this.recorder.open('one-shot', name)
     const { depth, graceMs } = this.#runtime.options
     // With a grace period of 0 a cancel kills the actor, but a normal end still needs time to clean up.
     const ownEndMs = spec.graceMs === 0 ? defaultGrace(depth, graceMs) : spec.graceMs
@@ -297,10 +297,10 @@ class NurseryBlock implements Nursery, LiveNursery {
     })
     const result = this.scope.run(() => this.#runtime.rpc.portal(target).run(fn, ...args))
     const main: Promise<unknown> = result instanceof RemoteStream ? result.finished() : result
-    this.#group.adopt(this.#mainTasks.supervise(process, target.id, main, recorder))
+    this.#group.track(this.#mainTasks.supervise(process, target.id, main, recorder))
     if (result instanceof RemoteStream) this.#unread.add(result)
     return this.#runtime.rpc.portal(target, () => {
-      if (!(result instanceof RemoteStream)) return untilEnded(result, name) as RunResult<F>
+      if (!(result instanceof RemoteStream)) return waitForResult(result, name) as RunResult<F>
       this.#unread.delete(result)
       return result
     })
@@ -309,20 +309,20 @@ class NurseryBlock implements Nursery, LiveNursery {
   /** Registers the child before the first await, so that a cancel at any moment reaches it. */
   async #boot(
     spec: ActorSpec,
-    recorder: ChildPage,
+    recorder: ChildRecorder,
     graceMs = spec.graceMs,
   ): Promise<{ process: ActorProcess; target: Target }> {
     const process = spawnActor(this.#runtime, { ...spec, graceMs, cancelGraceMs: spec.graceMs }, recorder)
     const end = (reason: Cancelled): void => void process.end(reason, spec.graceMs)
     const unlink = this.scope.onCancel(end)
-    this.#group.adopt(process.exited.then(unlink))
+    this.#group.track(process.exited.then(unlink))
     const unlinkCaller = currentScope().onCancel(end)
     try {
       const target = await untilReady(this.#runtime, process, recorder)
-      this.#group.adopt(process.exited.then((exit) => this.#onActorExit(target.id, exit)))
+      this.#group.track(process.exited.then((exit) => this.#onActorExit(target.id, exit)))
       // Fail at once, without waiting for the crashed actor's clean-up.
       void process.crashed.then((death) => this.#group.fail(death))
-      await assertKept(process)
+      await throwIfStopped(process)
       return { process, target }
     } catch (error) {
       this.#recordEnd(recorder, error instanceof Cancelled ? undefined : error)
@@ -332,7 +332,7 @@ class NurseryBlock implements Nursery, LiveNursery {
     }
   }
 
-  async #superviseDaemon(process: ActorProcess, recorder: ChildPage): Promise<void> {
+  async #superviseDaemon(process: ActorProcess, recorder: ChildRecorder): Promise<void> {
     const { death } = await process.exited
     this.#recordEnd(recorder, death)
     if (death !== undefined) throw death
@@ -353,12 +353,12 @@ class NurseryBlock implements Nursery, LiveNursery {
       onGiveUp: fail,
       onFailure: fail,
     })
-    this.scope.onCancel((reason) => this.#group.adopt(supervisor.close(reason)))
+    this.scope.onCancel((reason) => this.#group.track(supervisor.close(reason)))
     return supervisor
   }
 
-  #recordEnd(recorder: ChildPage, error: unknown): void {
-    if (error === undefined || this.#group.isEcho(error)) recorder.end('cancelled')
+  #recordEnd(recorder: ChildRecorder, error: unknown): void {
+    if (error === undefined || this.#group.isCancellationError(error)) recorder.end('cancelled')
     else recorder.end('failed', describeDeath(error, recorder.name))
   }
 }

@@ -12,23 +12,28 @@ import { MAX_DEPTH } from './process/orphan-guard.ts'
 import { type BootRequest, makeBootMessage } from './runtime/make-boot-message.ts'
 import type { ActorSpec } from './process/actor-spec.ts'
 import type { PlacedCarrier } from './placement/placed-carrier.ts'
-import { type ChildPage, whyCancelled } from './events/report.ts'
+import { type ChildRecorder, whyCancelled } from './events/report.ts'
 import { endWithBoot, spawnSpan } from './runtime/telemetry.ts'
 
 let placing: { readonly PlacedCarrier: typeof PlacedCarrier } | undefined
 
 /** Loads remote placement on first use, because few programs need it. */
-export async function preparePlacing(): Promise<void> {
+export async function loadPlacement(): Promise<void> {
   placing ??= await import('./placement/placed-carrier.ts')
 }
 
 /**
- * Starts an actor locally or on another host. For another host, await {@link preparePlacing} first.
+ * Starts an actor locally or on another host. For another host, await {@link loadPlacement} first.
  *
  * @param avoid peer id of a host that was just lost
  * @throws InvalidArgument if the tree would be too deep
  */
-export function spawnActor(runtime: ActorRuntime, spec: ActorSpec, recorder: ChildPage, avoid?: string): ActorProcess {
+export function spawnActor(
+  runtime: ActorRuntime,
+  spec: ActorSpec,
+  recorder: ChildRecorder,
+  avoid?: string,
+): ActorProcess {
   const span = spawnSpan(spec, runtime.self, recorder.restartCount)
   const process =
     spec.on === undefined
@@ -46,7 +51,7 @@ export function spawnActor(runtime: ActorRuntime, spec: ActorSpec, recorder: Chi
 function spawnLocal(
   runtime: ActorRuntime,
   spec: ActorSpec,
-  recorder: ChildPage,
+  recorder: ChildRecorder,
   trace: string | undefined,
 ): ActorProcess {
   const { self, options: own, carriers } = runtime
@@ -66,7 +71,7 @@ function spawnLocal(
       ...requestFrom(runtime, spec),
       modules: spec.modules.map(requireExposed),
       trace,
-      answer: startMethod === 'warm' ? runtime.discovery.answerAhead() : undefined,
+      answer: startMethod === 'warm' ? runtime.discovery.initialSync() : undefined,
     }),
     spec,
     startMethod,
@@ -84,7 +89,7 @@ function spawnLocal(
 function spawnRemote(
   runtime: ActorRuntime,
   spec: ActorSpec,
-  recorder: ChildPage,
+  recorder: ChildRecorder,
   trace: string | undefined,
   avoid: string | undefined,
 ): ActorProcess {
@@ -99,14 +104,14 @@ function spawnRemote(
   )
 }
 
-function eventsOf(runtime: ActorRuntime, recorder: ChildPage): ProcessEvents {
+function eventsOf(runtime: ActorRuntime, recorder: ChildRecorder): ProcessEvents {
   return {
     // A remote actor's host announces its exit to the mesh.
     onGone: () => {},
     isOwnerStopping: () => runtime.scope.cancelled,
     onStep: (step, why) => recorder.step(step, why),
     onAskedToEnd: (reason) => recorder.askedToEnd(whyCancelled(reason)),
-    onObserved: (items) => runtime.observation.fromBelow(items),
+    onObserved: (items) => runtime.observation.receiveFromChild(items),
   }
 }
 
@@ -140,7 +145,11 @@ function inherited({ version }: Metadata): Metadata {
  *
  * @throws BootFailed or Cancelled, only after the process has exited
  */
-export async function untilReady(runtime: ActorRuntime, process: ActorProcess, recorder: ChildPage): Promise<Target> {
+export async function untilReady(
+  runtime: ActorRuntime,
+  process: ActorProcess,
+  recorder: ChildRecorder,
+): Promise<Target> {
   const wait = beginWait(`starting ${process.name}`)
   const target = await process.ready
     .catch(async (error: unknown) => {
@@ -150,7 +159,7 @@ export async function untilReady(runtime: ActorRuntime, process: ActorProcess, r
     })
     .finally(() => endWait(wait))
   // A warm actor reports ready before its parent has its record.
-  if (process.startMethod === 'warm') await Promise.race([runtime.discovery.met(target.id), process.exited])
+  if (process.startMethod === 'warm') await Promise.race([runtime.discovery.whenRegistered(target.id), process.exited])
   recorder.up(target.id)
   runtime.rpc.explainDeath(
     target.id,
@@ -164,7 +173,7 @@ export async function untilReady(runtime: ActorRuntime, process: ActorProcess, r
  *
  * @throws Cancelled after the process has exited
  */
-export async function assertKept({ name, endedFor, exited }: ActorProcess): Promise<void> {
+export async function throwIfStopped({ name, endedFor, exited }: ActorProcess): Promise<void> {
   if (endedFor === undefined) return
   await exited
   noteInterrupted(endedFor, `starting ${name}`)

@@ -15,7 +15,7 @@ import { type Failure, failureTree } from './failure-tree.ts'
 export const MAX_CHILDREN = 30_000
 
 /** Waits for a nursery's children and collects their failures. The first failure cancels the nursery. */
-export class Family {
+export class TaskGroup {
   readonly #actor: string
   readonly #scope: CancelScope
   readonly #children = new Set<Promise<unknown>>()
@@ -49,7 +49,7 @@ export class Family {
   }
 
   /** Waits for `child`. If it rejects, the nursery fails. */
-  adopt(child: Promise<unknown>, by?: string): void {
+  track(child: Promise<unknown>, by?: string): void {
     this.#children.add(child)
     child.catch((error: unknown) => this.fail(error, by)).finally(() => this.#children.delete(child))
   }
@@ -64,7 +64,8 @@ export class Family {
 
   /** Records a failure and cancels the nursery. Ignores duplicates and the nursery's own cancellation errors. */
   fail(error: unknown, by?: string): void {
-    if (this.isEcho(error) || this.#failures.some((failure) => this.#isPartOf(error, failure.error))) return
+    if (this.isCancellationError(error) || this.#failures.some((failure) => this.#isPartOf(error, failure.error)))
+      return
     // A caller may report a child's death before the supervisor wraps it in TooManyRestarts.
     const part = this.#failures.findIndex((failure) => this.#isPartOf(failure.error, error))
     if (part >= 0) this.#failures[part] = { error, by }
@@ -85,7 +86,7 @@ export class Family {
   }
 
   /** Whether an error only reflects this nursery's cancellation, directly or through the actors that it stopped. */
-  isEcho(error: unknown): boolean {
+  isCancellationError(error: unknown): boolean {
     const { reason } = this.#scope
     return reason !== undefined && consistsOf(error, (one) => this.#isOwnCancel(one, reason))
   }
@@ -105,7 +106,7 @@ export class Family {
   }
 
   /** Waits for all children, including any started meanwhile, then closes the group. */
-  async gone(): Promise<void> {
+  async join(): Promise<void> {
     while (this.#children.size > 0) await Promise.allSettled(this.#children)
     this.#open = false
   }
@@ -127,7 +128,7 @@ function isObject(value: unknown): boolean {
 }
 
 /** Waits for a child's result as a cancel point. The promise may be ignored: the nursery reports any failure. */
-export function untilEnded<T>(result: Promise<T>, name: string): Promise<T> {
+export function waitForResult<T>(result: Promise<T>, name: string): Promise<T> {
   const waiting = resultOrCancel(result)
   waiting.catch((error: unknown) => noteInterrupted(error, `waiting for the result of ${name}`))
   return waiting

@@ -3,17 +3,17 @@ import type { CancelScope } from '../node/scopes/cancel-scope.ts'
 import type { ActorStats } from '../node/actor/actor-stats.ts'
 import type { ActorDied, ActorRef, Cancelled, ProtocolError } from '../node/errors/errors.ts'
 import type { CallingHost } from '../node/network/host.ts'
-import { type Outcome, RelayDesk, type RelayedCall } from './streams/broadcast.ts'
+import { type Outcome, BroadcastRelay, type RelayedCall } from './streams/broadcast.ts'
 import { Builtins, type BuiltinTable } from './functions/builtins.ts'
 import { Callee } from './callee/callee.ts'
 import { Caller } from './caller/caller.ts'
 import type { Target } from './caller/target.ts'
 import type { FunctionKind } from './functions/exposed.ts'
-import { Kinship, type StackPolicy } from './wire/tree-auth.ts'
-import { Misconduct } from './wire/violations.ts'
+import { TreeAuth, type StackPolicy } from './wire/tree-auth.ts'
+import { Violations } from './wire/violations.ts'
 import { Portal } from './caller/portal.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from './wire/protocol.ts'
-import { type UnderWay, type CountedStream, Stats, type StreamOf } from './stats/stats.ts'
+import { type ActiveCalls, type CountedStream, Stats, type StreamOf } from './stats/stats.ts'
 import { WireOwners } from './wire/wire-owners.ts'
 import { libp2pWire, type Wire } from './wire/wire.ts'
 
@@ -44,11 +44,11 @@ export interface Rpc {
   /** Connects to an actor. @throws ActorDied if it is unreachable */
   reach(target: Target): Promise<void>
   /** Pre-opens a lane to a connected peer that is about to become an actor. */
-  expect(id: string): void
+  preopenLane(id: string): void
   /** Calls several descendants of a root with one message. Returns the outcomes in the order of `ids`. */
   relay(root: Target, ids: readonly string[], call: RelayedCall): Promise<Outcome[]>
   /** Calls one target of a broadcast, with a limit on concurrent dials. */
-  callInTurn(target: Target, call: RelayedCall): Promise<unknown>
+  callThrottled(target: Target, call: RelayedCall): Promise<unknown>
   /** Enables forwarding of broadcasts to this actor's descendants. */
   serveRelays(find: (peerId: string) => Target | undefined): void
   /** Installs the implementations of the built-in functions. */
@@ -56,22 +56,22 @@ export interface Rpc {
   /** Runs an exposed function for the `call` or `stream` built-in. @throws NotExposed, InvalidArgument */
   perform(peer: string, functionId: string, kind: FunctionKind, args: readonly unknown[]): unknown
   /** Sets the handler that stops an actor which did not acknowledge its cancel. The handler must not reject. */
-  onUnheardCancel(listener: (actor: ActorRef, why: string) => Promise<void>): void
+  onUnacknowledgedCancel(listener: (actor: ActorRef, why: string) => Promise<void>): void
   /** Whether a child of this process was asked to end through a portal of this process. */
   hasCancelled(id: string): boolean
   /** Adds a namespace to the allow-list. */
   allow(namespace: string): void
   /** Treats a peer of another tree as part of this one, using a key that only this actor and that tree know. */
-  relate(peer: string, key: Uint8Array): void
-  unrelate(peer: string): void
+  addPeerKey(peer: string, key: Uint8Array): void
+  removePeerKey(peer: string): void
   /** Registers a child's exit report, so that failed calls can say how the child died. */
   explainDeath(id: string, death: Promise<ActorDied | undefined>): void
   /** Reports a violation of another protocol, such as discovery. */
-  breach(peer: string, error: ProtocolError): void
+  reportViolation(peer: string, error: ProtocolError): void
   /** Sets the listener for all protocol violations. */
-  onBreach(listener: (peer: string, error: ProtocolError) => void): void
+  onViolation(listener: (peer: string, error: ProtocolError) => void): void
   /** The calls that have not ended, on both sides. */
-  underWay(): UnderWay
+  activeCalls(): ActiveCalls
   /** Reads the counters. `brief` omits the per-function counts. */
   stats(brief: boolean): ActorStats
   /** Streams of calls that are open, the oldest first. */
@@ -88,18 +88,18 @@ export interface Rpc {
 
 /** Starts the calling and serving sides on a libp2p host. */
 export async function startRpc(options: RpcOptions): Promise<Rpc> {
-  const treeAuth = new Kinship(options.self.id, options.treeKey, options.stacks)
+  const treeAuth = new TreeAuth(options.self.id, options.treeKey, options.stacks)
   const stats = options.stats ?? new Stats()
-  const violations = new Misconduct((...args) => options.host.drop(...args), stats)
+  const violations = new Violations((...args) => options.host.drop(...args), stats)
   const isAlive = (peer: string): boolean => options.host.liveness.isAlive(peer)
   const owners = new WireOwners(violations, stats, isAlive)
   options.host.onFlood((peer) => violations.flood(peer))
   let findBelow: (peerId: string) => Target | undefined = () => undefined
-  const relays = new RelayDesk({
+  const relays = new BroadcastRelay({
     self: options.self,
     call: (peerId, call) => {
       const target = findBelow(peerId)
-      return target && caller.callInTurn(target, call)
+      return target && caller.callThrottled(target, call)
     },
     refused: () => void (stats.callsRefused += 1),
   })
@@ -120,21 +120,21 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   return {
     portal: (target, result) => new Portal(caller, target, result),
     reach: async (target) => await caller.reach(target),
-    expect: (id) => caller.expect(id),
+    preopenLane: (id) => caller.preopenLane(id),
     relay: async (root, ids, call) => await caller.relay(root, ids, call),
-    callInTurn: async (target, call) => await caller.callInTurn(target, call),
+    callThrottled: async (target, call) => await caller.callThrottled(target, call),
     serveRelays: (find) => void (findBelow = find),
     serveBuiltins: (table) => builtins.serve(table),
     perform: (peer, functionId, kind, args) => callee.perform(peer, functionId, kind, args),
-    onUnheardCancel: (listener) => void (caller.onUnheardCancel = listener),
+    onUnacknowledgedCancel: (listener) => void (caller.onUnacknowledgedCancel = listener),
     hasCancelled: (id) => caller.hasCancelled(id),
     allow: (namespace) => callee.allow(namespace),
-    relate: (peer, key) => treeAuth.relate(peer, key),
-    unrelate: (peer) => treeAuth.unrelate(peer),
+    addPeerKey: (peer, key) => treeAuth.addPeerKey(peer, key),
+    removePeerKey: (peer) => treeAuth.removePeerKey(peer),
     explainDeath: (id, death) => caller.explainDeath(id, death),
-    breach: (peer, error) => violations.breach(peer, error),
-    onBreach: (listener) => void (violations.onBreach = listener),
-    underWay: () => ({ made: caller.underWay(), served: callee.underWay() }),
+    reportViolation: (peer, error) => violations.report(peer, error),
+    onViolation: (listener) => void (violations.onViolation = listener),
+    activeCalls: () => ({ made: caller.activeCalls(), served: callee.activeCalls() }),
     stats: (brief) => stats.read(brief),
     openStreams: () => stats.openStreams().flatMap(openStreamOf),
     roundTrips: async (peers, withinMs) => await caller.roundTrips(peers, withinMs),

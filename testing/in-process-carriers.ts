@@ -7,8 +7,8 @@ import { encodeFailure } from '../rpc/codec/error-codec.ts'
 import { importModule } from '../nursery/child/import-module.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
 import { startRuntime } from '../nursery/runtime/start-runtime.ts'
-import { Answering } from '../nursery/child/parent-requests.ts'
-import { type BootMessage, isQuestion, type ParentMessage } from '../nursery/process/boot-message.ts'
+import { ParentRequests } from '../nursery/child/parent-requests.ts'
+import { type BootMessage, isParentRequest, type ParentMessage } from '../nursery/process/boot-message.ts'
 import type { Carrier, CarrierEvents } from '../nursery/process/carrier.ts'
 import type { CarrierStarter } from '../nursery/process/carriers.ts'
 import type { StartMethod } from '../nursery/events/start-method.ts'
@@ -63,7 +63,7 @@ class InProcessCarrier implements Carrier {
   #self = { name: 'actor', id: '' }
   #host: Host | undefined
   #runtime: ActorRuntime | undefined
-  #requests: Answering | undefined
+  #requests: ParentRequests | undefined
   #boot: Promise<void> | undefined
 
   constructor(carriers: InProcessCarriers, events: CarrierEvents) {
@@ -78,8 +78,8 @@ class InProcessCarrier implements Carrier {
   send(message: ParentMessage): void {
     if (message.type === 'boot') this.#boot = this.#start(message)
     else if (message.type === 'cancel') void this.#end(new Cancelled(message.by, message.why))
-    else if (message.type === 'access') this.#runtime?.admit(message)
-    else if (isQuestion(message)) void this.#runtime?.scope.run(async () => await this.#requests?.ask(message))
+    else if (message.type === 'access') this.#runtime?.applyAccess(message)
+    else if (isParentRequest(message)) void this.#runtime?.scope.run(async () => await this.#requests?.handle(message))
   }
 
   listen(events: CarrierEvents): void {
@@ -121,7 +121,7 @@ class InProcessCarrier implements Carrier {
         carriers,
       })
       this.#runtime = runtime
-      this.#requests = new Answering(runtime, (reply) => this.#events.onMessage(reply))
+      this.#requests = new ParentRequests(runtime, (reply) => this.#events.onMessage(reply))
       runtime.scope.onCancel((reason) => void this.#end(reason))
       carriers.add(runtime)
       await carriers.untilParentKnows(runtime)

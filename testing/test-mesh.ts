@@ -8,7 +8,7 @@ import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { privateMesh } from '../nursery/runtime/runtime-options.ts'
 import { startRuntime } from '../nursery/runtime/start-runtime.ts'
 import { serveBuiltins } from '../nursery/observe/builtins.ts'
-import { passOverStrayEchoes } from '../nursery/root/unhandled-cancellations.ts'
+import { ignoreUnhandledCancellations } from '../nursery/root/unhandled-cancellations.ts'
 import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
 import { TREE_KEY_BYTES } from '../rpc/wire/tree-auth.ts'
 import { copyValue } from '../rpc/codec/codec.ts'
@@ -80,7 +80,7 @@ class InProcessMesh implements TestMesh {
   readonly #own = privateMesh()
   readonly #actors: LiveActor[] = []
   readonly #carriers = new InProcessCarriers()
-  readonly #release = passOverStrayEchoes()
+  readonly #release = ignoreUnhandledCancellations()
   #starting = 0
   #test: LiveActor | undefined
 

@@ -1,6 +1,6 @@
 import type { MemberSnapshot } from '../../index.ts'
-import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { visible, showRef } from '../output/text.ts'
 import { type Condition, holds } from '../input/where.ts'
 
@@ -23,8 +23,8 @@ export interface ActorReport {
 }
 
 /** Prints the live actors of a mesh. Returns the exit code. */
-export async function actors(options: LookOptions & { readonly where?: Condition[] }): Promise<number> {
-  return await lookInto(options, async (meshView, output) => {
+export async function actors(options: MeshCommandOptions & { readonly where?: Condition[] }): Promise<number> {
+  return await withMesh(options, async (meshView, output) => {
     const all = readActors(meshView)
     const chosen = all.filter(({ member, report }) => holds(options.where ?? [], member, report.root.name))
     const reports = chosen.map(({ report }) => report)
@@ -34,7 +34,7 @@ export async function actors(options: LookOptions & { readonly where?: Condition
   })
 }
 
-function readActors(meshView: MeshSight): { readonly member: MemberSnapshot; readonly report: ActorReport }[] {
+function readActors(meshView: MeshView): { readonly member: MemberSnapshot; readonly report: ActorReport }[] {
   const members = meshView.members()
   const names = new Map(members.map(({ id, name }) => [id, name]))
   const arbiter = meshView.arbiter()?.id

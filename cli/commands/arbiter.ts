@@ -1,7 +1,7 @@
 import type { ArbiterSnapshot, ElectionSnapshot, ReignSnapshot } from '../../index.ts'
-import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import { EXIT } from '../exit-code.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { showMs, showTime, visible, showRef } from '../output/text.ts'
 
 /** The output of `arbiter --json`. */
@@ -21,8 +21,8 @@ export interface ArbiterReport {
 }
 
 /** Prints the arbiter and its electors. Returns the exit code. */
-export async function arbiter(options: LookOptions): Promise<number> {
-  return await lookInto(options, async (meshView, output) => {
+export async function arbiter(options: MeshCommandOptions): Promise<number> {
+  return await withMesh(options, async (meshView, output) => {
     const report = readArbiter(meshView)
     if (output.json) await output.document(report)
     else for (const line of drawArbiter(report)) await output.line(line)
@@ -30,7 +30,7 @@ export async function arbiter(options: LookOptions): Promise<number> {
   })
 }
 
-function readArbiter(meshView: MeshSight): ArbiterReport {
+function readArbiter(meshView: MeshView): ArbiterReport {
   const { arbiter: leader, election, reigns } = meshView.snapshot()
   const names = new Map(meshView.members().map(({ id, name }) => [id, name]))
   const committee = election.committee.map((one) =>

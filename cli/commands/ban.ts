@@ -1,7 +1,7 @@
 import { type BannedMember, banMember, unbanMember } from '../../index.ts'
 import { EXIT } from '../exit-code.ts'
 import { joinKnown } from '../mesh/join-known.ts'
-import { lookInto } from '../mesh/with-mesh.ts'
+import { withMesh } from '../mesh/with-mesh.ts'
 import { openOutput } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
 import { shortId, visible } from '../output/text.ts'
@@ -32,7 +32,7 @@ export async function ban(member: string | undefined, options: BanCommandOptions
 }
 
 async function listBanned(options: BanCommandOptions): Promise<number> {
-  return await lookInto(options, async ({ observer }, output) => {
+  return await withMesh(options, async ({ observer }, output) => {
     const banned = await observer.bans()
     if (output.json) await output.document(banned)
     else if (banned.length === 0) output.note(`nobody is banned from mesh '${options.mesh}'`)

@@ -2,9 +2,9 @@ import type { MemberSnapshot } from '../../index.ts'
 import { MAX_BENCH_MS } from '../mesh/bench-service.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import { type BenchNumbers, measure } from '../mesh/measure.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { showBytes, showMs, showRef } from '../output/text.ts'
 
 /** Default milliseconds for each of the four measurements. */
@@ -20,7 +20,7 @@ export interface BenchReport extends BenchNumbers {
   readonly forMs: number
 }
 
-export interface BenchOptions extends LookOptions {
+export interface BenchOptions extends MeshCommandOptions {
   readonly for?: number
 }
 
@@ -29,7 +29,7 @@ export async function bench(given: readonly string[], options: BenchOptions): Pr
   const forMs = options.for ?? BENCH_MS
   if (forMs > MAX_BENCH_MS)
     throw new CommandError('TOO_LONG', EXIT.usage, `--for must be at most ${MAX_BENCH_MS} ms, got ${forMs} ms`)
-  return await lookInto(options, async (meshView, output) => {
+  return await withMesh(options, async (meshView, output) => {
     const [from, to] = choose(meshView, given)
     const numbers =
       from === undefined
@@ -41,7 +41,7 @@ export async function bench(given: readonly string[], options: BenchOptions): Pr
   })
 }
 
-function choose(meshView: MeshSight, given: readonly string[]): [from: MemberSnapshot | undefined, to: MemberSnapshot] {
+function choose(meshView: MeshView, given: readonly string[]): [from: MemberSnapshot | undefined, to: MemberSnapshot] {
   const chosen = given.map((one) => checked(meshView.member(one)))
   const [first, second] = chosen.length > 0 ? chosen : meshView.members().filter(serves)
   if (first === undefined)

@@ -3,8 +3,8 @@ import { type FunctionDescription, type Portal, RemoteActorError } from '../../i
 import { filterByName } from '../../node/input/names.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { type LookOptions, lookInto, within } from '../mesh/with-mesh.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import { type MeshCommandOptions, withMesh, within } from '../mesh/with-mesh.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import type { Output } from '../output/output.ts'
 import { visible } from '../output/text.ts'
 import { readArguments } from '../input/read-arguments.ts'
@@ -13,7 +13,7 @@ import { toJson } from '../output/value.ts'
 /** Nesting depth of values printed without `--json`. */
 const SHOWN_DEPTH = 8
 
-export interface CallCommandOptions extends LookOptions {
+export interface CallCommandOptions extends MeshCommandOptions {
   /** Stop a stream after this many items. */
   readonly first?: number
   readonly stack?: boolean
@@ -60,7 +60,7 @@ async function invokeIn(
   print: (outcome: Invoked, output: Output) => Promise<void>,
 ): Promise<number> {
   const values = await readArguments(args)
-  const look = async (meshView: MeshSight, output: Output): Promise<void> => {
+  const look = async (meshView: MeshView, output: Output): Promise<void> => {
     const portal = meshView.portal(meshView.member(actor))
     try {
       await assertKind(portal, functionId, kind)
@@ -71,7 +71,7 @@ async function invokeIn(
       throw error
     }
   }
-  return await within(options.timeout, async () => await lookInto(options, look))
+  return await within(options.timeout, async () => await withMesh(options, look))
 }
 
 type Invoked = Awaited<ReturnType<Portal['invoke']>>

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import type { MemberSnapshot } from '../../index.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { readContexts } from '../mesh/contexts.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { greenroomCommand } from '../program.ts'
 import { shortId, visible } from '../output/text.ts'
 
@@ -51,7 +51,7 @@ function splitValues(words: readonly string[]): string[] {
 }
 
 /** The role of the word being completed. */
-export interface Place {
+export interface CompletionPosition {
   /** The subcommand path, such as `context use`; empty at the top level. */
   readonly command: string
   /** The option that the word is the value of, without its dashes. */
@@ -64,7 +64,7 @@ export interface Place {
   readonly options: ReadonlyMap<string, string>
 }
 
-export function placeOf(program: Command, words: readonly string[]): Place {
+export function completionPosition(program: Command, words: readonly string[]): CompletionPosition {
   const typed = words.slice(0, -1)
   const last = words.at(-1) ?? ''
   const [command, path, rest] = descend(program, typed)
@@ -111,7 +111,7 @@ function argumentAt(command: Command, at: number): string | undefined {
 }
 
 async function completionsFor(program: Command, words: readonly string[]): Promise<Completions> {
-  const place = placeOf(program, words)
+  const place = completionPosition(program, words)
   const { command, option, argument, before, options } = place
   const [declared] = descend(program, words.slice(0, -1))
   const last = words.at(-1) ?? ''
@@ -183,10 +183,10 @@ async function functionNames(options: ReadonlyMap<string, string>, actor: string
   return functions.filter(({ id }) => PLAIN.test(id)).map(({ id, kind }) => [id, kind === 'stream' ? 'a stream' : ''])
 }
 
-async function connect(options: ReadonlyMap<string, string>): Promise<MeshSight> {
+async function connect(options: ReadonlyMap<string, string>): Promise<MeshView> {
   const [mesh, context] = [options.get('mesh'), options.get('context')]
-  const { seeMesh } = await import('../mesh/mesh-view.ts')
-  return await seeMesh(
+  const { openMeshView } = await import('../mesh/mesh-view.ts')
+  return await openMeshView(
     chooseMesh({ ...(mesh === undefined ? {} : { mesh }), ...(context === undefined ? {} : { context }) }),
   )
 }

@@ -1,7 +1,7 @@
 import { isInvitation } from '../../node/input/find-invitation.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { CommandError } from '../command-error.ts'
-import { checkContextName, type Contexts, contextsFile, keepContexts, meshOf, readContexts } from '../mesh/contexts.ts'
+import { checkContextName, type Contexts, contextsFile, saveContexts, meshOf, readContexts } from '../mesh/contexts.ts'
 import { EXIT } from '../exit-code.ts'
 import { givenInvitation } from '../input/given-invitation.ts'
 import { openOutput } from '../output/output.ts'
@@ -34,7 +34,7 @@ export async function listContexts(options: ContextOptions): Promise<void> {
 export async function useContext(name: string, options: ContextOptions): Promise<void> {
   const contexts = readContexts()
   const mesh = meshOf(contexts, name)
-  keepContexts({ ...contexts, current: name })
+  saveContexts({ ...contexts, current: name })
   await printResult({ name, mesh, current: true }, `mesh '${mesh}' is looked at from now on`, options)
 }
 
@@ -51,7 +51,7 @@ export async function addContext(name: string, target: string, options: ContextO
       `'${mesh.slice(0, 64)}' is neither an invitation, which begins with 'greenroom:', nor the name of a mesh: 1 to 64 letters, digits, '.', '_' or '-'`,
     )
   const current = options.use === true || contexts.meshes.size === 0 ? name : contexts.current
-  keepContexts({ current, meshes: new Map([...contexts.meshes, [name, mesh]]) })
+  saveContexts({ current, meshes: new Map([...contexts.meshes, [name, mesh]]) })
   const more = current === name ? ', which is in use' : `: 'greenroom context use ${name}' puts it in use`
   await printResult({ name, mesh, current: current === name }, `context '${name}' is mesh '${mesh}'${more}`, options)
 }
@@ -62,7 +62,7 @@ export async function removeContext(name: string, options: ContextOptions): Prom
   const mesh = meshOf(contexts, name)
   const meshes = new Map(contexts.meshes)
   meshes.delete(name)
-  keepContexts({ current: contexts.current === name ? undefined : contexts.current, meshes })
+  saveContexts({ current: contexts.current === name ? undefined : contexts.current, meshes })
   await printResult(
     { name, mesh, current: false },
     `context '${name}' is forgotten; this machine is still in mesh '${mesh}' if it was`,

@@ -1,14 +1,14 @@
 import { drawActor } from '../output/draw-actor.ts'
 import { EXIT } from '../exit-code.ts'
-import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import { readActor } from '../mesh/read-actor.ts'
 
 /** Default timeout in milliseconds. */
 const DESCRIBE_MS = 2_000
 
 /** Prints one actor's details. Returns the exit code. */
-export async function describe(given: string, options: LookOptions): Promise<number> {
-  return await lookInto(options, async (meshView, output) => {
+export async function describe(given: string, options: MeshCommandOptions): Promise<number> {
+  return await withMesh(options, async (meshView, output) => {
     const description = await readActor(meshView, given, options.timeout ?? DESCRIBE_MS)
     if (output.json) await output.document(description)
     else await drawActor(description, output)

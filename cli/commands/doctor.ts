@@ -6,7 +6,7 @@ import { judgeMachine, readMachine } from '../doctor/machine.ts'
 import { judgeMesh } from '../doctor/mesh.ts'
 import { readMesh } from '../doctor/read-mesh.ts'
 import { EXIT } from '../exit-code.ts'
-import { lookInto } from '../mesh/with-mesh.ts'
+import { withMesh } from '../mesh/with-mesh.ts'
 import { openOutput, type Output } from '../output/output.ts'
 
 /** Default timeout per root, in milliseconds. */
@@ -40,7 +40,7 @@ export async function doctor(options: DoctorOptions): Promise<number> {
   let code = 0
   if (mesh !== undefined)
     try {
-      code = await lookInto(options, async (meshView) => {
+      code = await withMesh(options, async (meshView) => {
         const facts = await readMesh(meshView, options.timeout ?? EXAMINE_MS)
         findings.push(...judgeMesh({ ...facts, joined: machine.mesh?.joined === true }))
       })

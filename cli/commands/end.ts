@@ -1,5 +1,5 @@
 import { failAfter } from '../../index.ts'
-import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import { showRef } from '../output/text.ts'
 
 /** Default milliseconds to wait for the actor's exit. Longer than the shutdown escalation. */
@@ -13,14 +13,14 @@ export interface EndReport {
   readonly reason: string | null
 }
 
-export interface EndOptions extends LookOptions {
+export interface EndOptions extends MeshCommandOptions {
   readonly reason?: string
 }
 
 /** Cancels or kills an actor. The mesh events record the operator. Returns the exit code. */
 export async function end(act: EndReport['act'], given: string, options: EndOptions): Promise<number> {
   const { reason, timeout = END_MS } = options
-  return await lookInto(options, async (meshView, output) => {
+  return await withMesh(options, async (meshView, output) => {
     const member = meshView.member(given)
     const { name, id } = member
     const why = reason === undefined ? {} : { reason }

@@ -1,8 +1,8 @@
 import type { MeshEvent } from '../../index.ts'
 import { includesName } from '../../node/input/names.ts'
 import { CommandError } from '../command-error.ts'
-import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { showEvent } from '../output/show-event.ts'
 import { showTime } from '../output/text.ts'
 
@@ -11,7 +11,7 @@ export const RECENT_EVENTS = 50
 /** Maximum number of past events. */
 const MAX_RECENT_EVENTS = 1_000
 
-export interface EventsOptions extends LookOptions {
+export interface EventsOptions extends MeshCommandOptions {
   readonly follow?: boolean
   readonly recent?: number
   readonly type?: readonly string[]
@@ -20,7 +20,7 @@ export interface EventsOptions extends LookOptions {
 /** Prints past mesh events, and new ones with `--follow`. Returns the exit code. */
 export async function events(given: readonly string[], options: EventsOptions): Promise<number> {
   const { recent = RECENT_EVENTS, follow = false, type, timeout } = options
-  return await lookInto(options, async (meshView, output) => {
+  return await withMesh(options, async (meshView, output) => {
     const names = meshView.members().map(({ name }) => name)
     // Keep a name that matches no live actor: the user may want to know why it is gone.
     const actors = given.map((one) =>
@@ -52,7 +52,7 @@ export async function events(given: readonly string[], options: EventsOptions): 
   })
 }
 
-function isGone(meshView: MeshSight, given: string, follow: boolean): boolean {
+function isGone(meshView: MeshView, given: string, follow: boolean): boolean {
   if (follow) return false
   try {
     meshView.member(given)

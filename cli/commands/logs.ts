@@ -1,17 +1,17 @@
 import { styleText } from 'node:util'
 import type { FindOptions, LogLine, LogLevel } from '../../index.ts'
-import { visibleLogText } from '../../node/actor/escape-controls.ts'
+import { escapeLogText } from '../../node/actor/escape-controls.ts'
 import { includesName } from '../../node/input/names.ts'
 import { findEach } from '../mesh/find-one.ts'
-import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { showGap } from '../output/show-event.ts'
 import { showTime, visible, showRef } from '../output/text.ts'
 
 /** Default number of past lines. */
 export const RECENT_LINES = 100
 
-export interface LogsOptions extends LookOptions {
+export interface LogsOptions extends MeshCommandOptions {
   readonly level?: LogLevel
   readonly recent?: number
   readonly follow?: boolean
@@ -20,7 +20,7 @@ export interface LogsOptions extends LookOptions {
 /** Prints the logs of all actors, or of the given ones. Returns the exit code. */
 export async function logs(given: readonly string[], options: LogsOptions): Promise<number> {
   const { level = 'trace', recent = RECENT_LINES, follow = false } = options
-  return await lookInto(options, async (meshView, output) => {
+  return await withMesh(options, async (meshView, output) => {
     const lines = meshView.observer.logs({ level, recent, follow, ...namesOf(meshView, given) })
     let isSilent = true
     for await (const line of lines) {
@@ -36,9 +36,9 @@ export async function logs(given: readonly string[], options: LogsOptions): Prom
 export async function setLevel(
   level: LogLevel,
   given: readonly string[],
-  options: LookOptions & { readonly for?: number },
+  options: MeshCommandOptions & { readonly for?: number },
 ): Promise<number> {
-  return await lookInto(options, async (meshView, output) => {
+  return await withMesh(options, async (meshView, output) => {
     const outcomes = await meshView.observer.setLogLevel(level, {
       ...(options.for === undefined ? {} : { forMs: options.for }),
       ...chosen(meshView, given),
@@ -56,14 +56,14 @@ export async function setLevel(
   })
 }
 
-function chosen(meshView: MeshSight, given: readonly string[]): FindOptions {
+function chosen(meshView: MeshView, given: readonly string[]): FindOptions {
   if (given.length === 0) return {}
   const ids = new Set(findEach(meshView.members(), given).map(({ id }) => id))
   return { where: ({ id }) => ids.has(id) }
 }
 
 /** Keeps names, so that they also match actors that start later. Resolves id suffixes to full ids. */
-function namesOf(meshView: MeshSight, given: readonly string[]): { readonly actors?: readonly string[] } {
+function namesOf(meshView: MeshView, given: readonly string[]): { readonly actors?: readonly string[] } {
   if (given.length === 0) return {}
   const names = meshView.members().map(({ name }) => name)
   return { actors: given.map((one) => (includesName(names, one) ? one : meshView.member(one).id)) }
@@ -74,5 +74,5 @@ const COLOURS = { trace: 'gray', debug: 'cyan', info: 'green', warn: 'yellow', e
 function showLine({ at, level, actor, area, text, call }: LogLine): string {
   const word = styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stdout })
   const where = `${showRef(actor)} ${visible(area)}${call === undefined ? '' : ` [${visible(String(call.id))}]`}`
-  return `${showTime(at)} ${word} ${where}: ${visibleLogText(text)}`
+  return `${showTime(at)} ${word} ${where}: ${escapeLogText(text)}`
 }

@@ -1,7 +1,7 @@
 import type { MemberSnapshot } from '../../index.ts'
 import { type Answer, askAll } from '../mesh/ask-all.ts'
-import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { roundTrip } from '../mesh/measure.ts'
 import type { Column } from '../output/table.ts'
 import { shortId, showMs, visible } from '../output/text.ts'
@@ -27,8 +27,8 @@ export interface MemberReport {
 }
 
 /** Prints the roots of a mesh. Returns the exit code. */
-export async function members(options: LookOptions): Promise<number> {
-  return await lookInto(options, async (meshView, output) => {
+export async function members(options: MeshCommandOptions): Promise<number> {
+  return await withMesh(options, async (meshView, output) => {
     const reports = await readMembers(meshView, options.timeout)
     if (output.json) await output.document(reports)
     else await output.table(COLUMNS, reports)
@@ -36,7 +36,7 @@ export async function members(options: LookOptions): Promise<number> {
 }
 
 /** Pings each root and reports them oldest first. */
-export async function readMembers(meshView: MeshSight, timeoutMs?: number): Promise<MemberReport[]> {
+export async function readMembers(meshView: MeshView, timeoutMs?: number): Promise<MemberReport[]> {
   const all = meshView.members()
   const roots = all.filter(({ parent }) => parent === null)
   const count = new Map<string, number>()

@@ -3,7 +3,7 @@ import { ANSWER_MS, askAll } from '../mesh/ask-all.ts'
 import { describeFailure } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { findEach } from '../mesh/find-one.ts'
-import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import { roundTrip } from '../mesh/measure.ts'
 import type { Column } from '../output/table.ts'
 import { shortId, showMs, visible, showRef } from '../output/text.ts'
@@ -28,7 +28,7 @@ export interface RoundTrips {
   readonly silent: string | null
 }
 
-export interface PingOptions extends LookOptions {
+export interface PingOptions extends MeshCommandOptions {
   readonly count?: number
   readonly interval?: number
 }
@@ -36,7 +36,7 @@ export interface PingOptions extends LookOptions {
 /** Pings one actor repeatedly. Returns the exit code. */
 export async function ping(given: string, options: PingOptions): Promise<number> {
   const { count = PINGS, interval = PING_INTERVAL_MS, timeout = ANSWER_MS } = options
-  return await lookInto(options, async (meshView, output) => {
+  return await withMesh(options, async (meshView, output) => {
     const member = meshView.member(given)
     const { name, id } = member
     const portal = meshView.portal(member)
@@ -64,7 +64,7 @@ export async function ping(given: string, options: PingOptions): Promise<number>
 /** Prints round-trip times to several actors, by default the roots. Returns the exit code. */
 export async function rtt(given: readonly string[], options: PingOptions): Promise<number> {
   const { count = RTT_SAMPLES, timeout = ANSWER_MS } = options
-  return await lookInto(options, async (meshView, output) => {
+  return await withMesh(options, async (meshView, output) => {
     const members = meshView.members()
     const chosen = given.length === 0 ? members.filter(({ parent }) => parent === null) : findEach(members, given)
     const answers = await askAll(

@@ -1,7 +1,7 @@
 import { sleep } from '../../index.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
+import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import type { ActorView } from '../model/mesh-model.ts'
 import { MeshReader } from '../model/mesh-reader.ts'
 import type { Output } from '../output/output.ts'
@@ -45,7 +45,7 @@ export interface BusyReport {
   readonly silent: string | null
 }
 
-export interface TopOptions extends LookOptions {
+export interface TopOptions extends MeshCommandOptions {
   readonly sort?: TopOrder
   readonly limit?: number
   readonly interval?: number
@@ -55,7 +55,7 @@ export interface TopOptions extends LookOptions {
 /** Prints the busiest actors, once or repeatedly. Returns the exit code. */
 export async function top(options: TopOptions): Promise<number> {
   const { sort = 'calls', limit = TOP_LIMIT, interval = TOP_INTERVAL_MS } = options
-  return await lookInto(options, async (meshView, output) => {
+  return await withMesh(options, async (meshView, output) => {
     const reader = new MeshReader(meshView)
     const follow = options.follow === true
     const everybody = { most: MAX_TOP_ASKED, unthrottled: !follow }

@@ -1,8 +1,8 @@
 import { type ActorTree, describeTree, showTree } from '../../index.ts'
 import { askAll } from '../mesh/ask-all.ts'
 import { EXIT } from '../exit-code.ts'
-import { type LookOptions, lookInto } from '../mesh/with-mesh.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { visible, showRef } from '../output/text.ts'
 
 /** Milliseconds that the actors of a tree have to answer. */
@@ -16,9 +16,9 @@ export interface TreeReport {
 }
 
 /** Prints supervision trees with their waits and restarts. Returns the exit code. */
-export async function tree(given: string | undefined, options: LookOptions): Promise<number> {
+export async function tree(given: string | undefined, options: MeshCommandOptions): Promise<number> {
   const timeoutMs = options.timeout ?? TREE_MS
-  return await lookInto(options, async (meshView, output) => {
+  return await withMesh(options, async (meshView, output) => {
     const report =
       given === undefined ? await readTrees(meshView, timeoutMs) : await readTree(meshView, given, timeoutMs)
     if (output.json) await output.document(report)
@@ -31,12 +31,12 @@ export async function tree(given: string | undefined, options: LookOptions): Pro
   })
 }
 
-async function readTrees({ observer }: MeshSight, timeoutMs: number): Promise<TreeReport> {
+async function readTrees({ observer }: MeshView, timeoutMs: number): Promise<TreeReport> {
   const { trees, silent } = await observer.trees({ timeoutMs })
   return { trees, silent: silent.map(({ actor: { name, id }, why }) => ({ name, id, why })) }
 }
 
-async function readTree(meshView: MeshSight, given: string, timeoutMs: number): Promise<TreeReport> {
+async function readTree(meshView: MeshView, given: string, timeoutMs: number): Promise<TreeReport> {
   const member = meshView.member(given)
   const ask = async (): Promise<ActorTree> =>
     await describeTree(meshView.portal(member), { timeoutMs: timeoutMs * SHARE_BELOW })

@@ -1,9 +1,9 @@
 import { type WriteStream } from 'node:tty'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { lookInto } from '../mesh/with-mesh.ts'
+import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshChoice } from '../mesh/choose-mesh.ts'
-import { seeMesh } from '../mesh/mesh-view.ts'
+import { openMeshView } from '../mesh/mesh-view.ts'
 
 /** Default refresh interval in milliseconds. */
 export const WATCH_INTERVAL_MS = 1_000
@@ -25,8 +25,8 @@ export async function watch(options: WatchOptions): Promise<number> {
       EXIT.usage,
       `--interval must be at least ${MIN_WATCH_INTERVAL_MS} ms, got ${interval} ms`,
     )
-  const see = demo ? async () => await (await import('../watch/demo/see-demo.ts')).seeDemo() : seeMesh
-  const code = await lookInto(
+  const see = demo ? async () => await (await import('../watch/demo/see-demo.ts')).openDemo() : openMeshView
+  const code = await withMesh(
     options,
     async (meshView) => {
       // Turn off React's development warnings.

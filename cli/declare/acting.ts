@@ -5,7 +5,7 @@ import { readCount, readTimeout } from '../input/read-option.ts'
 import type { Declaration } from './declaration.ts'
 
 /** Declares the subcommands that call and control actors. */
-export function declareActing(declaration: Declaration): void {
+export function declareControl(declaration: Declaration): void {
   const { act } = declaration
   const calling = (name: string, description: string, examples: readonly string[]) =>
     declaration

@@ -6,7 +6,7 @@ import { chooseMesh } from '../mesh/choose-mesh.ts'
 import type { Declaration } from './declaration.ts'
 
 /** Declares the subcommands that manage mesh membership. */
-export function declareJoining(declaration: Declaration): void {
+export function declareMembership(declaration: Declaration): void {
   const { act } = declaration
   declaration
     .ofMesh('up', 'runs a host peer, which keeps this machine in the mesh until it is stopped', [

@@ -6,7 +6,7 @@ import type { Declaration } from './declaration.ts'
 const TIMEOUT = ['--timeout <time>', 'how long to wait for replies, such as 500ms or 5s', readTimeout] as const
 
 /** Declares the subcommands that inspect a mesh. */
-export function declareLooking(declaration: Declaration): void {
+export function declareInspect(declaration: Declaration): void {
   const { act } = declaration
   const look = declaration.ofMesh.bind(declaration)
   look('members', 'lists the roots of a mesh and their health; * marks the arbiter', [

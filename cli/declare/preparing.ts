@@ -3,7 +3,7 @@ import type { Shell } from '../commands/shell-scripts.ts'
 import { type Declaration, withExamples } from './declaration.ts'
 
 /** Declares the subcommands for contexts and shell completion. */
-export function declarePreparing(declaration: Declaration): void {
+export function declareSetup(declaration: Declaration): void {
   const { act } = declaration
   const context = declaration.plain('context', 'manages contexts, which are named shortcuts for meshes', [
     'greenroom context add work greenroom:AbCd… --use',

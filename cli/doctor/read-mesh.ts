@@ -2,7 +2,7 @@ import { connect } from 'node:net'
 import { hostname } from 'node:os'
 import { type MemberSnapshot, type Portal, readVitals } from '../../index.ts'
 import { askAll } from '../mesh/ask-all.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { isOutward, type MeshFacts, type RootFacts } from './mesh.ts'
 
 /** Maximum roots examined, oldest first. */
@@ -12,7 +12,7 @@ const MAX_DIALS = 8
 const DIAL_MS = 1_500
 
 /** Reads each root's vitals and dials its addresses. */
-export async function readMesh(meshView: MeshSight, timeoutMs: number): Promise<Omit<MeshFacts, 'joined'>> {
+export async function readMesh(meshView: MeshView, timeoutMs: number): Promise<Omit<MeshFacts, 'joined'>> {
   const roots = meshView
     .members()
     .filter(({ parent }) => parent === null)

@@ -42,7 +42,7 @@ export function readContexts(): Contexts {
 }
 
 /** Replaces the contexts file atomically. */
-export function keepContexts({ current, meshes }: Contexts): void {
+export function saveContexts({ current, meshes }: Contexts): void {
   if (meshes.size > MAX_CONTEXTS)
     throw new CommandError(
       'TOO_MANY_CONTEXTS',

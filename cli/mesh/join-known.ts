@@ -1,6 +1,6 @@
 import { type JoinedMesh, joinMesh, knownMeshes } from '../../index.ts'
-import { ownName } from '../../node/actor/operator-name.ts'
-import { seeMesh } from './mesh-view.ts'
+import { operatorName } from '../../node/actor/operator-name.ts'
+import { openMeshView } from './mesh-view.ts'
 
 /**
  * Joins an existing mesh as a root named after the operator, so that events show who acted.
@@ -10,6 +10,6 @@ import { seeMesh } from './mesh-view.ts'
 export async function joinKnown(mesh: string): Promise<JoinedMesh> {
   const isKnown = (await knownMeshes()).some(({ name }) => name === mesh)
   // Joining an unknown mesh would found it. Observing it first fails with a useful error instead.
-  if (!isKnown) await (await seeMesh(mesh))[Symbol.asyncDispose]()
-  return await joinMesh({ mesh, name: ownName() })
+  if (!isKnown) await (await openMeshView(mesh))[Symbol.asyncDispose]()
+  return await joinMesh({ mesh, name: operatorName() })
 }

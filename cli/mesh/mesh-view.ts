@@ -13,7 +13,7 @@ import { EXIT } from '../exit-code.ts'
 import { findOne } from './find-one.ts'
 
 /** An observer connection, with the snapshot and member list that it last fetched. */
-export class MeshSight implements AsyncDisposable {
+export class MeshView implements AsyncDisposable {
   readonly observer: MeshObserver
   #snapshot: DiscoverySnapshot
   #members: readonly MemberSnapshot[]
@@ -63,10 +63,10 @@ export class MeshSight implements AsyncDisposable {
 }
 
 /** @throws CommandError `NOBODY_THERE` when no program of the mesh can be reached */
-export async function seeMesh(mesh: string): Promise<MeshSight> {
+export async function openMeshView(mesh: string): Promise<MeshView> {
   const observer = await connect(mesh)
   try {
-    return new MeshSight(observer, ...(await fetchState(observer)))
+    return new MeshView(observer, ...(await fetchState(observer)))
   } catch (error) {
     await observer.leave()
     throw error

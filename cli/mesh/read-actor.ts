@@ -7,7 +7,7 @@ import {
   sleep,
 } from '../../index.ts'
 import { askAll } from './ask-all.ts'
-import type { MeshSight } from './mesh-view.ts'
+import type { MeshView } from './mesh-view.ts'
 import { roundTrip } from './measure.ts'
 
 /** Milliseconds for which CPU and event loop are sampled. */
@@ -43,7 +43,7 @@ export interface ActorDescription {
  * @param given its name, id or id suffix
  * @throws CommandError `NO_SUCH_ACTOR`, `AMBIGUOUS`
  */
-export async function readActor(meshView: MeshSight, given: string, timeoutMs: number): Promise<ActorDescription> {
+export async function readActor(meshView: MeshView, given: string, timeoutMs: number): Promise<ActorDescription> {
   const members = meshView.members()
   const member = meshView.member(given)
   const portal = meshView.portal(member)

@@ -1,7 +1,7 @@
 import { cancelScope, failAfter } from '../../index.ts'
 import { chooseMesh, type MeshChoice } from './choose-mesh.ts'
 import { watchForClosedPipe } from '../output/closed-pipe.ts'
-import { type MeshSight, seeMesh } from './mesh-view.ts'
+import { type MeshView, openMeshView } from './mesh-view.ts'
 import { openOutput, type Output } from '../output/output.ts'
 
 /** Milliseconds that a subcommand has to clean up after a signal. */
@@ -10,7 +10,7 @@ const SIGNAL_GRACE_MS = 1_800
 const EXIT_CODES = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const
 type EndingSignal = keyof typeof EXIT_CODES
 
-export interface LookOptions extends MeshChoice {
+export interface MeshCommandOptions extends MeshChoice {
   readonly json?: boolean
   /** Whether the subcommand goes on printing until it is stopped. */
   readonly follow?: boolean
@@ -25,10 +25,10 @@ export interface LookOptions extends MeshChoice {
  * @param body returns the exit code; default 0
  * @param connect opens the view of a mesh
  */
-export async function lookInto(
-  options: LookOptions,
-  body: (meshView: MeshSight, output: Output) => Promise<number | void>,
-  connect: (mesh: string) => Promise<MeshSight> = seeMesh,
+export async function withMesh(
+  options: MeshCommandOptions,
+  body: (meshView: MeshView, output: Output) => Promise<number | void>,
+  connect: (mesh: string) => Promise<MeshView> = openMeshView,
 ): Promise<number> {
   const output = openOutput(options.json === true)
   const mesh = chooseMesh(options)

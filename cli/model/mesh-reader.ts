@@ -1,6 +1,6 @@
 import { type MemberSnapshot, readVitals } from '../../index.ts'
 import { askAll } from '../mesh/ask-all.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { MeshModel } from './mesh-model.ts'
 
 /** Maximum actors polled per round, which bounds the load on a mesh of any size. */
@@ -33,7 +33,7 @@ export interface ReadOptions {
 /** Updates a {@link MeshModel} by polling. The caller sets the pace. */
 export class MeshReader {
   readonly model: MeshModel = new MeshModel()
-  readonly #meshView: MeshSight
+  readonly #meshView: MeshView
   readonly #pingedAt = new Map<string, number>()
   /** A token bucket per root. */
   readonly #budgets = new Map<string, { readonly left: number; readonly at: number }>()
@@ -42,7 +42,7 @@ export class MeshReader {
   readonly #onChange: () => void
 
   /** @param onChange called when the model changes during a round */
-  constructor(meshView: MeshSight, onChange: () => void = () => {}) {
+  constructor(meshView: MeshView, onChange: () => void = () => {}) {
     this.#meshView = meshView
     this.#onChange = onChange
   }

@@ -5,12 +5,12 @@ import { showUs } from './actor-columns.ts'
 import { healthOf } from './health.ts'
 import { cell, type Line, plain, rule, span } from './line.ts'
 import { showCount, showRate, showShare } from './numbers.ts'
-import type { Seen } from './seen.ts'
+import type { ScreenData } from './seen.ts'
 import { streamColumns } from './stream-list.ts'
 import { drawGrid } from './grid.ts'
 
 /** The lines of an actor's detail view. */
-export function detailLines(id: string, seen: Seen, columns: number): Line[] {
+export function detailLines(id: string, seen: ScreenData, columns: number): Line[] {
   const actor = seen.model.actor(id)
   if (actor === undefined) return goneLines(id, seen)
   const told = seen.tree?.id === id ? seen.tree : undefined
@@ -26,12 +26,12 @@ export function detailLines(id: string, seen: Seen, columns: number): Line[] {
   ]
 }
 
-function goneLines(id: string, { model }: Seen): Line[] {
+function goneLines(id: string, { model }: ScreenData): Line[] {
   const gone = model.gone.find((one) => one.id === id)
   return [[span(`  it is gone: ${visible(gone?.why ?? 'reason unknown')}`, 'bad')]]
 }
 
-function factLines(actor: ActorView, { model, now }: Seen): Line[] {
+function factLines(actor: ActorView, { model, now }: ScreenData): Line[] {
   const { member, vitals, rates, silent, rttMs } = actor
   const nameOf = (id: string): string => visible(model.actor(id)?.member.name ?? '') || shortId(id)
   const facts: (readonly [string, string])[] = [
@@ -130,7 +130,7 @@ function functionLines({ vitals }: ActorView, columns: number): Line[] {
   ]
 }
 
-function streamLines({ member, vitals }: ActorView, { now }: Seen, columns: number): Line[] {
+function streamLines({ member, vitals }: ActorView, { now }: ScreenData, columns: number): Line[] {
   const streams = vitals?.streams ?? []
   if (streams.length === 0) return []
   const rows = streams.map((stream, i) => ({ key: String(i), value: { at: member, stream } }))

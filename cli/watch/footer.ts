@@ -1,13 +1,13 @@
 import { visible, showRef } from '../output/text.ts'
 import { cutLine, type Line, span } from './line.ts'
 import { showCount } from './numbers.ts'
-import type { Seen } from './seen.ts'
-import type { Asking, ViewState } from './view-state.ts'
+import type { ScreenData } from './seen.ts'
+import type { Confirmation, ViewState } from './view-state.ts'
 
 const QUIT_HINT = '  ? help  q quit'
 
 /** The last line: a confirmation prompt, the filter input, a status message or key hints. */
-export function footer(seen: Seen, view: ViewState, hasRow: boolean, columns: number): Line {
+export function footer(seen: ScreenData, view: ViewState, hasRow: boolean, columns: number): Line {
   if (view.asking !== undefined) return question(view.asking, columns)
   if (view.typing !== undefined)
     return cutLine(
@@ -20,7 +20,7 @@ export function footer(seen: Seen, view: ViewState, hasRow: boolean, columns: nu
   return [...cutLine([span(keysOf(view, hasRow), 'dim')], columns - QUIT_HINT.length), span(QUIT_HINT, 'dim')]
 }
 
-function question({ act, actor, below, asked }: Asking, columns: number): Line {
+function question({ act, actor, below, asked }: Confirmation, columns: number): Line {
   const who = showRef(actor)
   const also = below === 0 ? '' : ` and the ${showCount(below, 'actor')} below it`
   const [words, key] =

@@ -1,7 +1,7 @@
 import type { ActorRef } from '../../index.ts'
 import { LEVELS } from '../input/choices.ts'
 import { visible } from '../output/text.ts'
-import { type Asking, MAX_FILTER, TABS, type ViewState, WATCH_ORDERS } from './view-state.ts'
+import { type Confirmation, MAX_FILTER, TABS, type ViewState, WATCH_ORDERS } from './view-state.ts'
 
 /** A selectable row. */
 export interface Row {
@@ -26,7 +26,7 @@ export interface Page {
 export interface Pressed {
   readonly view: ViewState
   /** An action that the user has confirmed twice. */
-  readonly act?: Pick<Asking, 'act' | 'actor'>
+  readonly act?: Pick<Confirmation, 'act' | 'actor'>
 }
 
 /**
@@ -56,12 +56,12 @@ export function chosenRow({ tab, chosen }: ViewState, { rows }: Pick<Page, 'rows
   return rows.find(({ key }) => key === chosen[tab]) ?? rows[0]
 }
 
-function ask(view: ViewState, act: Asking['act'], actor: ActorRef, page: Page): ViewState {
+function ask(view: ViewState, act: Confirmation['act'], actor: ActorRef, page: Page): ViewState {
   return { ...view, asking: { act, actor, below: page.below(actor.id), asked: 1 } }
 }
 
 /** The two prompts take `y` and then `Y`, so that key repeat cannot confirm both. */
-function answer(view: ViewState, asking: Asking, key: string): Pressed {
+function answer(view: ViewState, asking: Confirmation, key: string): Pressed {
   if (asking.asked === 1 && key === 'y') return { view: { ...view, asking: { ...asking, asked: 2 } } }
   if (asking.asked === 2 && key === 'y') return { view }
   const { act, actor } = asking

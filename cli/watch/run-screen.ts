@@ -1,20 +1,20 @@
 import { cancelScope } from '../../index.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { press } from './press.ts'
 import { drawScreen, type Screen } from './screen.ts'
-import { openShell, type ShellOptions, type Show } from './shell.ts'
+import { openTerminal, type TerminalOptions, type ScreenSource } from './shell.ts'
 import { START, type ViewState } from './view-state.ts'
-import { Watching } from './watching.ts'
-import type { Seen, Size } from './seen.ts'
+import { MeshWatcher } from './watching.ts'
+import type { ScreenData, Size } from './seen.ts'
 
 /** Minimum milliseconds between repaints caused by mesh updates, so that a slow link keeps up. */
 const REPAINT_MS = 250
 
 /** Runs the dashboard until the user quits, and always restores the terminal. A cancel point. */
-export async function runScreen(meshView: MeshSight, intervalMs: number, options: ShellOptions): Promise<void> {
+export async function runScreen(meshView: MeshView, intervalMs: number, options: TerminalOptions): Promise<void> {
   await cancelScope(async (scope) => {
     const dashboard = new Dashboard(meshView, intervalMs, () => scope.cancel('the screen was left'))
-    const shell = openShell(dashboard, options)
+    const shell = openTerminal(dashboard, options)
     try {
       await dashboard.watching.run()
     } finally {
@@ -25,22 +25,22 @@ export async function runScreen(meshView: MeshSight, intervalMs: number, options
 }
 
 /** Holds the view state, handles keys and schedules repaints. */
-class Dashboard implements Show {
-  readonly watching: Watching
+class Dashboard implements ScreenSource {
+  readonly watching: MeshWatcher
   readonly #quit: () => void
   readonly #listeners = new Set<() => void>()
   #view: ViewState = START
   #screen: Screen | undefined
   #size: Size | undefined
   /** The frozen data while paused. */
-  #frozen: Seen | undefined
+  #frozen: ScreenData | undefined
   /** The frozen log while scrolled back, so that new lines do not move it. */
-  #heldLog: Seen['log'] | undefined
+  #heldLog: ScreenData['log'] | undefined
   #timer: NodeJS.Timeout | undefined
 
-  constructor(meshView: MeshSight, intervalMs: number, quit: () => void) {
+  constructor(meshView: MeshView, intervalMs: number, quit: () => void) {
     this.#quit = quit
-    this.watching = new Watching(meshView, START, intervalMs, () => this.#scheduleRepaint())
+    this.watching = new MeshWatcher(meshView, START, intervalMs, () => this.#scheduleRepaint())
   }
 
   lines(size: Size): Screen['lines'] {

@@ -11,7 +11,7 @@ import { beside, cutLine, fillLine, type Line, rule, span, withEnd } from './lin
 import { logLines } from './log-lines.ts'
 import { showCount, showRate } from './numbers.ts'
 import { chosenRow, type Page, type Row } from './press.ts'
-import type { Seen, Size } from './seen.ts'
+import type { ScreenData, Size } from './seen.ts'
 import { streamColumns, streamRows } from './stream-list.ts'
 import { type Tab, TABS, type ViewState } from './view-state.ts'
 
@@ -35,7 +35,7 @@ export interface Screen {
 }
 
 /** Renders a frame. A pure function of its arguments. */
-export function drawScreen(seen: Seen, view: ViewState, size: Size): Screen {
+export function drawScreen(seen: ScreenData, view: ViewState, size: Size): Screen {
   const below = (id: string): number => belowOf(id, seen)
   if (size.columns < MIN_COLUMNS || size.rows < MIN_ROWS) {
     const lines = fill([[span(`needs ${MIN_COLUMNS} x ${MIN_ROWS}`)]], size)
@@ -54,7 +54,7 @@ function helpBody({ columns, rows }: Size): Body {
   return { lines: helpLines(columns, rows), rows: [], shown: [], height: rows, length: 0 }
 }
 
-function drawBody(seen: Seen, view: ViewState, size: Size): Body {
+function drawBody(seen: ScreenData, view: ViewState, size: Size): Body {
   if (view.log !== undefined) {
     const lines = logLines(seen.log, view.log.level, seen.now, size.columns, logLevelOf(view.log.actor.id, seen))
     const end = Math.max(0, lines.length - view.log.back)
@@ -75,12 +75,12 @@ function drawBody(seen: Seen, view: ViewState, size: Size): Body {
   return { ...tree, lines: [...fill(tree.lines, top), ...eventPane(seen, { ...size, rows: eventCount })] }
 }
 
-function logLevelOf(id: string, { model }: Seen): LogLevel | undefined {
+function logLevelOf(id: string, { model }: ScreenData): LogLevel | undefined {
   return model.actor(id)?.vitals?.logLevel
 }
 
 /** The tree on the left; streams, departed actors and events on the right. */
-function drawWide(seen: Seen, view: ViewState, size: Size): Body {
+function drawWide(seen: ScreenData, view: ViewState, size: Size): Body {
   const left = { columns: Math.floor(size.columns * 0.58), rows: size.rows }
   const right = size.columns - left.columns - 1
   const tree = drawTab(seen, view, 'mesh', left)
@@ -95,7 +95,7 @@ function drawWide(seen: Seen, view: ViewState, size: Size): Body {
   return { ...tree, lines, shown: [...tree.shown, ...streaming.map(({ value }) => value.at.id)] }
 }
 
-function eventPane(seen: Seen, { columns, rows }: Size): Line[] {
+function eventPane(seen: ScreenData, { columns, rows }: Size): Line[] {
   const list = drawGrid(
     eventColumns(seen.model, seen.now),
     notableRows(seen.model),
@@ -106,18 +106,18 @@ function eventPane(seen: Seen, { columns, rows }: Size): Line[] {
   return [rule('events', columns), ...list.slice(1)]
 }
 
-function streamPane(seen: Seen, { columns, rows }: Size): Line[] {
+function streamPane(seen: ScreenData, { columns, rows }: Size): Line[] {
   const all = streamRows(seen.model, '')
   const list = drawGrid(streamColumns(seen.now), all, { columns, rows: rows - 1 }, undefined, 'none is open')
   return [rule(`${showCount(all.length, 'stream end')} open`, columns), ...list]
 }
 
-function gonePane(seen: Seen, { columns, rows }: Size): Line[] {
+function gonePane(seen: ScreenData, { columns, rows }: Size): Line[] {
   const list = drawGrid(goneColumns(seen.now), goneRows(seen.model, ''), { columns, rows }, undefined, 'nobody')
   return [rule('gone', columns), ...list.slice(1)]
 }
 
-function drawTab(seen: Seen, view: ViewState, tab: Tab, size: Size): Body {
+function drawTab(seen: ScreenData, view: ViewState, tab: Tab, size: Size): Body {
   const { model, now } = seen
   const list = <T>(
     columns: readonly GridColumn<T>[],
@@ -170,7 +170,7 @@ function wholeText(text: string, columns: number): Line[] {
   return [rule('selected', columns), ...lines.map((line) => [span(`  ${line}`)])]
 }
 
-function header({ mesh, model, now }: Seen, { paused }: ViewState, columns: number): Line {
+function header({ mesh, model, now }: ScreenData, { paused }: ViewState, columns: number): Line {
   const roots = model.actors.filter(({ member }) => member.parent === null).length
   const { arbiter } = model
   const rules =
@@ -185,7 +185,7 @@ function header({ mesh, model, now }: Seen, { paused }: ViewState, columns: numb
   return withEnd(left, [span(paused ? 'PAUSED ' : '', 'warn'), span(showTime(now, now).slice(0, 8))], columns)
 }
 
-function secondLine(seen: Seen, view: ViewState, columns: number): Line {
+function secondLine(seen: ScreenData, view: ViewState, columns: number): Line {
   return withEnd(whereLine(view), totals(seen), columns)
 }
 
@@ -208,7 +208,7 @@ function whereLine(view: ViewState): Line {
 }
 
 /** Call rates and the worst latency across the mesh. */
-function totals({ model }: Seen): Line {
+function totals({ model }: ScreenData): Line {
   let [served, failed, p99Us] = [0, 0, 0]
   for (const { rates } of model.actors) {
     served += rates?.served ?? 0
@@ -222,7 +222,7 @@ function totals({ model }: Seen): Line {
   ]
 }
 
-function belowOf(id: string, { model }: Seen): number {
+function belowOf(id: string, { model }: ScreenData): number {
   const below = Map.groupBy(model.actors, ({ member }) => member.parent)
   const count = (of: string): number => (below.get(of) ?? []).reduce((sum, { member }) => sum + 1 + count(member.id), 0)
   return count(id)

@@ -5,7 +5,7 @@ import type { MeshModel } from '../model/mesh-model.ts'
 export type ShownLine = LogLine | { readonly missing: string; readonly at: number }
 
 /** The data that the dashboard displays. */
-export interface Seen {
+export interface ScreenData {
   readonly mesh: string
   /** The root that the observer is connected to. */
   readonly gate: ActorRef

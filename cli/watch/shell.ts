@@ -10,21 +10,24 @@ import type { Size } from './seen.ts'
 const MAX_FRAMES_A_SECOND = 10
 
 /** Supplies frames to the terminal and receives its keys. */
-export interface Show {
+export interface ScreenSource {
   lines(size: Size): readonly Line[]
   press(key: string): void
   /** Calls back when a repaint is needed. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void
 }
 
-export interface ShellOptions {
+export interface TerminalOptions {
   readonly coloured: boolean
   /** Print the buffered stderr output on close. */
   readonly showErrors: boolean
 }
 
 /** Takes over the terminal. `close` restores it. */
-export function openShell(show: Show, { coloured, showErrors }: ShellOptions): { close(): Promise<void> } {
+export function openTerminal(
+  show: ScreenSource,
+  { coloured, showErrors }: TerminalOptions,
+): { close(): Promise<void> } {
   const release = holdErrors()
   // The first frame starts at the cursor, so keys typed ahead must not be echoed.
   process.stdin.setRawMode(true)
@@ -53,7 +56,7 @@ export function openShell(show: Show, { coloured, showErrors }: ShellOptions): {
   }
 }
 
-function Screen({ show, coloured }: { readonly show: Show; readonly coloured: boolean }): ReactElement {
+function Screen({ show, coloured }: { readonly show: ScreenSource; readonly coloured: boolean }): ReactElement {
   const [, redraw] = useState(0)
   useEffect(() => show.onChange(() => redraw((count) => count + 1)), [show])
   useInput((input, key) => {

@@ -13,7 +13,7 @@ export type WatchOrder = (typeof WATCH_ORDERS)[number]
 export const MAX_FILTER = 64
 
 /** An action that awaits its two confirmations. */
-export interface Asking {
+export interface Confirmation {
   readonly act: 'cancel' | 'kill'
   readonly actor: ActorRef
   /** The number of descendants, which end with the actor. */
@@ -37,7 +37,7 @@ export interface ViewState {
   readonly detail: { readonly actor: ActorRef; readonly offset: number } | undefined
   /** The log view. `back` is the number of lines scrolled back; 0 follows new lines. */
   readonly log: { readonly actor: ActorRef; readonly level: LogLevel; readonly back: number } | undefined
-  readonly asking: Asking | undefined
+  readonly asking: Confirmation | undefined
   readonly helping: boolean
   readonly paused: boolean
   readonly quitting: boolean

@@ -1,12 +1,12 @@
 import { type ActorRef, cancelScope, describeTree, failAfter, moveOnAfter, sleep } from '../../index.ts'
 import { describeFailure } from '../command-error.ts'
 import { END_MS } from '../commands/end.ts'
-import type { MeshSight } from '../mesh/mesh-view.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { MeshReader } from '../model/mesh-reader.ts'
 import { showGap } from '../output/show-event.ts'
 import { showRef } from '../output/text.ts'
-import type { Asking, ViewState } from './view-state.ts'
-import type { Seen, ShownLine } from './seen.ts'
+import type { Confirmation, ViewState } from './view-state.ts'
+import type { ScreenData, ShownLine } from './seen.ts'
 
 /** Maximum log lines kept. The oldest is dropped first. */
 const MAX_LOG_LINES = 1_000
@@ -22,13 +22,13 @@ const NOTE_MS = 6_000
 const RETRY_MS = 1_000
 
 /** Keeps the dashboard's data up to date until its scope is cancelled. */
-export class Watching {
-  readonly #meshView: MeshSight
+export class MeshWatcher {
+  readonly #meshView: MeshView
   readonly #reader: MeshReader
   readonly #intervalMs: number
   readonly #onChange: () => void
   #view: ViewState
-  #tree: Seen['tree']
+  #tree: ScreenData['tree']
   #log: ShownLine[] = []
   #note: { readonly text: string; readonly bad: boolean; readonly until: number } | undefined
   #trouble: string | undefined
@@ -38,7 +38,7 @@ export class Watching {
   #wake: () => void = () => {}
 
   /** @param onChange called when the data changes */
-  constructor(meshView: MeshSight, view: ViewState, intervalMs: number, onChange: () => void) {
+  constructor(meshView: MeshView, view: ViewState, intervalMs: number, onChange: () => void) {
     this.#meshView = meshView
     this.#reader = new MeshReader(meshView, onChange)
     this.#view = view
@@ -46,7 +46,7 @@ export class Watching {
     this.#onChange = onChange
   }
 
-  seen(now: number): Seen {
+  seen(now: number): ScreenData {
     const note = this.#trouble === undefined ? this.#note : { text: this.#trouble, bad: true, until: Infinity }
     return {
       mesh: this.#meshView.mesh,
@@ -80,7 +80,7 @@ export class Watching {
   }
 
   /** Performs a confirmed action and shows its result. */
-  async act({ act, actor }: Pick<Asking, 'act' | 'actor'>): Promise<void> {
+  async act({ act, actor }: Pick<Confirmation, 'act' | 'actor'>): Promise<void> {
     const who = showRef(actor)
     const member = this.#reader.model.actor(actor.id)?.member
     this.#setNote(member === undefined ? `${who} is gone already` : `${who} is asked to end`, member === undefined)

@@ -43,7 +43,7 @@ export interface Invitation extends Grant {
 }
 
 /** Derives the join endpoint's key, which does not reveal the secret (HKDF, RFC 5869). */
-export function doorKeyOf(secret: Uint8Array): Uint8Array {
+export function joinKeyOf(secret: Uint8Array): Uint8Array {
   return deriveFrom(secret, 'greenroom/door-key/1')
 }
 

@@ -33,7 +33,7 @@ export type Refusal = string
  * directory with one exclusively created file per use, so several roots cannot exceed the limit together. It is kept in
  * the state directory, which survives a reboot, and in the runtime directory, where the first release counts.
  */
-export class Invitations {
+export class InvitationIssuer {
   readonly #mesh: string
   readonly #secret: () => Uint8Array
   readonly #directories: readonly string[]

@@ -1,13 +1,13 @@
-import type { Door } from '../../node/network/security/join-endpoint.ts'
-import { visitDoor } from '../../node/network/security/join-endpoint.ts'
+import type { JoinEndpoint } from '../../node/network/security/join-endpoint.ts'
+import { requestJoin } from '../../node/network/security/join-endpoint.ts'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { isSecretRefused } from '../shell/dial-outcome.ts'
-import { doorKeyOf, encodeGrant, type Invitation, readGrant } from './invitation-format.ts'
-import type { Invitations, Refusal } from './invitation-issuer.ts'
-import { type LedgerNews, packNews, unpackNews } from './ledger-messages.ts'
+import { joinKeyOf, encodeGrant, type Invitation, readGrant } from './invitation-format.ts'
+import type { InvitationIssuer, Refusal } from './invitation-issuer.ts'
+import { type LedgerUpdate, packUpdate, unpackUpdate } from './ledger-messages.ts'
 import type { Ledger } from './ledger.ts'
 
 const SECRET_BYTES = 32
@@ -15,7 +15,7 @@ const MAX_REFUSAL_CHARACTERS = 1_024
 const RENEW = 'renew'
 
 /** The response to a valid invitation. */
-export interface Welcome extends LedgerNews {
+export interface JoinResponse extends LedgerUpdate {
   readonly secret: Uint8Array
 }
 
@@ -23,7 +23,7 @@ export interface Welcome extends LedgerNews {
  * Handles requests at the join endpoint. It sends the mesh secret to joiners with a valid invitation, and to members
  * that missed a rotation and have a former secret.
  */
-export function gatehouse(ledger: Ledger, invitations: Invitations): Door {
+export function joinRequestHandler(ledger: Ledger, invitations: InvitationIssuer): JoinEndpoint {
   const log = areaLog('discovery')
   const letIn = async (question: unknown, peer: string, key: Uint8Array): Promise<Refusal | undefined> => {
     const ban = ledger.banOf(peer)
@@ -34,20 +34,20 @@ export function gatehouse(ledger: Ledger, invitations: Invitations): Door {
       return `it was not known here when the secret of the mesh was changed: ${newInvitationAdvice(ledger.mesh)}`
     }
     const grant = readGrant(question)
-    if (!Buffer.from(key).equals(doorKeyOf(ledger.newest)))
+    if (!Buffer.from(key).equals(joinKeyOf(ledger.newest)))
       return 'it is from before the secret of the mesh was changed: ask for a new one'
     return await invitations.admit(grant, peer)
   }
   return {
-    keys: () => ledger.doorSecrets(Date.now()).map(doorKeyOf),
+    keys: () => ledger.joinSecrets(Date.now()).map(joinKeyOf),
     answer: async (asked, peer, key) => {
       const question = decode(asked)
       const refusal = await letIn(question, peer, key)
       const what = isRenewal(question) ? 'for the newest secret' : 'to join with an invitation'
       log.info(`${peer.slice(-8)} asked ${what}: ${refusal ?? 'admitted'}`)
       if (refusal !== undefined) return encode(['refused', refusal]).slice()
-      const { newest, rotation, words } = ledger
-      return encode(['welcome', newest, packNews({ rotation, bans: words })]).slice()
+      const { newest, rotation, banEntries: words } = ledger
+      return encode(['welcome', newest, packUpdate({ rotation, bans: words })]).slice()
     },
   }
 }
@@ -57,11 +57,11 @@ export function gatehouse(ledger: Ledger, invitations: Invitations): Door {
  *
  * @throws GreenroomError `INVITATION_REFUSED`, or `MESH_UNREACHABLE` when no root answers
  */
-export async function redeem(invitation: Invitation, identity: Identity, signal?: AbortSignal): Promise<Welcome> {
+export async function redeem(invitation: Invitation, identity: Identity, signal?: AbortSignal): Promise<JoinResponse> {
   const { mesh, addresses, doorKey } = invitation
   let answer: Uint8Array
   try {
-    answer = await visitDoor(addresses, identity, doorKey, encodeGrant(invitation), signal)
+    answer = await requestJoin(addresses, identity, doorKey, encodeGrant(invitation), signal)
   } catch (cause) {
     signal?.throwIfAborted()
     throw new GreenroomError(
@@ -94,16 +94,18 @@ export async function renew({
   readonly identity: Identity
   readonly ledger: Ledger
   readonly signal: AbortSignal
-}): Promise<LedgerNews> {
+}): Promise<LedgerUpdate> {
   const { mesh } = ledger
   const addresses = addrs.map((address) => (/\/p2p\/[^/]+$/.test(address) ? address : `${address}/p2p/${peer}`))
   const failures: unknown[] = []
-  for (const secret of ledger.doorSecrets(Date.now())) {
+  for (const secret of ledger.joinSecrets(Date.now())) {
     const question = encode([RENEW, mesh]).slice()
-    const answer = await visitDoor(addresses, identity, doorKeyOf(secret), question, signal).catch((error: unknown) => {
-      failures.push(error)
-      return undefined
-    })
+    const answer = await requestJoin(addresses, identity, joinKeyOf(secret), question, signal).catch(
+      (error: unknown) => {
+        failures.push(error)
+        return undefined
+      },
+    )
     signal.throwIfAborted()
     if (answer === undefined) continue
     const read = readAnswer(answer, mesh)
@@ -129,11 +131,11 @@ export function newInvitationAdvice(mesh: string): string {
 }
 
 /** Parses the join endpoint's response. A string is the reason for a refusal. */
-function readAnswer(answer: Uint8Array, mesh: string): Welcome | string {
+function readAnswer(answer: Uint8Array, mesh: string): JoinResponse | string {
   const value = decode(answer)
   const [outcome, told, news] = Array.isArray(value) ? (value as unknown[]) : []
   if (outcome === 'welcome' && told instanceof Uint8Array && told.byteLength === SECRET_BYTES)
-    return { secret: new Uint8Array(told), ...unpackNews(news, mesh, Date.now()) }
+    return { secret: new Uint8Array(told), ...unpackUpdate(news, mesh, Date.now()) }
   return outcome === 'refused' ? String(told).slice(0, MAX_REFUSAL_CHARACTERS) : 'its answer is malformed'
 }
 

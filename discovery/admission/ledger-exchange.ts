@@ -3,18 +3,18 @@ import { lpStream } from '@libp2p/utils'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { loopTimeout } from '../../node/scopes/loop-timer.ts'
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import type { Ledger, LedgerPeer } from './ledger.ts'
 import {
   encodeSummary,
-  type LedgerNews,
+  type LedgerUpdate,
   type LedgerSummary,
-  packNews,
+  packUpdate,
   readSummary,
   summaryOf,
-  unpackNews,
+  unpackUpdate,
 } from './ledger-messages.ts'
 import { compareRotations, FutureRotation } from './rotation.ts'
 
@@ -30,7 +30,7 @@ type Frames = ReturnType<typeof lpStream>
 /** Receives the results of ledger exchanges. */
 export interface LedgerListener {
   /** Must merge the peer's update before it returns. */
-  onNews(news: LedgerNews, from: LedgerPeer): void
+  onNews(news: LedgerUpdate, from: LedgerPeer): void
   /** The peer has a newer secret but did not send it. */
   onWithheld(rotation: NonNullable<LedgerSummary['rotation']>, from: LedgerPeer): void
 }
@@ -78,7 +78,7 @@ export class LedgerExchange {
         const theirs = readSummary(answer[0] as Uint8Array)
         const news = this.#newsFor(theirs, from)
         this.#receive(answer[1], theirs, from)
-        await frames.write(encode(packNews(news)).slice(), { signal })
+        await frames.write(encode(packUpdate(news)).slice(), { signal })
         // The peer confirms once it has merged the update.
         await frames.read({ signal })
       })
@@ -98,7 +98,7 @@ export class LedgerExchange {
     try {
       await this.#withFrames(stream, peer, signal, async (frames, from) => {
         const theirs = readSummary((await frames.read({ signal })).subarray())
-        const news = packNews(this.#newsFor(theirs, from))
+        const news = packUpdate(this.#newsFor(theirs, from))
         await frames.write(encode([encodeSummary(summaryOf(this.#ledger)), news]).slice(), { signal })
         const told = decode((await frames.read({ signal })).subarray())
         this.#receive(told, theirs, from)
@@ -130,15 +130,15 @@ export class LedgerExchange {
   }
 
   #receive(told: unknown, theirs: LedgerSummary, from: LedgerPeer): void {
-    const news = unpackNews(told, this.#ledger.mesh, Date.now())
+    const news = unpackUpdate(told, this.#ledger.mesh, Date.now())
     this.#listener.onNews(news, from)
     if (news.rotation === undefined && theirs.rotation !== undefined && this.#ledger.isBehind(theirs.rotation))
       this.#listener.onWithheld(theirs.rotation, from)
   }
 
   /** Call this before merging the peer's update. */
-  #newsFor(theirs: LedgerSummary, to: LedgerPeer): LedgerNews {
-    const { rotation, words } = this.#ledger
+  #newsFor(theirs: LedgerSummary, to: LedgerPeer): LedgerUpdate {
+    const { rotation, banEntries: words } = this.#ledger
     const isNews =
       rotation !== undefined &&
       (theirs.rotation === undefined || compareRotations(rotation.rotation, theirs.rotation) > 0)
@@ -150,6 +150,6 @@ export class LedgerExchange {
   }
 
   #signal(): AbortSignal {
-    return AbortSignal.any([loopTimeout(EXCHANGE_TIMEOUT_MS), this.#closing.signal])
+    return AbortSignal.any([LoopTimer.signal(EXCHANGE_TIMEOUT_MS), this.#closing.signal])
   }
 }

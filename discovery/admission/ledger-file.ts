@@ -25,7 +25,7 @@ export async function readLedger(path: string, mesh: string): Promise<Ledger | u
 }
 
 /** Merges changes saved by other local programs, then saves the ledger. Returns whether there were any. */
-export async function keepLedger(path: string, ledger: Ledger): Promise<boolean> {
+export async function saveLedger(path: string, ledger: Ledger): Promise<boolean> {
   const there = await readLedger(path, ledger.mesh).catch((error: unknown) => {
     areaLog('discovery').warn(`overwriting an unreadable ledger: ${describeError(error)}`)
     return undefined
@@ -38,7 +38,7 @@ export async function keepLedger(path: string, ledger: Ledger): Promise<boolean>
 /** Adds the bans and the rotation of a stored ledger. Returns whether anything was new. */
 export function mergeLedger(ledger: Ledger, there: Ledger): boolean {
   let news = false
-  for (const entry of there.words) if (ledger.mergeBan(entry)) news = true
+  for (const entry of there.banEntries) if (ledger.mergeBan(entry)) news = true
   if (there.rotation !== undefined) {
     const { rotation } = there
     // A file in this user's private directory is trusted.

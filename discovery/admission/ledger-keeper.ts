@@ -10,7 +10,7 @@ import type { Ban, SignedBan } from '../records/ban.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import { newInvitationAdvice, renew } from './join-requests.ts'
 import { LedgerExchange } from './ledger-exchange.ts'
-import type { LedgerNews } from './ledger-messages.ts'
+import type { LedgerUpdate } from './ledger-messages.ts'
 import type { Ledger, LedgerPeer } from './ledger.ts'
 import type { MeshFiles } from './mesh-files.ts'
 import type { Observation } from '../shell/observation.ts'
@@ -191,7 +191,7 @@ export class LedgerKeeper {
     return [...this.#options.discovery.state.links.keys()].filter((peer) => this.#isNeighbour(peer))
   }
 
-  #merge({ rotation, bans }: LedgerNews, from: LedgerPeer): void {
+  #merge({ rotation, bans }: LedgerUpdate, from: LedgerPeer): void {
     const fresh = bans.filter((entry) => this.ledger.mergeBan(entry))
     const merged = rotation === undefined ? 'known' : this.ledger.mergeRotation(rotation, from, Date.now())
     if (merged === 'refused') this.#log.warn(`ignored an unauthorised secret rotation from ${from.id.slice(-8)}`)
@@ -324,7 +324,7 @@ export class LedgerKeeper {
     const write = async (): Promise<void> => {
       try {
         // Another local program made a change, and reports it itself.
-        if (await this.#options.files.keep()) {
+        if (await this.#options.files.save()) {
           this.#apply()
           void this.#syncNeighbours()
         }

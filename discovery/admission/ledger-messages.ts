@@ -15,14 +15,14 @@ export interface LedgerSummary {
 }
 
 /** The entries that one root sends to another. */
-export interface LedgerNews {
+export interface LedgerUpdate {
   readonly rotation: SignedRotation | undefined
   readonly bans: readonly SignedBan[]
 }
 
 export function summaryOf(ledger: Ledger): LedgerSummary {
   const hash = createHash('sha256')
-  for (const signature of ledger.words
+  for (const signature of ledger.banEntries
     .map((entry) => Buffer.from(entry.signature))
     .sort((a, b) => Buffer.compare(a, b)))
     hash.update(signature)
@@ -47,13 +47,13 @@ export function readSummary(bytes: Uint8Array): LedgerSummary {
   return { rotation: { epoch, at, by: { id, name: '' } }, bans }
 }
 
-export function packNews({ rotation, bans }: LedgerNews): unknown[] {
+export function packUpdate({ rotation, bans }: LedgerUpdate): unknown[] {
   const told = rotation === undefined ? null : [rotation.bytes, rotation.signature, rotation.mac]
   return [told, bans.map(({ bytes, signature }) => [bytes, signature])]
 }
 
 /** @throws GreenroomError `BAD_LEDGER`, `BAD_BAN`, `BAD_ROTATION` */
-export function unpackNews(value: unknown, mesh: string, now: number): LedgerNews {
+export function unpackUpdate(value: unknown, mesh: string, now: number): LedgerUpdate {
   if (!Array.isArray(value) || value.length !== 2) throw bad('its format is unknown')
   const [rotation, bans] = value as unknown[]
   if (!Array.isArray(bans) || bans.length > MAX_BANS) throw bad('it has no list of bans')

@@ -107,13 +107,13 @@ export class Ledger {
   }
 
   /** The secrets that the join endpoint accepts, newest first. */
-  doorSecrets(now: number): Uint8Array[] {
+  joinSecrets(now: number): Uint8Array[] {
     const former = this.#former.filter(({ replacedAt }) => now < replacedAt + RENEW_MS)
     return [this.#secret, ...former.map(({ secret }) => secret)]
   }
 
   /** All ban entries, including lifted bans. */
-  get words(): SignedBan[] {
+  get banEntries(): SignedBan[] {
     return [...this.#bans.values()]
   }
 
@@ -124,7 +124,7 @@ export class Ledger {
 
   /** Active bans, oldest first. */
   get banned(): Ban[] {
-    return this.words.map(({ ban }) => ban).filter(({ banned }) => banned)
+    return this.banEntries.map(({ ban }) => ban).filter(({ banned }) => banned)
   }
 
   banOf(peer: string): Ban | undefined {

@@ -5,13 +5,13 @@ import type { KeyStore } from '../../node/network/security/identity.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
 import { MAX_ADDRESS_BOOK_BYTES } from '../seeds/address-book.ts'
-import { Invitations } from './invitation-issuer.ts'
-import { keepLedger } from './ledger-file.ts'
+import { InvitationIssuer } from './invitation-issuer.ts'
+import { saveLedger } from './ledger-file.ts'
 import { type Ledger, newLedger } from './ledger.ts'
 import {
   foundMembership,
   isFounder,
-  keepMembership,
+  saveMembership,
   type Membership,
   readMembership,
 } from '../rendezvous/membership.ts'
@@ -19,7 +19,7 @@ import { type MeshPaths, meshPaths } from '../rendezvous/mesh-paths.ts'
 import {
   clearTemporaryFiles,
   isDenied,
-  keepOnce,
+  readOrCreate,
   namesIn,
   openPrivateDirectory,
   readPrivateFile,
@@ -37,13 +37,13 @@ const STALE_RUNNING_MS = 24 * 3_600_000
 export interface MeshFiles {
   readonly rendezvous: Rendezvous
   readonly ledger: Ledger
-  readonly invitations: Invitations
+  readonly invitations: InvitationIssuer
   /** The file of the addresses of its roots on other machines. */
   readonly addresses: string
   /** Stores the identity of an actor name from one start to the next. */
   keyFor(name: string): KeyStore
   /** Saves the ledger and the secret. Returns whether another program of this machine had saved something new. */
-  keep(): Promise<boolean>
+  save(): Promise<boolean>
   /** The secrets that open connections, as another program of this machine may have saved them meanwhile. */
   readSecrets(): Promise<readonly TimedSecret[]>
 }
@@ -88,16 +88,16 @@ async function openDurable(
 ): Promise<MeshFiles> {
   const { mesh, runtime, kept } = paths
   const folders = [...new Set([runtime, ...copies])]
-  const invitations = new Invitations(mesh, () => ledger.newest, ...folders, kept)
+  const invitations = new InvitationIssuer(mesh, () => ledger.newest, ...folders, kept)
   // Scripts read the copy. The shared temporary directory gets none, because a `leave` in a session would miss it.
   const copySecret = async (): Promise<void> => {
     if (runtime === paths.session) await createRuntimeSecret(runtime, ledger.newest)
   }
   const keep = async (): Promise<boolean> => {
-    const news = await keepLedger(paths.ledger, ledger)
+    const news = await saveLedger(paths.ledger, ledger)
     const saved = await readMembership(mesh, paths)
     if (saved === undefined || !Buffer.from(saved.secret).equals(ledger.newest))
-      await keepMembership(mesh, { ...(saved ?? membership), secret: ledger.newest }, paths)
+      await saveMembership(mesh, { ...(saved ?? membership), secret: ledger.newest }, paths)
     for (const folder of folders) await updateRuntimeSecret(folder, ledger.newest)
     return news
   }
@@ -120,7 +120,7 @@ async function openDurable(
     invitations,
     addresses: join(kept, 'addresses.json'),
     keyFor: (name) => keyStore(kept, name),
-    keep,
+    save: keep,
     readSecrets: async () => ((await readStoredMesh(paths)).ledger ?? ledger).secrets,
   }
 }
@@ -138,11 +138,11 @@ async function openTransient({ mesh, runtime }: MeshPaths, secret: Uint8Array, r
   return {
     rendezvous: new Rendezvous(runtime, { afterRepair: async () => await createRuntimeSecret(runtime, ledger.newest) }),
     ledger,
-    invitations: new Invitations(mesh, () => ledger.newest, runtime),
+    invitations: new InvitationIssuer(mesh, () => ledger.newest, runtime),
     addresses: join(runtime, 'addresses.json'),
     keyFor: (name) => keyStore(keys, name),
-    keep: async () => {
-      const news = await keepLedger(join(runtime, 'ledger.json'), ledger)
+    save: async () => {
+      const news = await saveLedger(join(runtime, 'ledger.json'), ledger)
       await updateRuntimeSecret(runtime, ledger.newest)
       return news
     },
@@ -154,7 +154,7 @@ async function openTransient({ mesh, runtime }: MeshPaths, secret: Uint8Array, r
 async function migrate(runtime: string, kept: string): Promise<void> {
   const copy = async (from: string, name: string, mostBytes: number): Promise<void> => {
     const bytes = await readPrivateFile(join(from, name), mostBytes)
-    if (bytes !== undefined) await keepOnce(join(kept, name), () => bytes, mostBytes)
+    if (bytes !== undefined) await readOrCreate(join(kept, name), () => bytes, mostBytes)
   }
   const keys = join(runtime, 'keys')
   for (const name of await namesIn(keys)) if (name.endsWith('.key')) await copy(keys, name, rendezvousLimits.keyBytes)
@@ -177,6 +177,6 @@ function keyStore(directory: string, name: string): KeyStore {
   return {
     path: file,
     load: async () => await readPrivateFile(file, rendezvousLimits.keyBytes),
-    store: async (key) => await keepOnce(file, () => key, rendezvousLimits.keyBytes),
+    store: async (key) => await readOrCreate(file, () => key, rendezvousLimits.keyBytes),
   }
 }

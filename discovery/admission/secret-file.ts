@@ -6,7 +6,7 @@ import { decodeText } from '../../node/input/decode-text.ts'
 import { readEnv } from '../../node/input/environment.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { isOwn, othersMay } from '../../node/system/platform.ts'
-import { isDenied, keepOnce, readPrivateFile, replacePrivateFile } from '../rendezvous/private-files.ts'
+import { isDenied, readOrCreate, readPrivateFile, replacePrivateFile } from '../rendezvous/private-files.ts'
 
 export const SECRET_BYTES = 32
 const MAX_SECRET_FILE_BYTES = 1024
@@ -28,7 +28,7 @@ export async function readRuntimeSecret(directory: string): Promise<Uint8Array |
 /** Writes the `secret` in a runtime folder if there is none. */
 export async function createRuntimeSecret(directory: string, secret: Uint8Array): Promise<void> {
   const path = join(directory, 'secret')
-  if ((await kindOf(path)) === 'missing') await keepOnce(path, () => secret, SECRET_BYTES)
+  if ((await kindOf(path)) === 'missing') await readOrCreate(path, () => secret, SECRET_BYTES)
 }
 
 /** Updates the `secret` in a runtime folder, unless it is missing or mounted. */

@@ -13,7 +13,7 @@ import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { cancelScope } from '../../node/scopes/timeouts.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
-import { CANNOT_TRAVEL } from '../../rpc/codec/unsupported-values.ts'
+import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { holds } from '../core/leases/claims.ts'
 import type { ClaimLoss } from '../core/state/effect.ts'
 import type { Fence } from '../core/state/token.ts'
@@ -131,7 +131,7 @@ class HeldName implements Claim {
     this.#unlisten = discovery.onEvent((event) => this.#onEvent(event))
   }
 
-  get [CANNOT_TRAVEL](): string {
+  get [UNSENDABLE](): string {
     return 'a Claim (send its token)'
   }
 

@@ -120,7 +120,7 @@ async function perform(
   outcomes: Map<string, Outcome>,
 ): Promise<void> {
   if (root === undefined) {
-    for (const actor of actors) outcomes.set(actor.peerId, await settled(rpc.callInTurn(targetOf(actor), call)))
+    for (const actor of actors) outcomes.set(actor.peerId, await settled(rpc.callThrottled(targetOf(actor), call)))
     return
   }
   const ids = actors.map(({ peerId }) => peerId)

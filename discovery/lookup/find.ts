@@ -75,7 +75,7 @@ export async function waitForActor(nameOrOptions: string | FindOptions, options?
   const selection = requireSelection(nameOrOptions, options)
   const scope = currentScope()
   const discovery = currentDiscovery()
-  const wait = beginWait(`waiting for ${selection.words}`)
+  const wait = beginWait(`waiting for ${selection.description}`)
   try {
     for (;;) {
       const portal = await lookUpOrWait(discovery, scope, selection)

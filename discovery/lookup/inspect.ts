@@ -23,11 +23,11 @@ import { type DiscoverySnapshot, SNAPSHOT_MEMBERS, SNAPSHOT_OPTIONS, type Snapsh
  * ```
  */
 function snapshot(options: SnapshotOptions = {}): DiscoverySnapshot {
-  return lookAt(currentDiscovery(), options)
+  return takeSnapshot(currentDiscovery(), options)
 }
 
 /** Takes a snapshot of the given actor's view. @throws InvalidArgument when an option is invalid */
-export function lookAt(current: Discovery, options: SnapshotOptions): DiscoverySnapshot {
+export function takeSnapshot(current: Discovery, options: SnapshotOptions): DiscoverySnapshot {
   const { limit = SNAPSHOT_MEMBERS, after } = readOptions('discovery.snapshot', options, SNAPSHOT_OPTIONS)
   const { state, mesh, self, refusals, traffic, reigns } = current
   return readSnapshot(state, {

@@ -22,7 +22,7 @@ const KEPT_TYPES: ReadonlySet<Observation['type']> = new Set<Observation['type']
 ])
 
 /** Keeps the latest events about roots, elections and suspicions for observers that connect later. */
-export function keepNews(discovery: Discovery): { recent(): readonly DiscoveryEvent[] } {
+export function keepRecentEvents(discovery: Discovery): { recent(): readonly DiscoveryEvent[] } {
   const kept: DiscoveryEvent[] = []
   onDiscoveryEvent(
     discovery,

@@ -50,7 +50,7 @@ export interface Selection {
   readonly group: string | undefined
   readonly matches: (record: ActorRecord) => boolean
   /** For messages, such as `an actor named 'gretchen'`. */
-  readonly words: string
+  readonly description: string
 }
 
 const everything: Where = {}
@@ -66,15 +66,15 @@ export function selectionOf(nameOrOptions: string | FindOptions | undefined, opt
   if (name !== undefined) checkActorName(name)
   const { where = everything } = checkLookUp(byName ? (options ?? { where: everything }) : nameOrOptions)
   const words = `an actor${name === undefined ? '' : ` named '${name}'`}`
-  if (where === everything) return { name, group: undefined, matches: ofName(name), words }
+  if (where === everything) return { name, group: undefined, matches: ofName(name), description: words }
   if (typeof where === 'function') {
     const matches = (record: ActorRecord): boolean => ofName(name)(record) && where(infoOf(record))
-    return { name, group: undefined, matches, words: `${words} that matches a predicate` }
+    return { name, group: undefined, matches, description: `${words} that matches a predicate` }
   }
   const { tests, group } = read(where)
   const shown = inspect(where, { depth: 1, maxArrayLength: 4, maxStringLength: 32, breakLength: Infinity })
   const matches = (record: ActorRecord): boolean => ofName(name)(record) && tests.every((test) => test(record))
-  return { name, group, matches, words: `${words} where ${shown.slice(0, 128)}` }
+  return { name, group, matches, description: `${words} where ${shown.slice(0, 128)}` }
 }
 
 /** Narrows a selection to a group. @throws InvalidArgument when the group name is invalid */

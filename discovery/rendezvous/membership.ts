@@ -6,7 +6,7 @@ import { meshPaths, type MeshPaths } from './mesh-paths.ts'
 import {
   clearTemporaryFiles,
   isDenied,
-  keepOnce,
+  readOrCreate,
   openPrivateDirectory,
   readPrivateFile,
   replacePrivateFile,
@@ -51,7 +51,7 @@ export async function readMembership(
 }
 
 /** Saves a membership, replacing an earlier one of that mesh. */
-export async function keepMembership(
+export async function saveMembership(
   mesh: string,
   membership: Membership,
   paths: MeshPaths = meshPaths(mesh),
@@ -68,7 +68,7 @@ export async function foundMembership(paths: MeshPaths, secret: Uint8Array): Pro
   const membership = { secret, invitation: FOUNDED + secretIdOf(secret), addresses: [] }
   try {
     await openStateDirectory(paths)
-    await keepOnce(paths.membership, () => encode(membership), MAX_MEMBERSHIP_BYTES)
+    await readOrCreate(paths.membership, () => encode(membership), MAX_MEMBERSHIP_BYTES)
   } catch (error) {
     if (!isDenied(error)) throw error
   }

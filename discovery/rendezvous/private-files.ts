@@ -92,7 +92,7 @@ export async function readPrivateFile(path: string, mostBytes: number): Promise<
 }
 
 /** Reads a private file, or creates it from `make`. If processes race, all get the winner's bytes. */
-export async function keepOnce(path: string, make: () => Uint8Array, mostBytes: number): Promise<Uint8Array> {
+export async function readOrCreate(path: string, make: () => Uint8Array, mostBytes: number): Promise<Uint8Array> {
   const kept = await readPrivateFile(path, mostBytes)
   if (kept !== undefined) return kept
   const temporary = await writeBeside(path, make())

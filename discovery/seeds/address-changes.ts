@@ -1,7 +1,7 @@
 import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { ipOf, ownInterfaces } from '../../node/network/connections/local-interfaces.ts'
-import { isRelayed, leadsOutside } from '../../node/network/connections/multiaddrs.ts'
+import { ipOf, localInterfaces } from '../../node/network/connections/local-interfaces.ts'
+import { isRelayed, isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import type { Observation } from '../shell/observation.ts'
 import { recordLimits } from '../records/record.ts'
@@ -92,7 +92,7 @@ export class AddressChanges {
   }
 
   #present(): ReadonlySet<string> {
-    const { interfaces = ownInterfaces } = this.#options
+    const { interfaces = localInterfaces } = this.#options
     return new Set(interfaces().keys())
   }
 }
@@ -110,7 +110,7 @@ export function followRelays(
   const all = addresses.flatMap((address) => {
     const relay = relayOf(address)
     const now =
-      relay === undefined ? undefined : addressesOf(relay)?.filter((one) => leadsOutside(one) && !isRelayed(one))
+      relay === undefined ? undefined : addressesOf(relay)?.filter((one) => isExternalAddress(one) && !isRelayed(one))
     const [, end = ''] = address.split('/p2p-circuit')
     return now === undefined || now.length === 0 ? [address] : now.map((one) => `${one}/p2p-circuit${end}`)
   })
@@ -118,5 +118,5 @@ export function followRelays(
 }
 
 function ipsIn(addresses: readonly string[]): ReadonlySet<string> {
-  return new Set(addresses.filter(leadsOutside).flatMap((address) => ipOf(address) ?? []))
+  return new Set(addresses.filter(isExternalAddress).flatMap((address) => ipOf(address) ?? []))
 }

@@ -2,7 +2,7 @@ import { describeError } from '../../node/errors/errors.ts'
 import { startCallingHost } from '../../node/network/host.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { loopTimeout } from '../../node/scopes/loop-timer.ts'
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { PeerHint } from '../core/state/input.ts'
 
@@ -15,7 +15,7 @@ export async function identifyRoots(addresses: readonly string[], secret: MeshSe
   const host = await startCallingHost({ identity: await openIdentity(), secret })
   const identify = async (address: string): Promise<PeerHint[]> => {
     try {
-      const peerId = await host.meet(address, loopTimeout(IDENTIFY_TIMEOUT_MS))
+      const peerId = await host.dialAddress(address, LoopTimer.signal(IDENTIFY_TIMEOUT_MS))
       return [{ peerId, addrs: [`${address}/p2p/${peerId}`], eager: true }]
     } catch (error) {
       areaLog('discovery').warn(`no root of the mesh answers at ${address}: ${describeError(error)}`)

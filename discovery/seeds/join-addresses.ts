@@ -25,7 +25,7 @@ export function readJoinAddresses(addresses: readonly string[], path = 'join'): 
 }
 
 /** A root's parsed join addresses. */
-export interface JoinPlaces {
+export interface JoinSeeds {
   readonly hints: PeerHint[]
   /** Addresses without peer ids, which are resolved and dialled periodically. */
   readonly places: string[]
@@ -37,7 +37,7 @@ export interface JoinPlaces {
  *
  * @throws InvalidArgument naming the first invalid address
  */
-export function readJoinPlaces(addresses: readonly string[], path = 'join'): JoinPlaces {
+export function readJoinSeeds(addresses: readonly string[], path = 'join'): JoinSeeds {
   if (!Array.isArray(addresses)) return { hints: readJoinAddresses(addresses), places: [] }
   const places = (addresses as readonly string[]).filter(isHostAndPort)
   const hints = readJoinAddresses(

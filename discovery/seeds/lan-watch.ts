@@ -5,10 +5,10 @@ import type { MulticastDNS, ResponsePacket } from 'multicast-dns'
 import { describeError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { loopTimeout } from '../../node/scopes/loop-timer.ts'
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
-import { ownInterfaces } from '../../node/network/connections/local-interfaces.ts'
-import { leadsOutside } from '../../node/network/connections/multiaddrs.ts'
+import { localInterfaces } from '../../node/network/connections/local-interfaces.ts'
+import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import { openAnnouncement, sealAnnouncement, type LanAnnouncement } from './lan-announcement.ts'
 
@@ -96,7 +96,7 @@ export class LanWatch {
   async #announceOn(ip: string): Promise<void> {
     if (this.#closing.signal.aborted) return
     const { discovery, host, secrets } = this.#options
-    const addrs = discovery.self.addresses.filter(leadsOutside)
+    const addrs = discovery.self.addresses.filter(isExternalAddress)
     if (addrs.length === 0) return
     const sealed = sealAnnouncement({ peerId: host.peerId, addrs }, secrets.newest)
     const name = `${randomBytes(NAME_BYTES).toString('hex')}.${SERVICE}`
@@ -135,7 +135,7 @@ export class LanWatch {
     if (peerId === host.peerId || links.has(peerId)) return
     // The core would dial a known root at its recorded addresses, which may be stale.
     if (registry.get(peerId) !== undefined && !host.isConnected(peerId)) {
-      const signal = AbortSignal.any([loopTimeout(profile.dialTimeout), this.#closing.signal])
+      const signal = AbortSignal.any([LoopTimer.signal(profile.dialTimeout), this.#closing.signal])
       await host.connect(peerId, addrs, signal).catch((error: unknown) => {
         this.#log.debug(`a root of the local network was not reached: ${describeError(error)}`)
       })
@@ -147,6 +147,6 @@ export class LanWatch {
 /** One IPv4 address of each network interface; loopback if there is no other. */
 function multicastInterfaces(): string[] {
   const byName = new Map<string, string>()
-  for (const [ip, name] of ownInterfaces()) if (isIPv4(ip) && !ip.startsWith('127.')) byName.set(name, ip)
+  for (const [ip, name] of localInterfaces()) if (isIPv4(ip) && !ip.startsWith('127.')) byName.set(name, ip)
   return byName.size === 0 ? ['127.0.0.1'] : [...byName.values()]
 }

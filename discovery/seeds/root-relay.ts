@@ -1,6 +1,6 @@
 import type { Host } from '../../node/network/host.ts'
-import { leadsOutside, outerRelay, relayAddress } from '../../node/network/connections/multiaddrs.ts'
-import type { RelayPlaces } from '../../node/network/nat/relay-reservations.ts'
+import { isExternalAddress, outerRelay, relayAddress } from '../../node/network/connections/multiaddrs.ts'
+import type { RelayReservations } from '../../node/network/nat/relay-reservations.ts'
 import type { Discovery } from '../shell/discovery.ts'
 
 /**
@@ -16,17 +16,17 @@ export function followRootRelay(
   relay: string | undefined,
 ): () => void {
   let at = peerIn(relay)
-  let places: RelayPlaces | undefined
+  let reservations: RelayReservations | undefined
   let over = false
   const keep = async (address: string): Promise<void> => {
     const peerId = (at = peerIn(address) ?? '')
-    const { RelayPlaces } = await import('../../node/network/nat/relay-reservations.ts')
+    const { RelayReservations } = await import('../../node/network/nat/relay-reservations.ts')
     if (over || peerId !== at) return
-    places?.close()
-    places = new RelayPlaces(host, [{ peerId, addrs: [address] }])
+    reservations?.close()
+    reservations = new RelayReservations(host, [{ peerId, addrs: [address] }])
   }
   const follow = (addresses: readonly string[]): void => {
-    const now = outerRelay(addresses) ?? (addresses.some(leadsOutside) ? relayAddress(addresses) : undefined)
+    const now = outerRelay(addresses) ?? (addresses.some(isExternalAddress) ? relayAddress(addresses) : undefined)
     if (now !== undefined && peerIn(now) !== at) void keep(now)
   }
   if (relay !== undefined) void keep(relay)
@@ -37,7 +37,7 @@ export function followRootRelay(
   return () => {
     over = true
     unlisten()
-    places?.close()
+    reservations?.close()
   }
 }
 

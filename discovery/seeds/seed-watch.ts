@@ -3,7 +3,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { describeError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { loopTimeout } from '../../node/scopes/loop-timer.ts'
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { Discovery } from '../shell/discovery.ts'
 
 /** Maximum addresses dialled per DNS name. */
@@ -14,11 +14,11 @@ const DIALS = 4
 /** Resolves a DNS name. Family 0 means both IPv4 and IPv6. */
 type Resolve = (name: string, family: 0 | 4 | 6) => Promise<readonly { address: string; family: number }[]>
 
-export interface PlaceWatchOptions {
-  readonly host: Pick<Host, 'meet' | 'peerId'>
+export interface SeedWatchOptions {
+  readonly host: Pick<Host, 'dialAddress' | 'peerId'>
   readonly discovery: Pick<Discovery, 'hint' | 'state'>
   /** Multiaddrs without peer ids. */
-  readonly places: readonly string[]
+  readonly seeds: readonly string[]
   /** For tests; default the system's. */
   readonly resolve?: Resolve
 }
@@ -27,17 +27,17 @@ export interface PlaceWatchOptions {
  * Periodically resolves and dials seeds that have no peer id. DNS results change, and a headless service has one
  * address per instance. Any peer that completes the handshake knows the mesh secret.
  */
-export class PlaceWatch {
+export class SeedWatch {
   /** Resolves after the first round; never rejects. */
   readonly first: Promise<void>
-  readonly #options: PlaceWatchOptions
+  readonly #options: SeedWatchOptions
   readonly #closing = new AbortController()
   readonly #log = areaLog('discovery')
   /** The peer id last found at each address. */
-  readonly #met = new Map<string, string>()
+  readonly #found = new Map<string, string>()
   #timer: NodeJS.Timeout | undefined
 
-  constructor(options: PlaceWatchOptions) {
+  constructor(options: SeedWatchOptions) {
     this.#options = options
     this.first = this.#round()
   }
@@ -48,12 +48,12 @@ export class PlaceWatch {
   }
 
   async #round(): Promise<void> {
-    const { places, discovery } = this.#options
+    const { seeds: places, discovery } = this.#options
     const found = new Set((await Promise.all(places.map((place) => this.#resolve(place)))).flat())
-    for (const address of this.#met.keys()) if (!found.has(address)) this.#met.delete(address)
+    for (const address of this.#found.keys()) if (!found.has(address)) this.#met.delete(address)
     const wanted = [...found].filter((address) => !this.#isKnown(address))
     const work = async (): Promise<void> => {
-      for (let address = wanted.pop(); address !== undefined; address = wanted.pop()) await this.#meet(address)
+      for (let address = wanted.pop(); address !== undefined; address = wanted.pop()) await this.#dial(address)
     }
     await Promise.all(Array.from({ length: DIALS }, work))
     if (this.#closing.signal.aborted) return
@@ -63,22 +63,22 @@ export class PlaceWatch {
 
   /** Whether the address belongs to this root or a registered one. */
   #isKnown(address: string): boolean {
-    const peer = this.#met.get(address)
+    const peer = this.#found.get(address)
     if (peer === this.#options.host.peerId) return true
     return peer !== undefined && this.#options.discovery.state.registry.get(peer) !== undefined
   }
 
-  async #meet(address: string): Promise<void> {
+  async #dial(address: string): Promise<void> {
     const { host, discovery } = this.#options
     const { dialTimeout } = discovery.state.profile
-    const signal = AbortSignal.any([loopTimeout(dialTimeout), this.#closing.signal])
+    const signal = AbortSignal.any([LoopTimer.signal(dialTimeout), this.#closing.signal])
     try {
-      const peerId = await host.meet(address, signal)
-      this.#met.set(address, peerId)
+      const peerId = await host.dialAddress(address, signal)
+      this.#found.set(address, peerId)
       if (peerId !== host.peerId) discovery.hint([{ peerId, addrs: [address], eager: true }])
     } catch (error) {
       // libp2p does not connect a host with itself.
-      if (error instanceof Error && /dial self/i.test(error.message)) this.#met.set(address, host.peerId)
+      if (error instanceof Error && /dial self/i.test(error.message)) this.#found.set(address, host.peerId)
       else this.#log.debug(`no root of the mesh answered at ${address}: ${describeError(error)}`)
     }
   }

@@ -5,7 +5,7 @@ import type { Identity } from '../../node/network/security/identity.ts'
 import { PerActor } from '../../node/scopes/per-actor.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
-import type { AnswerAhead } from './initial-sync.ts'
+import type { InitialSync } from './initial-sync.ts'
 import type { PeerHint } from '../core/state/input.ts'
 import type { CoreState } from '../core/state/state.ts'
 import type { Refusals } from './inbox.ts'
@@ -34,7 +34,7 @@ export interface DiscoveryOptions {
   /** The stream to the parent, if already opened. */
   readonly early?: EarlyStream | undefined
   /** The parent's registry, if it was sent at spawn. */
-  readonly answer?: AnswerAhead | undefined
+  readonly answer?: InitialSync | undefined
   readonly modules: readonly string[]
   readonly metadata: OwnMetadata
   readonly profile: Profile
@@ -96,9 +96,9 @@ export interface Discovery {
   /** Re-signs this actor's record with a proof of the new secret. */
   secretChanged(): void
   /** The registry for a new child; undefined if it does not fit into one message. */
-  answerAhead(): AnswerAhead | undefined
+  initialSync(): InitialSync | undefined
   /** Resolves when a descendant is in the registry, or after a short timeout. */
-  met(peerId: string): Promise<void>
+  whenRegistered(peerId: string): Promise<void>
   /** Reports that a child of this process has exited. */
   childEnded(peerId: string): void
   /** Requests a claim under a new id. The outcome arrives as events. */

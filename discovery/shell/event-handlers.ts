@@ -44,7 +44,7 @@ export class EventHandlers {
   /** Aborts the connection to a peer if it is unresponsive. */
   abortIfUnresponsive(peerId: string): void {
     const { host, profile } = this.#options
-    if (host.isConnected(peerId)) void host.abortDeaf(peerId, profile.dialTimeout)
+    if (host.isConnected(peerId)) void host.abortUnresponsive(peerId, profile.dialTimeout)
   }
 
   #onDown({ record: { peerId, parent }, why }: Event & { readonly type: 'down' }): void {

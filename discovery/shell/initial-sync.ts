@@ -4,7 +4,7 @@ import type { CoreState } from '../core/state/state.ts'
 import { openRecord } from '../records/record.ts'
 
 /** A parent's registry, sent at spawn to save the child a round trip. */
-export interface AnswerAhead {
+export interface InitialSync {
   /** Milliseconds since the epoch, by the clock of their machine. */
   readonly at: number
   /** An encoded `state` message. */
@@ -12,13 +12,13 @@ export interface AnswerAhead {
 }
 
 /** Returns undefined if the registry does not fit into one message. */
-export function encodeInitialSync(state: CoreState, now: number): AnswerAhead | undefined {
+export function encodeInitialSync(state: CoreState, now: number): InitialSync | undefined {
   const answer = initialState(state, now)
   return answer && { at: Date.now(), message: encodeMessage(answer) }
 }
 
 /** Returns undefined if it is older than `withinMs`, as after slow imports. The child then syncs as usual. */
-export function readInitialSync({ at, message }: AnswerAhead, mesh: string, withinMs: number): State | undefined {
+export function readInitialSync({ at, message }: InitialSync, mesh: string, withinMs: number): State | undefined {
   if (Math.abs(Date.now() - at) >= withinMs) return undefined
   // The parent has already verified the signatures.
   const answer = parseMessage(message, (signed) => openRecord(signed, mesh, () => signed))

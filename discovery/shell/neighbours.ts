@@ -1,7 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import type { ProtocolError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
-import { loopTimeout, withLoopTimeout } from '../../node/scopes/loop-timer.ts'
+import { LoopTimer, withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { negotiate } from '../../rpc/wire/open-stream.ts'
 import { libp2pWire } from '../../rpc/wire/wire.ts'
@@ -87,7 +87,7 @@ export class Neighbours {
       this.#add(stream, peer, true)
       this.#events.onEarly(peer)
     })
-    this.#host.surplus.moveBy([DISCOVERY_PROTOCOL, EARLY_PROTOCOL], ({ remotePeer }) =>
+    this.#host.duplicates.moveBy([DISCOVERY_PROTOCOL, EARLY_PROTOCOL], ({ remotePeer }) =>
       this.#move(remotePeer.toString()),
     )
   }
@@ -143,7 +143,7 @@ export class Neighbours {
     const former = [...streams].filter((stream) => this.#openedHere.has(stream))
     if (former.length === 0) return
     // On failure, keep the old streams.
-    const opened = await openStream(this.#host, peer, [], loopTimeout(MOVE_MS)).catch(() => undefined)
+    const opened = await openStream(this.#host, peer, [], LoopTimer.signal(MOVE_MS)).catch(() => undefined)
     if (opened === undefined) return
     if (!former.some((stream) => streams.has(stream)))
       return opened.abort(new Error('the peer is no longer a neighbour'))

@@ -5,7 +5,7 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import { targetOf } from '../records/actor-info.ts'
-import { type AnswerAhead, readInitialSync, encodeInitialSync } from './initial-sync.ts'
+import { type InitialSync, readInitialSync, encodeInitialSync } from './initial-sync.ts'
 import { EventHandlers } from './event-handlers.ts'
 import { CoreLoop, type OutwardEffect } from './core-loop.ts'
 import type { DialOutcome, Input, PeerHint } from '../core/state/input.ts'
@@ -103,7 +103,7 @@ class Shell implements Discovery {
         this.#feed({ type: 'message', from, via, message })
         this.#gossipNeighbours?.check(from)
       },
-      onViolation: (peerId, error) => options.rpc.breach(peerId, error),
+      onViolation: (peerId, error) => options.rpc.reportViolation(peerId, error),
     })
     const { gossip } = options.host
     if (gossip !== undefined) {
@@ -116,7 +116,7 @@ class Shell implements Discovery {
       options.host,
       this.traffic,
       {
-        onEarly: (peerId) => options.rpc.expect(peerId),
+        onEarly: (peerId) => options.rpc.preopenLane(peerId),
         onStream: (peerId) => this.#gossipNeighbours?.expect(peerId),
         onConnected: (peerId) => {
           this.#feed({ type: 'connected', peerId })
@@ -130,7 +130,7 @@ class Shell implements Discovery {
           this.report({ type: 'linkDown', peerId })
         },
         onMessage: (peerId, message, bytes) => void this.#inbox.receive(peerId, 'stream', message, bytes),
-        onViolation: (peerId, error) => options.rpc.breach(peerId, error),
+        onViolation: (peerId, error) => options.rpc.reportViolation(peerId, error),
       },
       options.early,
     )
@@ -138,7 +138,7 @@ class Shell implements Discovery {
       const record = this.state.registry.get(peerId)
       return record?.root === this.self.id ? targetOf(record) : undefined
     })
-    options.rpc.onBreach((peerId, error) => this.report({ type: 'breach', peerId, why: error.message }))
+    options.rpc.onViolation((peerId, error) => this.report({ type: 'breach', peerId, why: error.message }))
     this.#unregister = makeCurrent(this)
   }
 
@@ -148,7 +148,7 @@ class Shell implements Discovery {
       (peerId) => this.state.registry.get(peerId)?.addrs,
       (peerId, giveUp) => onAbsenceTimeout(this, peerId, profile.dialTimeout, giveUp),
     )
-    host.former.follow((peerId) => this.state.registry.get(peerId) !== undefined)
+    host.expiredSecrets.follow((peerId) => this.state.registry.get(peerId) !== undefined)
     this.#gossip?.subscribe()
     await this.#neighbours.listen()
     const peers = await this.#findSeeds(parent, rendezvous)
@@ -226,11 +226,11 @@ class Shell implements Discovery {
     this.#feed({ type: 'changed' })
   }
 
-  answerAhead(): AnswerAhead | undefined {
+  initialSync(): InitialSync | undefined {
     return encodeInitialSync(this.state, this.now())
   }
 
-  async met(peerId: string): Promise<void> {
+  async whenRegistered(peerId: string): Promise<void> {
     const isKnown = (): boolean => this.state.registry.stored(peerId) !== undefined
     if (isKnown()) return
     const heard = Promise.withResolvers<void>()

@@ -7,6 +7,6 @@ export function visible(text: string): string {
 }
 
 /** Escapes the text of a log entry. Further lines are indented, so that none passes for an entry of its own. */
-export function visibleLogText(text: string): string {
+export function escapeLogText(text: string): string {
   return text.split('\n').map(visible).join('\n    ')
 }

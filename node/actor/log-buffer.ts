@@ -24,7 +24,7 @@ export interface LogLine {
 }
 
 /** Keeps an actor's recent log lines and passes new ones to subscribers. */
-export class LogBook {
+export class LogBuffer {
   readonly actor: ActorRef
   #lines: LogLine[] = []
   #first = 0

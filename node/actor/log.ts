@@ -3,8 +3,8 @@ import util, { inspect } from 'node:util'
 import debug from 'debug'
 import { type CallRef, type CancelScope, currentScope } from '../scopes/cancel-scope.ts'
 import { InvalidArgument } from '../errors/errors.ts'
-import { visible, visibleLogText } from './escape-controls.ts'
-import { LogBook, MAX_LINE_TEXT } from './log-buffer.ts'
+import { visible, escapeLogText } from './escape-controls.ts'
+import { LogBuffer, MAX_LINE_TEXT } from './log-buffer.ts'
 import { PerActor } from '../scopes/per-actor.ts'
 import { isError } from '../errors/is-error.ts'
 
@@ -22,14 +22,14 @@ const COLOURS = { trace: 'gray', debug: 'cyan', info: 'green', warn: 'yellow', e
 let threshold = LOG_LEVELS.indexOf('warn')
 /** The level to restore when a temporary level expires. */
 let restore: { readonly level: LogLevel; readonly timer: NodeJS.Timeout; readonly until: number } | undefined
-const buffers = new PerActor<LogBook>()
+const buffers = new PerActor<LogBuffer>()
 /** Used while the process is not an actor. */
-const defaultBuffer = new LogBook({ name: 'greenroom', id: '' })
+const defaultBuffer = new LogBuffer({ name: 'greenroom', id: '' })
 let write = writeToStderr
 
 /** Labels later log lines with the actor that owns `scope`, and returns the buffer that stores them. */
-export function nameLogs(name: string, id: string, scope: CancelScope): LogBook {
-  const buffer = new LogBook({ name, id })
+export function nameLogs(name: string, id: string, scope: CancelScope): LogBuffer {
+  const buffer = new LogBuffer({ name, id })
   buffers.set(buffer, scope)
   return buffer
 }
@@ -43,7 +43,7 @@ export function nameLogs(name: string, id: string, scope: CancelScope): LogBook 
 export function setLogLevel(level: LogLevel, forMs?: number): void {
   checkLogLevel(level)
   checkLevelMs(forMs)
-  const before = lastingLogLevel()
+  const before = permanentLogLevel()
   clearTimeout(restore?.timer)
   threshold = LOG_LEVELS.indexOf(level)
   restore = undefined
@@ -59,12 +59,12 @@ export function checkLevelMs(forMs: number | undefined): void {
 }
 
 /** The log level, ignoring any temporary one. */
-export function lastingLogLevel(): LogLevel {
+export function permanentLogLevel(): LogLevel {
   return restore?.level ?? logLevel()
 }
 
 /** The temporary level, if any, and its remaining milliseconds. */
-export function passingLogLevel(): { readonly level: LogLevel; readonly forMs: number } | undefined {
+export function temporaryLogLevel(): { readonly level: LogLevel; readonly forMs: number } | undefined {
   return restore === undefined ? undefined : { level: logLevel(), forMs: Math.max(1, restore.until - Date.now()) }
 }
 
@@ -125,7 +125,7 @@ function emit(level: Severity, area: string, message: string, details: readonly 
   const time = new Date(at).toISOString().slice(11, 23)
   const word = util.styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stderr })
   const source = `${showSource(actor.name, actor.id)} ${area}${showCall(call)}`
-  write(`${time} ${word} ${visible(source)}: ${visibleLogText(text)}`)
+  write(`${time} ${word} ${visible(source)}: ${escapeLogText(text)}`)
 }
 
 function showSource(name: string, id: string): string {

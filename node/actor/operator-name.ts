@@ -4,7 +4,7 @@ import { hostname, userInfo } from 'node:os'
 const MAX_OWN_NAME = 64
 
 /** Returns `user@host`, which identifies the operator in events and logs. */
-export function ownName(): string {
+export function operatorName(): string {
   let user = 'somebody'
   try {
     user = userInfo().username

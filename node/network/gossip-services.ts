@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { gossipsub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
-import { type IntroductionComponents, Introductions } from './connections/gossip-peers.ts'
+import { type GossipPeersComponents, GossipPeers } from './connections/gossip-peers.ts'
 
 /** Maximum bytes in a gossip message. Discovery sends at most a quarter of this; twice this ends the stream. */
 export const MAX_GOSSIP_BYTES = 1024 * 1024
@@ -13,7 +13,7 @@ export function gossipServices(): object {
   return {
     // Gossipsub requires this service, but it never runs: see gossip-peers.ts.
     identify: identify({ runOnConnectionOpen: false }),
-    introductions: (components: IntroductionComponents) => new Introductions(components, GOSSIP_PROTOCOLS),
+    introductions: (components: GossipPeersComponents) => new GossipPeers(components, GOSSIP_PROTOCOLS),
     gossip: gossipsub({
       globalSignaturePolicy: 'StrictNoSign',
       msgIdFn: (message) => hash('sha256', message.data, 'buffer'),

@@ -1,5 +1,5 @@
 import type { Libp2pOptions } from 'libp2p'
-import type { Door } from './security/join-endpoint.ts'
+import type { JoinEndpoint } from './security/join-endpoint.ts'
 import type { Identity } from './security/identity.ts'
 import type { MeshSecrets } from './security/mesh-secrets.ts'
 
@@ -31,7 +31,7 @@ export interface HostOptions {
   /** Collects libp2p's metrics; default none. */
   readonly metrics?: HostMetrics | undefined
   /** Answers joiners that do not have the mesh secret yet; default none. */
-  readonly joinEndpoint?: Door | undefined
+  readonly joinEndpoint?: JoinEndpoint | undefined
   /** Use the fast path, which has the same wire format; default `on`, unless `GREENROOM_FAST_PATH=off` at start. */
   readonly fastPath?: 'on' | 'off' | undefined
 }

@@ -4,14 +4,14 @@ import type { GossipSub } from '@libp2p/gossipsub'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import { BarredPeers } from './connections/blocked-peers.ts'
+import { BlockedPeers } from './connections/blocked-peers.ts'
 import { outsideScopes } from '../scopes/cancel-scope.ts'
 import { ConnectionEnds } from './connections/connection-ends.ts'
-import { abortDeaf } from './connections/unresponsive-connections.ts'
-import { type AddressBook, Dialling, type Patience } from './connections/dialling.ts'
-import type { DialledBack } from './nat/dial-back.ts'
-import { DirectWays } from './nat/direct-upgrade.ts'
-import { FormerConnections } from './security/expired-secret-connections.ts'
+import { abortUnresponsive } from './connections/unresponsive-connections.ts'
+import { type AddressBook, Dialling, type GiveUpPolicy } from './connections/dialling.ts'
+import type { DialBackClient } from './nat/dial-back.ts'
+import { DirectUpgrade } from './nat/direct-upgrade.ts'
+import { ExpiredSecretConnections } from './security/expired-secret-connections.ts'
 import { forgetGonePeers } from './connections/peer-store-cleanup.ts'
 import type { HostOptions } from './host-options.ts'
 import {
@@ -28,9 +28,9 @@ import type { Liveness } from './connections/liveness.ts'
 import { MeshSecrets } from './security/mesh-secrets.ts'
 import type { PortMapper } from './nat/port-mapper.ts'
 import { type StreamHandler, StreamHandlers } from './stream-handlers.ts'
-import { bestOf, SurplusConnections } from './connections/duplicate-connections.ts'
-import { nearbyAddresses, toldAddresses } from './connections/announced-addresses.ts'
-import { leaveUnnoted } from './libp2p-internals/unnoted-protocols.ts'
+import { bestOf, DuplicateConnections } from './connections/duplicate-connections.ts'
+import { nearbyAddresses, announcedAddresses } from './connections/announced-addresses.ts'
+import { skipProtocolWrites } from './libp2p-internals/unnoted-protocols.ts'
 
 const LOOPBACK = '/ip4/127.0.0.1/tcp/0'
 const UNIX = '/unix/'
@@ -59,17 +59,17 @@ export interface CallingHost {
   /** Returns an open connection, or dials the peer's latest addresses and then the given ones. */
   reach(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection>
   /** Sets the source of peers' latest addresses, and the policy for giving up on dead peers. */
-  follow(book: AddressBook, patience: Patience): void
+  follow(book: AddressBook, patience: GiveUpPolicy): void
   readonly liveness: Liveness
   /** Whether there is a connection to a peer, or one that only waits for the peer's handshake. */
   hasRoute(peer: string): boolean
   readonly ends: ConnectionEnds
-  readonly surplus: SurplusConnections
-  readonly former: FormerConnections
+  readonly duplicates: DuplicateConnections
+  readonly expiredSecrets: ExpiredSecretConnections
   /** Takes a reservation at a relay, whose address must end in its peer id. */
   listenAt(relay: string): Promise<void>
   /** Dials an address without knowing which member is there, and returns its peer id. */
-  meet(address: string, signal: AbortSignal): Promise<string>
+  dialAddress(address: string, signal: AbortSignal): Promise<string>
   isConnected(peer: string): boolean
   /** The connections that are open, the oldest first. */
   connections(): OpenConnection[]
@@ -78,7 +78,7 @@ export interface CallingHost {
   /** Replaces the set of banned peers. Their connections are aborted, and new ones are refused. */
   ban(peers: ReadonlySet<string>): void
   /** Aborts the connections to a peer that do not answer a probe in time. */
-  abortDeaf(peer: string, withinMs: number): Promise<void>
+  abortUnresponsive(peer: string, withinMs: number): Promise<void>
   /** Calls back when a peer's last connection closes. Returns a function that unsubscribes. */
   onDisconnect(listener: (peer: string) => void): () => void
   onConnect(listener: (peer: string) => void): () => void
@@ -109,7 +109,7 @@ export interface Host extends CallingHost {
 /** Starts a libp2p node for one actor. */
 export async function startHost(given: HostOptions): Promise<Host> {
   const options = withSocketAnnounced(given)
-  const blocked = new BarredPeers()
+  const blocked = new BlockedPeers()
   const floods = new EventEmitter<{ flood: [peer: string] }>()
   const secret = secretsOf(options)
   const start = async (listen: readonly string[]): Promise<Host> => {
@@ -119,27 +119,27 @@ export async function startHost(given: HostOptions): Promise<Host> {
     )
     const { gossip, introductions, parts } = node.services as unknown as Services
     const dialling = new Dialling(node, blocked, parts)
-    const direct = new DirectWays(node, parts, dialling)
+    const direct = new DirectUpgrade(node, parts, dialling)
     const closing = new AbortController()
     if (options.relays === 'members') {
-      const [{ tellSeen }, { dialBack }] = await Promise.all([
+      const [{ serveObservedAddress }, { serveDialBack }] = await Promise.all([
         import('./nat/observed-ports.ts'),
         import('./nat/dial-back.ts'),
       ])
-      await tellSeen(node)
-      await dialBack(node, parts, closing.signal)
+      await serveObservedAddress(node)
+      await serveDialBack(node, parts, closing.signal)
     }
     const host = wrap(node, secret, blocked, floods, dialling)
-    if (gossip !== undefined) introductions?.follow(host.surplus, gossip)
+    if (gossip !== undefined) introductions?.follow(host.duplicates, gossip)
     const mapper = await startPortMapper(options, parts)
     // Announced addresses replace all others.
     const mapped = (): string[] =>
       mapper === undefined || options.announce?.length ? [] : mapper.addresses.map((one) => `${one}/p2p/${host.peerId}`)
-    let dialledBack: DialledBack | undefined
+    let dialledBack: DialBackClient | undefined
     let near: { readonly addresses: readonly string[]; readonly until: number } = { addresses: [], until: 0 }
     return {
       ...host,
-      addresses: () => toldAddresses(node, parts.addressManager, [...mapped(), ...(dialledBack?.found ?? [])]),
+      addresses: () => announcedAddresses(node, parts.addressManager, [...mapped(), ...(dialledBack?.found ?? [])]),
       nearby: () => {
         const now = performance.now()
         if (now >= near.until) near = { addresses: nearbyAddresses(node, parts), until: now + NEARBY_MS }
@@ -153,8 +153,8 @@ export async function startHost(given: HostOptions): Promise<Host> {
       gossip,
       isReachedBy: async (relay, signal) =>
         await outsideScopes(async () => {
-          const { DialledBack } = await import('./nat/dial-back.ts')
-          dialledBack ??= new DialledBack(node, parts)
+          const { DialBackClient } = await import('./nat/dial-back.ts')
+          dialledBack ??= new DialBackClient(node, parts)
           return await dialledBack.by(await node.dial(multiaddr(relay), { signal }), signal)
         }),
       introduce: (peer) => {
@@ -179,7 +179,7 @@ export async function startHost(given: HostOptions): Promise<Host> {
 
 /** Starts a dial-only libp2p node, without listeners or gossip, for a process that is not an actor. */
 export async function startCallingHost(options: Pick<HostOptions, 'identity' | 'secret'>): Promise<CallingHost> {
-  const blocked = new BarredPeers()
+  const blocked = new BlockedPeers()
   const floods = new EventEmitter<{ flood: [peer: string] }>()
   const secret = secretsOf(options)
   const node = await outsideScopes(async () => await startNode({ ...options, secret }, [], blocked, floods, {}))
@@ -204,7 +204,7 @@ function secretsOf({ secret }: Pick<HostOptions, 'secret'>): MeshSecrets {
 function wrap(
   node: Libp2p,
   secrets: MeshSecrets,
-  blocked: BarredPeers,
+  blocked: BlockedPeers,
   floods: Floods,
   dialling: Dialling,
 ): CallingHost {
@@ -227,13 +227,13 @@ function wrap(
       ),
   )
   const { parts } = node.services as unknown as Pick<Services, 'parts'>
-  const former = new FormerConnections(node, secrets)
-  leaveUnnoted(node.peerStore)
-  const surplus = new SurplusConnections(node)
+  const former = new ExpiredSecretConnections(node, secrets)
+  skipProtocolWrites(node.peerStore)
+  const duplicates = new DuplicateConnections(node)
   forgetGonePeers(node)
   return {
     peerId: node.peerId.toString(),
-    addresses: () => toldAddresses(node, parts.addressManager),
+    addresses: () => announcedAddresses(node, parts.addressManager),
     handle: async (protocol, handler) => await handlers.handle(protocol, handler),
     expect: async (protocol) => await handlers.expect(protocol),
     connect: async (peer, addresses, signal) => await dialling.connect(peer, addresses, signal),
@@ -242,8 +242,8 @@ function wrap(
     liveness: dialling.liveness,
     hasRoute: (peer) => dialling.hasRoute(peer),
     ends: new ConnectionEnds(node),
-    surplus,
-    former,
+    duplicates,
+    expiredSecrets: former,
     listenAt: async (relay) =>
       await outsideScopes(async () => {
         // Dial directly first: a relay refuses reservations over a relayed connection.
@@ -258,13 +258,13 @@ function wrap(
         since: timeline.open,
         streams: streams.length,
       })),
-    meet: async (address, signal) => {
+    dialAddress: async (address, signal) => {
       const connection = await outsideScopes(async () => await node.dial(multiaddr(address), { signal }))
       return connection.remotePeer.toString()
     },
     isConnected: (peer) => node.getConnections(peerIdFromString(peer)).length > 0,
     drop: (peer, reason, ms) => {
-      blocked.bar(peer, ms)
+      blocked.block(peer, ms)
       for (const connection of node.getConnections(peerIdFromString(peer))) connection.abort(reason)
     },
     ban: (peers) => {
@@ -272,8 +272,8 @@ function wrap(
       for (const connection of node.getConnections())
         if (peers.has(connection.remotePeer.toString())) connection.abort(new Error('the peer was banned'))
     },
-    abortDeaf: async (peer, withinMs) =>
-      await outsideScopes(async () => await abortDeaf(node.getConnections(peerIdFromString(peer)), withinMs)),
+    abortUnresponsive: async (peer, withinMs) =>
+      await outsideScopes(async () => await abortUnresponsive(node.getConnections(peerIdFromString(peer)), withinMs)),
     onDisconnect: listen('peer:disconnect'),
     onConnect: listen('peer:connect'),
     onFlood: (listener) => {
@@ -282,7 +282,7 @@ function wrap(
     },
     stop: async () => {
       former.close()
-      surplus.close()
+      duplicates.close()
       dialling.close()
       await stopNode(node)
     },

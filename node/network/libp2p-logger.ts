@@ -14,6 +14,6 @@ const silent: Logger = Object.assign((): void => {}, {
  * libp2p creates three loggers per component, connection and stream. Each inspects the terminal, which adds
  * milliseconds to start-up.
  */
-export function stackLogger(): { readonly logger?: ComponentLogger } {
+export function libp2pLogger(): { readonly logger?: ComponentLogger } {
   return process.env['DEBUG'] ? {} : { logger: { forComponent: () => silent } }
 }

@@ -4,10 +4,10 @@ import { noise } from '@libp2p/noise'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
-import { cannotListen } from './listen-error.ts'
-import type { BarredPeers } from './connections/blocked-peers.ts'
-import { DIAL_TIMEOUT_MS, type InnerParts } from './connections/dialling.ts'
-import { doorEncrypter } from './security/join-endpoint.ts'
+import { listenError } from './listen-error.ts'
+import type { BlockedPeers } from './connections/blocked-peers.ts'
+import { DIAL_TIMEOUT_MS, type Libp2pComponents } from './connections/dialling.ts'
+import { joinEncrypter } from './security/join-endpoint.ts'
 import { readEnvSwitch } from '../input/environment.ts'
 import { lazyRelay, relayTransport } from './nat/lazy-relay.ts'
 import { muxerOf } from './libp2p-internals/connection-fields.ts'
@@ -16,12 +16,12 @@ import type { HostOptions, Transport } from './host-options.ts'
 import { MAX_HANDSHAKE_MS, timeInboundHandshakes } from './connections/inbound-handshakes.ts'
 import type { MeshSecrets } from './security/mesh-secrets.ts'
 import { guardOpens } from './libp2p-internals/open-guard.ts'
-import { ownInterfaces } from './connections/local-interfaces.ts'
+import { localInterfaces } from './connections/local-interfaces.ts'
 import { isOfThisMachine, isRelayed, relayedBy } from './connections/multiaddrs.ts'
 import { secretNoise } from './security/secret-noise.ts'
-import { stackLogger } from './libp2p-logger.ts'
+import { libp2pLogger } from './libp2p-logger.ts'
 import type { GossipSub } from '@libp2p/gossipsub'
-import type { Introductions } from './connections/gossip-peers.ts'
+import type { GossipPeers } from './connections/gossip-peers.ts'
 import { clearLeftoverTimers } from './libp2p-internals/leftover-timers.ts'
 
 /** Streams of one protocol that one peer may hold open at a time, in each direction. */
@@ -54,7 +54,7 @@ type ServiceMakers = NonNullable<Libp2pOptions['services']>
 export async function startNode(
   options: HostOptions & { readonly secret: MeshSecrets },
   listen: readonly string[],
-  blocked: BarredPeers,
+  blocked: BlockedPeers,
   floods: Floods,
   services: ServiceMakers,
 ): Promise<Libp2p> {
@@ -84,13 +84,13 @@ export async function startNode(
   const relay = at.some(isRelayed) ? await relayTransport() : lazy.make
   const node: Libp2p = await createLibp2p({
     privateKey: options.identity.privateKey,
-    ...stackLogger(),
+    ...libp2pLogger(),
     ...(options.metrics === undefined ? {} : { metrics: options.metrics }),
     addresses: { listen: at, announce: [...(options.announce ?? [])] },
     transports: [options.transport ?? tcpTransport(), relay],
     connectionEncrypters: [
       encrypter,
-      ...(options.joinEndpoint === undefined ? [] : [doorEncrypter(options.joinEndpoint)]),
+      ...(options.joinEndpoint === undefined ? [] : [joinEncrypter(options.joinEndpoint)]),
     ],
     streamMuxers: [guardOpens(fast ? fastMuxer(muxer) : muxer, onFlood)],
     connectionManager: {
@@ -116,7 +116,7 @@ export async function startNode(
       },
       denyInboundRelayReservation: (peer) => {
         if (options.relays === 'members') return false
-        const own = ownInterfaces()
+        const own = localInterfaces()
         return !node.getConnections(peer).some(({ remoteAddr }) => isOfThisMachine(remoteAddr.toString(), own))
       },
     },
@@ -124,14 +124,14 @@ export async function startNode(
     connectionMonitor: { enabled: false },
     services: {
       ...services,
-      parts: ({ addressManager, transportManager }: InnerParts): InnerParts => ({
+      parts: ({ addressManager, transportManager }: Libp2pComponents): Libp2pComponents => ({
         addressManager,
         transportManager,
         ...(relay === lazy.make ? { loadRelay: lazy.load } : {}),
       }),
     },
   }).catch((error: unknown) => {
-    throw cannotListen(error)
+    throw listenError(error)
   })
   return node
 }
@@ -144,9 +144,9 @@ function tcpTransport(): Transport {
 
 /** The services of an actor's libp2p node. */
 export interface Services {
-  parts: InnerParts
+  parts: Libp2pComponents
   gossip?: GossipSub
-  introductions?: Introductions
+  introductions?: GossipPeers
 }
 
 /** Loads the optional services that the options enable. */

@@ -8,7 +8,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 }
 
 /** Converts libp2p's listen failure to `CANNOT_LISTEN`, with addresses and advice. Returns other errors unchanged. */
-export function cannotListen(error: unknown): unknown {
+export function listenError(error: unknown): unknown {
   if (!(error instanceof Error && error.name === 'UnsupportedListenAddressesError')) return error
   const failed = [...error.message.matchAll(/^ {2}(\/\S+): (?:Error: )?(.*)$/gm)].map(([, address, why = '']) => {
     const [code = ''] = /\bE[A-Z]+\b/.exec(why) ?? []

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { isMultiaddr } from '@multiformats/multiaddr'
 import { InvalidArgument } from '../errors/errors.ts'
-import { isOwn, ownInterfaces } from './connections/local-interfaces.ts'
+import { isOwn, localInterfaces } from './connections/local-interfaces.ts'
 import { showGiven } from '../input/read-options.ts'
 import { unquote } from '../input/unquote.ts'
 
@@ -12,7 +12,7 @@ const DEFAULT_HOSTS: Readonly<Record<AddressUse, () => readonly string[]>> = {
   listen: () => ['0.0.0.0'],
   dial: () => ['127.0.0.1'],
   announce: () => {
-    const interfaces = ownInterfaces()
+    const interfaces = localInterfaces()
     const outward = [...interfaces.keys()].filter(
       (ip) => isIP(ip) === 4 && !ip.startsWith('127.') && isOwn(ip, interfaces),
     )

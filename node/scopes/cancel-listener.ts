@@ -43,7 +43,7 @@ export abstract class CancelListener {
    * Notifies listeners depth first, in order of registration. A nested scope hands over its listeners instead of
    * recursing, so deep nesting cannot overflow the stack.
    */
-  protected tell(reason: Cancelled): void {
+  protected notifyAll(reason: Cancelled): void {
     const outer = setNotifying(this)
     try {
       for (let listener = this.#first; listener !== undefined; listener = this.#first) {

@@ -125,7 +125,7 @@ export class CancelScope extends CancelListener {
     if (this.#reason !== undefined) return
     this.#own = typeof why === 'string' ? new Cancelled(tenantOf(this)?.name ?? actorName, why) : why
     this.#markCancelled(this.#own)
-    this.tell(this.#own)
+    this.notifyAll(this.#own)
   }
 
   /** Adds a listener, or notifies it at once if already cancelled. */

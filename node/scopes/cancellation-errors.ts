@@ -5,7 +5,7 @@ import { isError } from '../errors/is-error.ts'
  * Whether an error only reports this cancellation: it is the reason, an `AbortError` caused by it, or an aggregate of
  * these. Never throws.
  */
-export function isEcho(error: unknown, reason: Cancelled | undefined): boolean {
+export function isCancellationError(error: unknown, reason: Cancelled | undefined): boolean {
   return reason !== undefined && consistsOf(error, (one) => isReason(one, reason))
 }
 
@@ -15,7 +15,7 @@ export function isReason(error: unknown, reason: Cancelled): boolean {
 }
 
 /** Whether an error only reports cancellations, of any scope. Such an unhandled rejection is not a failure. */
-export function isStrayEcho(error: unknown): boolean {
+export function isAnyCancellationError(error: unknown): boolean {
   return consistsOf(error, (one) => (isAbort(one) ? one.cause : one) instanceof Cancelled)
 }
 

@@ -26,6 +26,13 @@ export class LoopTimer {
     this.#wait(ms)
   }
 
+  /** Like `AbortSignal.timeout`. */
+  static signal(ms: number): AbortSignal {
+    const controller = new AbortController()
+    new LoopTimer(ms, () => controller.abort(timeoutError(ms))).unref()
+    return controller.signal
+  }
+
   stop(): void {
     clearTimeout(this.#timer)
   }
@@ -51,18 +58,11 @@ export class LoopTimer {
   }
 }
 
-/** `AbortSignal.timeout` on a {@link LoopTimer}. */
-export function loopTimeout(ms: number): AbortSignal {
-  const controller = new AbortController()
-  new LoopTimer(ms, () => controller.abort(timeoutError(ms))).unref()
-  return controller.signal
-}
-
 function timeoutError(ms: number): DOMException {
   return new DOMException(`no answer within ${ms} ms`, 'TimeoutError')
 }
 
-/** Runs `work` with a signal like that of {@link loopTimeout}, and stops the timer when the work ends. */
+/** Runs `work` with a signal like that of {@link LoopTimer.signal}, and stops the timer when the work ends. */
 export async function withLoopTimeout<T>(
   ms: number,
   work: (signal: AbortSignal) => Promise<T>,

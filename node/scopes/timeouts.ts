@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { CancelScope, currentScope } from './cancel-scope.ts'
-import { isEcho, noteInterrupted } from './cancellation-errors.ts'
+import { isCancellationError, noteInterrupted } from './cancellation-errors.ts'
 import { now, startTimer, stopTimer } from './clock.ts'
 import { DeadlineExceeded, InvalidArgument } from '../errors/errors.ts'
 import { beginWait, endWait } from './waits.ts'
@@ -35,7 +35,7 @@ export async function cancelScope<T>(body: (scope: CancelScopeHandle) => T | Pro
   try {
     return { cancelled: false, value: await scope.run(async () => await body(scope)) }
   } catch (error) {
-    if (isEcho(error, scope.ownReason)) return { cancelled: true, value: undefined }
+    if (isCancellationError(error, scope.ownReason)) return { cancelled: true, value: undefined }
     throw error
   } finally {
     scope.close()
@@ -80,7 +80,7 @@ export async function failAfter<T>(ms: number, body: () => T | Promise<T>): Prom
     return body()
   }).catch((error: unknown) => {
     // An outer scope must receive its own cancellation unwrapped.
-    if (scope?.ownReason === undefined || isEcho(error, outer.reason)) throw error
+    if (scope?.ownReason === undefined || isCancellationError(error, outer.reason)) throw error
     throw new DeadlineExceeded(ms, scope.ownReason.during, { cause: error })
   })
   if (result.cancelled) throw new DeadlineExceeded(ms, scope?.ownReason?.during)

@@ -1,6 +1,6 @@
 import type { AccessMessage, BootMessage, PrepareMessage } from '../process/boot-message.ts'
 import { type EarlyStream, openEarly } from '../../discovery/shell/neighbours.ts'
-import { isEcho, isStrayEcho } from '../../node/scopes/cancellation-errors.ts'
+import { isCancellationError, isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, describeError } from '../../node/errors/errors.ts'
 import { type Host, startHost } from '../../node/network/host.ts'
 import { type Identity, openIdentity } from '../../node/network/security/identity.ts'
@@ -13,18 +13,18 @@ import { encodeFailure } from '../../rpc/codec/error-codec.ts'
 import { LANE_PROTOCOL } from '../../rpc/wire/protocol.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { startRuntime } from '../runtime/start-runtime.ts'
-import { Answering } from './parent-requests.ts'
+import { ParentRequests } from './parent-requests.ts'
 import { useChildEntry } from '../process/child-entry.ts'
 import { importModule } from './import-module.ts'
-import { holdLifelines } from '../process/orphan-guard.ts'
+import { startOrphanGuard } from '../process/orphan-guard.ts'
 import type { ActorLimits } from '../process/limits.ts'
 import { useLimits } from '../process/node-options.ts'
 import { openParentChannel } from './parent-channel.ts'
-import { outliveTerminal } from '../root/process-signals.ts'
-import { rehearse } from './warm-up.ts'
+import { ignoreTerminalErrors } from '../root/process-signals.ts'
+import { warmUp } from './warm-up.ts'
 import { measureActor } from '../observe/measure-actor.ts'
 import { noteStopSignal } from '../process/stop-signal.ts'
-import { takeOver } from '../process/environment.ts'
+import { applyEnvironment } from '../process/environment.ts'
 import { resolveTypeScriptImports } from './typescript-imports.ts'
 
 /**
@@ -37,7 +37,7 @@ let self = { name: `process ${process.pid}`, id: '' }
 /** Whether errors that are sent to the parent include stack traces. */
 let stacks = true
 let prepared: { identity: Identity; host: Host; early: EarlyStream; warm: { relay: string | undefined } } | undefined
-let requests: Answering | undefined
+let requests: ParentRequests | undefined
 let secrets: MeshSecrets | undefined
 /** The latest secrets and bans that arrived during the boot. */
 let access: AccessMessage | undefined
@@ -52,12 +52,12 @@ const parent = openParentChannel({
   onMessage: (message) => {
     if (message.type === 'boot') void boot(message)
     else if (message.type === 'prepare') void prepare(message)
-    else if (message.type === 'surroundings') takeOver(message)
+    else if (message.type === 'surroundings') applyEnvironment(message)
     else if (message.type === 'access') admit(message)
     else if (message.type === 'cancel') void end(new Cancelled(message.by, message.why))
     else if (message.type === 'obeySignal') void obeySigterm()
     else if (message.type === 'graceOver') stopDeferringSigterm()
-    else void requests?.ask(message)
+    else void requests?.handle(message)
   },
   onGone: () => void end(new Cancelled('the parent', ORPHANED)),
 })
@@ -65,7 +65,7 @@ if (!parent.isThread) ownProcess()
 // A terminal sends SIGINT and SIGHUP to the whole process group, and some tools do so with SIGUSR2. Children leave them
 // to the root, which cancels its tree in order.
 process.on('SIGINT', () => {})
-process.on('SIGHUP', outliveTerminal)
+process.on('SIGHUP', ignoreTerminalErrors)
 process.on('SIGUSR2', () => {})
 process.on('uncaughtException', (error) => void crash(error))
 process.on('unhandledRejection', (error) => void crash(error))
@@ -79,13 +79,13 @@ async function prepare({ secrets: known, relay, parent: { id, addresses }, depth
   await host.expect(LANE_PROTOCOL)
   host.liveness.assumeAlive(id)
   await host.reach(id, addresses)
-  await rehearse()
+  await warmUp()
   const early = openEarly(host, id, addresses)
   prepared = { identity, host, early, warm: { relay } }
   await early.stream
   // Collect garbage now. During the boot it would take a fifth of the time to the first reply.
   emptyYoung()
-  await parent.tell({ type: 'prepared' })
+  await parent.send({ type: 'prepared' })
 }
 
 async function boot(message: BootMessage): Promise<void> {
@@ -100,7 +100,7 @@ async function boot(message: BootMessage): Promise<void> {
   secrets.set(message.secrets)
   try {
     const { identity } = prepared ?? { identity: await openIdentity() }
-    void parent.tell({ type: 'identified', id: identity.peerId })
+    void parent.send({ type: 'identified', id: identity.peerId })
     resolveTypeScriptImports([...message.preload, ...message.modules.map(({ url }) => url)])
     for (const url of message.preload) {
       module = url
@@ -128,14 +128,14 @@ async function boot(message: BootMessage): Promise<void> {
         return namespaces
       },
     })
-    requests = new Answering(runtime, (reply) => void parent.tell(reply))
+    requests = new ParentRequests(runtime, (reply) => void parent.send(reply))
     await measureActor(runtime)
     runtime.scope.onCancel((reason) => void end(reason))
     if (access !== undefined) admit(access)
     if (!parent.isThread) process.on('SIGTERM', deferSigterm)
-    await parent.tell({ type: 'ready', target: runtime.self })
+    await parent.send({ type: 'ready', target: runtime.self })
   } catch (error) {
-    await parent.tell({ type: 'bootFailed', failure: encodeFailure(error, self, stacks), module })
+    await parent.send({ type: 'bootFailed', failure: encodeFailure(error, self, stacks), module })
     await parent.exit(1)
   }
 }
@@ -143,14 +143,14 @@ async function boot(message: BootMessage): Promise<void> {
 function guardProcess(depth: number, limits: ActorLimits): void {
   if (parent.isThread) return
   useLimits(limits)
-  holdLifelines(depth, limits, () => void end(new Cancelled('an ancestor', ORPHANED)))
+  startOrphanGuard(depth, limits, () => void end(new Cancelled('an ancestor', ORPHANED)))
 }
 
 /** Applies new secrets and bans. */
 function admit(message: AccessMessage): void {
   access = message
   secrets?.set(message.secrets)
-  runtime?.admit(message)
+  runtime?.applyAccess(message)
 }
 
 /** Stops the actor on request. Its tasks are cancelled, clean up and reply, and then the process exits. */
@@ -160,7 +160,7 @@ async function end(reason: Cancelled): Promise<void> {
   requests?.flush()
   // Callers must see an orphan die like its parent, rather than receive a cancellation.
   if (reason.why === ORPHANED) runtime?.rpc.silence(reason)
-  await parent.tell({ type: 'cancelled', by: reason.by, why: reason.why })
+  await parent.send({ type: 'cancelled', by: reason.by, why: reason.why })
   await runtime?.stop(reason)
   if (!crashed) await parent.exit(0)
 }
@@ -168,7 +168,7 @@ async function end(reason: Cancelled): Promise<void> {
 /** A service manager signals every process at once. Only the parent can tell whether the whole tree is stopping. */
 function deferSigterm(): void {
   noteStopSignal()
-  void parent.tell({ type: 'signalled' })
+  void parent.send({ type: 'signalled' })
 }
 
 /** Dies of SIGTERM now, unless the actor's own code handles that signal. */
@@ -194,13 +194,13 @@ async function obeySigterm(): Promise<void> {
  * their `finally` blocks run. The parent's shutdown escalation bounds the wait.
  */
 async function crash(error: unknown): Promise<void> {
-  if (isStrayEcho(error) || isEcho(error, runtime?.scope.reason)) return
+  if (isAnyCancellationError(error) || isCancellationError(error, runtime?.scope.reason)) return
   if (crashed) return areaLog('nursery').error('another uncaught error while the actor was stopping', error)
   crashed = true
   const reason = new Cancelled(self.name, `it had an uncaught error (${describeError(error)})`)
   const wasEnding = ending
   ending = true
-  await parent.tell({ type: 'crashed', failure: encodeFailure(error, self, stacks) })
+  await parent.send({ type: 'crashed', failure: encodeFailure(error, self, stacks) })
   if (!wasEnding) runtime?.rpc.silence(reason)
   await runtime?.stop(reason)
   await parent.exit(1)

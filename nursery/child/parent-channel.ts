@@ -6,7 +6,7 @@ import { untilWritten, usedOutput } from '../process/written-output.ts'
 /** The child's end of the IPC channel, in a process or a thread. */
 export interface ParentChannel {
   /** Resolves when the message is sent or the parent is gone. */
-  tell(message: ChildMessage): Promise<void>
+  send(message: ChildMessage): Promise<void>
   /** Flushes stdout and stderr, and exits the process or thread. */
   exit(code: number): Promise<never>
   /** Whether the child is a thread of its parent's process. */
@@ -37,7 +37,7 @@ function ofProcess(events: ParentEvents): ParentChannel {
     })
   return {
     isThread: false,
-    tell,
+    send: tell,
     exit: async (code) => {
       const unread = output().filter(({ writableLength }) => writableLength > 0)
       if (unread.length > 0) await tell({ type: 'writing' })
@@ -53,7 +53,7 @@ function ofThread(events: ParentEvents): ParentChannel {
   port.once('close', () => events.onGone())
   return {
     isThread: true,
-    tell: async (message) => await Promise.resolve(port.postMessage(message)),
+    send: async (message) => await Promise.resolve(port.postMessage(message)),
     exit: async (code) => {
       // A thread's output goes through the main thread, and `exit` does not wait for that.
       await Promise.all([process.stdout, process.stderr].map(untilWritten))

@@ -1,25 +1,25 @@
 import { setLogLevel } from '../../node/actor/log.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
-import type { ChildMessage, Question } from '../process/boot-message.ts'
+import type { ChildMessage, ParentRequest } from '../process/boot-message.ts'
 import { serveBuiltins } from '../observe/builtins.ts'
 import { boundsBelow, describeActor } from '../observe/describe-tree.ts'
-import { PassingUp } from '../events/forwarding.ts'
+import { Forwarder } from '../events/forwarding.ts'
 
 /** Answers the parent's requests on the IPC channel, and serves the built-in functions to the mesh. */
-export class Answering {
+export class ParentRequests {
   readonly #runtime: ActorRuntime
   readonly #send: (message: ChildMessage) => void
-  readonly #forwarder: PassingUp
+  readonly #forwarder: Forwarder
 
   constructor(runtime: ActorRuntime, tell: (message: ChildMessage) => void) {
     this.#runtime = runtime
     this.#send = tell
-    this.#forwarder = new PassingUp(runtime.observation, (items) => tell({ type: 'observed', items }))
+    this.#forwarder = new Forwarder(runtime.observation, (items) => tell({ type: 'observed', items }))
     serveBuiltins(runtime)
   }
 
   /** Handles one request. Descendants get a shorter timeout than this actor. */
-  async ask(message: Question): Promise<void> {
+  async handle(message: ParentRequest): Promise<void> {
     const { observation, children } = this.#runtime
     switch (message.type) {
       case 'describe': {
@@ -33,10 +33,10 @@ export class Answering {
         return this.#send({ type: 'recalled', request: message.request, items })
       }
       case 'observe':
-        this.#forwarder.wish(message.wish)
+        this.#forwarder.setFilter(message.wish)
         return this.#send({ type: 'heard', what: 'observe' })
       case 'taken':
-        return this.#forwarder.taken()
+        return this.#forwarder.acknowledge()
       case 'logLevel':
         setLogLevel(message.level, message.forMs)
         children.setLogLevel(message.level, message.forMs)

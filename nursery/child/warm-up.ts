@@ -12,7 +12,7 @@ const COMMON_BUILTINS = ['node:fs/promises'] as const
  * Starts and stops a throwaway actor in a private mesh, so that V8 compiles the boot code. Compiling would otherwise be
  * half of a warm process's remaining start time.
  */
-export async function rehearse(): Promise<void> {
+export async function warmUp(): Promise<void> {
   for (const module of COMMON_BUILTINS) process.getBuiltinModule(module)
   const identity = await openIdentity()
   const mesh = privateMesh()
@@ -30,7 +30,7 @@ export async function rehearse(): Promise<void> {
     startMethod: 'process',
     warmActors: WARM_ACTORS,
     depth: 0,
-    isRehearsal: true,
+    isWarmUp: true,
   })
   try {
     await runtime.rpc.portal(runtime.self).describe()

@@ -1,4 +1,4 @@
-import type { Observed, Wish } from './observed.ts'
+import type { Observed, ObserveFilter } from './observed.ts'
 import { ObservedQueue } from './observed-queue.ts'
 import type { Observation } from './observation.ts'
 
@@ -12,7 +12,7 @@ export const UNTAKEN_MS = 5_000
  * Forwards the events and log lines that an ancestor asked for to the parent. Only one batch is in flight at a time, so
  * the backlog of a paused parent stays in this bounded queue.
  */
-export class PassingUp {
+export class Forwarder {
   readonly #observation: Observation
   readonly #send: (items: Observed[]) => void
   readonly #queue = new ObservedQueue()
@@ -26,8 +26,8 @@ export class PassingUp {
   }
 
   /** Applies the parent's new filter. */
-  wish(wish: Wish): void {
-    this.#observation.passUp(wish, (item) => {
+  setFilter(wish: ObserveFilter): void {
+    this.#observation.forwardToParent(wish, (item) => {
       this.#queue.push(item)
       // Do not delay events: the actor may be killed, and its last events matter most.
       if ('event' in item) this.#sendBatch()
@@ -36,7 +36,7 @@ export class PassingUp {
   }
 
   /** Called when the parent acknowledges the last batch. */
-  taken(): void {
+  acknowledge(): void {
     clearTimeout(this.#ackTimer)
     this.#ackTimer = undefined
     if (!this.#queue.isEmpty) this.#timer ??= setTimeout(() => this.#sendBatch(), PASS_UP_MS).unref()
@@ -53,7 +53,7 @@ export class PassingUp {
     clearTimeout(this.#timer)
     this.#timer = undefined
     if (this.#ackTimer !== undefined || this.#queue.isEmpty) return
-    this.#ackTimer = setTimeout(() => this.taken(), UNTAKEN_MS).unref()
+    this.#ackTimer = setTimeout(() => this.acknowledge(), UNTAKEN_MS).unref()
     this.#send(this.#queue.take())
   }
 }

@@ -56,7 +56,7 @@ export class LossyQueue<T> {
   }
 
   /** Resolves when the queue is not empty or {@link wake} is called. A cancel point. */
-  async untilSomething(): Promise<void> {
+  async waitForItems(): Promise<void> {
     if (!this.isEmpty) return
     const there = Promise.withResolvers<void>()
     this.#wake = there.resolve

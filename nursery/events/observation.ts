@@ -1,16 +1,16 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ActorEvents } from '../../node/actor/actor-events.ts'
 import { LimitExceeded } from '../../node/errors/errors.ts'
-import type { LogBook } from '../../node/actor/log-buffer.ts'
+import type { LogBuffer } from '../../node/actor/log-buffer.ts'
 import {
-  isSomething,
+  selectsAnything,
   isWanted,
   latestOf,
   type Observed,
   readObserved,
   type RecallBounds,
   unionOf,
-  type Wish,
+  type ObserveFilter,
 } from './observed.ts'
 import { ObservedQueue } from './observed-queue.ts'
 
@@ -19,14 +19,14 @@ export const MAX_OBSERVERS = 64
 /** A running child actor that can be observed. */
 export interface Observable {
   /** Sets which items the child forwards. */
-  observe(filter: Wish): void
+  observe(filter: ObserveFilter): void
   /** Returns the recent history of the child and its descendants. @throws Error on timeout */
   recall(bounds: RecallBounds): Promise<readonly Observed[]>
 }
 
 /** An observer, or the parent. */
 interface Sink {
-  readonly filter: Wish
+  readonly filter: ObserveFilter
   /** Whether to include descendants. */
   readonly below: boolean
   push(item: Observed): void
@@ -40,16 +40,16 @@ const NOTHING = unionOf([])
  */
 export class Observation {
   readonly #events: ActorEvents
-  readonly #logs: LogBook
+  readonly #logs: LogBuffer
   readonly #sinks = new Set<Sink>()
   readonly #children = new Set<Observable>()
   #parent: Sink | undefined
   #unlisten: (() => void) | undefined
   #unread: (() => void) | undefined
   /** The filter last sent to the children. */
-  #childFilter: Wish = NOTHING
+  #childFilter: ObserveFilter = NOTHING
 
-  constructor(events: ActorEvents, logs: LogBook) {
+  constructor(events: ActorEvents, logs: LogBuffer) {
     this.#events = events
     this.#logs = logs
   }
@@ -62,21 +62,21 @@ export class Observation {
   /** Adds a running child. Returns a function that removes it. */
   add(child: Observable): () => void {
     this.#children.add(child)
-    if (isSomething(this.#childFilter)) child.observe(this.#childFilter)
+    if (selectsAnything(this.#childFilter)) child.observe(this.#childFilter)
     return () => this.#children.delete(child)
   }
 
   /** Distributes items that a child forwarded. */
-  fromBelow(received: readonly unknown[]): void {
+  receiveFromChild(received: readonly unknown[]): void {
     const items = readChildItems(received)
     for (const sink of this.#sinks)
       if (sink.below) for (const item of items) if (isWanted(item, sink.filter)) sink.push(item)
   }
 
   /** Sets the parent's filter. An empty filter unsubscribes the parent. */
-  passUp(filter: Wish, push: (item: Observed) => void): void {
+  forwardToParent(filter: ObserveFilter, push: (item: Observed) => void): void {
     if (this.#parent !== undefined) this.#sinks.delete(this.#parent)
-    this.#parent = isSomething(filter) ? { filter, below: true, push } : undefined
+    this.#parent = selectsAnything(filter) ? { filter, below: true, push } : undefined
     if (this.#parent !== undefined) this.#sinks.add(this.#parent)
     this.#update()
   }
@@ -86,7 +86,7 @@ export class Observation {
    *
    * @throws LimitExceeded above {@link MAX_OBSERVERS}
    */
-  observe(filter: Wish, below: boolean): ObservedQueue {
+  observe(filter: ObserveFilter, below: boolean): ObservedQueue {
     if (this.observers >= MAX_OBSERVERS)
       throw new LimitExceeded('MAX_OBSERVERS', `this actor already has ${MAX_OBSERVERS} observers: close one first`)
     const queue = new ObservedQueue(() => {

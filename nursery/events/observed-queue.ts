@@ -41,7 +41,7 @@ export class ObservedQueue {
   /** Yields batches as items arrive. A cancel point. */
   async *batches(): AsyncGenerator<Observed[], never> {
     for (;;) {
-      await this.#queue.untilSomething()
+      await this.#queue.waitForItems()
       const until = performance.now() + BATCH_PACE_MS
       yield this.take()
       const rest = until - performance.now()

@@ -6,7 +6,7 @@ import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { type LogLine, MAX_LINE_TEXT } from '../../node/actor/log-buffer.ts'
 
 /** Selects the events and log lines that an observer receives. */
-export interface Wish {
+export interface ObserveFilter {
   readonly events: boolean
   /** Minimum level of log lines, or `silent` for none. */
   readonly level: LogLevel
@@ -19,7 +19,7 @@ export interface Wish {
 /** Maximum actors that one observer can name. */
 export const MAX_NAMED_ACTORS = 64
 
-export interface ObserveRequest extends Wish {
+export interface ObserveRequest extends ObserveFilter {
   /** Whether to include descendants. */
   readonly below: boolean
   /** Number of past items to send first, 0 to 1,000. */
@@ -36,7 +36,7 @@ export type Observed =
   | { readonly missed: number }
 
 /** Filter, size and timeout of a history request. */
-export interface RecallBounds extends Wish {
+export interface RecallBounds extends ObserveFilter {
   /** Maximum number of items. The latest are kept. */
   readonly items: number
   readonly timeoutMs: number
@@ -46,12 +46,12 @@ export interface RecallBounds extends Wish {
 export const MAX_RECALLED_ITEMS = 1_000
 export const MAX_RECALLED_CHARACTERS = 1024 * 1024
 
-export function isSomething({ events, level }: Wish): boolean {
+export function selectsAnything({ events, level }: ObserveFilter): boolean {
   return events || level !== 'silent'
 }
 
 /** Returns a filter that passes every item that any of the given filters passes. */
-export function unionOf(filters: readonly Wish[]): Wish {
+export function unionOf(filters: readonly ObserveFilter[]): ObserveFilter {
   const ranks = filters.map(({ level }) => LOG_LEVELS.indexOf(level))
   const rank = Math.min(LOG_LEVELS.indexOf('silent'), ...ranks)
   const actors = namesOf(filters.map((filter) => filter.actors))
@@ -113,7 +113,7 @@ function isText(value: unknown, most: number): boolean {
 }
 
 /** Whether an item passes a filter. A `missed` item always does. */
-export function isWanted(item: Observed, { events, level, actors, lineActors = actors }: Wish): boolean {
+export function isWanted(item: Observed, { events, level, actors, lineActors = actors }: ObserveFilter): boolean {
   if ('event' in item) return events && (actors === undefined || isAbout(item.event, actors))
   if ('discovery' in item) return actors === undefined || isAboutOne(item.discovery, actors)
   if (!('line' in item)) return true

@@ -73,13 +73,13 @@ type Outcome = ChildReport['outcome']
 type Emit = (fact: ActorFact) => void
 
 /** An ended child's report, with its error or cancellation reason. */
-export interface EndedPage {
+export interface EndedReport {
   readonly report: ChildReport
   readonly why: string | undefined
 }
 
 /** Records one child's history for the nursery's report, and emits its lifecycle events. */
-export class ChildPage {
+export class ChildRecorder {
   readonly #kind: ChildReport['kind']
   readonly #name: string
   readonly #startedAt = Date.now()
@@ -135,7 +135,7 @@ export class ChildPage {
   }
 
   /** The process or thread that it runs in, unless it is a task or has ended. */
-  get carried(): Describable | undefined {
+  get process(): Describable | undefined {
     return this.#process
   }
 
@@ -162,7 +162,7 @@ export class ChildPage {
   }
 
   /** Who last cancelled the child, and why. */
-  get asked(): string | undefined {
+  get cancelReason(): string | undefined {
     return this.#asked
   }
 
@@ -216,10 +216,10 @@ export class ChildPage {
 }
 
 /** Records the history of one nursery's children. */
-export class Books {
+export class NurseryRecorder {
   readonly #actor: string
   readonly startedAt = Date.now()
-  readonly #children = new Set<ChildPage>()
+  readonly #children = new Set<ChildRecorder>()
   readonly #emit: Emit
   #forgotten = 0
   #endedAt: number | undefined
@@ -229,8 +229,8 @@ export class Books {
     this.#emit = emit
   }
 
-  open(kind: ChildReport['kind'], name: string): ChildPage {
-    const child = new ChildPage(kind, name, this.#emit)
+  open(kind: ChildReport['kind'], name: string): ChildRecorder {
+    const child = new ChildRecorder(kind, name, this.#emit)
     if (this.#children.size >= MAX_REPORTED_CHILDREN) {
       const oldest = this.#children.values().find(({ ended }) => ended)
       this.#forgotten += 1
@@ -243,12 +243,12 @@ export class Books {
   }
 
   /** Returns the live children, in start order. */
-  alive(): ChildPage[] {
+  alive(): ChildRecorder[] {
     return [...this.#children].filter(({ ended }) => !ended)
   }
 
   /** Returns the ended children still on record, latest first. */
-  ended(most: number): EndedPage[] {
+  ended(most: number): EndedReport[] {
     const last = [...this.#children].filter(({ ended }) => ended).sort((a, b) => b.endedAt - a.endedAt)
     return last.slice(0, most).map((child) => ({ report: child.read(), why: child.why }))
   }

@@ -1,6 +1,6 @@
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
-import type { Joining } from '../joining/joining.ts'
+import type { MeshSeeds } from '../joining/joining.ts'
 import { measureActor } from '../observe/measure-actor.ts'
 import type { RootConfig } from '../root/root-config.ts'
 import type { Extension } from '../runtime/extension.ts'
@@ -9,7 +9,7 @@ import type { Teardown } from '../runtime/teardown.ts'
 /** The state of a root before its libp2p node starts. */
 interface ExtensionContext {
   readonly config: RootConfig
-  readonly seeds: Joining
+  readonly seeds: MeshSeeds
   /** Undefined in a private mesh. */
   readonly files: MeshFiles | undefined
   readonly secrets: MeshSecrets

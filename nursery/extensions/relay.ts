@@ -2,11 +2,11 @@ import { inspect } from 'node:util'
 import type { PeerHint } from '../../discovery/core/state/input.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import { identifyRoots } from '../../discovery/seeds/identify-roots.ts'
-import { readJoinPlaces } from '../../discovery/seeds/join-addresses.ts'
+import { readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
-import { RelayPlaces } from '../../node/network/nat/relay-reservations.ts'
+import { RelayReservations } from '../../node/network/nat/relay-reservations.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
-import type { Joining } from '../joining/joining.ts'
+import type { MeshSeeds } from '../joining/joining.ts'
 import type { RelayOption } from '../joining/network-options.ts'
 import type { RelayConfig } from '../root/root-config.ts'
 import type { Extension } from '../runtime/extension.ts'
@@ -15,15 +15,15 @@ import { atMost } from '../runtime/teardown.ts'
 /** Keeps reservations at relays, so that peers can reach a root behind a NAT. */
 export async function relay(
   { wanted, listened }: RelayConfig,
-  seeds: Joining,
+  seeds: MeshSeeds,
   secrets: MeshSecrets,
 ): Promise<Extension> {
   const found = wanted === undefined ? [] : await findRelays(wanted, seeds, secrets)
-  let reservations: RelayPlaces | undefined
+  let reservations: RelayReservations | undefined
   return {
     async beforeJoin(runtime) {
       const { host, options } = runtime
-      reservations = new RelayPlaces(host, [...found, ...listened], wanted === 'auto')
+      reservations = new RelayReservations(host, [...found, ...listened], wanted === 'auto')
       runtime.atEnd(() => reservations?.close())
       await atMost(profiles[options.profile].joinWait, reservations.first)
       // Children take their relay from these addresses.
@@ -41,11 +41,11 @@ export async function relay(
  */
 export async function findRelays(
   wanted: Exclude<RelayOption, 'offer'>,
-  seeds: Joining,
+  seeds: MeshSeeds,
   secrets: MeshSecrets,
 ): Promise<readonly PeerHint[]> {
   if (typeof wanted === 'string' && seeds.hints.length > 0) return seeds.hints
-  const { hints, places } = typeof wanted === 'string' ? seeds : readJoinPlaces(wanted)
+  const { hints, places } = typeof wanted === 'string' ? seeds : readJoinSeeds(wanted)
   const relays = [...hints, ...(await identifyRoots(places, secrets))]
   if (relays.length > 0) return relays
   if (places.length === 0)

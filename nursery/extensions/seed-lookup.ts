@@ -1,5 +1,5 @@
 import { profiles } from '../../discovery/records/profile.ts'
-import { PlaceWatch } from '../../discovery/seeds/seed-watch.ts'
+import { SeedWatch } from '../../discovery/seeds/seed-watch.ts'
 import type { Extension } from '../runtime/extension.ts'
 import { atMost } from '../runtime/teardown.ts'
 
@@ -8,7 +8,7 @@ export function seedLookup(addresses: readonly string[]): Extension {
   return {
     async beforeJoin(runtime) {
       const { host, discovery, options } = runtime
-      const watch = new PlaceWatch({ host, discovery, places: addresses })
+      const watch = new SeedWatch({ host, discovery, seeds: addresses })
       runtime.atEnd(() => watch.close())
       await atMost(profiles[options.profile].joinWait, watch.first)
     },

@@ -1,9 +1,9 @@
-import { doorKeyOf, readInvitation } from '../../discovery/admission/invitation-format.ts'
+import { joinKeyOf, readInvitation } from '../../discovery/admission/invitation-format.ts'
 import { redeem } from '../../discovery/admission/join-requests.ts'
-import { keepLedger } from '../../discovery/admission/ledger-file.ts'
+import { saveLedger } from '../../discovery/admission/ledger-file.ts'
 import { Ledger } from '../../discovery/admission/ledger.ts'
 import { nameInUse, secretHere } from '../../discovery/admission/stored-mesh.ts'
-import { isFounder, keepMembership, type Membership, readMembership } from '../../discovery/rendezvous/membership.ts'
+import { isFounder, saveMembership, type Membership, readMembership } from '../../discovery/rendezvous/membership.ts'
 import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
@@ -56,15 +56,15 @@ export async function redeemOnce(
   if (known?.invitation === id) return { mesh, membership: known }
   // Check for a name conflict before spending a use of the invitation.
   const here = known === undefined || isFounder(known) ? await secretHere(mesh) : undefined
-  if (here !== undefined && !Buffer.from(doorKeyOf(here)).equals(doorKey)) throw nameInUse(mesh)
+  if (here !== undefined && !Buffer.from(joinKeyOf(here)).equals(doorKey)) throw nameInUse(mesh)
   const { secret, rotation, bans } = await redeem(invitation, await openIdentity(), currentScope().signal)
   const membership = { secret, invitation: id, addresses }
-  await keepMembership(mesh, membership)
+  await saveMembership(mesh, membership)
   // Keep the previous membership's secret as a former one. The mesh may no longer list it.
   const now = Date.now()
   const hasChanged = known !== undefined && !Buffer.from(known.secret).equals(secret)
   const former = hasChanged ? [{ secret: known.secret, replacedAt: now, until: now }] : []
   const ledger = new Ledger(mesh, { secret, former, rotation, bans, known: new Map() })
-  await keepLedger(meshPaths(mesh).ledger, ledger)
+  await saveLedger(meshPaths(mesh).ledger, ledger)
   return { mesh, membership }
 }

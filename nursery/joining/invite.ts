@@ -1,18 +1,18 @@
 import type { PeerHint } from '../../discovery/core/state/input.ts'
 import {
   type Invitation,
-  doorKeyOf,
+  joinKeyOf,
   encodeInvitation,
   MAX_INVITATION_ADDRESSES,
 } from '../../discovery/admission/invitation-format.ts'
 import { INVITATION_LIMITS, type InvitationLimits } from '../../discovery/admission/invitation-issuer.ts'
-import { readJoinPlaces } from '../../discovery/seeds/join-addresses.ts'
+import { readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
 import { openMesh } from '../../discovery/admission/mesh-files.ts'
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
-import { leadsOutside, relayIn } from '../../node/network/connections/multiaddrs.ts'
+import { isExternalAddress, relayIn } from '../../node/network/connections/multiaddrs.ts'
 
 export interface InviteOptions extends InvitationLimits {
   /**
@@ -54,7 +54,7 @@ export async function invite(mesh: string, options: InviteOptions = {}): Promise
     const addresses = given ?? externalAddresses(roots, options.uses !== undefined)
     if (addresses.length === 0) throw noOpenRoot(mesh)
     const grant = await invitations.issue(options)
-    const invitation: Invitation = { ...grant, doorKey: doorKeyOf(ledger.newest), addresses }
+    const invitation: Invitation = { ...grant, doorKey: joinKeyOf(ledger.newest), addresses }
     return encodeInvitation(invitation)
   } finally {
     await rendezvous.close()
@@ -63,12 +63,12 @@ export async function invite(mesh: string, options: InviteOptions = {}): Promise
 
 /** Adds the peer id of the root that an address leads to: the one on its port, or the only one that a router could forward to. */
 function withPeerId(address: string, roots: readonly PeerHint[], mesh: string): string {
-  if (readJoinPlaces([address], 'addresses').places.length === 0) return address
+  if (readJoinSeeds([address], 'addresses').places.length === 0) return address
   if (roots.length === 0) throw noOpenRoot(mesh)
   const portOf = (multiaddr: string): string | undefined => /\/tcp\/(\d+)/.exec(multiaddr)?.[1]
   const listening = (test: (addr: string) => boolean): readonly PeerHint[] =>
     roots.filter(({ addrs }) => addrs.some((addr) => relayIn(addr) === undefined && test(addr)))
-  const candidates = [listening((addr) => portOf(addr) === portOf(address)), listening(leadsOutside), roots]
+  const candidates = [listening((addr) => portOf(addr) === portOf(address)), listening(isExternalAddress), roots]
   const [root] = candidates.find(({ length }) => length === 1) ?? []
   if (root !== undefined) return `${address}/p2p/${root.peerId}`
   throw new InvalidArgument(
@@ -93,7 +93,7 @@ function externalAddresses(
   isCounted: boolean,
 ): string[] {
   const all = entries.flatMap(({ peerId, addrs }) =>
-    addrs.filter(leadsOutside).flatMap((addr) => {
+    addrs.filter(isExternalAddress).flatMap((addr) => {
       const relay = relayIn(addr)
       if (relay !== undefined) return isCounted ? [] : [relay]
       return [addr.includes('/p2p/') ? addr : `${addr}/p2p/${peerId}`]

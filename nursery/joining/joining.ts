@@ -1,6 +1,6 @@
 import type { PeerHint } from '../../discovery/core/state/input.ts'
 import { readInvitation } from '../../discovery/admission/invitation-format.ts'
-import { readJoinAddresses, readJoinPlaces } from '../../discovery/seeds/join-addresses.ts'
+import { readJoinAddresses, readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
 import { type Membership, readMembership } from '../../discovery/rendezvous/membership.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
@@ -12,7 +12,7 @@ import { splitList } from '../../node/input/unquote.ts'
 import { redeemOnce } from './accept-invitation.ts'
 
 /** The roots of a mesh to contact first. */
-export interface Joining {
+export interface MeshSeeds {
   /** Undefined for a private mesh. */
   readonly mesh: string | undefined
   readonly hints: readonly PeerHint[]
@@ -51,10 +51,10 @@ export function readJoinTarget(
  *
  * @throws InvalidArgument, GreenroomError `BAD_INVITATION`, `INVITATION_REFUSED`, `MESH_UNREACHABLE`
  */
-export async function findSeeds({ mesh, join }: JoinTarget): Promise<Joining> {
+export async function findSeeds({ mesh, join }: JoinTarget): Promise<MeshSeeds> {
   let membership: Membership | undefined
   if (typeof join === 'string') membership = (await redeemOnce(join, mesh)).membership
-  else if (join.length > 0) return { mesh, ...readJoinPlaces(join) }
+  else if (join.length > 0) return { mesh, ...readJoinSeeds(join) }
   else if (mesh !== undefined) membership = await readMembership(mesh)
   return { mesh, hints: readJoinAddresses(membership?.addresses ?? []), places: [] }
 }
@@ -70,6 +70,6 @@ function readJoin(value: unknown, path: string): string | readonly string[] {
       `${path} takes an invitation, which begins with 'greenroom:', or an array of addresses such as 'host:4001'`,
     )
   const addresses = readAddresses(typeof value === 'string' ? splitList(value) : value, path, 'dial')
-  readJoinPlaces(addresses, path)
+  readJoinSeeds(addresses, path)
   return addresses
 }

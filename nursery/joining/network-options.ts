@@ -1,5 +1,5 @@
 import { multiaddr } from '@multiformats/multiaddr'
-import { readJoinPlaces } from '../../discovery/seeds/join-addresses.ts'
+import { readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { type OptionType, showGiven } from '../../node/input/read-options.ts'
@@ -27,7 +27,7 @@ export const relayType: OptionType<RelayOption> = (value, path) => {
       `${path} must be 'offer', 'use', 'auto' or an array of addresses, got ${showGiven(value)}`,
     )
   const addresses = readAddresses(value, path, 'dial')
-  readJoinPlaces(addresses, path)
+  readJoinSeeds(addresses, path)
   return addresses
 }
 

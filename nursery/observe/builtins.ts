@@ -4,14 +4,14 @@ import { type ActorRef, Cancelled, GreenroomError, InvalidArgument } from '../..
 import { checkLevelMs, checkLogLevel, type LogLevel, setLogLevel } from '../../node/actor/log.ts'
 import { bannedMemberOf } from '../../discovery/admission/banned-member.ts'
 import { type DiscoveryEvent, onDiscoveryEvent } from '../../discovery/lookup/events.ts'
-import { lookAt } from '../../discovery/lookup/inspect.ts'
-import { keepNews } from '../../discovery/lookup/recent-events.ts'
+import { takeSnapshot } from '../../discovery/lookup/inspect.ts'
+import { keepRecentEvents } from '../../discovery/lookup/recent-events.ts'
 import type { SnapshotOptions } from '../../discovery/lookup/snapshot.ts'
 import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
 import { type FunctionKind, MAX_FUNCTION_ID } from '../../rpc/functions/exposed.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS, treeTimeoutType } from '../events/actor-tree.ts'
-import { actantOf, LAST_WORDS_MS, readReason, showActant } from '../runtime/requester.ts'
+import { requesterOf, EVENT_FLUSH_MS, readReason, showRequester } from '../runtime/requester.ts'
 import { describeActor } from './describe-tree.ts'
 import {
   isWanted,
@@ -24,7 +24,7 @@ import {
   type RecallBounds,
 } from '../events/observed.ts'
 import { readVitalsOf, VITALS_OPTIONS } from './read-vitals.ts'
-import { readWitnessed, tellWitnesses } from '../runtime/audit-copies.ts'
+import { readAuditCopy, sendAuditCopies } from '../runtime/audit-copies.ts'
 
 /** Timeout for descendants to return their history. */
 const RECALL_TIMEOUT_MS = 1_000
@@ -32,7 +32,7 @@ const RECALL_TIMEOUT_MS = 1_000
 /** Serves the built-in functions that members use to observe and control this actor. */
 export function serveBuiltins(runtime: ActorRuntime): void {
   const { rpc, children, actor, events, discovery } = runtime
-  const news = runtime.options.parent === undefined ? keepNews(discovery) : undefined
+  const news = runtime.options.parent === undefined ? keepRecentEvents(discovery) : undefined
   const note = (act: Act, by: Actant, details: { target?: ActorRef; what?: string; why?: string } = {}): ActorEvent => {
     const { target = actor, what, why } = details
     const { name, id } = target
@@ -48,7 +48,7 @@ export function serveBuiltins(runtime: ActorRuntime): void {
   const perform = (peer: string, id: unknown, kind: FunctionKind, as: unknown, args: unknown[]): unknown => {
     if (typeof id !== 'string' || id.length > MAX_FUNCTION_ID)
       throw new InvalidArgument('the function id is missing or too long')
-    note('call', actantOf(discovery, peer, as), { what: id })
+    note('call', requesterOf(discovery, peer, as), { what: id })
     return rpc.perform(peer, id, kind, args)
   }
   const table: BuiltinTable = {
@@ -60,24 +60,24 @@ export function serveBuiltins(runtime: ActorRuntime): void {
       VITALS_OPTIONS.roundTripMs(roundTripMs, 'roundTripMs')
       return await readVitalsOf(runtime, roundTripMs as number, brief === true)
     },
-    look: (_peer, options) => lookAt(discovery, (options ?? {}) as SnapshotOptions),
+    look: (_peer, options) => takeSnapshot(discovery, (options ?? {}) as SnapshotOptions),
     bans: () => runtime.options.files?.ledger.banned.map(bannedMemberOf) ?? [],
     observe: (_peer, request) => observe(runtime, readRequest(request), news?.recent() ?? []),
     setLogLevel: (peer, level, forMs, as) => {
       checkLogLevel(level as LogLevel)
       checkLevelMs(forMs as number | undefined)
-      note('logLevel', actantOf(discovery, peer, as), { what: level as string })
+      note('logLevel', requesterOf(discovery, peer, as), { what: level as string })
       setLogLevel(level as LogLevel, forMs as number | undefined)
       children.setLogLevel(level as LogLevel, forMs as number | undefined)
     },
     endChild: async (peer, id, force, why, as) => {
       const child = typeof id === 'string' ? children.find(id) : undefined
       if (child === undefined) throw new GreenroomError('NO_CHILD', `${actor.name} has no child with that peer id`)
-      const by = actantOf(discovery, peer, as)
+      const by = requesterOf(discovery, peer, as)
       const reason = readReason(why)
       note(force === true ? 'kill' : 'cancel', by, { target: { name: child.name, id: child.id }, why: reason })
-      if (force === true) await child.destroy(showActant(by), reason)
-      else await child.end(new Cancelled(showActant(by), reason))
+      if (force === true) await child.destroy(showRequester(by), reason)
+      else await child.end(new Cancelled(showRequester(by), reason))
     },
     kill: async (peer, why, as) => {
       if (runtime.options.ownsProcess !== true)
@@ -85,11 +85,11 @@ export function serveBuiltins(runtime: ActorRuntime): void {
           'NOT_KILLED',
           `${actor.name} is part of a service that owns process ${process.pid}: cancel it, or kill that process on ${hostname()}`,
         )
-      const act = note('kill', actantOf(discovery, peer, as), { why: readReason(why) })
-      await tellWitnesses(rpc, discovery, act)
-      setTimeout(() => process.kill(process.pid, 'SIGKILL'), LAST_WORDS_MS)
+      const act = note('kill', requesterOf(discovery, peer, as), { why: readReason(why) })
+      await sendAuditCopies(rpc, discovery, act)
+      setTimeout(() => process.kill(process.pid, 'SIGKILL'), EVENT_FLUSH_MS)
     },
-    witness: (peer, act) => events.keep(readWitnessed(peer, act)),
+    witness: (peer, act) => events.keep(readAuditCopy(peer, act)),
     call: (peer, functionId, as, ...args) => perform(peer, functionId, 'value', as, args),
     stream: (peer, functionId, as, ...args) => perform(peer, functionId, 'stream', as, args),
   }

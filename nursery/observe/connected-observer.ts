@@ -23,8 +23,8 @@ import { followMesh, type FollowRequest, RECALLED_MS } from './follow-mesh.ts'
 import type { ActOutcome, EventOptions, Gap, LogOptions, MeshEvent, MeshObserver, MeshTrees } from './mesh-observer.ts'
 import { MAX_NAMED_ACTORS, MAX_RECALLED_ITEMS, refOf } from '../events/observed.ts'
 import { LOG_LEVEL_OPTIONS } from './set-log-level.ts'
-import { sideBySide } from '../runtime/map-concurrently.ts'
-import { isSilence, type Vantage } from './observer-connection.ts'
+import { mapConcurrently } from '../runtime/map-concurrently.ts'
+import { isSilence, type ObserverConnection } from './observer-connection.ts'
 
 /** Maximum actors that one observer queries concurrently. */
 export const MAX_ASKED_AT_ONCE = 64
@@ -43,10 +43,10 @@ const LOG_OPTIONS: OptionTypes<LogOptions> = { ...FOLLOW_OPTIONS, level: option.
 const END_OPTIONS = { reason: option.string(MAX_REASON) }
 
 /** Implements MeshObserver by calling actors' built-in functions. */
-export class VantageObserver implements MeshObserver {
-  readonly #connection: Vantage
+export class ConnectedObserver implements MeshObserver {
+  readonly #connection: ObserverConnection
 
-  constructor(connection: Vantage) {
+  constructor(connection: ObserverConnection) {
     this.#connection = connection
   }
 
@@ -63,7 +63,7 @@ export class VantageObserver implements MeshObserver {
   }
 
   async snapshot(options: SnapshotOptions = {}): Promise<DiscoverySnapshot> {
-    return await this.#connection.look(readOptions('snapshot', options, SNAPSHOT_OPTIONS))
+    return await this.#connection.snapshot(readOptions('snapshot', options, SNAPSHOT_OPTIONS))
   }
 
   async members(options: FindOptions = {}): Promise<MemberSnapshot[]> {
@@ -90,7 +90,7 @@ export class VantageObserver implements MeshObserver {
     const ask = async (root: MemberSnapshot): Promise<ActorTree> =>
       // Descendants must time out first, so that their root can still answer.
       (await failAfter(timeoutMs, async () => await this.#ask(root, 'tree', timeoutMs * 0.9))) as ActorTree
-    const outcomes = await sideBySide(roots, MAX_ASKED_AT_ONCE, async (root) => {
+    const outcomes = await mapConcurrently(roots, MAX_ASKED_AT_ONCE, async (root) => {
       try {
         return await ask(root)
       } catch (error) {
@@ -145,7 +145,7 @@ export class VantageObserver implements MeshObserver {
     const members = await this.#connection.members()
     const chosen =
       where === undefined ? members.filter(({ parent }) => parent === null) : selectMembers(members, { where })
-    return await sideBySide(chosen, MAX_ASKED_AT_ONCE, async (member): Promise<ActOutcome> => {
+    return await mapConcurrently(chosen, MAX_ASKED_AT_ONCE, async (member): Promise<ActOutcome> => {
       try {
         await failAfter(ACT_TIMEOUT_MS, async () => await this.#act(member, 'setLogLevel', level, forMs))
         return { actor: refOf(member) }

@@ -20,7 +20,7 @@ import {
   treeTimeoutType,
   type Wait,
 } from '../events/actor-tree.ts'
-import { type ChildPage, type EndedPage, whyCancelled } from '../events/report.ts'
+import { type ChildRecorder, type EndedReport, whyCancelled } from '../events/report.ts'
 import { wallClock } from '../runtime/wall-clock.ts'
 
 /** Children get this share of their parent's timeout, so the parent has time to report those that do not answer. */
@@ -94,7 +94,7 @@ export async function describeActor(runtime: ActorRuntime, bounds: TreeBounds): 
 
 function waitsOf({ rpc }: ActorRuntime): Wait[] {
   const since = wallClock()
-  const calls = rpc.underWay().made.map((call): Wait => ({
+  const calls = rpc.activeCalls().made.map((call): Wait => ({
     what: truncate(`calling ${call.functionId} in ${call.actor.name}`),
     since: since(call.since),
     actor: { name: call.actor.name, id: call.actor.id },
@@ -106,7 +106,7 @@ function waitsOf({ rpc }: ActorRuntime): Wait[] {
 function servesOf({ rpc, discovery }: ActorRuntime): ServedCall[] {
   const since = wallClock()
   return rpc
-    .underWay()
+    .activeCalls()
     .served.map((call): ServedCall => {
       const name = discovery.state.registry.get(call.peer)?.name ?? ''
       return { functionId: truncate(call.functionId), caller: { name, id: call.peer }, since: since(call.since) }
@@ -119,19 +119,22 @@ async function describeNurseries(nurseries: readonly LiveNursery[], bounds: Tree
   let room = bounds.children
   let entries = bounds.entries ?? MAX_TREE_ALL_ENTRIES
   const chosen = nurseries.map((nursery) => {
-    const alive = nursery.books.alive()
+    const alive = nursery.recorder.alive()
     const shown = alive.slice(0, room)
     room -= shown.length
-    const ended = nursery.books.ended(Math.min(MAX_TREE_ENDED, entries))
+    const ended = nursery.recorder.ended(Math.min(MAX_TREE_ENDED, entries))
     entries -= ended.length
     return { nursery, shown, ended, leftOut: alive.length - shown.length }
   })
-  const asked = chosen.reduce((sum, { shown }) => sum + shown.filter(({ carried }) => carried !== undefined).length, 0)
+  const asked = chosen.reduce(
+    (sum, { shown }) => sum + shown.filter(({ process: carried }) => carried !== undefined).length,
+    0,
+  )
   const share = (rest: number): number => Math.floor(rest / Math.max(1, asked))
   const below = { timeoutMs: bounds.timeoutMs, children: share(room), entries: share(entries) }
   return await Promise.all(
     chosen.map(async ({ nursery, shown, ended, leftOut }) => ({
-      since: nursery.books.startedAt,
+      since: nursery.recorder.startedAt,
       cancelled: cancelOf(nursery.scope.reason),
       children: await Promise.all(shown.map(async (recorder) => await describeChild(recorder, below))),
       ended: ended.map(describeEnded),
@@ -140,7 +143,7 @@ async function describeNurseries(nurseries: readonly LiveNursery[], bounds: Tree
   )
 }
 
-async function describeChild(recorder: ChildPage, bounds: TreeBounds): Promise<ChildTree> {
+async function describeChild(recorder: ChildRecorder, bounds: TreeBounds): Promise<ChildTree> {
   const { name, id, kind, outcome, pid, host, startMethod, startedAt, restartCount, restarts } = recorder.read()
   const last = restarts.at(-1)
   const child: ChildTree = {
@@ -155,15 +158,15 @@ async function describeChild(recorder: ChildPage, bounds: TreeBounds): Promise<C
     restarts: restartCount,
     ...(last === undefined ? {} : { lastRestart: { ...last, why: truncate(last.why) } }),
   }
-  if (recorder.carried === undefined || outcome !== 'running') return child
+  if (recorder.process === undefined || outcome !== 'running') return child
   try {
-    return { ...child, actor: await recorder.carried.describe(bounds) }
+    return { ...child, actor: await recorder.process.describe(bounds) }
   } catch (error) {
     return { ...child, silent: truncate(error instanceof Error ? error.message : String(error)) }
   }
 }
 
-function describeEnded({ report, why }: EndedPage): EndedChild {
+function describeEnded({ report, why }: EndedReport): EndedChild {
   const { name, id, kind, startedAt, endedAt = startedAt, outcome, restartCount } = report
   return {
     name: truncate(name),

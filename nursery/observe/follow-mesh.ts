@@ -7,7 +7,7 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { LossyQueue } from '../events/lossy-queue.ts'
 import type { Gap } from './mesh-observer.ts'
-import { type News, storyOf } from './merge-events.ts'
+import { type DiscoveryHistory, mergeEvents } from './merge-events.ts'
 import {
   isWanted,
   keyOf,
@@ -19,7 +19,7 @@ import {
   refOf,
 } from '../events/observed.ts'
 import { OBSERVED_AT_ONCE } from '../events/observed-queue.ts'
-import type { Vantage } from './observer-connection.ts'
+import type { ObserverConnection } from './observer-connection.ts'
 
 /** Delay before resubscribing to a root that stopped answering but is still a member. */
 export const OBSERVE_AGAIN_MS = 1_000
@@ -53,7 +53,7 @@ export interface FollowRequest extends Omit<ObserveRequest, 'below'> {
  * @param read maps an item to the value to yield, or to `undefined` to skip it
  */
 export function followMesh<T>(
-  connection: Vantage,
+  connection: ObserverConnection,
   request: FollowRequest,
   read: (followed: Followed) => T | undefined,
 ): AsyncGenerator<T, void> {
@@ -69,7 +69,7 @@ export function followMesh<T>(
 }
 
 class MeshFollower {
-  readonly #connection: Vantage
+  readonly #connection: ObserverConnection
   readonly #request: FollowRequest
   readonly #scope: CancelScope
   readonly #queue = new LossyQueue<Followed>((followed) => ('item' in followed ? sizeOf(followed.item) : 0))
@@ -80,16 +80,16 @@ class MeshFollower {
   #gatePump: Promise<void> = Promise.resolve()
   readonly #recalled: Observed[] = []
   /** The gate's discovery history. */
-  #gateHistory: News | undefined
+  #gateHistory: DiscoveryHistory | undefined
   /** Discovery histories of the oldest roots, oldest first. `undefined` until a root answers. */
-  #oldestHistories: (News | undefined)[] = []
+  #oldestHistories: (DiscoveryHistory | undefined)[] = []
   /** Sources whose history has not arrived yet. */
   #recalling: Set<string> | undefined
   #allRecalled = Promise.withResolvers<void>()
   #failure: { readonly error: unknown } | undefined
   #left = false
 
-  constructor(connection: Vantage, request: FollowRequest) {
+  constructor(connection: ObserverConnection, request: FollowRequest) {
     this.#connection = connection
     this.#request = request
     this.#scope = new CancelScope(connection.scope)
@@ -108,7 +108,7 @@ class MeshFollower {
       await this.#begin()
       yield* select(await this.#past())
       while (this.#request.follow && !this.#left) {
-        await untilCancelled(this.#scope, this.#queue.untilSomething())
+        await untilCancelled(this.#scope, this.#queue.waitForItems())
         if (this.#failure !== undefined) throw this.#failure.error
         const { missed, items } = this.#queue.take(OBSERVED_AT_ONCE)
         if (missed > 0) yield* select([{ gap: { at: Date.now(), type: 'lagged', missed, actor: undefined } }])
@@ -164,7 +164,7 @@ class MeshFollower {
     const histories = this.#oldestHistories.some((history) => history !== undefined)
       ? this.#oldestHistories
       : [this.#gateHistory]
-    const sources = storyOf(histories.flatMap((history) => history ?? []))
+    const sources = mergeEvents(histories.flatMap((history) => history ?? []))
     const ofMesh = [...sources.keys()].filter((item) => isWanted(item, this.#request))
     const past = withoutCopies([...this.#recalled.splice(0), ...ofMesh])
     return latestOf(past, this.#request.recent).map((item) => ({

@@ -2,7 +2,7 @@ import type { Target } from '../../rpc/caller/target.ts'
 import { type Observed, timeOf } from '../events/observed.ts'
 
 /** One root's discovery history, in order of arrival. */
-export interface News {
+export interface DiscoveryHistory {
   readonly from: Target
   readonly items: readonly Observed[]
 }
@@ -13,7 +13,7 @@ export interface News {
  * The oldest root that was never declared dead is preferred, because a frozen or partitioned root sees events late or
  * never. Events from before the preferred root's history come from the oldest root.
  */
-export function storyOf(histories: readonly News[]): Map<Observed, Target> {
+export function mergeEvents(histories: readonly DiscoveryHistory[]): Map<Observed, Target> {
   const [oldest] = histories
   if (oldest === undefined) return new Map()
   const preferred = histories.find(({ items }) => !items.some(isAccusation)) ?? oldest

@@ -13,15 +13,15 @@ import { openIdentity } from '../../node/network/security/identity.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
-import { ownName } from '../../node/actor/operator-name.ts'
+import { operatorName } from '../../node/actor/operator-name.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
 import { type ActorRuntime, currentRuntime } from '../runtime/actor-runtime.ts'
 import { findSeeds, JOIN_OPTIONS, readJoinTarget } from '../joining/joining.ts'
 import type { MeshObserver } from './mesh-observer.ts'
-import { Vantage } from './observer-connection.ts'
-import { VantageObserver } from './connected-observer.ts'
+import { ObserverConnection } from './observer-connection.ts'
+import { ConnectedObserver } from './connected-observer.ts'
 
 /** Maximum roots that an observer dials concurrently. The first to answer becomes its gate. */
 export const MAX_GATES_TRIED = 3
@@ -56,9 +56,9 @@ const OBSERVE_OPTIONS: OptionTypes<ObserveOptions> = { name: option.checkedBy(ch
  */
 export async function observeMesh(options: ObserveOptions = {}): Promise<MeshObserver> {
   options = readOptions('observeMesh', options, OBSERVE_OPTIONS)
-  const { name = ownName() } = options
+  const { name = operatorName() } = options
   const runtime = options.mesh === undefined && options.join === undefined ? runtimeHere() : undefined
-  if (runtime !== undefined) return new VantageObserver(new Vantage(connectionOptionsOf(runtime)))
+  if (runtime !== undefined) return new ConnectedObserver(new ObserverConnection(connectionOptionsOf(runtime)))
   return await outsideScopes(async () => await observeFromOutside(options, name))
 }
 
@@ -70,7 +70,11 @@ function runtimeHere(): ActorRuntime | undefined {
   }
 }
 
-function connectionOptionsOf({ options, self, rpc }: ActorRuntime): ConstructorParameters<typeof Vantage>[0] {
+function connectionOptionsOf({
+  options,
+  self,
+  rpc,
+}: ActorRuntime): ConstructorParameters<typeof ObserverConnection>[0] {
   return {
     mesh: options.mesh,
     self,
@@ -127,9 +131,16 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   try {
     const others = [...entries, ...elsewhere]
     const gate = await firstToAnswer(rpc, others, mesh)
-    const connection = new Vantage({ mesh, self, gate, others, portal: (target) => rpc.portal(target), close })
+    const connection = new ObserverConnection({
+      mesh,
+      self,
+      gate,
+      others,
+      portal: (target) => rpc.portal(target),
+      close,
+    })
     host.liveness.follow(connection)
-    return new VantageObserver(connection)
+    return new ConnectedObserver(connection)
   } catch (error) {
     await close()
     throw error
@@ -140,7 +151,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
 function withSecretRenewal(host: CallingHost, secrets: MeshSecrets, files: MeshFiles): CallingHost {
   // Keep the current secrets if the file cannot be read.
   const renew = async (): Promise<void> => secrets.set(await files.readSecrets().catch(() => secrets.valid()))
-  void host.former.renewBy(renew)
+  void host.expiredSecrets.renewBy(renew)
   const withNewest =
     <A extends unknown[], T>(dial: (...to: A) => Promise<T>) =>
     async (...to: A): Promise<T> => {

@@ -24,7 +24,7 @@ export interface ObserverConnectionOptions {
 }
 
 /** An observer's access to a mesh through its gate: this process's actor, or a root, with failover to other roots. */
-export class Vantage {
+export class ObserverConnection {
   readonly mesh: string
   readonly self: ActorRef
   /** The scope of the observer's background work. `close` cancels it. */
@@ -54,7 +54,7 @@ export class Vantage {
   }
 
   /** @throws GreenroomError `MESH_UNREACHABLE` if no known root answers */
-  async look(options: SnapshotOptions): Promise<DiscoverySnapshot> {
+  async snapshot(options: SnapshotOptions): Promise<DiscoverySnapshot> {
     for (;;) {
       const gate = this.#gate
       try {
@@ -71,7 +71,7 @@ export class Vantage {
   async members(): Promise<MemberSnapshot[]> {
     const members: MemberSnapshot[] = []
     for (let after: string | undefined; ;) {
-      const page = await this.look(after === undefined ? {} : { after })
+      const page = await this.snapshot(after === undefined ? {} : { after })
       members.push(...page.members)
       if (page.next === null) break
       after = page.next

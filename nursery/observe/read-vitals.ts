@@ -6,7 +6,7 @@ import { logLevel } from '../../node/actor/log.ts'
 import { BRIEF_METER_LINGER_MS, METER_LINGER_MS } from '../../node/actor/process-meter.ts'
 import { isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import { GREENROOM_VERSION } from '../../node/system/version.ts'
-import { lookAt } from '../../discovery/lookup/inspect.ts'
+import { takeSnapshot } from '../../discovery/lookup/inspect.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { type ActorRuntime, currentRuntime } from '../runtime/actor-runtime.ts'
@@ -125,7 +125,7 @@ async function roundTripsOf({ host, rpc, discovery }: ActorRuntime, withinMs: nu
 }
 
 function discoveryOf({ discovery }: ActorRuntime, brief: boolean): ActorVitals['discovery'] {
-  const { self, counts, arbiter, election, counters } = lookAt(discovery, { limit: 0 })
+  const { self, counts, arbiter, election, counters } = takeSnapshot(discovery, { limit: 0 })
   return {
     joined: self.joined,
     leaving: self.leaving,
@@ -142,7 +142,7 @@ function discoveryOf({ discovery }: ActorRuntime, brief: boolean): ActorVitals['
 
 function childrenOf(runtime: ActorRuntime): ActorVitals['children'] {
   const counts = { starting: 0, running: 0, restarting: 0, restarts: runtime.events.count('restarting') }
-  for (const nursery of runtime.nurseries()) for (const { state } of nursery.books.alive()) counts[state] += 1
+  for (const nursery of runtime.nurseries()) for (const { state } of nursery.recorder.alive()) counts[state] += 1
   return counts
 }
 

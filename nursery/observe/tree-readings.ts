@@ -5,7 +5,7 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ActorVitals } from '../events/actor-vitals.ts'
 import { readVitalsOf } from './read-vitals.ts'
-import { sideBySide } from '../runtime/map-concurrently.ts'
+import { mapConcurrently } from '../runtime/map-concurrently.ts'
 
 /** Maximum descendants included in a root's metrics, oldest first. The rest are only counted. */
 export const MAX_SCRAPED_ACTORS = 256
@@ -44,6 +44,6 @@ export async function readTreeOf(runtime: ActorRuntime): Promise<TreeReadings> {
       silent += 1
     }
   }
-  await scope.run(async () => await sideBySide(below, ASKED_AT_ONCE, ask))
+  await scope.run(async () => await mapConcurrently(below, ASKED_AT_ONCE, ask))
   return { readings, silent }
 }

@@ -13,7 +13,7 @@ export interface OutputSink {
 }
 
 /** Forwards a hosted actor's output to its owner. A disconnected owner never blocks the actor. */
-export class GuestOutput {
+export class HostedOutput {
   readonly #held: [fd: 1 | 2, bytes: Uint8Array][] = []
   readonly #sources: readonly Readable[]
   readonly #ended: Promise<void>

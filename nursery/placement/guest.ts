@@ -6,15 +6,15 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { ActorProcess } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
-import type { ChildMessage, Question } from '../process/boot-message.ts'
+import type { ChildMessage, ParentRequest } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents } from '../process/carrier.ts'
-import { type ChildPage, whyCancelled } from '../events/report.ts'
+import { type ChildRecorder, whyCancelled } from '../events/report.ts'
 import { makeBootMessage } from '../runtime/make-boot-message.ts'
-import { GuestOutput } from './guest-output.ts'
+import { HostedOutput } from './guest-output.ts'
 import { LOST_GRACE_MS, SILENCE_CAUSES } from './placement-times.ts'
 import {
   ACCEPTED,
-  type Answered,
+  type RelayedReply,
   BEAT,
   BEAT_BACK,
   END,
@@ -24,7 +24,7 @@ import {
   PASSED,
   type SpawnOrder,
   TOLD,
-  type Told,
+  type PlacementEvent,
 } from './spawn-protocol.ts'
 
 /** Maximum lifecycle events sent, and kept for replay, per hosted actor. The exit is always sent. */
@@ -38,7 +38,7 @@ export interface HostedActorOptions {
   readonly order: SpawnOrder
   /** The URLs of its modules on this host. */
   readonly urls: readonly string[]
-  readonly recorder: ChildPage
+  readonly recorder: ChildRecorder
   /** Called when the process has exited. */
   onExit(): void
   /** Called when the owner has received every event, or the wait for it has expired. */
@@ -48,16 +48,16 @@ export interface HostedActorOptions {
 const log = areaLog('nursery')
 
 /** The host's side of a placement: a child process run for a remote owner, and stopped if the owner is lost. */
-export class Guest {
+export class HostedActor {
   readonly placement: string
   readonly owner: string
   readonly #options: HostedActorOptions
   readonly #process: ActorProcess
-  readonly #events: Told[] = []
+  readonly #events: PlacementEvent[] = []
   readonly #heartbeatTimer: NodeJS.Timeout
   readonly #since = performance.now()
   #carrier: Carrier | undefined
-  #output: GuestOutput | undefined
+  #output: HostedOutput | undefined
   #stream: FrameStream | undefined
   /** Send time of the last answered heartbeat, in milliseconds after `#since`. */
   #answered = 0
@@ -181,8 +181,8 @@ export class Guest {
 
   #start(events: CarrierEvents): Carrier {
     const { runtime, order } = this.#options
-    const stdio = (stdout: ConstructorParameters<typeof GuestOutput>[0], stderr: typeof stdout): void => {
-      this.#output = new GuestOutput(stdout, stderr)
+    const stdio = (stdout: ConstructorParameters<typeof HostedOutput>[0], stderr: typeof stdout): void => {
+      this.#output = new HostedOutput(stdout, stderr)
     }
     this.#carrier = runtime.carriers.start(
       'process',
@@ -213,11 +213,11 @@ export class Guest {
       case 'described':
       case 'recalled':
         if (message.request >= 0) break
-        this.#send([PASSED, { ...message, request: -message.request } satisfies Answered])
+        this.#send([PASSED, { ...message, request: -message.request } satisfies RelayedReply])
         return
       case 'observed':
       case 'heard':
-        this.#send([PASSED, message satisfies Answered])
+        this.#send([PASSED, message satisfies RelayedReply])
         return
       case 'identified':
       case 'signalled':
@@ -228,7 +228,7 @@ export class Guest {
   }
 
   /** Negates the owner's request numbers, so that they cannot collide with this host's. */
-  #pass(message: Question): void {
+  #pass(message: ParentRequest): void {
     this.#carrier?.send('request' in message ? { ...message, request: -message.request } : message)
   }
 
@@ -237,7 +237,7 @@ export class Guest {
     const target = await this.#process.ready.catch(() => undefined)
     if (target !== undefined) {
       recorder.up(target.id)
-      runtime.children.addGuest(this.#process)
+      runtime.children.addHosted(this.#process)
     }
     const { kind, death } = await this.#process.exited
     if (kind === 'abnormal') recorder.end('failed', death === undefined ? undefined : describeError(death))
@@ -278,7 +278,7 @@ export class Guest {
     this.#answered = Math.max(this.#answered, beat)
   }
 
-  #emit(event: Told): void {
+  #emit(event: PlacementEvent): void {
     if (this.#events.length >= MAX_TOLD && event.type !== 'exited') return
     this.#events.push(event)
     this.#send([TOLD, this.#events.length, event])

@@ -54,7 +54,7 @@ function selectionFrom(choice: HostChoice, path: string): HostSelection {
 }
 
 function ofLookUp(name: string | undefined, options: FindOptions | undefined): HostSelection {
-  const { matches, words } = name === undefined ? selectionOf(options!) : selectionOf(name, options)
+  const { matches, description: words } = name === undefined ? selectionOf(options!) : selectionOf(name, options)
   return { matches, words: words.replace(/^an actor/, 'a host') }
 }
 

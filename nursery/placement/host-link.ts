@@ -11,7 +11,7 @@ import { ORPHAN_GRACE_MS } from '../process/orphan-guard.ts'
 import { LATE_END_MS, type PlacementTimes, SILENCE_CAUSES } from './placement-times.ts'
 import {
   ACCEPTED,
-  type Answered,
+  type RelayedReply,
   BEAT,
   BEAT_BACK,
   END,
@@ -26,9 +26,9 @@ import {
   SPAWN_PROTOCOL,
   type SpawnOrder,
   TOLD,
-  type Told,
+  type PlacementEvent,
 } from './spawn-protocol.ts'
-import type { Question } from '../process/boot-message.ts'
+import type { ParentRequest } from '../process/boot-message.ts'
 
 /** A host counts as dead after this many consecutive refused dials. */
 export const HOST_REFUSALS = 3
@@ -39,8 +39,8 @@ export interface LinkEvents {
   onAccepted(pid: number): void
   /** The host did not start the actor. `unreachable` means that it gave no definite answer. */
   onRefused(code: RefusalCode | 'unreachable', why: string): void
-  onEvent(event: Told): void
-  onPassed(message: Answered): void
+  onEvent(event: PlacementEvent): void
+  onPassed(message: RelayedReply): void
   onOutput(fd: 1 | 2, bytes: Uint8Array): void
   /** The host is lost. @param goneInMs time until the actor is certain to have exited, unless the host is frozen */
   onLost(how: string, goneInMs: number): void
@@ -58,7 +58,7 @@ export interface LinkOptions {
   openWire(signal: AbortSignal): Promise<Wire>
   /** Whether the host is alive, and connections reach it. */
   isBusy(): boolean
-  abortDeaf(withinMs: number): Promise<void>
+  abortUnresponsive(withinMs: number): Promise<void>
 }
 
 /** Opens a spawn protocol stream to a host. */
@@ -113,7 +113,7 @@ export class HostLink {
   }
 
   /** Drops the message while the host is unreachable. Every requester has its own timeout. */
-  pass(message: Question): void {
+  pass(message: ParentRequest): void {
     this.#send([PASS, message])
   }
 
@@ -218,7 +218,7 @@ export class HostLink {
   async #probe(): Promise<void> {
     this.#probing = true
     try {
-      await this.#options.abortDeaf(this.#options.times.beatMs)
+      await this.#options.abortUnresponsive(this.#options.times.beatMs)
     } finally {
       this.#probing = false
     }

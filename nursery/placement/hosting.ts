@@ -4,8 +4,8 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { libp2pWire, memoryWires, type Wire } from '../../rpc/wire/wire.ts'
 import type { ActorRuntime, LiveNursery } from '../runtime/actor-runtime.ts'
-import { Books } from '../events/report.ts'
-import { Guest } from './guest.ts'
+import { NurseryRecorder } from '../events/report.ts'
+import { HostedActor } from './guest.ts'
 import { HOSTS_GROUP } from './host-choice.ts'
 import type { HostingOptions } from './hosting-options.ts'
 import { resolveModule } from './resolve-module.ts'
@@ -36,7 +36,7 @@ export async function openHosting(runtime: ActorRuntime, settings: Required<Host
   await runtime.host.handle(SPAWN_PROTOCOL, (stream, peer) =>
     hosting.accept(
       libp2pWire(stream, {
-        blame: (error) => runtime.rpc.breach(peer, error),
+        blame: (error) => runtime.rpc.reportViolation(peer, error),
         isPeerAlive: () => runtime.host.liveness.isAlive(peer),
       }),
       peer,
@@ -64,8 +64,8 @@ class Hosting {
   readonly #runtime: ActorRuntime
   readonly #settings: Required<HostingOptions>
   /** By placement id. An exited actor stays until its owner has received the exit. */
-  readonly #placements = new Map<string, Guest>()
-  readonly #running = new Set<Guest>()
+  readonly #placements = new Map<string, HostedActor>()
+  readonly #running = new Set<HostedActor>()
   #idleStreams = 0
   #block: Block | undefined
 
@@ -95,7 +95,7 @@ class Hosting {
   accept(wire: Wire, peer: string): void {
     if (this.#idleStreams >= MAX_SILENT_SPAWNS)
       return wire.abort(new Error('too many spawn streams have not sent a request'))
-    let hosted: Guest | undefined
+    let hosted: HostedActor | undefined
     let hasRequest = false
     this.#idleStreams += 1
     const stopWaiting = (): void => {
@@ -120,7 +120,7 @@ class Hosting {
     const timer = new LoopTimer(SPAWN_WAIT_MS, abort, wire.isPeerAlive)
   }
 
-  #onFirstFrame(frame: OwnerFrame, peer: string, stream: FrameStream): Guest | undefined {
+  #onFirstFrame(frame: OwnerFrame, peer: string, stream: FrameStream): HostedActor | undefined {
     if (frame.type === SPAWN) return this.#admit(frame.placement, frame.order, peer, stream)
     if (frame.type === RESUME) {
       const hosted = this.#placements.get(frame.placement)
@@ -134,7 +134,7 @@ class Hosting {
     return undefined
   }
 
-  #admit(placement: string, wire: unknown, peer: string, stream: FrameStream): Guest | undefined {
+  #admit(placement: string, wire: unknown, peer: string, stream: FrameStream): HostedActor | undefined {
     const { maxActors, maxActorsPerPeer, directory } = this.#settings
     const { scope, actor } = this.#runtime
     const refuseHere = (code: RefusalCode, why: string): undefined => refuse(stream, code, why)
@@ -162,16 +162,16 @@ class Hosting {
     stream: FrameStream,
     order: ReturnType<typeof checkOrder>,
     urls: readonly string[],
-  ): Guest {
+  ): HostedActor {
     const { live, empty } = this.#open()
-    const hosted: Guest = new Guest(
+    const hosted: HostedActor = new HostedActor(
       {
         runtime: this.#runtime,
         placement,
         owner,
         order,
         urls,
-        recorder: live.books.open('actor', order.name),
+        recorder: live.recorder.open('actor', order.name),
         onExit: () => {
           this.#running.delete(hosted)
           if (this.#running.size === 0) {
@@ -193,7 +193,7 @@ class Hosting {
   #open(): Block {
     if (this.#block !== undefined) return this.#block
     const scope: CancelScope = this.#runtime.scope
-    const live: LiveNursery = { scope, books: new Books(this.#runtime.actor.name) }
+    const live: LiveNursery = { scope, recorder: new NurseryRecorder(this.#runtime.actor.name) }
     const empty = Promise.withResolvers<void>()
     void this.#runtime.track(live, async () => await empty.promise)
     return (this.#block = { live, empty })

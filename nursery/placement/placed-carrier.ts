@@ -9,14 +9,14 @@ import { MAX_FRAME_BYTES } from '../../rpc/wire/frame-reader.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
 import { passOutput } from '../process/actor-output.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
-import { type BootMessage, isQuestion, type ParentMessage } from '../process/boot-message.ts'
-import type { Carrier, CarrierEvents, Ladder } from '../process/carrier.ts'
+import { type BootMessage, isParentRequest, type ParentMessage } from '../process/boot-message.ts'
+import type { Carrier, CarrierEvents, Shutdown } from '../process/carrier.ts'
 import type { ActorSpec, HostSelection } from '../process/actor-spec.ts'
 import { noHost, rankHosts } from './host-choice.ts'
 import { HostLink, openSpawnWire } from './host-link.ts'
 import { moduleNames } from './module-name.ts'
 import { lostEndMs, placementTimes } from './placement-times.ts'
-import { PLACEMENT_ID_LENGTH, type SpawnOrder, type Told } from './spawn-protocol.ts'
+import { PLACEMENT_ID_LENGTH, type SpawnOrder, type PlacementEvent } from './spawn-protocol.ts'
 
 /** Bytes of a frame left free around a spawn order, as a generous margin. */
 const ORDER_ROOM = 64 * 1024
@@ -39,9 +39,9 @@ const placedOn = new WeakMap<ActorRuntime, Map<string, Set<PlacedCarrier>>>()
  * The carrier of an actor on another host. Requests and events go over a stream to the host peer. That peer is the
  * parent process, so it runs the shutdown escalation.
  */
-export class PlacedCarrier implements Carrier, Ladder {
+export class PlacedCarrier implements Carrier, Shutdown {
   readonly noun = 'process'
-  readonly ladder = this
+  readonly shutdown = this
   readonly #options: PlacedCarrierOptions
   readonly #events: CarrierEvents
   readonly #output: { readonly write: (fd: 1 | 2, bytes: Uint8Array) => void; readonly end: () => void }
@@ -85,7 +85,7 @@ export class PlacedCarrier implements Carrier, Ladder {
       this.#order = this.#orderFrom(message)
       this.#started = true
       void this.#place(this.#order)
-    } else if (isQuestion(message))
+    } else if (isParentRequest(message))
       // Other messages, such as changes of secrets and bans, come from the actor's host.
       this.#link?.pass(message)
   }
@@ -105,10 +105,10 @@ export class PlacedCarrier implements Carrier, Ladder {
     this.#end(by, why, !this.#isHurried)
   }
 
-  descend(): void {}
+  startGracePeriod(): void {}
 
   /** The host has both grace periods from the order, and is told which one applies. */
-  hurry(): void {
+  shortenGracePeriod(): void {
     this.#isHurried = true
   }
 
@@ -158,10 +158,10 @@ export class PlacedCarrier implements Carrier, Ladder {
         lostEndMs: lostEndMs(order.graceMs),
         openWire: async (signal) => {
           if (host.id === runtime.self.id) return await (await import('./hosting.ts')).wireToOwnHosting(runtime)
-          return await openSpawnWire(runtime.host, host, signal, (error) => runtime.rpc.breach(host.id, error))
+          return await openSpawnWire(runtime.host, host, signal, (error) => runtime.rpc.reportViolation(host.id, error))
         },
         isBusy: () => runtime.host.liveness.isAlive(host.id) && runtime.host.hasRoute(host.id),
-        abortDeaf: async (withinMs) => await runtime.host.abortDeaf(host.id, withinMs),
+        abortUnresponsive: async (withinMs) => await runtime.host.abortUnresponsive(host.id, withinMs),
       },
       {
         onAccepted: (pid) => {
@@ -191,7 +191,7 @@ export class PlacedCarrier implements Carrier, Ladder {
           forget()
           // Discovery closes connections to a dead actor, but it may never have received this actor's record.
           if (this.#peer !== undefined)
-            void runtime.host.abortDeaf(this.#peer.id, profiles[runtime.options.profile].dialTimeout)
+            void runtime.host.abortUnresponsive(this.#peer.id, profiles[runtime.options.profile].dialTimeout)
           const moves = mayMove()
           if (!moves) this.#events.onLost?.(how)
           // Do not start the actor elsewhere while it may still be running on the lost host.
@@ -205,7 +205,7 @@ export class PlacedCarrier implements Carrier, Ladder {
     return await outcome.promise
   }
 
-  #onEvent(event: Told): void {
+  #onEvent(event: PlacementEvent): void {
     const host = this.#host?.name ?? ''
     switch (event.type) {
       case 'step':
@@ -233,13 +233,13 @@ export class PlacedCarrier implements Carrier, Ladder {
       throw new ProtocolError('the host started a different actor from the one requested')
     const { treeKey } = this.#order!
     this.#peer = { id, treeKey }
-    runtime.rpc.relate(id, treeKey)
+    runtime.rpc.addPeerKey(id, treeKey)
   }
 
   #exit(how: string, code: number | null): void {
     if (this.#gone) return
     this.#gone = true
-    if (this.#peer !== undefined) this.#options.runtime.rpc.unrelate(this.#peer.id)
+    if (this.#peer !== undefined) this.#options.runtime.rpc.removePeerKey(this.#peer.id)
     this.#output.end()
     this.#events.onExit(how, code)
   }

@@ -3,8 +3,8 @@ import { ProtocolError } from '../../node/errors/errors.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
 import type { EncodedFailure } from '../../rpc/codec/error-codec.ts'
 import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
-import { MAX_WORDS } from '../../rpc/wire/protocol.ts'
-import { type ChildMessage, isQuestion, type Question } from '../process/boot-message.ts'
+import { MAX_REASON_CHARS } from '../../rpc/wire/protocol.ts'
+import { type ChildMessage, isParentRequest, type ParentRequest } from '../process/boot-message.ts'
 import type { ActorLimits } from '../process/limits.ts'
 import type { StepName } from '../events/report.ts'
 import type { StartMethod } from '../events/start-method.ts'
@@ -77,7 +77,7 @@ export type RefusalCode = 'full' | 'leaving' | 'module' | 'invalid' | 'unknown'
 const REFUSAL_CODES: readonly string[] = ['full', 'leaving', 'module', 'invalid', 'unknown'] satisfies RefusalCode[]
 
 /** A hosted actor's lifecycle event. Events are numbered, and replayed after a reconnect. */
-export type Told =
+export type PlacementEvent =
   | Extract<ChildMessage, { type: 'ready' | 'bootFailed' | 'crashed' | 'cancelled' }>
   | { readonly type: 'step'; readonly step: StepName; readonly why: string }
   /** The host is stopping the actor on its own initiative. */
@@ -91,18 +91,18 @@ export type OwnerFrame =
   | { readonly type: typeof RESUME; readonly placement: string; readonly heard: number }
   | { readonly type: typeof END; readonly by: string; readonly why: string; readonly isNormal: boolean }
   | { readonly type: typeof BEAT_BACK; readonly beat: number }
-  | { readonly type: typeof PASS; readonly message: Question }
+  | { readonly type: typeof PASS; readonly message: ParentRequest }
 
 export type HostFrame =
   | { readonly type: typeof ACCEPTED; readonly pid: number }
   | { readonly type: typeof REFUSED; readonly code: RefusalCode; readonly why: string }
   | { readonly type: typeof BEAT; readonly beat: number }
-  | { readonly type: typeof TOLD; readonly number: number; readonly event: Told }
-  | { readonly type: typeof PASSED; readonly message: Answered }
+  | { readonly type: typeof TOLD; readonly number: number; readonly event: PlacementEvent }
+  | { readonly type: typeof PASSED; readonly message: RelayedReply }
   | { readonly type: typeof OUTPUT; readonly fd: 1 | 2; readonly bytes: Uint8Array }
 
 /** The actor's IPC messages that a host relays to the owner. It handles all others itself. */
-export type Answered = Extract<ChildMessage, { type: 'described' | 'recalled' | 'observed' | 'heard' }>
+export type RelayedReply = Extract<ChildMessage, { type: 'described' | 'recalled' | 'observed' | 'heard' }>
 
 /** @throws ProtocolError if the frame is malformed */
 export function parseOwnerFrame(frame: unknown): OwnerFrame {
@@ -146,7 +146,7 @@ export function parseHostFrame(frame: unknown): HostFrame {
   }
 }
 
-function parseEvent(value: unknown): Told {
+function parseEvent(value: unknown): PlacementEvent {
   const event = object(value)
   const { type } = event
   switch (type) {
@@ -179,22 +179,23 @@ function parseEvent(value: unknown): Told {
   throw new ProtocolError('a TOLD frame has the wrong shape')
 }
 
-function parseRequest(value: unknown): Question {
+function parseRequest(value: unknown): ParentRequest {
   const { request } = object(value)
-  if (!isQuestion(value as Question)) throw new ProtocolError('a PASS frame has an unknown request type')
+  if (!isParentRequest(value as ParentRequest)) throw new ProtocolError('a PASS frame has an unknown request type')
   if (request !== undefined) count(request)
-  return value as Question
+  return value as ParentRequest
 }
 
-function parseReply(value: unknown): Answered {
+function parseReply(value: unknown): RelayedReply {
   const { type, request, tree, items, what } = object(value)
-  if (type === 'heard' && (what === 'observe' || what === 'logLevel')) return value as Answered
-  if (type === 'described' && typeof object(tree)['pid'] === 'number' && count(request) >= 0) return value as Answered
+  if (type === 'heard' && (what === 'observe' || what === 'logLevel')) return value as RelayedReply
+  if (type === 'described' && typeof object(tree)['pid'] === 'number' && count(request) >= 0)
+    return value as RelayedReply
   if (!Array.isArray(items) || (type !== 'observed' && type !== 'recalled'))
     throw new ProtocolError('a PASSED frame has the wrong shape')
   for (const item of items) object(item)
   if (type === 'recalled') count(request)
-  return value as Answered
+  return value as RelayedReply
 }
 
 function fields(frame: unknown): readonly unknown[] {
@@ -218,6 +219,6 @@ function placementId(value: unknown): string {
 }
 
 function text(value: unknown): string {
-  if (typeof value === 'string') return value.slice(0, MAX_WORDS)
+  if (typeof value === 'string') return value.slice(0, MAX_REASON_CHARS)
   throw new ProtocolError('a frame field must be a string')
 }

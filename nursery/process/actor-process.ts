@@ -15,11 +15,11 @@ import type { Target } from '../../rpc/caller/target.ts'
 import { decodeFailure } from '../../rpc/codec/error-codec.ts'
 import type { ActorTree, Describable, TreeBounds } from '../events/actor-tree.ts'
 import type { BootMessage, ChildMessage, ParentMessage } from './boot-message.ts'
-import type { Carrier, CarrierEvents, Ladder } from './carrier.ts'
+import type { Carrier, CarrierEvents, Shutdown } from './carrier.ts'
 import type { Observable } from '../events/observation.ts'
-import type { Observed, RecallBounds, Wish } from '../events/observed.ts'
+import type { Observed, RecallBounds, ObserveFilter } from '../events/observed.ts'
 import type { StartMethod } from '../events/start-method.ts'
-import { OwnLadder } from './shutdown-escalation.ts'
+import { ShutdownEscalation } from './shutdown-escalation.ts'
 import { LatestWins } from './latest-wins.ts'
 import type { StepName } from '../events/report.ts'
 import { hasStopSignal, SAME_SIGNAL_MS } from './stop-signal.ts'
@@ -87,7 +87,7 @@ export class ActorProcess implements Describable, Observable {
   readonly #ready = Promise.withResolvers<Target>()
   readonly #crashed = Promise.withResolvers<ActorDied>()
   readonly #exited = Promise.withResolvers<ActorExit>()
-  readonly #shutdown: Ladder
+  readonly #shutdown: Shutdown
   readonly #events: ProcessEvents
   /** Known before the child is ready. */
   #peerId: string | undefined
@@ -135,7 +135,7 @@ export class ActorProcess implements Describable, Observable {
       onStep,
       onLost: (how, cause) => this.#lose(how, cause),
     })
-    this.#shutdown = this.#carrier.ladder ?? new OwnLadder(this.name, this.#carrier, graceMs, onStep)
+    this.#shutdown = this.#carrier.shutdown ?? new ShutdownEscalation(this.name, this.#carrier, graceMs, onStep)
     this.#bootTimer = new LoopTimer(bootTimeoutMs, () => {
       this.#failBoot(`it was not ready within ${bootTimeoutMs} ms`)
       this.#shutdown.kill(`it was not ready within ${bootTimeoutMs} ms`)
@@ -168,7 +168,7 @@ export class ActorProcess implements Describable, Observable {
   end(reason: Cancelled, atMostMs?: number): Promise<ActorExit> {
     this.#endedFor ??= reason
     this.#stoppingSince ??= performance.now()
-    if (atMostMs !== undefined) this.#shutdown.hurry(atMostMs)
+    if (atMostMs !== undefined) this.#shutdown.shortenGracePeriod(atMostMs)
     if (this.#death !== undefined) return this.exited
     if (!this.#isCancelled) {
       if (this.#target === undefined) this.#ready.reject(reason)
@@ -219,12 +219,12 @@ export class ActorProcess implements Describable, Observable {
     return items as readonly Observed[]
   }
 
-  observe(wish: Wish): void {
-    this.#settings.observe.say({ type: 'observe', wish })
+  observe(wish: ObserveFilter): void {
+    this.#settings.observe.send({ type: 'observe', wish })
   }
 
   setLogLevel(level: LogLevel, forMs: number | undefined): void {
-    this.#settings.logLevel.say({ type: 'logLevel', level, forMs })
+    this.#settings.logLevel.send({ type: 'logLevel', level, forMs })
   }
 
   async #ask(timeoutMs: number, question: (request: number) => ParentMessage): Promise<unknown> {
@@ -266,7 +266,7 @@ export class ActorProcess implements Describable, Observable {
           cause,
           module: message.module,
         })
-        this.#shutdown.descend()
+        this.#shutdown.startGracePeriod()
         return
       }
       case 'crashed':
@@ -288,7 +288,7 @@ export class ActorProcess implements Describable, Observable {
         this.#answered(message.request, message.items)
         return
       case 'heard':
-        this.#settings[message.what].heard()
+        this.#settings[message.what].acknowledge()
         return
       case 'observed':
         this.#events.onObserved(message.items)
@@ -298,7 +298,7 @@ export class ActorProcess implements Describable, Observable {
         log.debug(`${this.name} ends: cancelled by ${message.by}: ${message.why}`)
         if (!this.#isCancelled) this.#events.onAskedToEnd(new Cancelled(message.by, message.why))
         this.#isCancelled = true
-        this.#shutdown.descend()
+        this.#shutdown.startGracePeriod()
     }
   }
 
@@ -310,7 +310,7 @@ export class ActorProcess implements Describable, Observable {
       if (hasStopSignal() || this.#events.isOwnerStopping?.() === true) return
       this.#obeysSignal = true
       this.#carrier.send({ type: 'obeySignal' })
-      this.#shutdown.descend()
+      this.#shutdown.startGracePeriod()
     })
   }
 
@@ -324,7 +324,7 @@ export class ActorProcess implements Describable, Observable {
     if (this.#death !== undefined) return
     this.#death = new ActorDied(this.#ref(), `${describeError(thrown)} (uncaught)`, { cause: thrown })
     this.#crashed.resolve(this.#death)
-    this.#shutdown.descend()
+    this.#shutdown.startGracePeriod()
   }
 
   /** The remote host is unreachable or has abandoned the actor, and stops it without the owner's request. */

@@ -1,7 +1,7 @@
 import type { LogLevel } from '../../node/actor/log.ts'
-import type { Observed, RecallBounds, Wish } from '../events/observed.ts'
+import type { Observed, RecallBounds, ObserveFilter } from '../events/observed.ts'
 import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
-import type { AnswerAhead } from '../../discovery/shell/initial-sync.ts'
+import type { InitialSync } from '../../discovery/shell/initial-sync.ts'
 import type { Access } from '../../discovery/admission/ledger-keeper.ts'
 import type { Metadata } from '../../discovery/records/metadata.ts'
 import type { ProfileName } from '../../discovery/records/profile.ts'
@@ -11,7 +11,7 @@ import type { StartMethod } from '../events/start-method.ts'
 import type { ActorTree, TreeBounds } from '../events/actor-tree.ts'
 import type { ActorLimits } from './limits.ts'
 import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
-import type { SurroundingsMessage } from './environment.ts'
+import type { EnvironmentMessage } from './environment.ts'
 
 /** A module that a child imports. */
 export interface BootModule {
@@ -62,7 +62,7 @@ export interface BootMessage {
   /** Trace context of the spawn. */
   readonly trace: string | undefined
   /** The answer to a warm process's first discovery request, sent ahead to save a round trip. */
-  readonly answer: AnswerAhead | undefined
+  readonly answer: InitialSync | undefined
 }
 
 /** Makes a warm process listen and connect to its parent before it is assigned an actor. */
@@ -83,26 +83,26 @@ export interface AccessMessage extends Access {
 export type ParentMessage =
   | BootMessage
   | PrepareMessage
-  | SurroundingsMessage
+  | EnvironmentMessage
   | AccessMessage
   | { readonly type: 'cancel'; readonly by: string; readonly why: string }
   /** Answers `signalled` if the parent is not stopping: the child cleans up, then exits by the signal. */
   | { readonly type: 'obeySignal' }
   /** The grace period is over: the child stops deferring SIGTERM. */
   | { readonly type: 'graceOver' }
-  | Question
+  | ParentRequest
 
 /** Requests to a running actor. */
-export type Question =
+export type ParentRequest =
   | { readonly type: 'describe'; readonly request: number; readonly bounds: TreeBounds }
   /** Sets which future items the child forwards. `recall` asks for past items. */
-  | { readonly type: 'observe'; readonly wish: Wish }
+  | { readonly type: 'observe'; readonly wish: ObserveFilter }
   | { readonly type: 'recall'; readonly request: number; readonly bounds: RecallBounds }
   /** Acknowledges an `observed` batch, so the child may send the next. */
   | { readonly type: 'taken' }
   | { readonly type: 'logLevel'; readonly level: LogLevel; readonly forMs: number | undefined }
 
-const QUESTIONS: Record<Question['type'], true> = {
+const QUESTIONS: Record<ParentRequest['type'], true> = {
   describe: true,
   observe: true,
   recall: true,
@@ -110,7 +110,7 @@ const QUESTIONS: Record<Question['type'], true> = {
   logLevel: true,
 }
 
-export function isQuestion(message: ParentMessage): message is Question {
+export function isParentRequest(message: ParentMessage): message is ParentRequest {
   return Object.hasOwn(QUESTIONS, message.type)
 }
 

@@ -31,11 +31,11 @@ export interface Carrier {
   /** Hands the events over to another owner. */
   listen(events: CarrierEvents): void
   /** Set if a remote host runs the shutdown escalation instead of the owner. */
-  readonly ladder?: Ladder
+  readonly shutdown?: Shutdown
 }
 
 /** Stops an actor's process or thread. */
-export interface Ladder {
+export interface Shutdown {
   /**
    * Cancels the actor, and escalates to signals if it does not exit.
    *
@@ -43,10 +43,10 @@ export interface Ladder {
    */
   end(reason: Cancelled, isUp: boolean): void
   /** Starts the grace period of an actor that is already shutting down. Signals follow when it expires. */
-  descend(): void
+  startGracePeriod(): void
   kill(why: string): void
   /** Shortens the grace period of a current or future shutdown. */
-  hurry(graceMs: number): void
+  shortenGracePeriod(graceMs: number): void
   /** Cancels any pending step. */
   stop(): void
 }

@@ -1,4 +1,4 @@
-import { type LogLevel, passingLogLevel } from '../../node/actor/log.ts'
+import { type LogLevel, temporaryLogLevel } from '../../node/actor/log.ts'
 import type { ActorProcess } from './actor-process.ts'
 import type { Observation } from '../events/observation.ts'
 
@@ -17,7 +17,7 @@ export class Children {
   add(process: ActorProcess): void {
     this.#all.add(process)
     const forget = this.#observation.add(process)
-    const passing = passingLogLevel()
+    const passing = temporaryLogLevel()
     if (passing !== undefined) process.setLogLevel(passing.level, passing.forMs)
     void process.exited.then(() => {
       this.#all.delete(process)
@@ -26,7 +26,7 @@ export class Children {
   }
 
   /** Tracks a hosted actor until it exits. */
-  addGuest(process: ActorProcess): void {
+  addHosted(process: ActorProcess): void {
     this.#hosted.add(process)
     void process.exited.then(() => this.#hosted.delete(process))
   }

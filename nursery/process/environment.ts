@@ -1,21 +1,21 @@
 import { workingDirectory } from './working-directory.ts'
 
 /** The working directory and environment variables that a child inherits. */
-export interface Surroundings {
+export interface ProcessEnvironment {
   /** Missing if the directory was removed. */
   readonly directory: string | undefined
   readonly variables: NodeJS.ProcessEnv
 }
 
 /** Updates a child's environment after its process has started. */
-export interface SurroundingsMessage {
+export interface EnvironmentMessage {
   readonly type: 'surroundings'
   readonly directory: string | undefined
   /** The changed variables. `undefined` deletes one. */
   readonly variables: Readonly<Record<string, string | undefined>>
 }
 
-export function surroundings(): Surroundings {
+export function processEnvironment(): ProcessEnvironment {
   return { directory: workingDirectory(), variables: environment() }
 }
 
@@ -29,8 +29,8 @@ export function environment(): NodeJS.ProcessEnv {
 }
 
 /** Returns the changes since `before`, or `undefined` if there are none. */
-export function changesSince(before: Surroundings): SurroundingsMessage | undefined {
-  const now = surroundings()
+export function changesSince(before: ProcessEnvironment): EnvironmentMessage | undefined {
+  const now = processEnvironment()
   const names = new Set([...Object.keys(before.variables), ...Object.keys(now.variables)])
   const changed = [...names].filter((name) => before.variables[name] !== now.variables[name])
   const moved = now.directory !== before.directory
@@ -43,7 +43,7 @@ export function changesSince(before: Surroundings): SurroundingsMessage | undefi
 }
 
 /** Applies the changes to this process. @throws Error if the directory cannot be entered */
-export function takeOver({ directory, variables }: SurroundingsMessage): void {
+export function applyEnvironment({ directory, variables }: EnvironmentMessage): void {
   for (const [name, value] of Object.entries(variables)) {
     if (value === undefined) delete process.env[name]
     else process.env[name] = value

@@ -16,20 +16,20 @@ export class LatestWins {
     this.#send = send
   }
 
-  say(message: ParentMessage): void {
+  send(message: ParentMessage): void {
     if (this.#ackTimer !== undefined) {
       this.#waiting = message
       return
     }
-    this.#ackTimer = setTimeout(() => this.heard(), SAY_AGAIN_MS).unref()
+    this.#ackTimer = setTimeout(() => this.acknowledge(), SAY_AGAIN_MS).unref()
     this.#send(message)
   }
 
-  heard(): void {
+  acknowledge(): void {
     clearTimeout(this.#ackTimer)
     this.#ackTimer = undefined
     const waiting = this.#waiting
     this.#waiting = undefined
-    if (waiting !== undefined) this.say(waiting)
+    if (waiting !== undefined) this.send(waiting)
   }
 }

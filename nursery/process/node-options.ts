@@ -60,7 +60,7 @@ export function isInspected(name: string): boolean {
 }
 
 /** Whether Node runs with `--input-type`. Worker threads must then be given as source text too. */
-export function isText(): boolean {
+export function hasInputType(): boolean {
   return process.execArgv.some((option) => option.startsWith('--input-type'))
 }
 

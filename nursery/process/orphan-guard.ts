@@ -19,7 +19,7 @@ let inherited: number[] = []
  * the ancestor's end however it dies. A process therefore learns that it is orphaned even if the processes in between
  * are dead or blocked.
  */
-export function lifelinesForChild(): ('pipe' | number)[] {
+export function guardSocketsForChild(): ('pipe' | number)[] {
   return ['pipe', ...inherited]
 }
 
@@ -30,7 +30,7 @@ export function lifelinesForChild(): ('pipe' | number)[] {
  * @param limits the thread kills the process when it exceeds these
  * @param onOrphaned called on the main thread, {@link ORPHAN_GRACE_MS} before the process is killed
  */
-export function holdLifelines(count: number, limits: ActorLimits, onOrphaned: () => void): void {
+export function startOrphanGuard(count: number, limits: ActorLimits, onOrphaned: () => void): void {
   inherited = Array.from({ length: count }, (_, i) => FIRST_GUARD_FD + i)
   const signals = hasSignals ? LIMIT_SIGNALS : { memoryMb: 'SIGKILL', cpuSeconds: 'SIGKILL' }
   const worker = new Worker(WATCHER, {

@@ -6,7 +6,7 @@ import { type ActorStdio, OUTPUT_REST_MS, passOutput } from './actor-output.ts'
 import type { ChildMessage, ParentMessage } from './boot-message.ts'
 import type { Carrier, CarrierEvents } from './carrier.ts'
 import { childEntry } from './child-entry.ts'
-import { lifelinesForChild } from './orphan-guard.ts'
+import { guardSocketsForChild } from './orphan-guard.ts'
 import { type ActorLimits, overLimit } from './limits.ts'
 import { nodeOptions, relativeStartupFiles, startupAdvice } from './node-options.ts'
 import { environment } from './environment.ts'
@@ -30,7 +30,7 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
   try {
     cwd = spawnDirectory(relativeStartupFiles())
     child = spawn(process.execPath, [...nodeOptions(name, limits), childEntry()], {
-      stdio: ['ignore', out, out, 'ipc', ...lifelinesForChild()],
+      stdio: ['ignore', out, out, 'ipc', ...guardSocketsForChild()],
       serialization: 'advanced',
       env: environment(),
       cwd,

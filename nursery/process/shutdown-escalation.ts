@@ -1,6 +1,6 @@
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import type { Carrier, Ladder } from './carrier.ts'
+import type { Carrier, Shutdown } from './carrier.ts'
 import { type StepName, whyCancelled } from '../events/report.ts'
 
 const log = areaLog('nursery')
@@ -9,7 +9,7 @@ const log = areaLog('nursery')
  * Stops a local child in steps: cancel, SIGTERM after the grace period, and SIGKILL after another quarter of it. The
  * quarter counts from when SIGTERM was actually sent.
  */
-export class OwnLadder implements Ladder {
+export class ShutdownEscalation implements Shutdown {
   readonly #name: string
   readonly #carrier: Carrier
   readonly #onStep: (step: StepName, why: string) => void
@@ -31,10 +31,10 @@ export class OwnLadder implements Ladder {
     }
     this.#onStep('cancel', whyCancelled(reason))
     this.#carrier.send({ type: 'cancel', by: reason.by, why: reason.why })
-    this.descend()
+    this.startGracePeriod()
   }
 
-  descend(): void {
+  startGracePeriod(): void {
     if (this.#carrier.gone || this.#phase !== 'no') return
     this.#phase = 'grace'
     const graceMs = this.#graceMs
@@ -49,13 +49,13 @@ export class OwnLadder implements Ladder {
     this.#force('SIGKILL', why)
   }
 
-  hurry(graceMs: number): void {
+  shortenGracePeriod(graceMs: number): void {
     if (graceMs >= this.#graceMs) return
     this.#graceMs = graceMs
     if (this.#phase !== 'grace') return
     clearTimeout(this.#timer)
     this.#phase = 'no'
-    this.descend()
+    this.startGracePeriod()
   }
 
   stop(): void {

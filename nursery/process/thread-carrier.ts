@@ -5,7 +5,7 @@ import type { ChildMessage } from './boot-message.ts'
 import type { Carrier, CarrierEvents } from './carrier.ts'
 import { childEntry } from './child-entry.ts'
 import { LIMIT_SIGNALS, overLimit } from './limits.ts'
-import { isText, startupAdvice } from './node-options.ts'
+import { hasInputType, startupAdvice } from './node-options.ts'
 import type { CarrierOptions } from './process-carrier.ts'
 import { isError } from '../../node/errors/is-error.ts'
 
@@ -20,7 +20,7 @@ export function startThread({ name, stdio, limits }: CarrierOptions, first: Carr
   let gone = false
   const piped = stdio !== 'inherit'
   const workerData: ThreadData = { greenroomThread: true }
-  const asText = isText()
+  const asText = hasInputType()
   const worker = new Worker(asText ? importing(childEntry()) : childEntry(), {
     name,
     eval: asText,

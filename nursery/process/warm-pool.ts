@@ -4,7 +4,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import type { ParentMessage, PrepareMessage } from './boot-message.ts'
 import type { Carrier, CarrierEvents } from './carrier.ts'
 import { startProcess } from './process-carrier.ts'
-import { changesSince, type Surroundings, surroundings } from './environment.ts'
+import { changesSince, type ProcessEnvironment, processEnvironment } from './environment.ts'
 
 /** Default size of the warm pool. */
 export const WARM_ACTORS = 2
@@ -30,7 +30,7 @@ const log = areaLog('nursery')
 export class WarmPool {
   readonly #size: number
   readonly #message: () => PrepareMessage
-  readonly #waiting: { readonly carrier: Carrier; readonly since: Surroundings }[] = []
+  readonly #waiting: { readonly carrier: Carrier; readonly since: ProcessEnvironment }[] = []
   readonly #all = new Map<Carrier, Promise<void>>()
   #booting = 0
   #refill: NodeJS.Timeout | undefined
@@ -103,7 +103,7 @@ export class WarmPool {
       if (at >= 0) this.#waiting.splice(at, 1)
       gone.resolve()
     }
-    const since = surroundings()
+    const since = processEnvironment()
     const carrier: Carrier = startProcess(
       { name: '', stdio: 'inherit', limits: {} },
       {

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { inspect } from 'node:util'
-import { isEcho } from '../../node/scopes/cancellation-errors.ts'
+import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, describeError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
@@ -31,7 +31,7 @@ export class ProcessSignals {
   isMainRunning = false
   readonly #onEnd = (signal: NodeJS.Signals): void => {
     const known = signal as EndingSignal
-    if (known === 'SIGHUP') outliveTerminal()
+    if (known === 'SIGHUP') ignoreTerminalErrors()
     if (this.#received === undefined) {
       this.#received = known
       this.#receivedAt = performance.now()
@@ -67,7 +67,8 @@ export class ProcessSignals {
     await nextTurn()
     await nextTurn()
     if (this.#received !== undefined) {
-      if (thrown !== undefined && !isEcho(thrown, this.#reason)) process.stderr.write(`${inspect(thrown)}\n`)
+      if (thrown !== undefined && !isCancellationError(thrown, this.#reason))
+        process.stderr.write(`${inspect(thrown)}\n`)
       await Promise.all([process.stdout, process.stderr].map(untilWritten))
       process.exit(EXIT_CODES[this.#received])
     }
@@ -106,6 +107,6 @@ export class ProcessSignals {
 }
 
 /** Ignores write errors on a closed terminal, so that they do not interrupt clean-up. */
-export function outliveTerminal(): void {
+export function ignoreTerminalErrors(): void {
   for (const stream of [process.stdout, process.stderr]) if (stream.isTTY) stream.on('error', () => {})
 }

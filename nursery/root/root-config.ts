@@ -5,7 +5,7 @@ import type { openVoteFile } from '../../discovery/shell/vote-file.ts'
 import { setLogLevel } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { splitHostPort } from '../../node/network/read-addresses.ts'
-import { leadsOutside, relaysIn } from '../../node/network/connections/multiaddrs.ts'
+import { isExternalAddress, relaysIn } from '../../node/network/connections/multiaddrs.ts'
 import type { EndpointAddress } from '../../telemetry/endpoint.ts'
 import { type JoinTarget, readJoinTarget } from '../joining/joining.ts'
 import type { RelayOption } from '../joining/network-options.ts'
@@ -106,7 +106,7 @@ export async function loadRootConfig(options: MeshOptions): Promise<RootConfig> 
 
 function resolveNetwork(options: MeshOptions): Pick<RootConfig, 'network' | 'relay'> {
   const { listen, announce = [], relay, portMapping = false } = options
-  const isOpen = listen?.some(leadsOutside) ?? false
+  const isOpen = listen?.some(isExternalAddress) ?? false
   if (relay === 'offer' && !isOpen) throw needsOpenPort("relay: 'offer'")
   if (portMapping !== false && !isOpen) throw needsOpenPort('portMapping')
   const wanted = relay === 'offer' ? undefined : relay

@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { isEcho } from '../../node/scopes/cancellation-errors.ts'
+import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
@@ -10,7 +10,7 @@ import { ProcessSignals } from './process-signals.ts'
 import { MESH_OPTIONS, type MeshOptions } from './mesh-options.ts'
 import { loadRootConfig } from './root-config.ts'
 import { startRoot } from './start-root.ts'
-import { passOverStrayEchoes } from './unhandled-cancellations.ts'
+import { ignoreUnhandledCancellations } from './unhandled-cancellations.ts'
 import { MAIN_FUNCTION, unfinishedWork, warnIfCancelIgnored } from '../runtime/unfinished-work.ts'
 
 export interface RunOptions extends MeshOptions {
@@ -48,7 +48,7 @@ export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {
 /** {@link run} for options that {@link RUN_OPTIONS} has already checked. */
 export async function runChecked<T>(main: () => T | Promise<T>, options: RunOptions): Promise<T> {
   const signals = new ProcessSignals()
-  const unlisten = passOverStrayEchoes()
+  const unlisten = ignoreUnhandledCancellations()
   const disown = ownProcess()
   const outer = currentScope()
   let runtime: ActorRuntime | undefined
@@ -70,7 +70,7 @@ export async function runChecked<T>(main: () => T | Promise<T>, options: RunOpti
       if (scope.reason !== undefined && scope.reason === reason()) throw scope.reason
       return value
     } catch (error) {
-      thrown = reason() !== undefined && isEcho(error, reason()) ? options.signal?.reason : error
+      thrown = reason() !== undefined && isCancellationError(error, reason()) ? options.signal?.reason : error
       throw thrown
     } finally {
       signals.isMainRunning = false

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { gatehouse } from '../../discovery/admission/join-requests.ts'
+import { joinRequestHandler } from '../../discovery/admission/join-requests.ts'
 import { openMesh } from '../../discovery/admission/mesh-files.ts'
 import { openVoteFile } from '../../discovery/shell/vote-file.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
@@ -34,7 +34,7 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
         ...config.actor,
         ...access,
         identity: await openIdentity(config.keepsIdentity ? files?.keyFor(config.actor.name) : undefined),
-        network: { ...config.network, joinEndpoint: files && gatehouse(files.ledger, files.invitations) },
+        network: { ...config.network, joinEndpoint: files && joinRequestHandler(files.ledger, files.invitations) },
         treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
         depth: 0,
         join: seeds.hints,

@@ -1,4 +1,4 @@
-import { isStrayEcho } from '../../node/scopes/cancellation-errors.ts'
+import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
 
 /**
  * Ignores unhandled rejections that are cancellation errors, so that cancelling a program does not crash it. Other
@@ -6,9 +6,9 @@ import { isStrayEcho } from '../../node/scopes/cancellation-errors.ts'
  *
  * @returns a function that removes the listener
  */
-export function passOverStrayEchoes(): () => void {
+export function ignoreUnhandledCancellations(): () => void {
   const onRejection = (reason: unknown): void => {
-    if (isStrayEcho(reason) || process.listenerCount('unhandledRejection') > 1) return
+    if (isAnyCancellationError(reason) || process.listenerCount('unhandledRejection') > 1) return
     // Node's default behaviour: the rejection becomes an uncaught exception.
     throw reason
   }

@@ -12,13 +12,13 @@ import type { Rpc } from '../../rpc/rpc.ts'
 import type { CarrierStarter } from '../process/carriers.ts'
 import type { Children } from '../process/children.ts'
 import type { Observation } from '../events/observation.ts'
-import type { Books } from '../events/report.ts'
+import type { NurseryRecorder } from '../events/report.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 
 /** An open nursery. */
 export interface LiveNursery {
   readonly scope: CancelScope
-  readonly books: Books
+  readonly recorder: NurseryRecorder
   /** Its grace period in milliseconds. */
   readonly graceMs?: number
   /** The name of its body function while that runs; empty for an anonymous function. */
@@ -50,7 +50,7 @@ export interface ActorRuntime {
   /** Banned peer ids. */
   readonly banned: readonly string[]
   /** Applies new secrets and bans here and in all descendants. */
-  admit(access: Access): void
+  applyAccess(access: Access): void
   /** Passes secrets and bans that already apply here on to present and future children. */
   shareAccess(access: Access): void
   /** Replaces the actor's addresses and sends them to the mesh. */
@@ -68,7 +68,7 @@ export interface ActorRuntime {
 const runtimes = new PerActor<ActorRuntime>()
 
 /** Sets the result of {@link currentRuntime}. Returns a function that unsets it. */
-export function becomeRuntime(runtime: ActorRuntime): () => void {
+export function setCurrentRuntime(runtime: ActorRuntime): () => void {
   return runtimes.set(runtime, runtime.scope)
 }
 

@@ -13,7 +13,7 @@ export const MAX_WITNESSES = 3
 export const WITNESS_MS = 200
 
 /** Copies the event that stops this root to other roots. A root has no parent to remember it. */
-export async function tellWitnesses(rpc: Rpc, discovery: Discovery, act: ActorEvent): Promise<void> {
+export async function sendAuditCopies(rpc: Rpc, discovery: Discovery, act: ActorEvent): Promise<void> {
   // The oldest roots are likely to stay the longest.
   const others = discovery.state.registry.oldestRoots().filter(({ peerId }) => peerId !== discovery.self.id)
   const send = async (): Promise<unknown> =>
@@ -37,7 +37,7 @@ export async function tellWitnesses(rpc: Rpc, discovery: Discovery, act: ActorEv
  *
  * @throws InvalidArgument unless it reports that the sender itself was cancelled or killed
  */
-export function readWitnessed(peer: string, received: unknown): ActorEvent {
+export function readAuditCopy(peer: string, received: unknown): ActorEvent {
   const item = readObserved({ event: received })
   const event = item !== undefined && 'event' in item ? item.event : undefined
   const isEnd = event?.type === 'act' && (event.act === 'cancel' || event.act === 'kill') && isRef(event.by)

@@ -18,7 +18,7 @@ import type { Target } from '../../rpc/caller/target.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
 import { Stats } from '../../rpc/stats/stats.ts'
 import { Observation } from '../events/observation.ts'
-import { type ActorRuntime, becomeRuntime } from './actor-runtime.ts'
+import { type ActorRuntime, setCurrentRuntime } from './actor-runtime.ts'
 import { CancelRequests, escalateUnacknowledgedCancels } from './cancel-requests.ts'
 import type { Extension } from './extension.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
@@ -182,7 +182,7 @@ export async function announceActor(
     rendezvous: options.files?.rendezvous,
     join: options.join,
     onCreated: (created) => {
-      if (options.isRehearsal !== true) teardown.add(watchElections(created))
+      if (options.isWarmUp !== true) teardown.add(watchElections(created))
     },
   })
   teardown.add(() => discovery.close())
@@ -196,7 +196,7 @@ export function activateRuntime({ options, teardown }: Boot, runtime: ActorRunti
   const { host, discovery } = runtime
   if (options.root !== undefined)
     teardown.add(followRootRelay(host, discovery, options.root, (options.warm ?? options).relay))
-  teardown.add(becomeRuntime(runtime))
+  teardown.add(setCurrentRuntime(runtime))
   escalateUnacknowledgedCancels(runtime)
 }
 

@@ -6,8 +6,8 @@ import { Cancelled, describeError } from '../../node/errors/errors.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
-import { tellWitnesses } from './audit-copies.ts'
-import { actantOf, LAST_WORDS_MS } from './requester.ts'
+import { sendAuditCopies } from './audit-copies.ts'
+import { requesterOf, EVENT_FLUSH_MS } from './requester.ts'
 import { atMost } from './teardown.ts'
 
 /** Milliseconds to wait for a connection to the parent of an unresponsive actor. */
@@ -29,13 +29,13 @@ export class CancelRequests {
 
   receive(rpc: Rpc, request: { readonly by: string; readonly why: string }, peer: string): void {
     const { options, scope, self, events, observation } = this.#target
-    const by = actantOf(this.discovery, peer, request.by)
+    const by = requesterOf(this.discovery, peer, request.by)
     const target = { name: self.name, id: self.id }
     const act = events.emit({ type: 'act', act: 'cancel', by, target, why: eventText(request.why) })
     if (options.parent === undefined && this.discovery !== undefined)
-      this.audited = tellWitnesses(rpc, this.discovery, act)
+      this.audited = sendAuditCopies(rpc, this.discovery, act)
     const reason = new Cancelled(by.name === '' ? request.by : by.name, request.why)
-    if (observation.observers > 0) setTimeout(() => scope.cancel(reason), LAST_WORDS_MS)
+    if (observation.observers > 0) setTimeout(() => scope.cancel(reason), EVENT_FLUSH_MS)
     else scope.cancel(reason)
   }
 }
@@ -58,7 +58,7 @@ export function escalateUnacknowledgedCancels({ rpc, children, discovery, actor,
   // Usually the actor has exited by itself in the meantime.
   const logFailure = (error: unknown): void =>
     areaLog('nursery').debug(`could not stop an unresponsive actor: ${describeError(error)}`)
-  rpc.onUnheardCancel(async ({ id }, why) => {
+  rpc.onUnacknowledgedCancel(async ({ id }, why) => {
     const child = children.find(id)
     if (child === undefined) await scope.run(notifyParent, id, why).catch(logFailure)
     else void child.end(new Cancelled(actor.name, why))

@@ -63,7 +63,7 @@ export function createRuntime(
     get banned() {
       return banned
     },
-    admit(access) {
+    applyAccess(access) {
       secrets.set(access.secrets)
       discovery.ban(access.banned)
       runtime.shareAccess(access)

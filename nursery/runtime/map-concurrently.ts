@@ -1,5 +1,5 @@
 /** Maps items with at most `atOnce` calls in flight. The results keep the order of the items. */
-export async function sideBySide<T, R>(
+export async function mapConcurrently<T, R>(
   items: readonly T[],
   atOnce: number,
   act: (item: T) => Promise<R>,

@@ -6,20 +6,20 @@ import type { Discovery } from '../../discovery/shell/discovery.ts'
 export const MAX_REASON = 1_000
 export const MAX_OBSERVER_NAME = 256
 /** Milliseconds by which a cancel or kill is delayed, so that observers receive its event first. */
-export const LAST_WORDS_MS = 10
+export const EVENT_FLUSH_MS = 10
 
 /**
  * Identifies the sender of a request. The peer id comes from the connection, and the name from the peer's signed
  * record. A peer without a record is an observer and supplies its own name.
  */
-export function actantOf(discovery: Discovery | undefined, peer: string, as?: unknown): Actant {
+export function requesterOf(discovery: Discovery | undefined, peer: string, as?: unknown): Actant {
   const record = discovery?.state.registry.get(peer)
   if (record !== undefined) return { name: record.name, id: peer, observer: false }
   return { name: typeof as === 'string' ? as.slice(0, MAX_OBSERVER_NAME) : '', id: peer, observer: true }
 }
 
 /** Formats a requester for a cancel reason. */
-export function showActant(actant: Actant): string {
+export function showRequester(actant: Actant): string {
   return actant.name === '' ? showActor({ name: 'somebody', id: actant.id }) : showActor(actant)
 }
 

@@ -3,7 +3,7 @@ import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import type { PeerHint } from '../../discovery/core/state/input.ts'
 import type { Metadata } from '../../discovery/records/metadata.ts'
 import type { ProfileName } from '../../discovery/records/profile.ts'
-import type { AnswerAhead } from '../../discovery/shell/initial-sync.ts'
+import type { InitialSync } from '../../discovery/shell/initial-sync.ts'
 import type { EarlyStream } from '../../discovery/shell/neighbours.ts'
 import type { VoteFile } from '../../discovery/shell/vote-file.ts'
 import type { HostOptions } from '../../node/network/host-options.ts'
@@ -37,7 +37,7 @@ export interface RuntimeOptions {
   /** The discovery stream that a warm process has already opened to its parent. */
   readonly early?: EarlyStream | undefined
   /** The parent's answer to the first sync, sent in advance. */
-  readonly answer?: AnswerAhead | undefined
+  readonly answer?: InitialSync | undefined
   /** The modules to serve. A namespace may be unknown until `load` has run. */
   readonly modules: readonly { readonly namespace: string | undefined }[]
   /**
@@ -82,7 +82,7 @@ export interface RuntimeOptions {
   /** The parent of the actor's `join` span; default the caller's trace. */
   readonly trace?: string | undefined
   /** Whether this is the throwaway actor of a warm-up, which is not traced. */
-  readonly isRehearsal?: boolean | undefined
+  readonly isWarmUp?: boolean | undefined
 }
 
 /** Creates a mesh with a random name and secret. */

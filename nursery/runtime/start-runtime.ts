@@ -28,7 +28,7 @@ export async function startRuntime(
   await findTracing()
   const from = isTrace(options.trace) ? options.trace : tracing?.trace
   const record = (error?: unknown): void => {
-    if (options.isRehearsal !== true) recordJoin(options, at, from, error)
+    if (options.isWarmUp !== true) recordJoin(options, at, from, error)
   }
   try {
     // An actor lives longer than the scope that it may have been started in.

@@ -11,7 +11,7 @@ const MAX_NAMED = 10
 export const MAIN_FUNCTION = 'the function given to run()'
 
 /** The body, tasks and actors of a nursery that have not ended. */
-export function unfinishedIn({ books, runningBody }: LiveNursery): string[] {
+export function unfinishedIn({ recorder: books, runningBody }: LiveNursery): string[] {
   const children = books.alive().map((page) => `${page.read().kind} '${page.name}'`)
   if (runningBody === undefined) return children
   return [`the body of a nursery${runningBody === '' ? '' : ` (${runningBody})`}`, ...children]
@@ -19,7 +19,7 @@ export function unfinishedIn({ books, runningBody }: LiveNursery): string[] {
 
 /** The calls that an actor is still serving. */
 export function unfinishedCalls({ rpc }: ActorRuntime): string[] {
-  return rpc.underWay().served.map(({ functionId }) => `a call of ${functionId}`)
+  return rpc.activeCalls().served.map(({ functionId }) => `a call of ${functionId}`)
 }
 
 /** Everything that is still running in an actor. It asks no child, so it also works just before an exit. */

@@ -3,23 +3,23 @@ import { copyValue } from '../../rpc/codec/codec.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { ActorDied, describeDeath } from '../../node/errors/errors.ts'
-import type { Comeback, Target } from '../../rpc/caller/target.ts'
+import type { RestartState, Target } from '../../rpc/caller/target.ts'
 import type { ActorExit, ActorProcess } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
 import { lostEndMs, placementTimes } from '../placement/placement-times.ts'
-import type { ChildPage } from '../events/report.ts'
+import type { ChildRecorder } from '../events/report.ts'
 import type { Restart } from './restart-policy.ts'
-import { assertKept, spawnActor, untilReady } from '../spawn.ts'
+import { throwIfStopped, spawnActor, untilReady } from '../spawn.ts'
 import type { ChildExit, Supervised } from './supervisor.ts'
 
 /** How long to wait for an unreachable local process to exit. Its connection breaks just before the exit is seen. */
 export const EXIT_NOTICE_MS = 500
 
 /** A supervised actor across all its restarts. Portals target this object, so they follow each new incarnation. */
-export class SupervisedActor implements Supervised, Target, Comeback {
+export class SupervisedActor implements Supervised, Target, RestartState {
   readonly restart: Restart
-  readonly recorder: ChildPage
+  readonly recorder: ChildRecorder
   readonly #runtime: ActorRuntime
   readonly #spec: ActorSpec
   readonly #onGone: (id: string, exit: ActorExit) => void
@@ -40,7 +40,7 @@ export class SupervisedActor implements Supervised, Target, Comeback {
     runtime: ActorRuntime,
     spec: ActorSpec,
     restart: Restart,
-    recorder: ChildPage,
+    recorder: ChildRecorder,
     onGone: (id: string, exit: ActorExit) => void,
   ) {
     this.#runtime = runtime
@@ -62,7 +62,7 @@ export class SupervisedActor implements Supervised, Target, Comeback {
     return this.#target?.addresses ?? []
   }
 
-  get comeback(): Comeback {
+  get restartState(): RestartState {
     return this
   }
 
@@ -120,7 +120,7 @@ export class SupervisedActor implements Supervised, Target, Comeback {
       this.#onGone(target.id, exit)
       if (!this.#stopping) onExit(toExit(exit))
     })
-    await assertKept(process)
+    await throwIfStopped(process)
     this.#next?.resolve()
     this.#next = undefined
   }

@@ -1,7 +1,7 @@
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { isEcho } from '../../node/scopes/cancellation-errors.ts'
+import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { type Cancelled, describeError } from '../../node/errors/errors.ts'
-import type { ChildPage } from '../events/report.ts'
+import type { ChildRecorder } from '../events/report.ts'
 import type { Restart } from './restart-policy.ts'
 import type { ChildExit, Supervised } from './supervisor.ts'
 
@@ -9,7 +9,7 @@ import type { ChildExit, Supervised } from './supervisor.ts'
 export class SupervisedTask<T> implements Supervised {
   readonly name: string
   readonly restart: Restart
-  readonly recorder: ChildPage
+  readonly recorder: ChildRecorder
   readonly #task: () => T | Promise<T>
   readonly #outer: CancelScope
   readonly #result = Promise.withResolvers<T>()
@@ -19,7 +19,7 @@ export class SupervisedTask<T> implements Supervised {
   #run: Promise<ChildExit> | undefined
 
   /** @param outer the nursery's scope. The task inherits its deadline, but only the supervisor cancels the task. */
-  constructor(name: string, task: () => T | Promise<T>, restart: Restart, recorder: ChildPage, outer: CancelScope) {
+  constructor(name: string, task: () => T | Promise<T>, restart: Restart, recorder: ChildRecorder, outer: CancelScope) {
     this.name = name
     this.#outer = outer
     this.#task = task
@@ -67,7 +67,7 @@ export class SupervisedTask<T> implements Supervised {
       return { kind: 'normal' }
     } catch (error) {
       this.#last = { error }
-      return isEcho(error, scope.reason) ? { kind: 'shutdown' } : { kind: 'abnormal', error }
+      return isCancellationError(error, scope.reason) ? { kind: 'shutdown' } : { kind: 'abnormal', error }
     } finally {
       scope.close()
     }

@@ -2,7 +2,7 @@ import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { Cancelled, describeDeath, describeError, TooManyRestarts } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { ExitKind } from '../process/actor-process.ts'
-import type { ChildPage } from '../events/report.ts'
+import type { ChildRecorder } from '../events/report.ts'
 import {
   affected,
   backoffMs,
@@ -25,7 +25,7 @@ export interface ChildExit {
 export interface Supervised {
   readonly name: string
   readonly restart: Restart
-  readonly recorder: ChildPage
+  readonly recorder: ChildRecorder
   /** Resolves if the child is cancelled while it waits for a restart. */
   readonly givenUp?: Promise<void>
   /** Whether `givenUp` has resolved. */
@@ -260,7 +260,7 @@ export class Supervisor {
   }
 }
 
-function whyRestarted({ name, recorder: { asked } }: Supervised, { kind, error }: ChildExit): string {
+function whyRestarted({ name, recorder: { cancelReason: asked } }: Supervised, { kind, error }: ChildExit): string {
   if (kind === 'abnormal') return describeDeath(error, name)
   return kind === 'shutdown' && asked !== undefined ? `it was asked to end by ${asked}` : `it ended (${kind})`
 }

@@ -1,10 +1,10 @@
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
-import { isEcho } from '../../node/scopes/cancellation-errors.ts'
+import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { type ActorRef, type Cancelled, InvalidArgument, LimitExceeded, NotExposed } from '../../node/errors/errors.ts'
 import { describeLookalike } from '../../node/input/names.ts'
 import { waitAtMost } from '../queues/wait-at-most.ts'
-import type { RelayDesk } from '../streams/broadcast.ts'
+import type { BroadcastRelay } from '../streams/broadcast.ts'
 import { type Builtins, isBuiltin } from '../functions/builtins.ts'
 import {
   type AnyFunction,
@@ -13,13 +13,13 @@ import {
   exposedNamespace,
   type FunctionKind,
 } from '../functions/exposed.ts'
-import type { Kinship } from '../wire/tree-auth.ts'
-import type { Misconduct } from '../wire/violations.ts'
+import type { TreeAuth } from '../wire/tree-auth.ts'
+import type { Violations } from '../wire/violations.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import { ServedLane } from './served-lane.ts'
-import type { Stage } from './dispatcher.ts'
+import type { Dispatcher } from './dispatcher.ts'
 import { Task } from './task.ts'
-import type { CallServed, CallCounter, CallOutcome, Moment, Stats } from '../stats/stats.ts'
+import type { CallServed, CallCounter, CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
 import { StreamArrivals } from '../streams/stream-arrivals.ts'
 import { LatestCalls } from './time-slice.ts'
 import type { Wire } from '../wire/wire.ts'
@@ -34,10 +34,10 @@ export interface CalleeOptions {
   readonly self: ActorRef
   /** The scope that tasks run in: the actor's. */
   readonly scope: CancelScope
-  readonly violations: Misconduct
-  readonly treeAuth: Kinship
+  readonly violations: Violations
+  readonly treeAuth: TreeAuth
   readonly stats: Stats
-  readonly relays: RelayDesk
+  readonly relays: BroadcastRelay
   readonly builtins: Builtins
   readonly isAlive?: (peer: string) => boolean
   /** A peer asked the whole actor to end. */
@@ -50,14 +50,14 @@ export class Callee {
   readonly #allowed = new Set<string>()
   readonly #arrivals: StreamArrivals
   readonly #lanes = new Map<string, Set<ServedLane>>()
-  readonly #dispatcher: Stage
+  readonly #dispatcher: Dispatcher
   /** Tasks started by `perform`, with their caller's peer id. */
   readonly #invoked = new Map<Task, string>()
   #running = 0
   /** Caches the last counter, because consecutive calls often name the same function. */
   #lastCalled = ''
   #lastCounter: CallCounter
-  #lastStats: { readonly at: Moment; readonly stats: ActorStats } | undefined
+  #lastStats: { readonly at: BatchTime; readonly stats: ActorStats } | undefined
   #idle: PromiseWithResolvers<void> | undefined
   #silent: Cancelled | undefined
 
@@ -105,7 +105,7 @@ export class Callee {
       lanes.delete(lane)
       if (lanes.size === 0 && this.#lanes.get(peer) === lanes) this.#lanes.delete(peer)
     }
-    lanes.add(new ServedLane(wire, peer, this.#dispatcher, this.#options.treeAuth.meet(peer), leave))
+    lanes.add(new ServedLane(wire, peer, this.#dispatcher, this.#options.treeAuth.forPeer(peer), leave))
   }
 
   /** Takes a stream that a peer opened for one of its calls. */
@@ -142,12 +142,12 @@ export class Callee {
   }
 
   /** The calls that run here. */
-  underWay(): CallServed[] {
+  activeCalls(): CallServed[] {
     const invoked = [...this.#invoked].flatMap(([{ functionId, began }, peer]) =>
       began === undefined ? [] : [{ functionId, peer, since: began.at }],
     )
     return [...this.#lanes.values()]
-      .flatMap((lanes) => [...lanes].flatMap((lane) => [...lane.underWay()]))
+      .flatMap((lanes) => [...lanes].flatMap((lane) => [...lane.activeCalls()]))
       .concat(invoked)
   }
 
@@ -264,7 +264,7 @@ async function runValue(
     ended('succeeded')
     return value
   } catch (error) {
-    ended(isEcho(error, task.reason) ? 'cancelled' : 'failed')
+    ended(isCancellationError(error, task.reason) ? 'cancelled' : 'failed')
     throw error
   }
 }
@@ -288,7 +288,7 @@ async function* runStream(
       yield value
     }
   } catch (error) {
-    if (!isEcho(error, task.reason)) outcome = 'failed'
+    if (!isCancellationError(error, task.reason)) outcome = 'failed'
     throw error
   } finally {
     try {

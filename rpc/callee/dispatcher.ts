@@ -1,22 +1,22 @@
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
-import type { RelayDesk } from '../streams/broadcast.ts'
+import type { BroadcastRelay } from '../streams/broadcast.ts'
 import type { ExposedFunction } from '../functions/exposed.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
-import type { CallOutcome, Moment } from '../stats/stats.ts'
+import type { CallOutcome, BatchTime } from '../stats/stats.ts'
 import type { StreamArrivals } from '../streams/stream-arrivals.ts'
 import type { Task } from './task.ts'
 import type { LatestCalls } from './time-slice.ts'
 
 /** The part of the callee that a served lane uses. */
-export interface Stage {
+export interface Dispatcher {
   readonly self: ActorRef
   /** The scope that tasks run in: the actor's. */
   readonly scope: CancelScope
   readonly arrivals: StreamArrivals
   /** Forwards broadcasts to this actor's descendants. */
-  readonly relays: RelayDesk
+  readonly relays: BroadcastRelay
   /** Looks up a function. @throws NotExposed, InvalidArgument if it is not served or has another kind */
   admit(functionId: string, kind: CallKind, peer: string): ExposedFunction
   /** Counts a call that was rejected without running. */
@@ -27,7 +27,7 @@ export interface Stage {
   stats(): ActorStats
   readonly latest: LatestCalls
   /** The timestamp of the current batch. */
-  now(): Moment
+  now(): BatchTime
   cancelActor(reason: Cancelled, peer: string): void
   /** Whether calls that this cancel ends get no reply, because the actor is dying. */
   isSilent(reason: Cancelled | undefined): boolean

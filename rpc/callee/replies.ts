@@ -1,15 +1,15 @@
-import { isEcho } from '../../node/scopes/cancellation-errors.ts'
+import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { describeError, InvalidArgument } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { SourceRaised } from '../streams/argument-streams.ts'
 import { isBuiltin } from '../functions/builtins.ts'
 import { encodeFailure, type Fidelity } from '../codec/error-codec.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
-import type { Acquaintance } from '../wire/tree-auth.ts'
+import type { PeerAuth } from '../wire/tree-auth.ts'
 import { sendFrame, sendResult } from '../wire/lane-frames.ts'
 import { isTooLargeForLane, offerLargeOutcome } from '../streams/large-values.ts'
 import { FAILURE, LARGE_OUTCOME, MAX_PIECE_BYTES, PART_RESULT, RESULT } from '../wire/protocol.ts'
-import type { Stage } from './dispatcher.ts'
+import type { Dispatcher } from './dispatcher.ts'
 import type { CallOutcome } from '../stats/stats.ts'
 import { isStream } from '../streams/stream-sources.ts'
 import type { Task } from './task.ts'
@@ -19,13 +19,13 @@ import { transferable } from '../codec/transferable.ts'
 export class Replies {
   readonly #frames: FrameStream
   readonly #peer: string
-  readonly #dispatcher: Stage
-  readonly #peerAuth: Acquaintance
+  readonly #dispatcher: Dispatcher
+  readonly #peerAuth: PeerAuth
   readonly #tasks: Map<number, Task>
   readonly #log = areaLog('rpc')
 
   /** @param tasks the unanswered tasks; a task is added if its reply must wait, and removed once that is sent */
-  constructor(frames: FrameStream, peer: string, dispatcher: Stage, peerAuth: Acquaintance, tasks: Map<number, Task>) {
+  constructor(frames: FrameStream, peer: string, dispatcher: Dispatcher, peerAuth: PeerAuth, tasks: Map<number, Task>) {
     this.#frames = frames
     this.#peer = peer
     this.#dispatcher = dispatcher
@@ -65,7 +65,7 @@ export class Replies {
   fail(task: Task, error: unknown): void {
     if (this.#frames.full) return this.#whenDrained(task, () => this.fail(task, error))
     this.#log.debug(`${task.functionId} failed: ${describeError(error)}`)
-    const cancelled = isEcho(error, task.reason)
+    const cancelled = isCancellationError(error, task.reason)
     const outcome = cancelled ? 'cancelled' : 'failed'
     if (cancelled && this.#dispatcher.isSilent(task.reason)) return this.#end(task, outcome, task.reason)
     const raised = cancelled ? task.reason : error

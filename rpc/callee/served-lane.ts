@@ -5,7 +5,7 @@ import { isBuiltin } from '../functions/builtins.ts'
 import { servedSpan } from '../stats/call-span.ts'
 import type { ExposedFunction } from '../functions/exposed.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
-import type { Acquaintance } from '../wire/tree-auth.ts'
+import type { PeerAuth } from '../wire/tree-auth.ts'
 import { LaneFrameReader } from '../wire/lane-frames.ts'
 import type { ReadyRequest } from '../streams/large-values.ts'
 import {
@@ -16,7 +16,7 @@ import {
   CANCEL_ACTOR,
   DESCRIBE,
   KINSHIP,
-  MAX_WORDS,
+  MAX_REASON_CHARS,
   KINSHIP_BACK,
   parseRequest,
   REFUSAL,
@@ -24,12 +24,12 @@ import {
   STATS,
 } from '../wire/protocol.ts'
 import { Replies } from './replies.ts'
-import type { Stage } from './dispatcher.ts'
+import type { Dispatcher } from './dispatcher.ts'
 import { performStreaming } from './streaming-task.ts'
 import { Task, TracedTask } from './task.ts'
-import { TurnShare } from './time-slice.ts'
+import { TimeSlice } from './time-slice.ts'
 import type { CallServed } from '../stats/stats.ts'
-import { WaitingLine } from '../queues/fifo.ts'
+import { Fifo } from '../queues/fifo.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
 
 /** Concurrent calls per peer. A peer of this version queues calls itself before it reaches this. */
@@ -42,25 +42,25 @@ interface WaitingTask {
 
 /** The serving side of one peer's lane. Each call becomes a task and gets exactly one reply. */
 export class ServedLane {
-  readonly #dispatcher: Stage
+  readonly #dispatcher: Dispatcher
   readonly #peer: string
   readonly #frames: FrameStream
   readonly #traffic: PeerTraffic | undefined
-  readonly #peerAuth: Acquaintance
+  readonly #peerAuth: PeerAuth
   readonly #reader = new LaneFrameReader()
   /** Tasks that did not finish synchronously. */
   readonly #tasks = new Map<number, Task>()
   /** Tasks that wait for the lane's next time slice. */
-  readonly #waiting = new WaitingLine<WaitingTask>()
+  readonly #waiting = new Fifo<WaitingTask>()
   readonly #replies: Replies
-  readonly #slice: TurnShare
+  readonly #slice: TimeSlice
 
   /** @param onClose called once, just before the peer's tasks are cancelled */
   constructor(
     wire: Wire,
     peer: string,
-    dispatcher: Stage,
-    peerAuth: Acquaintance,
+    dispatcher: Dispatcher,
+    peerAuth: PeerAuth,
     onClose: (lane: ServedLane) => void,
   ) {
     this.#dispatcher = dispatcher
@@ -70,7 +70,7 @@ export class ServedLane {
     const frames: FrameStream = new FrameStream(wire, {
       onBytes: (bytes, start, end) => this.#onBytes(bytes, start, end),
       onFrame: (frame) => this.#onFrame(frame),
-      onBreach: (error) => frames.sendControl([REFUSAL, 0, describeError(error).slice(0, MAX_WORDS)]),
+      onViolation: (error) => frames.sendControl([REFUSAL, 0, describeError(error).slice(0, MAX_REASON_CHARS)]),
       onClose: () => {
         onClose(this)
         const gone = new Cancelled(peer.slice(-8), 'the caller is gone')
@@ -79,7 +79,7 @@ export class ServedLane {
     })
     this.#frames = frames
     this.#replies = new Replies(frames, peer, dispatcher, peerAuth, this.#tasks)
-    this.#slice = new TurnShare(
+    this.#slice = new TimeSlice(
       () => dispatcher.now(),
       dispatcher.latest,
       () => this.#startWaiting(),
@@ -91,7 +91,7 @@ export class ServedLane {
     return this.#frames.ended
   }
 
-  *underWay(): Generator<CallServed> {
+  *activeCalls(): Generator<CallServed> {
     for (const { functionId, began } of this.#tasks.values())
       if (began !== undefined) yield { functionId, peer: this.#peer, since: began.at }
   }
@@ -145,9 +145,9 @@ export class ServedLane {
   /** Answers a valid same-tree proof with this actor's own. */
   #authenticate(proof: unknown): void {
     const peerAuth = this.#peerAuth
-    if (peerAuth.kin) return
-    peerAuth.hear(proof)
-    if (peerAuth.kin) this.#frames.sendSoon([KINSHIP_BACK, 0, peerAuth.proof])
+    if (peerAuth.sameTree) return
+    peerAuth.verify(proof)
+    if (peerAuth.sameTree) this.#frames.sendSoon([KINSHIP_BACK, 0, peerAuth.proof])
   }
 
   #begin(id: number, functionId: string, timeoutMs: number, kind: CallKind, trace: unknown): Task {

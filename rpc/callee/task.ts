@@ -2,7 +2,7 @@ import { type CallRef, CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { type ActorRef, Cancelled, DeadlineExceeded } from '../../node/errors/errors.ts'
 import type { TraceSpan } from '../../node/scopes/tracing.ts'
-import type { CallCounter, Moment } from '../stats/stats.ts'
+import type { CallCounter, BatchTime } from '../stats/stats.ts'
 
 /** An incoming call, and the cancel scope that it runs in. */
 export class Task extends CancelScope {
@@ -12,7 +12,7 @@ export class Task extends CancelScope {
   readonly #peer: string
   /** `counter` and `began` are unset for built-ins. */
   counter: CallCounter | undefined
-  began: Moment | undefined
+  began: BatchTime | undefined
   #timer: NodeJS.Timeout | ClockTimer | undefined
 
   constructor(parent: CancelScope, id: number, functionId: string, peer: string) {

@@ -1,4 +1,4 @@
-import type { Moment } from '../stats/stats.ts'
+import type { BatchTime } from '../stats/stats.ts'
 import { threadCpuUsage } from '../../node/system/node-compat.ts'
 
 /** Milliseconds per event-loop turn in which one lane may start calls. A running call is never interrupted. */
@@ -44,8 +44,8 @@ export class LatestCalls {
  * Synchronous work is timed by the clock. Work after an `await` runs only once the whole batch has started, so async
  * calls are limited by count, based on the CPU time of the previous batch.
  */
-export class TurnShare {
-  readonly #now: () => Moment
+export class TimeSlice {
+  readonly #now: () => BatchTime
   readonly #latest: LatestCalls
   readonly #onNext: () => void
   readonly #onTurn = (): void => this.#endTurn()
@@ -61,7 +61,7 @@ export class TurnShare {
   /** Async calls started in this turn, and in the latest batch. */
   #asyncCalls = 0
   #batchSize = 0
-  #last: Moment | undefined
+  #last: BatchTime | undefined
   #maxAsyncCalls = INITIAL_ASYNC_CALLS
 
   /**
@@ -69,7 +69,7 @@ export class TurnShare {
    * @param latest shared by all lanes of the actor
    * @param onNext called when a spent slice is renewed
    */
-  constructor(now: () => Moment, latest: LatestCalls, onNext: () => void) {
+  constructor(now: () => BatchTime, latest: LatestCalls, onNext: () => void) {
     this.#now = now
     this.#latest = latest
     this.#onNext = onNext
@@ -95,7 +95,7 @@ export class TurnShare {
     if (took >= MAX_TURN_MS) this.#spent = true
   }
 
-  #count(now: Moment): void {
+  #count(now: BatchTime): void {
     if (now !== this.#last) {
       this.#last = now
       this.#batchSize = 0

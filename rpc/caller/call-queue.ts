@@ -1,5 +1,5 @@
 import type { PendingCall } from './pending-call.ts'
-import { WaitingLine } from '../queues/fifo.ts'
+import { Fifo } from '../queues/fifo.ts'
 
 /** Calls to one actor that may wait whatever their size. Further calls count against {@link MAX_WAITING_BYTES}. */
 export const MAX_CALLS_WAITING = 65_536
@@ -11,7 +11,7 @@ const OBJECT_BYTES = 32
 const FIELD_BYTES = 8
 
 /** The calls of one lane that wait to be sent: FIFO, and bounded by the memory that they hold. */
-export class CallQueue extends WaitingLine<PendingCall> {
+export class CallQueue extends Fifo<PendingCall> {
   readonly #sizes = new Map<PendingCall, number>()
   /** An object that many calls share is in memory once. */
   #counted = new WeakSet<object>()
@@ -30,8 +30,8 @@ export class CallQueue extends WaitingLine<PendingCall> {
     return true
   }
 
-  override leave(call: PendingCall): void {
-    super.leave(call)
+  override remove(call: PendingCall): void {
+    super.remove(call)
     if (this.#bytes === 0) return
     this.#bytes -= this.#sizes.get(call) ?? 0
     this.#sizes.delete(call)

@@ -1,5 +1,5 @@
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { isEcho, noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
+import { isCancellationError, noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { Cancelled, DeadlineExceeded } from '../../node/errors/errors.ts'
 import type { CallLimits } from './pending-call.ts'
@@ -42,7 +42,8 @@ export class CallScope extends CancelScope implements ExplainingScope {
   }
 
   explain(error: unknown): unknown {
-    if (this.#translated !== undefined && isEcho(error, this.#translated.reason)) return this.#translated.error
+    if (this.#translated !== undefined && isCancellationError(error, this.#translated.reason))
+      return this.#translated.error
     noteInterrupted(error, this.#doing)
     return error
   }

@@ -8,11 +8,11 @@ import { DeadlineExceeded, RemoteActorError } from '../../node/errors/errors.ts'
  * propagates: V8 then finds the awaiting functions (https://v8.dev/blog/fast-async), and successful calls pay nothing.
  */
 export function atCallSite(error: unknown): unknown {
-  if (isOfOneCall(error)) Error.captureStackTrace(error, atCallSite)
+  if (isPerCallError(error)) Error.captureStackTrace(error, atCallSite)
   return error
 }
 
 /** Whether this error instance belongs to a single call. */
-export function isOfOneCall(error: unknown): error is RemoteActorError | DeadlineExceeded {
+export function isPerCallError(error: unknown): error is RemoteActorError | DeadlineExceeded {
   return error instanceof RemoteActorError || error instanceof DeadlineExceeded
 }

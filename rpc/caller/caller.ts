@@ -19,17 +19,17 @@ import {
 import { builtinId } from '../functions/builtins.ts'
 import { MAX_CALLS_WAITING } from './call-queue.ts'
 import type { Callee } from '../callee/callee.ts'
-import type { Kinship } from '../wire/tree-auth.ts'
+import type { TreeAuth } from '../wire/tree-auth.ts'
 import type { Lane } from './lane.ts'
-import { ended, Lanes } from './lanes.ts'
-import { Obituaries } from './exit-reports.ts'
+import { actorEndedError, Lanes } from './lanes.ts'
+import { ExitReports } from './exit-reports.ts'
 import { openStream } from '../wire/open-stream.ts'
 import { awaitOutcome } from './pending-call.ts'
-import { Places } from '../queues/semaphore.ts'
+import { Semaphore } from '../queues/semaphore.ts'
 import { type FunctionDescription, LANE_PROTOCOL, STREAM_PROTOCOL } from '../wire/protocol.ts'
 import type { CallMade, Stats } from '../stats/stats.ts'
 import type { Target } from './target.ts'
-import { WiresAhead } from './preopened-wires.ts'
+import { PreopenedWires } from './preopened-wires.ts'
 import type { WireOwners } from '../wire/wire-owners.ts'
 import { libp2pWire, memoryWires, type Wire } from '../wire/wire.ts'
 
@@ -49,20 +49,20 @@ export class Caller {
   readonly #stats: Stats
   readonly #lanes: Lanes
   readonly #cancelledHere = new Set<string>()
-  readonly #exitReports = new Obituaries()
-  readonly #preopened: WiresAhead
+  readonly #exitReports = new ExitReports()
+  readonly #preopened: PreopenedWires
   /** Called when an actor does not acknowledge its cancel. Resolves once the shutdown has been handed over. */
-  onUnheardCancel: ((actor: ActorRef, why: string) => Promise<void>) | undefined
-  readonly #connecting = new Places(
+  onUnacknowledgedCancel: ((actor: ActorRef, why: string) => Promise<void>) | undefined
+  readonly #connecting = new Semaphore(
     MAX_CONNECTING,
     MAX_CALLS_WAITING,
     () => new LimitExceeded('MAX_CALLS_WAITING', `${MAX_CALLS_WAITING} calls of broadcasts wait to be connected`),
   )
 
   /** @param callee serves this actor's calls to itself */
-  constructor(host: CallingHost, self: ActorRef, callee: Callee, treeAuth: Kinship, owners: WireOwners, stats: Stats) {
+  constructor(host: CallingHost, self: ActorRef, callee: Callee, treeAuth: TreeAuth, owners: WireOwners, stats: Stats) {
     this.#host = host
-    this.#preopened = new WiresAhead(host, owners)
+    this.#preopened = new PreopenedWires(host, owners)
     this.self = self
     this.#callee = callee
     this.#owners = owners
@@ -78,7 +78,7 @@ export class Caller {
     const move = (peer: string): void =>
       void outsideScopes(async () => await Promise.all([this.#preopened.move(peer), this.#lanes.move(peer)]))
     host.ends.onDirect(move)
-    host.surplus.moveBy([LANE_PROTOCOL], ({ remotePeer }) => move(remotePeer.toString()))
+    host.duplicates.moveBy([LANE_PROTOCOL], ({ remotePeer }) => move(remotePeer.toString()))
   }
 
   /** Calls a function that returns one value. Supports streaming arguments. */
@@ -103,7 +103,7 @@ export class Caller {
   async relay(root: Target, ids: readonly string[], call: RelayedCall): Promise<Outcome[]> {
     const scope = currentScope()
     const lane = await this.#laneThrottled(root, scope)
-    const turn = lane.relays.take(scope)
+    const turn = lane.relays.acquire(scope)
     if (turn !== undefined) await turn
     try {
       // The lane may have been replaced during the wait.
@@ -112,12 +112,12 @@ export class Caller {
       ).start(call.functionId, relayArguments(ids, call), 'relay', scope)
       return readOutcomes(await awaitOutcome(request, scope), ids.length)
     } finally {
-      lane.relays.give()
+      lane.relays.release()
     }
   }
 
   /** Calls one target of a broadcast, with a limit on concurrent dials. */
-  async callInTurn(target: Target, { functionId, args, timeoutMs }: RelayedCall): Promise<unknown> {
+  async callThrottled(target: Target, { functionId, args, timeoutMs }: RelayedCall): Promise<unknown> {
     return await atMost(timeoutMs, async () => {
       const scope = currentScope()
       await this.#laneThrottled(target, scope)
@@ -128,29 +128,29 @@ export class Caller {
   async #laneThrottled(target: Target, scope: CancelScope): Promise<Lane> {
     const lane = this.#lanes.get(target.id)
     if (lane?.live === true) return lane
-    const turn = this.#connecting.take(scope)
+    const turn = this.#connecting.acquire(scope)
     if (turn !== undefined) await turn
     try {
       return await this.laneTo(target, scope)
     } finally {
-      this.#connecting.give()
+      this.#connecting.release()
     }
   }
 
   /** Asks an actor to end. @throws ActorTooSlow when it does not acknowledge within `ackMs` */
   async cancelActor(target: Target, ackMs: number, reason?: string): Promise<void> {
-    if (target.comeback?.giveUp() === true) return
+    if (target.restartState?.giveUp() === true) return
     const scope = currentScope()
     const why = reason ?? `${this.self.name} cancelled ${target.name}`
     const late = Promise.withResolvers<never>()
     const giveUp = async ({ name, id }: ActorRef, ms: number): Promise<void> => {
       this.#noteCancel(id)
-      await this.onUnheardCancel?.({ name, id }, why)
-      target.comeback?.willEnd(id)
+      await this.onUnacknowledgedCancel?.({ name, id }, why)
+      target.restartState?.willEnd(id)
       late.reject(new ActorTooSlow({ name, id }, ms))
     }
     // An actor that spins never accepts the lane, and has to end all the same.
-    const isAway = (): boolean => target.comeback?.pending() !== undefined || !this.#host.hasRoute(target.id)
+    const isAway = (): boolean => target.restartState?.pending() !== undefined || !this.#host.hasRoute(target.id)
     const opening = new LoopTimer(CANCEL_OPENING_MS, () => void giveUp(target, CANCEL_OPENING_MS), isAway)
     const lane = await Promise.race([this.#openLaneTo(target, scope), late.promise]).finally(() => opening.stop())
     const { name, id } = target
@@ -160,7 +160,7 @@ export class Caller {
     const timer = new LoopTimer(ackMs, () => void giveUp({ name, id }, ackMs))
     const acknowledged = Promise.race([outcome, late.promise]).finally(() => timer.stop())
     await untilCancelled(scope, acknowledged)
-    target.comeback?.willEnd(id)
+    target.restartState?.willEnd(id)
   }
 
   /** A child is forgotten after its exit. The exit of any other actor is not seen here. */
@@ -217,7 +217,7 @@ export class Caller {
   }
 
   /** Pre-opens a lane to a future actor, so that the first call skips protocol negotiation. */
-  expect(id: string): void {
+  preopenLane(id: string): void {
     outsideScopes(() => this.#preopened.open(id))
   }
 
@@ -228,8 +228,8 @@ export class Caller {
   }
 
   /** The calls that have no outcome yet. */
-  underWay(): CallMade[] {
-    return this.#lanes.underWay()
+  activeCalls(): CallMade[] {
+    return this.#lanes.activeCalls()
   }
 
   close(): void {
@@ -241,7 +241,7 @@ export class Caller {
    * restarting.
    */
   laneNow(target: Target): Lane | undefined {
-    const restart = target.comeback
+    const restart = target.restartState
     if (restart === undefined) return this.#lanes.to(target)
     const lane = this.#lanes.get(target.id)
     return lane?.live === true && restart.pending() === undefined ? lane : undefined
@@ -254,7 +254,7 @@ export class Caller {
 
   /** Runs `work` once the actor is up. Retries on the next incarnation if this one ended before anything ran. */
   async whenUp<T>(target: Target, scope: CancelScope, work: (incarnation: Target) => Promise<T>): Promise<T> {
-    const restart = target.comeback
+    const restart = target.restartState
     if (restart === undefined) return await work(target)
     for (;;) {
       const pending = restart.pending()
@@ -271,7 +271,7 @@ export class Caller {
 
   /** Returns a lane for requests that need no ordering, and so need not wait for a lane migration. */
   async #openLaneTo(target: Target, scope: CancelScope): Promise<Lane> {
-    const isUp = target.comeback?.pending() === undefined
+    const isUp = target.restartState?.pending() === undefined
     return (isUp ? this.#lanes.leaving(target.id) : undefined) ?? (await this.laneTo(target, scope))
   }
 
@@ -320,7 +320,7 @@ export class Caller {
     // An actor stops listening before it exits, so wait briefly for its exit report.
     await this.#exitReports.of(target.id)
     const end = this.#exitReports.endOf(target.id)
-    if (end !== undefined) return ended(target, end.death, end.death ?? cause)
+    if (end !== undefined) return actorEndedError(target, end.death, end.death ?? cause)
     const how = connection?.status === 'open' ? 'it is connected, but refused the stream' : 'it cannot be reached'
     const hint = this.#host.liveness.explainLoss(target.id)
     return new ActorDied(target, `${how}; the call was not sent${hint}`, { cause, mayHaveRun: false, lost: true })
@@ -339,12 +339,12 @@ export class Caller {
 
   async #openPart(target: Target, scope: CancelScope): Promise<PartWire> {
     const lane = await this.#openLaneTo(target, scope)
-    const turn = lane.openings.take(scope)
+    const turn = lane.openings.acquire(scope)
     if (turn !== undefined) await turn
     try {
       return { wire: await this.openWire(target, STREAM_PROTOCOL, scope), peer: lane }
     } finally {
-      lane.openings.give()
+      lane.openings.release()
     }
   }
 

@@ -8,7 +8,7 @@ const EXIT_REPORT_MS = 500
 const MAX_EXIT_REPORTS = 1_000
 
 /** Records how this actor's children ended, so that failed calls can report the cause. */
-export class Obituaries {
+export class ExitReports {
   readonly #deaths = new Map<string, Promise<ActorDied | undefined>>()
   readonly #ended = new Map<string, ActorDied | undefined>()
 

@@ -7,12 +7,12 @@ import { MAX_RELAYS_PER_PEER } from '../streams/broadcast.ts'
 import { CallQueue, MAX_CALLS_WAITING } from './call-queue.ts'
 import { decodeFailure } from '../codec/error-codec.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
-import type { Acquaintance } from '../wire/tree-auth.ts'
+import type { PeerAuth } from '../wire/tree-auth.ts'
 import { LaneFrameReader } from '../wire/lane-frames.ts'
 import { CallsInFlight } from './calls-in-flight.ts'
-import { type CallCarrier, PendingCall } from './pending-call.ts'
+import { type CallLane, PendingCall } from './pending-call.ts'
 import { fetchLargeOutcome, type OpenPart, sendLargeArguments } from '../streams/large-values.ts'
-import { Places } from '../queues/semaphore.ts'
+import { Semaphore } from '../queues/semaphore.ts'
 import {
   type CallKind,
   CANCEL,
@@ -24,7 +24,7 @@ import {
   KINSHIP_BACK,
   LARGE_OUTCOME,
   type LaneReply,
-  MAX_WORDS,
+  MAX_REASON_CHARS,
   parseReply,
   REFUSAL,
   RESULT,
@@ -48,7 +48,7 @@ export interface LaneOptions {
   readonly before?: Lane | undefined
   /** Returns request ids, starting at 1, that are unique across this actor's lanes. */
   readonly nextId: () => number
-  readonly acquaintance: Acquaintance
+  readonly peerAuth: PeerAuth
   readonly stats: Stats
   /** Called once. Returns the peer's exit report, if any, to reject pending calls with. */
   readonly onClose: () => Promise<ActorDied | undefined>
@@ -64,13 +64,13 @@ export interface LaneOptions {
  * A lane accepts calls before its stream is open. Calls that cannot be sent yet share one queue, so they start on the
  * callee in the order in which they were made.
  */
-export class Lane implements CallCarrier {
+export class Lane implements CallLane {
   readonly peer: ActorRef
   /** Limits the streams being opened for this lane's calls. */
-  readonly openings: Places
+  readonly openings: Semaphore
   /** Limits concurrent broadcast relays on the peer. */
-  readonly relays: Places
-  readonly #peerAuth: Acquaintance
+  readonly relays: Semaphore
+  readonly #peerAuth: PeerAuth
   readonly stats: Stats
   readonly #nextId: () => number
   readonly #onClose: () => Promise<ActorDied | undefined>
@@ -89,7 +89,16 @@ export class Lane implements CallCarrier {
   #replaced = false
   #retired = false
 
-  constructor({ peer, before, acquaintance, stats, nextId, onClose, openPart, explainLoss = () => '' }: LaneOptions) {
+  constructor({
+    peer,
+    before,
+    peerAuth: acquaintance,
+    stats,
+    nextId,
+    onClose,
+    openPart,
+    explainLoss = () => '',
+  }: LaneOptions) {
     if (before !== undefined) before.#replaced = true
     this.#openPart = openPart
     this.#explainLoss = explainLoss
@@ -98,8 +107,9 @@ export class Lane implements CallCarrier {
     this.stats = stats
     this.#nextId = nextId
     this.#onClose = onClose
-    this.openings = before?.openings ?? new Places(MAX_STREAMS_OPENING, MAX_CALLS_WAITING, () => this.#queueFullError())
-    this.relays = before?.relays ?? new Places(MAX_RELAYS_PER_PEER, MAX_CALLS_WAITING, () => this.#queueFullError())
+    this.openings =
+      before?.openings ?? new Semaphore(MAX_STREAMS_OPENING, MAX_CALLS_WAITING, () => this.#queueFullError())
+    this.relays = before?.relays ?? new Semaphore(MAX_RELAYS_PER_PEER, MAX_CALLS_WAITING, () => this.#queueFullError())
     // Queued calls are rejected directly, so this promise may have no other handler.
     this.#opened.promise.catch(() => {})
   }
@@ -144,7 +154,7 @@ export class Lane implements CallCarrier {
     this.#closed = true
     this.#opened.reject(error)
     for (const call of this.#queue.clear()) call.reject(error)
-    this.openings.admitAll()
+    this.openings.wakeAll()
   }
 
   /** Closes the lane once its last call has ended. */
@@ -197,15 +207,15 @@ export class Lane implements CallCarrier {
   }
 
   sendCancel({ id }: PendingCall, { by, why }: Cancelled): void {
-    this.#frames?.sendControl([CANCEL, id, by.slice(0, MAX_WORDS), why.slice(0, MAX_WORDS)])
+    this.#frames?.sendControl([CANCEL, id, by.slice(0, MAX_REASON_CHARS), why.slice(0, MAX_REASON_CHARS)])
   }
 
   withdraw(call: PendingCall): void {
-    this.#queue.leave(call)
+    this.#queue.remove(call)
   }
 
   /** Lists the sent and queued calls. */
-  *underWay(): Generator<CallMade> {
+  *activeCalls(): Generator<CallMade> {
     for (const calls of [this.#inFlight.all(), this.#queue.members()])
       for (const { functionId, began } of calls)
         if (began !== undefined) yield { functionId, actor: this.peer, since: began.at }
@@ -213,7 +223,12 @@ export class Lane implements CallCarrier {
 
   /** Asks the whole actor to end. The outcome is its acknowledgement. */
   cancelActor({ by, why }: Cancelled): PendingCall {
-    return this.#request('CANCEL_ACTOR', (id) => [CANCEL_ACTOR, id, by.slice(0, MAX_WORDS), why.slice(0, MAX_WORDS)])
+    return this.#request('CANCEL_ACTOR', (id) => [
+      CANCEL_ACTOR,
+      id,
+      by.slice(0, MAX_REASON_CHARS),
+      why.slice(0, MAX_REASON_CHARS),
+    ])
   }
 
   async describe(): Promise<FunctionDescription[]> {
@@ -297,7 +312,7 @@ export class Lane implements CallCarrier {
         return
       }
       case KINSHIP_BACK:
-        this.#peerAuth.hear(reply.proof)
+        this.#peerAuth.verify(reply.proof)
         return
       case REFUSAL:
         this.#refusal = new ProtocolError(
@@ -351,7 +366,7 @@ export class Lane implements CallCarrier {
     for (const call of this.#inFlight.clear())
       call.reject(death ?? this.#refusal ?? this.#lostError(cause, call.batch < unsent))
     for (const call of this.#queue.clear()) call.reject(this.#lostError(death ?? cause, false))
-    if (!this.#replaced) this.openings.admitAll()
+    if (!this.#replaced) this.openings.wakeAll()
   }
 
   #queueFullError(): LimitExceeded {

@@ -4,17 +4,17 @@ import { ActorDied } from '../../node/errors/errors.ts'
 import { builtinId } from '../functions/builtins.ts'
 import type { PartWire } from '../streams/argument-pumps.ts'
 import type { Target } from './target.ts'
-import type { Kinship } from '../wire/tree-auth.ts'
+import type { TreeAuth } from '../wire/tree-auth.ts'
 import { Lane } from './lane.ts'
-import type { Obituaries } from './exit-reports.ts'
+import type { ExitReports } from './exit-reports.ts'
 import { LANE_PROTOCOL } from '../wire/protocol.ts'
 import type { CallMade, Stats } from '../stats/stats.ts'
 import type { Wire } from '../wire/wire.ts'
 
 export interface LanesOptions {
-  readonly treeAuth: Kinship
+  readonly treeAuth: TreeAuth
   readonly stats: Stats
-  readonly exitReports: Obituaries
+  readonly exitReports: ExitReports
   /** Opens a stream. @throws ActorDied if the actor is unreachable */
   readonly openWire: (target: Target, protocol: string) => Promise<Wire>
   readonly openPart: (target: Target, scope: CancelScope) => Promise<PartWire>
@@ -50,8 +50,8 @@ export class Lanes {
   }
 
   /** The calls that have no outcome yet. */
-  underWay(): CallMade[] {
-    return [...this.#lanes.values(), ...this.#former].flatMap((lane) => [...lane.underWay()])
+  activeCalls(): CallMade[] {
+    return [...this.#lanes.values(), ...this.#former].flatMap((lane) => [...lane.activeCalls()])
   }
 
   /**
@@ -98,7 +98,7 @@ export class Lanes {
       peer: { name, id },
       before,
       nextId: this.#nextId,
-      acquaintance: treeAuth.meet(id),
+      peerAuth: treeAuth.forPeer(id),
       stats,
       onClose: async () => {
         this.#forget(lane)
@@ -116,7 +116,7 @@ export class Lanes {
     this.#options.exitReports.onDeath(target.id, (death) => {
       if (lane.live) return
       this.#forget(lane)
-      lane.fail(ended(target, death, death))
+      lane.fail(actorEndedError(target, death, death))
     })
     try {
       lane.open(await this.#options.openWire(target, LANE_PROTOCOL))
@@ -149,7 +149,7 @@ async function hasArrived(lane: Lane): Promise<void> {
 }
 
 /** Creates the error for a call to a child that has already exited. */
-export function ended(target: Target, death: ActorDied | undefined, cause: unknown): ActorDied {
+export function actorEndedError(target: Target, death: ActorDied | undefined, cause: unknown): ActorDied {
   const how = death === undefined ? 'it has ended' : `it has ended (${death.message})`
   return new ActorDied(target, `${how}; the call was not sent`, { cause, mayHaveRun: false })
 }

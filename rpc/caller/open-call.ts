@@ -49,7 +49,7 @@ async function openOnce(
       scope,
       start: async (values, streams) => {
         const to = await caller.laneTo(target, scope)
-        const turn = to.openings.take(scope)
+        const turn = to.openings.acquire(scope)
         if (turn !== undefined) await turn
         lane = to
         // The lane may have been replaced during the wait.
@@ -67,6 +67,6 @@ async function openOnce(
     call?.cancel(scope.reason ?? new Cancelled('the caller', 'its stream could not be opened'))
     throw error
   } finally {
-    lane?.openings.give()
+    lane?.openings.release()
   }
 }

@@ -1,14 +1,14 @@
 import { CancelListener } from '../../node/scopes/cancel-listener.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
-import { isEcho, noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
+import { isCancellationError, noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { ActorDied, type ActorRef, Cancelled, DeadlineExceeded, RemoteActorError } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
 import type { CallGroup } from './call-group.ts'
-import { atCallSite, isOfOneCall } from './call-site.ts'
+import { atCallSite, isPerCallError } from './call-site.ts'
 import type { CallKind, StreamArgument } from '../wire/protocol.ts'
-import type { CallOutcome, Moment, Stats } from '../stats/stats.ts'
+import type { CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
 import type { ValueGraph } from '../codec/encode-graph.ts'
 
 /** Milliseconds that a cancelled call waits for the remote task to end. */
@@ -24,7 +24,7 @@ export interface CallLimits {
 }
 
 /** The part of a lane that a call uses. */
-export interface CallCarrier {
+export interface CallLane {
   readonly peer: ActorRef
   readonly stats: Stats
   /** Sends CANCEL. The callee still replies to the call. */
@@ -53,10 +53,10 @@ export class PendingCall extends CancelListener implements RunningCall {
   id = 0
   /** The batch that contains the request. Shows whether a lost call may have run. */
   batch = 0
-  #began: Moment | undefined
+  #began: BatchTime | undefined
   readonly #settle = Promise.withResolvers<unknown>()
   readonly #scope: CancelScope | undefined
-  #lane: CallCarrier | undefined
+  #lane: CallLane | undefined
   #group: CallGroup | undefined
   #groupLink: GroupLink | undefined
   #limiter: CallLimiter | undefined
@@ -84,7 +84,7 @@ export class PendingCall extends CancelListener implements RunningCall {
   }
 
   /** When the call was made. Undefined for control requests. */
-  get began(): Moment | undefined {
+  get began(): BatchTime | undefined {
     return this.#began
   }
 
@@ -104,7 +104,7 @@ export class PendingCall extends CancelListener implements RunningCall {
   }
 
   /** Applies a signal and a timeout. */
-  bound(limits: CallLimits): void {
+  applyLimits(limits: CallLimits): void {
     this.#limiter = new CallLimiter(limits)
     this.#limiter.arm(this, limits)
   }
@@ -117,7 +117,7 @@ export class PendingCall extends CancelListener implements RunningCall {
   }
 
   /** Assigns the call to a lane and counts it as started. */
-  waitFor(lane: CallCarrier): void {
+  waitFor(lane: CallLane): void {
     this.#lane = lane
     if (this.#began !== undefined) return
     this.#began = lane.stats.now()
@@ -125,7 +125,7 @@ export class PendingCall extends CancelListener implements RunningCall {
   }
 
   /** Records that the request was written to a batch. */
-  sent(lane: CallCarrier, id: number, batch: number): void {
+  sent(lane: CallLane, id: number, batch: number): void {
     this.#lane = lane
     this.id = id
     this.batch = batch
@@ -171,7 +171,7 @@ export class PendingCall extends CancelListener implements RunningCall {
   resolve(value: unknown): void {
     if (this.#settled) return
     this.#end('succeeded')
-    this.told('succeeded')
+    this.onOutcome('succeeded')
     this.#settle.resolve(value)
   }
 
@@ -197,7 +197,7 @@ export class PendingCall extends CancelListener implements RunningCall {
   }
 
   /** Hook that runs just before the outcome is delivered. */
-  protected told(_outcome: CallOutcome, _error?: unknown): void {}
+  protected onOutcome(_outcome: CallOutcome, _error?: unknown): void {}
 
   protected override onCancelled(reason: Cancelled): void {
     this.cancel(reason)
@@ -205,13 +205,13 @@ export class PendingCall extends CancelListener implements RunningCall {
 
   #fail(error: unknown): void {
     if (this.#settled) return
-    const outcome = this.#reason !== undefined && isEcho(error, this.#reason) ? 'cancelled' : 'failed'
+    const outcome = this.#reason !== undefined && isCancellationError(error, this.#reason) ? 'cancelled' : 'failed'
     this.#end(outcome)
     if (this.kind === 'value' && this.#lane !== undefined) noteInterrupted(error, this.doing)
     this.#sending?.reject(error)
     const explained = this.#limiter === undefined ? error : this.#limiter.explain(error)
-    this.told(outcome, explained)
-    if (isOfOneCall(explained)) this.#settle.resolve(raiseAtCallSite(explained))
+    this.onOutcome(outcome, explained)
+    if (isPerCallError(explained)) this.#settle.resolve(raiseAtCallSite(explained))
     else this.#settle.reject(explained)
   }
 
@@ -272,7 +272,7 @@ class CallLimiter {
   }
 
   explain(error: unknown): unknown {
-    return isEcho(error, this.#reason) ? this.#error : error
+    return isCancellationError(error, this.#reason) ? this.#error : error
   }
 
   readonly #onAbort = (): void => this.#cancel('its signal was aborted', this.#signal?.reason)

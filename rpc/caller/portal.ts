@@ -23,7 +23,7 @@ import { openCall, type OpenedCall } from './open-call.ts'
 import { type CallLimits, PendingCall } from './pending-call.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import { type OpenedContext, openRemoteContext, type RemoteContext } from './remote-context.ts'
-import { CANNOT_TRAVEL } from '../codec/unsupported-values.ts'
+import { UNSENDABLE } from '../codec/unsupported-values.ts'
 import { RemoteStream } from './remote-stream.ts'
 import { transferableArguments } from './request.ts'
 import { retrying } from './retry.ts'
@@ -66,7 +66,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   }
 
   /** Error text for an attempt to send a portal as a value. */
-  get [CANNOT_TRAVEL](): string {
+  get [UNSENDABLE](): string {
     return 'a Portal (send its name and call findActor(name) there; among several of that name, find it by its id)'
   }
 
@@ -96,7 +96,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     const exposed = exposedFunction(fn)
     if (exposed.kind === 'stream') return this.stream(exposed.id, ...args) as RunResult<F>
     const outcome = this.#call(exposed.id, args)
-    return (exposed.givesValues ? outcome : withIterationError(exposed, outcome)) as RunResult<F>
+    return (exposed.returnsValues ? outcome : withIterationError(exposed, outcome)) as RunResult<F>
   }
 
   /** Calls a function by `namespace#name`, untyped: for tools and callers that do not have the module. */
@@ -276,7 +276,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
       call.waitFor(lane)
       call.join(this.#calls)
       scope.link(call)
-      if (this.#limits !== undefined) call.bound(this.#limits)
+      if (this.#limits !== undefined) call.applyLimits(this.#limits)
       lane.send(call)
       return call.outcome
     } catch (error) {
@@ -313,7 +313,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     return await retrying(
       scope,
       async () => await this.#caller.call(target, functionId, copy, scope),
-      ({ lost }) => lost || target.comeback !== undefined,
+      ({ lost }) => lost || target.restartState !== undefined,
     )
   }
 
@@ -374,7 +374,7 @@ function unknownFunction(name: string, functionId: string, known: readonly Funct
  */
 function withIterationError(exposed: KnownFunction, outcome: Promise<unknown>): Promise<unknown> {
   const answer = outcome.then((value) => {
-    exposed.givesValues = true
+    exposed.returnsValues = true
     return value
   })
   // oxlint-disable-next-line require-yield

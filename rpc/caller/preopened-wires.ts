@@ -1,5 +1,5 @@
 import type { CallingHost } from '../../node/network/host.ts'
-import { loopTimeout } from '../../node/scopes/loop-timer.ts'
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { LANE_PROTOCOL } from '../wire/protocol.ts'
 import type { WireOwners } from '../wire/wire-owners.ts'
 import { libp2pWire, type Wire } from '../wire/wire.ts'
@@ -8,7 +8,7 @@ import { libp2pWire, type Wire } from '../wire/wire.ts'
 const PREOPEN_TIMEOUT_MS = 5_000
 
 /** Lane streams opened before the first call, to processes that are about to become actors. */
-export class WiresAhead {
+export class PreopenedWires {
   readonly #host: CallingHost
   readonly #owners: WireOwners
   /** Keyed by peer id. Resolves to `undefined` if opening fails. */
@@ -50,7 +50,7 @@ export class WiresAhead {
   }
 
   async #open(id: string): Promise<Wire | undefined> {
-    const signal = loopTimeout(PREOPEN_TIMEOUT_MS)
+    const signal = LoopTimer.signal(PREOPEN_TIMEOUT_MS)
     try {
       const connection = await this.#host.reach(id, [], signal)
       return libp2pWire(await connection.newStream(LANE_PROTOCOL, { signal }), this.#owners.of(id))

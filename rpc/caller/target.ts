@@ -4,11 +4,11 @@ import type { ActorRef } from '../../node/errors/errors.ts'
 export interface Target extends ActorRef {
   readonly addresses: readonly string[]
   /** Set if a supervisor in this process restarts the actor. */
-  readonly comeback?: Comeback
+  readonly restartState?: RestartState
 }
 
 /** Lets calls wait for an actor's restart. The target's id and addresses follow the latest incarnation. */
-export interface Comeback {
+export interface RestartState {
   /** While the actor is down: resolves when it is up again, rejects when it stays down. */
   pending(): Promise<void> | undefined
   /** Whether the incarnation that could not be reached is known, after a short wait, to have ended. */

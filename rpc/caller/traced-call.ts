@@ -18,7 +18,7 @@ export class TracedCall extends PendingCall {
     return this.#span.trace
   }
 
-  protected override told(outcome: CallOutcome, error?: unknown): void {
+  protected override onOutcome(outcome: CallOutcome, error?: unknown): void {
     this.#span.end(outcome, error)
   }
 }

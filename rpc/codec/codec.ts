@@ -1,5 +1,5 @@
 import { ProtocolError } from '../../node/errors/errors.ts'
-import { carryErrors } from './error-extension.ts'
+import { registerErrorExtension } from './error-extension.ts'
 import { fromGraph } from './decode-graph.ts'
 import { addExtension, Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE, Unpackr } from './msgpack.ts'
 import { transferable } from './transferable.ts'
@@ -17,7 +17,7 @@ const packr = new Packr({ moreTypes: true, useToJSON: false })
 // sharing, and pinning, the network chunk.
 const unpackr = new Unpackr({ structuredClone: false, mapsAsObjects: false, copyBuffers: true })
 let encoding = false
-carryErrors(() => encoding)
+registerErrorExtension(() => encoding)
 addExtension({ Class: ValueGraph, type: 0x67, write: ({ nodes }: ValueGraph) => nodes, read: fromGraph })
 
 /** A range of the encoder's shared buffer. The next encoding overwrites it. */

@@ -1,6 +1,6 @@
 import { types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { refusal } from './unsupported-values.ts'
+import { describeUnsupported } from './unsupported-values.ts'
 import { type Place, ValuePath } from './value-path.ts'
 
 /** Array holes allowed in one value. Holes are free to send but expensive to iterate. */
@@ -109,7 +109,7 @@ class GraphBuilder {
   #addObject(object: object, levels: number): number {
     const known = this.#ids.get(object)
     if (known !== undefined) return known
-    const why = refusal(object)
+    const why = describeUnsupported(object)
     if (why !== undefined) return this.#refuse(why)
     if (levels === 0)
       throw new InvalidArgument(`${this.#path.show()} is nested more than ${this.#maxLevels} levels deep`)

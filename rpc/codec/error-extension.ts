@@ -24,7 +24,7 @@ const write: Write = (value, makeRoom, pack) => {
  *
  * @param isEncoding whether greenroom's encoder is running; other users of this msgpackr build are not affected
  */
-export function carryErrors(isEncoding: () => boolean): void {
+export function registerErrorExtension(isEncoding: () => boolean): void {
   addExtension({
     // msgpackr asks with `instanceof`, which would miss errors of other realms.
     Class: {

@@ -19,14 +19,14 @@ const ADVICE: Readonly<Record<string, string>> = {
   Module: 'send its bytes and compile them there',
 }
 /** Marks a greenroom class as unsendable. The property holds the error text. Shared by all copies of greenroom. */
-export const CANNOT_TRAVEL = Symbol.for('greenroom/cannot-travel/1')
+export const UNSENDABLE = Symbol.for('greenroom/cannot-travel/1')
 const STREAM_ADVICE = 'to stream it, pass an async iterable as a top-level argument or use an `async function*`'
 
 /**
  * Describes an object that cannot be sent, or returns `undefined`. Does not check its contents, and runs no proxy traps
  * or user getters.
  */
-export function refusal(object: object): string | undefined {
+export function describeUnsupported(object: object): string | undefined {
   if (types.isProxy(object)) return 'a proxy'
   if (Array.isArray(object) || object instanceof URL) return undefined
   if (types.isMap(object) || types.isSet(object) || types.isDate(object) || types.isRegExp(object)) return undefined
@@ -39,7 +39,7 @@ export function refusal(object: object): string | undefined {
   if (Symbol.asyncIterator in object || object instanceof ReadableStream) return `an async iterable (${STREAM_ADVICE})`
   if (object instanceof Iterator) return 'an iterator (send an array of its items)'
   const platform = platformClass(object)
-  if (platform === undefined) return (object as { [CANNOT_TRAVEL]?: string })[CANNOT_TRAVEL]
+  if (platform === undefined) return (object as { [UNSENDABLE]?: string })[UNSENDABLE]
   return `${/^[AEIO]/.test(platform) ? 'an' : 'a'} ${platform} (${ADVICE[platform] ?? 'send plain data and rebuild it in the receiver'})`
 }
 

@@ -22,7 +22,7 @@ export interface ExposedFunction {
 /** A function that was passed to {@link expose} in this process. */
 export interface KnownFunction extends ExposedFunction {
   /** True once the function is known to return a value and not an async iterator. */
-  givesValues: boolean
+  returnsValues: boolean
   /** The `import.meta` that it was exposed with: each copy of a module has its own. */
   readonly meta: ModuleMeta
 }
@@ -101,8 +101,8 @@ export function expose(
         `${id} is exposed as both ${nameOf(former.call)} and ${nameOf(call)}: give one of them another name`,
       )
     const kind = isStreamFunction(call) ? 'stream' : 'value'
-    const givesValues = kind === 'value' && types.isAsyncFunction(call)
-    const entry: KnownFunction = { id, kind, namespace, module, call, givesValues, meta }
+    const returnsValues = kind === 'value' && types.isAsyncFunction(call)
+    const entry: KnownFunction = { id, kind, namespace, module, call, returnsValues, meta }
     exposed.set(name, entry)
     byFunction.set(call, entry)
     byId.set(id, entry)

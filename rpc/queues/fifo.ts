@@ -1,5 +1,5 @@
 /** A FIFO queue with constant-time removal from any position. */
-export class WaitingLine<T extends object> {
+export class Fifo<T extends object> {
   readonly #members = new Set<T>()
   /** Reused, because a new iterator would rescan the set's deleted entries. */
   #next: Iterator<T> | undefined
@@ -12,7 +12,7 @@ export class WaitingLine<T extends object> {
     this.#members.add(member)
   }
 
-  leave(member: T): void {
+  remove(member: T): void {
     this.#members.delete(member)
     if (this.#members.size === 0) this.#next = undefined
   }
@@ -27,7 +27,7 @@ export class WaitingLine<T extends object> {
     this.#next ??= this.#members.values()
     const { value, done } = this.#next.next()
     if (done) return undefined
-    this.leave(value)
+    this.remove(value)
     return value
   }
 

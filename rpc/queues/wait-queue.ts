@@ -1,15 +1,15 @@
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { WaitingLine } from './fifo.ts'
+import { Fifo } from './fifo.ts'
 
 /** Sends, or reads, of one stream that may wait at a time. */
 export const MAX_WAITERS = 10_000
 
 /** A bounded FIFO queue of waiters. A cancelled waiter is removed immediately. */
-export class TurnLine {
+export class WaitQueue {
   readonly #maxWaiting: number
   readonly #overflowError: () => Error
-  readonly #waiting = new WaitingLine<PromiseWithResolvers<void>>()
+  readonly #waiting = new Fifo<PromiseWithResolvers<void>>()
 
   /** @param overflowError creates the error to throw when `maxWaiting` callers already wait */
   constructor(maxWaiting: number, overflowError: () => Error) {
@@ -33,7 +33,7 @@ export class TurnLine {
     const turn = Promise.withResolvers<void>()
     this.#waiting.push(turn)
     const unlink = scope.onCancel((reason) => {
-      this.#waiting.leave(turn)
+      this.#waiting.remove(turn)
       turn.reject(reason)
     })
     try {
@@ -54,6 +54,6 @@ export class TurnLine {
 }
 
 /** Creates the queue for one stream's sends or reads. @param what describes them in the overflow error */
-export function streamTurns(what: string): TurnLine {
-  return new TurnLine(MAX_WAITERS, () => new InvalidArgument(`more than ${MAX_WAITERS} ${what}`))
+export function streamWaitQueue(what: string): WaitQueue {
+  return new WaitQueue(MAX_WAITERS, () => new InvalidArgument(`more than ${MAX_WAITERS} ${what}`))
 }

@@ -46,7 +46,7 @@ export class CallCounter {
  * A `performance.now()` timestamp shared by a batch of calls. Reading the clock costs as much as all other counting, so
  * it is read once per batch.
  */
-export class Moment {
+export class BatchTime {
   readonly at = performance.now()
 }
 
@@ -100,7 +100,7 @@ export class Stats {
   readonly #streams = new Set<CountedStream>()
   #itemsReceived = 0
   #itemsSent = 0
-  #moment: Moment | undefined
+  #moment: BatchTime | undefined
   readonly #untimed: CallCounter[] = []
   readonly #endMoment = (): void => {
     this.#time()
@@ -108,14 +108,14 @@ export class Stats {
   }
 
   /** Returns the current batch's timestamp, which lasts until the microtasks run. */
-  now(): Moment {
+  now(): BatchTime {
     if (this.#moment !== undefined) return this.#moment
     queueMicrotask(this.#endMoment)
-    return (this.#moment = new Moment())
+    return (this.#moment = new BatchTime())
   }
 
   /** Records the end of an outgoing call, timed at the batch that brought its reply. */
-  madeEnded(began: Moment, outcome: CallOutcome): void {
+  madeEnded(began: BatchTime, outcome: CallOutcome): void {
     this.made.end(outcome)
     this.made.latency.record((this.now().at - began.at) * 1_000)
   }
@@ -124,7 +124,7 @@ export class Stats {
    * Records the end of an incoming call. Synchronous replies are sent together at the end of their batch, so they are
    * timed together then.
    */
-  servedEnded(calls: CallCounter, began: Moment, outcome: CallOutcome): void {
+  servedEnded(calls: CallCounter, began: BatchTime, outcome: CallOutcome): void {
     calls.end(outcome)
     if (began !== this.#moment) {
       calls.latency.record((performance.now() - began.at) * 1_000)
@@ -242,7 +242,7 @@ export interface CallServed {
 }
 
 /** The calls of one actor that have not ended. */
-export interface UnderWay {
+export interface ActiveCalls {
   readonly made: CallMade[]
   readonly served: CallServed[]
 }

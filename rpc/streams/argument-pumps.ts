@@ -1,5 +1,5 @@
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
-import { isEcho } from '../../node/scopes/cancellation-errors.ts'
+import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { type ActorRef, Cancelled, type RemoteActorError } from '../../node/errors/errors.ts'
 import { waitAtMost } from '../queues/wait-at-most.ts'
 import { Channel } from './channel.ts'
@@ -224,7 +224,7 @@ class ArgumentPump {
   }
 
   #noteCleanUp(error: unknown): void {
-    if (isEcho(error, this.#scope.reason) || isEcho(error, this.source.scope?.reason)) return
+    if (isCancellationError(error, this.#scope.reason) || isCancellationError(error, this.source.scope?.reason)) return
     this.cleanUpFailure ??= { error }
   }
 }

@@ -39,7 +39,7 @@ export interface BroadcastRelayOptions {
  * Forwards a peer's broadcast to several actors in this root's tree. Each actor checks the function against its own
  * allow-list.
  */
-export class RelayDesk {
+export class BroadcastRelay {
   readonly #options: BroadcastRelayOptions
   readonly #running = new Map<string, number>()
 

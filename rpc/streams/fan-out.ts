@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
-import { isEcho } from '../../node/scopes/cancellation-errors.ts'
+import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, InvalidArgument, Lagged, LimitExceeded } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
@@ -184,7 +184,7 @@ class BufferedFanOut<T> implements FanOut<T> {
         while (this.#wanted())
       } catch (error) {
         if (this.#ending === undefined) this.#end({ error })
-        else if (!isEcho(error, this.#scope.reason)) this.#cleanUp = { error }
+        else if (!isCancellationError(error, this.#scope.reason)) this.#cleanUp = { error }
       } finally {
         this.#reading = undefined
         if (this.#stopping === undefined && this.#ending !== undefined) this.#scope.close()
@@ -244,7 +244,7 @@ class BufferedFanOut<T> implements FanOut<T> {
       await this.#iterator.return?.()
       await this.#reading
     } catch (error) {
-      if (!isEcho(error, reason)) throw error
+      if (!isCancellationError(error, reason)) throw error
     } finally {
       this.#scope.close()
     }

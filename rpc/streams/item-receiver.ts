@@ -5,7 +5,7 @@ import type { Reserve } from './assembly-budget.ts'
 import { decode } from '../codec/codec.ts'
 import { WINDOW_BYTES, WINDOW_ITEMS } from './item-sender.ts'
 import { ITEM, MAX_PIECE_BYTES, MAX_VALUE_BYTES, PIECE_BYTES, parseStreamFrame } from '../wire/protocol.ts'
-import { streamTurns } from '../queues/wait-queue.ts'
+import { streamWaitQueue } from '../queues/wait-queue.ts'
 
 /** A partly received large item. */
 interface Assembly {
@@ -36,7 +36,7 @@ export interface ReceiverOwner {
  */
 export class ItemReceiver {
   readonly #owner: ReceiverOwner
-  readonly #readers = streamTurns('reads wait on one stream')
+  readonly #readers = streamWaitQueue('reads wait on one stream')
   #values: unknown[] = []
   /** Byte credits returned for each item. The last item of a batch returns those of the whole frame. */
   #costs: number[] = []

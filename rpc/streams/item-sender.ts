@@ -7,7 +7,7 @@ import { encode } from '../codec/codec.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
 import { ITEM, ITEMS, MAX_PIECE_BYTES, MAX_VALUE_BYTES, PIECE, PIECE_BYTES } from '../wire/protocol.ts'
 import { isPlain, transferable } from '../codec/transferable.ts'
-import { streamTurns } from '../queues/wait-queue.ts'
+import { streamWaitQueue } from '../queues/wait-queue.ts'
 import type { PeerTraffic } from '../wire/wire.ts'
 
 /** Items that a sender may have in flight. */
@@ -40,7 +40,7 @@ export class ItemSender {
   readonly #frames: FrameStream
   readonly #assertOpen: () => void
   readonly #traffic: Readonly<PeerTraffic>
-  readonly #waiters = streamTurns('sends wait on one stream')
+  readonly #waiters = streamWaitQueue('sends wait on one stream')
   readonly #flushLater = (): void => this.#flush()
   #creditItems = WINDOW_ITEMS
   #creditBytes = WINDOW_BYTES

@@ -15,7 +15,7 @@ const UNCOPIED_BYTES = 32 * 1024
 /** Receives the frames and events of a {@link FrameStream}. */
 export interface FrameHandler extends FrameReceiver {
   /** A frame was malformed, or the handler threw. Frames sent from here are flushed before the stream is aborted. */
-  onBreach?(error: Error): void
+  onViolation?(error: Error): void
   /** Called once. `error` is undefined after a clean close. */
   onClose(error: Error | undefined): void
 }
@@ -275,7 +275,7 @@ export class FrameStream implements Stallable {
   /** Handles every framing or protocol error on this stream. */
   #refuse(error: Error): void {
     if (this.#closed) return
-    this.#handler.onBreach?.(error)
+    this.#handler.onViolation?.(error)
     if (error instanceof ProtocolError) this.#wire.blame?.(error)
     this.#flush()
     this.abort(error)

@@ -4,12 +4,12 @@ import { LimitExceeded } from '../../node/errors/errors.ts'
 import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { MAX_CALLS_WAITING } from '../caller/call-queue.ts'
 import { MAX_STREAMS_OPENING } from '../caller/lane.ts'
-import { Places } from '../queues/semaphore.ts'
+import { Semaphore } from '../queues/semaphore.ts'
 
 /** Milliseconds in which a peer that is not known to be alive has to accept a stream. libp2p gives the opener as long. */
 export const NEGOTIATION_TIMEOUT_MS = 10_000
 
-const negotiations = new WeakMap<Connection, Places>()
+const negotiations = new WeakMap<Connection, Semaphore>()
 
 /**
  * Opens a stream, and waits for a busy peer as long as it is alive.
@@ -25,12 +25,12 @@ export async function openStream(
 ): Promise<Stream> {
   if (scope === undefined) return await negotiate(connection, protocol, isAlive)
   scope.throwIfCancelled()
-  const slots = negotiations.get(connection) ?? new Places(MAX_STREAMS_OPENING, MAX_CALLS_WAITING, tooMany)
+  const slots = negotiations.get(connection) ?? new Semaphore(MAX_STREAMS_OPENING, MAX_CALLS_WAITING, tooMany)
   negotiations.set(connection, slots)
-  const turn = slots.take(scope)
+  const turn = slots.acquire(scope)
   if (turn !== undefined) await turn
   const opening = negotiate(connection, protocol, isAlive)
-  const release = (): void => slots.give()
+  const release = (): void => slots.release()
   opening.then(release, release)
   try {
     return await untilCancelled(scope, opening)

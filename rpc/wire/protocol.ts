@@ -108,7 +108,7 @@ export type StreamFrame =
 const NO_STREAMS: readonly StreamArgument[] = []
 const KINDS: readonly CallKind[] = ['value', 'stream', 'context', 'relay']
 /** Characters sent of a refusal, and of each part of a cancel reason. */
-export const MAX_WORDS = 4_096
+export const MAX_REASON_CHARS = 4_096
 
 /** @throws ProtocolError if the frame is not a valid lane request */
 export function parseRequest(frame: unknown): LaneRequest {
@@ -203,6 +203,6 @@ export function isCount(value: unknown): value is number {
 }
 
 function readText(value: unknown): string {
-  if (typeof value === 'string') return value.slice(0, MAX_WORDS)
+  if (typeof value === 'string') return value.slice(0, MAX_REASON_CHARS)
   throw new ProtocolError('a text field of a frame is not a string')
 }

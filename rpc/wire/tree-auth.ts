@@ -22,7 +22,7 @@ export const stackPolicyType: OptionType<StackPolicy> = option.oneOf(POLICIES)
  * A proof is HMAC-SHA256 (RFC 2104) with the tree key over the peer ids of prover and verifier. Noise has authenticated
  * both ids, so no other pair of peers can reuse the proof.
  */
-export class Kinship {
+export class TreeAuth {
   readonly #self: string
   readonly #treeKey: Uint8Array
   readonly #policy: StackPolicy
@@ -38,18 +38,18 @@ export class Kinship {
   }
 
   /** Treats a peer of another tree as part of this one, using a key that only this actor and that tree know. */
-  relate(peer: string, key: Uint8Array): void {
+  addPeerKey(peer: string, key: Uint8Array): void {
     this.#peerKeys.set(peer, key)
   }
 
-  unrelate(peer: string): void {
+  removePeerKey(peer: string): void {
     this.#peerKeys.delete(peer)
   }
 
   /** Creates the authentication state for a new lane. The peer starts out unverified. */
-  meet(peer: string): Acquaintance {
+  forPeer(peer: string): PeerAuth {
     const key = this.#peerKeys.get(peer) ?? this.#treeKey
-    return new Acquaintance(proof(key, this.#self, peer), proof(key, peer, this.#self), this.#policy)
+    return new PeerAuth(proof(key, this.#self, peer), proof(key, peer, this.#self), this.#policy)
   }
 }
 
@@ -58,7 +58,7 @@ function proof(key: Uint8Array, from: string, to: string): Uint8Array {
 }
 
 /** The tree authentication state of one lane's peer. */
-export class Acquaintance {
+export class PeerAuth {
   /** This actor's proof, to send to the peer. */
   readonly proof: Uint8Array
   readonly #expected: Uint8Array
@@ -72,7 +72,7 @@ export class Acquaintance {
   }
 
   /** Whether the peer has proved that it belongs to this actor's tree. */
-  get kin(): boolean {
+  get sameTree(): boolean {
     return this.#sameTree
   }
 
@@ -82,7 +82,7 @@ export class Acquaintance {
   }
 
   /** Checks the peer's proof, which is untrusted input. A wrong proof changes nothing. */
-  hear(proof: unknown): void {
+  verify(proof: unknown): void {
     if (proof instanceof Uint8Array && proof.byteLength === this.#expected.byteLength)
       this.#sameTree ||= timingSafeEqual(proof, this.#expected)
   }

@@ -26,8 +26,8 @@ interface PeerStrikes {
  * A violation is input that no peer of this version sends: malformed bytes, or a frame out of sequence. Late frames,
  * broken streams, lost connections and delays do not count, because honest peers cause them too.
  */
-export class Misconduct {
-  onBreach: ((peer: string, error: ProtocolError) => void) | undefined
+export class Violations {
+  onViolation: ((peer: string, error: ProtocolError) => void) | undefined
   readonly #drop: CallingHost['drop']
   readonly #stats: Stats
   readonly #peers = new Map<string, PeerStrikes>()
@@ -38,10 +38,10 @@ export class Misconduct {
     this.#stats = stats
   }
 
-  breach(peer: string, error: ProtocolError): void {
+  report(peer: string, error: ProtocolError): void {
     this.#stats.protocolErrors += 1
     this.#log.debug(`${peer.slice(-8)} broke the protocol: ${describeError(error)}`)
-    this.onBreach?.(peer, error)
+    this.onViolation?.(peer, error)
     this.#strike(peer, this.#historyOf(peer), error)
   }
 
@@ -49,7 +49,7 @@ export class Misconduct {
   flood(peer: string): void {
     this.#stats.protocolErrors += 1
     const error = new ProtocolError('the peer opened too many streams at once')
-    this.onBreach?.(peer, error)
+    this.onViolation?.(peer, error)
     this.#ban(peer, error)
   }
 

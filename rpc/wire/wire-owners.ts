@@ -1,5 +1,5 @@
 import type { ProtocolError } from '../../node/errors/errors.ts'
-import type { Misconduct } from './violations.ts'
+import type { Violations } from './violations.ts'
 import type { Stats } from '../stats/stats.ts'
 import type { PeerTraffic, WireOwner } from './wire.ts'
 
@@ -8,12 +8,12 @@ export const MAX_PEERS_IN_TRAFFIC = 1_024
 
 /** Creates each peer's {@link WireOwner}. */
 export class WireOwners {
-  readonly #violations: Misconduct
+  readonly #violations: Violations
   readonly #stats: Stats
   readonly #isAlive: (peer: string) => boolean
   readonly #traffic = new Map<string, PeerTraffic>()
 
-  constructor(violations: Misconduct, stats: Stats, isAlive: (peer: string) => boolean = () => false) {
+  constructor(violations: Violations, stats: Stats, isAlive: (peer: string) => boolean = () => false) {
     this.#isAlive = isAlive
     this.#violations = violations
     this.#stats = stats
@@ -21,7 +21,7 @@ export class WireOwners {
 
   of(peer: string): WireOwner {
     return {
-      blame: (error: ProtocolError) => this.#violations.breach(peer, error),
+      blame: (error: ProtocolError) => this.#violations.report(peer, error),
       stats: this.#stats,
       traffic: this.#trafficOf(peer),
       isPeerAlive: () => this.#isAlive(peer),

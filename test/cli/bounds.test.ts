@@ -16,7 +16,7 @@ import {
   REFRESH_MS,
   ROUND_TRIP_MS,
 } from '../../cli/model/mesh-reader.ts'
-import type { MeshSight } from '../../cli/mesh/mesh-view.ts'
+import type { MeshView } from '../../cli/mesh/mesh-view.ts'
 import { MIN_RATE_MS, ratesBetween } from '../../cli/model/rates.ts'
 import { readArguments } from '../../cli/input/read-arguments.ts'
 import { MAX_INPUT_BYTES, MAX_INPUT_LINE_BYTES, readInputLine } from '../../cli/input/read-input.ts'
@@ -52,7 +52,7 @@ describe('the bounds of the command', () => {
   const sightOf = (
     count: number,
     root?: string,
-  ): { sight: MeshSight; asked: [id: string, brief: unknown][]; looks: () => number } => {
+  ): { sight: MeshView; asked: [id: string, brief: unknown][]; looks: () => number } => {
     const members = Array.from({ length: count }, (_, i) => ({
       id: `x${i}`,
       name: 'x',
@@ -70,7 +70,7 @@ describe('the bounds of the command', () => {
       members: () => members,
       arbiter: () => null,
       portal,
-    } as unknown as MeshSight
+    } as unknown as MeshView
     return { sight, asked, looks: () => looks }
   }
 
@@ -133,7 +133,7 @@ describe('the bounds of the command', () => {
       members: () => [root],
       arbiter: () => null,
       portal,
-    } as unknown as MeshSight
+    } as unknown as MeshView
     const reader = new MeshReader(sight)
     await reader.read()
     expect(reader.model.actor('root')?.rttMs).toBe(1)

@@ -2,9 +2,9 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorProcess } from '../../nursery/process/actor-process.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { Family } from '../../nursery/task-group.ts'
+import { TaskGroup } from '../../nursery/task-group.ts'
 import { LINGER_MS, MainTasks } from '../../nursery/main-tasks.ts'
-import { ChildPage } from '../../nursery/events/report.ts'
+import { ChildRecorder } from '../../nursery/events/report.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
@@ -12,13 +12,13 @@ afterEach(() => void vi.useRealTimers())
 function oneShots(): { scope: CancelScope; start: (main: Promise<unknown>) => ReturnType<typeof vi.fn> } {
   const scope = new CancelScope()
   const runtime = { actor: { name: 'root' }, rpc: { hasCancelled: () => false } } as unknown as ActorRuntime
-  const tasks = new MainTasks(runtime, new Family('root', scope), scope)
+  const tasks = new MainTasks(runtime, new TaskGroup('root', scope), scope)
   return {
     scope,
     start: (main) => {
       const end = vi.fn(async () => ({ kind: 'shutdown', death: undefined }))
       const process = { exited: new Promise(() => {}), end } as unknown as ActorProcess
-      void tasks.supervise(process, 'id', main, new ChildPage('one-shot', 'a'))
+      void tasks.supervise(process, 'id', main, new ChildRecorder('one-shot', 'a'))
       return end
     },
   }

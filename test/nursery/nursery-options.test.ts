@@ -4,7 +4,7 @@ import { BOOT_TIMEOUT_MS } from '../../nursery/process/actor-process.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { MAX_DEPTH } from '../../nursery/process/orphan-guard.ts'
 import { actorSpec, CANCEL_GRACE_MS, GRACE_PER_LEVEL, nurserySettings } from '../../nursery/nursery-options.ts'
-import { ChildPage } from '../../nursery/events/report.ts'
+import { ChildRecorder } from '../../nursery/events/report.ts'
 import {
   BACKOFF_MAX_MS,
   BACKOFF_MS,
@@ -73,7 +73,7 @@ describe('an actor', () => {
 
   test('is not started below the deepest level', () => {
     const runtime = { self: { name: 'deep', id: '' }, options: { depth: MAX_DEPTH } } as ActorRuntime
-    expect(() => spawnActor(runtime, actorSpec('a', {}, settings, 'process'), new ChildPage('actor', 'a'))).toThrow(
+    expect(() => spawnActor(runtime, actorSpec('a', {}, settings, 'process'), new ChildRecorder('actor', 'a'))).toThrow(
       `'a' would be ${MAX_DEPTH + 1} levels below its root, but the limit is ${MAX_DEPTH}`,
     )
   })

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { ActorDied, Cancelled, InvalidArgument, LimitExceeded, RemoteActorError } from '../../index.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { Family, MAX_CHILDREN } from '../../nursery/task-group.ts'
+import { TaskGroup, MAX_CHILDREN } from '../../nursery/task-group.ts'
 
-function family(): { scope: CancelScope; family: Family } {
+function family(): { scope: CancelScope; family: TaskGroup } {
   const scope = new CancelScope()
-  return { scope, family: new Family('root', scope) }
+  return { scope, family: new TaskGroup('root', scope) }
 }
 
 const actor = { name: 'donny', id: '12D3KooWQxabcdefgh' }
@@ -14,8 +14,8 @@ describe('whom a nursery waits for', () => {
   test('is bounded, and each end makes room', async () => {
     const { family: all } = family()
     const first = Promise.withResolvers<void>()
-    all.adopt(first.promise)
-    for (let i = 1; i < MAX_CHILDREN; i++) all.adopt(new Promise(() => {}))
+    all.track(first.promise)
+    for (let i = 1; i < MAX_CHILDREN; i++) all.track(new Promise(() => {}))
     expect(() => all.assertOpen()).toThrow(LimitExceeded)
     first.resolve()
     await first.promise
@@ -27,13 +27,13 @@ describe('whom a nursery waits for', () => {
   test('are those that were adopted while it waits as well, and nobody after that', async () => {
     const { family: all } = family()
     const seen: string[] = []
-    all.adopt(
+    all.track(
       Promise.resolve().then(() => {
         seen.push('one')
-        all.adopt(Promise.resolve().then(() => seen.push('two')))
+        all.track(Promise.resolve().then(() => seen.push('two')))
       }),
     )
-    await all.gone()
+    await all.join()
     expect(seen).toEqual(['one', 'two'])
     expect(() => all.assertOpen()).toThrow(InvalidArgument)
   })
@@ -73,14 +73,14 @@ describe('failures', () => {
       new RemoteActorError(actor, ['donny'], new Cancelled(by, why), ''),
       new RemoteActorError({ name: 'caller', id: 'caller' }, ['donny'], new ActorDied(actor, 'it has ended'), ''),
     ]
-    expect(echoes.map((echo) => all.isEcho(echo))).toEqual([true, false, true, true, true])
+    expect(echoes.map((echo) => all.isCancellationError(echo))).toEqual([true, false, true, true, true])
     const another = new ActorDied({ name: 'another', id: 'elsewhere' }, 'it was killed')
-    expect(all.isEcho(another)).toBe(false)
-    expect(all.isEcho(new RemoteActorError(actor, ['donny'], another, ''))).toBe(false)
+    expect(all.isCancellationError(another)).toBe(false)
+    expect(all.isCancellationError(new RemoteActorError(actor, ['donny'], another, ''))).toBe(false)
     const together = echoes.toSpliced(1, 1)
-    expect(all.isEcho(new AggregateError([new AggregateError(together), ...together]))).toBe(true)
-    expect(all.isEcho(new SuppressedError(together[1], together[2]))).toBe(true)
-    expect(all.isEcho(new AggregateError([...together, another]))).toBe(false)
-    expect(all.isEcho(new Cancelled('somebody else', why))).toBe(false)
+    expect(all.isCancellationError(new AggregateError([new AggregateError(together), ...together]))).toBe(true)
+    expect(all.isCancellationError(new SuppressedError(together[1], together[2]))).toBe(true)
+    expect(all.isCancellationError(new AggregateError([...together, another]))).toBe(false)
+    expect(all.isCancellationError(new Cancelled('somebody else', why))).toBe(false)
   })
 })

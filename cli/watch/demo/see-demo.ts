@@ -1,6 +1,6 @@
 import { getConsoleLog, observeMesh, openNursery, type Portal, sleep } from '../../../index.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
-import { MeshSight } from '../../mesh/mesh-view.ts'
+import { MeshView } from '../../mesh/mesh-view.ts'
 import { play, prompt, recall, say } from './play.ts'
 
 const LINES = ['to be', 'or not to be', 'that is', 'the question', 'whether it is nobler']
@@ -8,14 +8,14 @@ const LINES = ['to be', 'or not to be', 'that is', 'the question', 'whether it i
 const UNDERSTUDY_MS = 7_000
 
 /** Displays the mesh's name as `demo`. */
-class DemoView extends MeshSight {
+class DemoView extends MeshView {
   override get mesh(): string {
     return 'demo'
   }
 }
 
 /** Starts a busy demo mesh, which runs until this process exits. */
-export async function seeDemo(): Promise<MeshSight> {
+export async function openDemo(): Promise<MeshView> {
   const mesh = await openTestMesh()
   const roots: TestActor[] = []
   for (const name of ['globe', 'rose', 'swan'])

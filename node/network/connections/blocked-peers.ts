@@ -1,18 +1,18 @@
 /** Maximum temporarily blocked peers. Beyond it, the oldest block is lifted. */
-export const MAX_BARRED_PEERS = 1_024
+export const MAX_BLOCKED_PEERS = 1_024
 
 /** Peers whose connections are refused, either temporarily or by a ban. */
-export class BarredPeers {
+export class BlockedPeers {
   /** Expiry times by `performance.now()`, oldest block first. */
   readonly #until = new Map<string, number>()
   #banned: ReadonlySet<string> = new Set()
 
   /** @param ms milliseconds from now */
-  bar(peer: string, ms: number): void {
+  block(peer: string, ms: number): void {
     this.#until.delete(peer)
     this.#until.set(peer, performance.now() + ms)
     const [first] = this.#until.keys()
-    if (this.#until.size > MAX_BARRED_PEERS) this.#until.delete(first!)
+    if (this.#until.size > MAX_BLOCKED_PEERS) this.#until.delete(first!)
   }
 
   /** Replaces the set of banned peers. */

@@ -3,7 +3,7 @@ import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { abortIfReplaced } from './unresponsive-connections.ts'
 import { ownIpOf } from '../libp2p-internals/connection-fields.ts'
 import { ipOf } from './local-interfaces.ts'
-import { isRelayed, leadsOutside } from './multiaddrs.ts'
+import { isRelayed, isExternalAddress } from './multiaddrs.ts'
 
 /** Watches the local and remote addresses of connections, and aborts connections whose address is gone. */
 export class ConnectionEnds {
@@ -16,7 +16,7 @@ export class ConnectionEnds {
   /** Whether any listen address or connection reaches beyond this machine. */
   leadOutside(): boolean {
     return [...this.#node.getMultiaddrs(), ...this.#node.getConnections().map(({ remoteAddr }) => remoteAddr)].some(
-      (address) => leadsOutside(address.toString()),
+      (address) => isExternalAddress(address.toString()),
     )
   }
 
@@ -27,7 +27,7 @@ export class ConnectionEnds {
       listener()
     }
     const onOpen = ({ detail }: CustomEvent<Connection>): void => {
-      if (leadsOutside(detail.remoteAddr.toString())) notify()
+      if (isExternalAddress(detail.remoteAddr.toString())) notify()
     }
     // A relay reservation may arrive after the actor has started.
     const unlisten = this.onListening(() => {
@@ -63,10 +63,10 @@ export class ConnectionEnds {
   watchMoves(withinMs: number): () => void {
     const onOpen = ({ detail: opened }: CustomEvent<Connection>): void => {
       const from = ipOf(opened.remoteAddr.toString())
-      if (from === undefined || !leadsOutside(opened.remoteAddr.toString())) return
+      if (from === undefined || !isExternalAddress(opened.remoteAddr.toString())) return
       const others = this.#of(opened.remotePeer.toString()).filter(({ remoteAddr }) => {
         const ip = ipOf(remoteAddr.toString())
-        return ip !== undefined && ip !== from && leadsOutside(remoteAddr.toString())
+        return ip !== undefined && ip !== from && isExternalAddress(remoteAddr.toString())
       })
       for (const older of others) void outsideScopes(async () => await abortIfReplaced(older, opened, withinMs))
     }

@@ -2,15 +2,15 @@ import { setMaxListeners } from 'node:events'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import type { BarredPeers } from './blocked-peers.ts'
+import type { BlockedPeers } from './blocked-peers.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { firstToAnswer } from './dial-race.ts'
 import { forgetIfGone } from './peer-store-cleanup.ts'
 import { MAX_HANDSHAKE_MS } from './inbound-handshakes.ts'
 import { Liveness } from './liveness.ts'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
-import { ipOf, isOwn, ownInterfaces } from './local-interfaces.ts'
-import { isRelayed, leadsOutside } from './multiaddrs.ts'
+import { ipOf, isOwn, localInterfaces } from './local-interfaces.ts'
+import { isRelayed, isExternalAddress } from './multiaddrs.ts'
 import { bestOf } from './duplicate-connections.ts'
 
 /** Milliseconds that a dial may take, handshake included, unless the peer is alive and busy. */
@@ -33,7 +33,7 @@ interface TransportDialOptions {
 }
 
 /** The libp2p components that we use directly. libp2p exposes them only to services. */
-export interface InnerParts {
+export interface Libp2pComponents {
   readonly addressManager: {
     getAddressesWithMetadata(): { readonly multiaddr: Multiaddr; readonly type: string; readonly verified: boolean }[]
     confirmObservedAddr(address: Multiaddr, options: { readonly type: 'transport' }): void
@@ -53,16 +53,16 @@ export type AddressBook = (peer: string) => readonly string[] | undefined
  * Calls `giveUp` once a peer that was declared dead, before or during the dial, has had time to answer. Returns a
  * function that unsubscribes.
  */
-export type Patience = (peer: string, giveUp: () => void) => () => void
+export type GiveUpPolicy = (peer: string, giveUp: () => void) => () => void
 
-const neverGiveUp: Patience = () => () => {}
+const neverGiveUp: GiveUpPolicy = () => () => {}
 
 /** Opens an actor's outbound connections. */
 export class Dialling {
   readonly liveness = new Liveness()
   readonly #node: Libp2p
-  readonly #blocked: BarredPeers
-  readonly #parts: InnerParts
+  readonly #blocked: BlockedPeers
+  readonly #parts: Libp2pComponents
   /** Running address races by peer. They bypass libp2p's dial queue. */
   readonly #races = new Map<string, Promise<Connection>>()
   /** By peer: dials that wait for a busy peer. */
@@ -73,7 +73,7 @@ export class Dialling {
   #book: AddressBook = () => undefined
   #giveUpPolicy = neverGiveUp
 
-  constructor(node: Libp2p, blocked: BarredPeers, parts: InnerParts) {
+  constructor(node: Libp2p, blocked: BlockedPeers, parts: Libp2pComponents) {
     this.#node = node
     this.#blocked = blocked
     this.#parts = parts
@@ -251,9 +251,9 @@ export class Dialling {
 
 /** Omits the loopback addresses of a peer on another machine, because they would lead to this machine. */
 function dialableFromHere(addresses: readonly string[]): readonly string[] {
-  const outside = addresses.filter(leadsOutside)
+  const outside = addresses.filter(isExternalAddress)
   if (outside.length === 0) return addresses
-  const own = ownInterfaces()
+  const own = localInterfaces()
   const isHere = outside.some((address) => !isRelayed(address) && isOwn(ipOf(address), own))
   return isHere ? addresses : outside
 }

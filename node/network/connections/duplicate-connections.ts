@@ -2,11 +2,11 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { answers } from './unresponsive-connections.ts'
-import { loopTimeout } from '../../scopes/loop-timer.ts'
+import { LoopTimer } from '../../scopes/loop-timer.ts'
 import { isRelayed, relayedBy } from './multiaddrs.ts'
 
 /** Marks a temporary connection on which a relay reports the dialler's address: see nat/observed-ports.ts. */
-export const SEEN_PROTOCOL = '/greenroom/seen/1'
+export const OBSERVED_ADDRESS_PROTOCOL = '/greenroom/seen/1'
 
 /** Milliseconds before a duplicate connection is handled. A peer that has just connected is about to make calls. */
 export const SETTLE_MS = 1_000
@@ -42,7 +42,7 @@ type Move = (to: Connection) => unknown
  * probes ensure that nothing is in flight by then. An answer on the preferred connection shows that the peer opens no
  * more streams on the duplicate. A later answer on the duplicate shows that its earlier streams have arrived.
  */
-export class SurplusConnections {
+export class DuplicateConnections {
   readonly #node: Libp2p
   readonly #closing = new AbortController()
   readonly #moves = new Map<string, Move>()
@@ -126,7 +126,7 @@ export class SurplusConnections {
 
 /** Excludes relayed connections, and the temporary ones that discover a port's public address. */
 function isForCalls({ remoteAddr, streams }: Connection): boolean {
-  return !isRelayed(remoteAddr.toString()) && !streams.some(({ protocol }) => protocol === SEEN_PROTOCOL)
+  return !isRelayed(remoteAddr.toString()) && !streams.some(({ protocol }) => protocol === OBSERVED_ADDRESS_PROTOCOL)
 }
 
 function isRetired({ streams }: Connection): boolean {
@@ -136,7 +136,7 @@ function isRetired({ streams }: Connection): boolean {
 /** Asks the peer to open no more streams on a connection. Returns false on a timeout. */
 async function markRetired(connection: Connection): Promise<boolean> {
   if (isRetired(connection)) return true
-  const signal = loopTimeout(ANSWER_MS)
+  const signal = LoopTimer.signal(ANSWER_MS)
   // A peer without this protocol keeps using its oldest connection.
   await connection.newStream(SURPLUS_PROTOCOL, { signal }).catch(() => {})
   return !signal.aborted

@@ -1,7 +1,7 @@
 import type { GossipSub } from '@libp2p/gossipsub'
 import type { Connection, PeerId } from '@libp2p/interface'
 import { type GossipStreams, outboundStreamsOf } from '../libp2p-internals/gossip-streams.ts'
-import type { SurplusConnections } from './duplicate-connections.ts'
+import type { DuplicateConnections } from './duplicate-connections.ts'
 
 /** A service's callbacks in libp2p's registrar. */
 interface Topology {
@@ -15,14 +15,14 @@ interface Events {
   addEventListener(type: 'connection:close', listener: (event: CustomEvent<Connection>) => void): void
 }
 
-export interface IntroductionComponents {
+export interface GossipPeersComponents {
   readonly registrar: { getTopologies(protocol: string): Topology[] }
   readonly connectionManager: { getConnections(peer: PeerId): Connection[] }
   readonly events: Events
 }
 
 /** Milliseconds before gossip reconnects over a remaining connection. Both sides must have disconnected first. */
-export const MEET_AGAIN_MS = 250
+export const GOSSIP_RECONNECT_MS = 250
 
 /**
  * Notifies gossipsub of its peers.
@@ -30,14 +30,14 @@ export const MEET_AGAIN_MS = 250
  * libp2p does this only after running identify. That costs a starting actor two streams, a signature and 10 ms of CPU,
  * to learn protocols that every mesh peer supports.
  */
-export class Introductions {
+export class GossipPeers {
   readonly #topologies: () => Set<Topology>
   readonly #introduced = new WeakSet<Connection>()
   readonly #protocols: readonly string[]
   readonly #connectionsOf: (peer: PeerId) => Connection[]
 
   /** @param protocols gossipsub's protocol ids */
-  constructor({ registrar, events, connectionManager }: IntroductionComponents, protocols: readonly string[]) {
+  constructor({ registrar, events, connectionManager }: GossipPeersComponents, protocols: readonly string[]) {
     this.#protocols = protocols
     this.#connectionsOf = (peer) => connectionManager.getConnections(peer).filter(({ status }) => status === 'open')
     this.#topologies = () => new Set(protocols.flatMap((protocol) => registrar.getTopologies(protocol)))
@@ -73,11 +73,11 @@ export class Introductions {
       this.#introduced.delete(first)
       this.introduce(first)
     }
-    setTimeout(reconnect, MEET_AGAIN_MS).unref()
+    setTimeout(reconnect, GOSSIP_RECONNECT_MS).unref()
   }
 
   /** Moves gossip off a duplicate connection while that is still open, so neither side sees a disconnection. */
-  follow(duplicates: SurplusConnections, gossip: GossipSub): void {
+  follow(duplicates: DuplicateConnections, gossip: GossipSub): void {
     const streams = outboundStreamsOf(gossip)
     if (streams !== undefined) duplicates.moveBy(this.#protocols, (to) => this.#migrate(streams, to))
   }

@@ -5,7 +5,7 @@ const BLOCK_REMEMBERED_MS = 30_000
 export const ROOT_BLOCK_ADVICE = 'move long synchronous work into a child actor'
 
 /** The view of the mesh that a process has. */
-export interface MeshView {
+export interface LivenessView {
   isAlive(peer: string): boolean
   /** Why a peer was declared dead although it may only have been blocked; undefined for other peers. */
   explainLoss?(peer: string): string | undefined
@@ -18,10 +18,10 @@ export interface MeshView {
  */
 export class Liveness {
   readonly #watched = new Set<string>()
-  #view: MeshView | undefined
+  #view: LivenessView | undefined
   #block: { readonly text: string; readonly until: number } | undefined
 
-  follow(view: MeshView): void {
+  follow(view: LivenessView): void {
     this.#view = view
   }
 

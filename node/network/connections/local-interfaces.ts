@@ -11,7 +11,7 @@ let latest: ReadonlyMap<string, string> | undefined
  *
  * @throws GreenroomError `NO_INTERFACES` when there is no previous result
  */
-export function ownInterfaces(): ReadonlyMap<string, string> {
+export function localInterfaces(): ReadonlyMap<string, string> {
   const found = new Map<string, string>()
   try {
     for (const [name, addresses] of Object.entries(networkInterfaces()))
@@ -29,8 +29,8 @@ export function ownInterfaces(): ReadonlyMap<string, string> {
 }
 
 /** A fingerprint of this machine's IP addresses, for detecting a change of network. */
-export function interfacesNow(): string {
-  return [...ownInterfaces().keys()].toSorted().join()
+export function interfacesFingerprint(): string {
+  return [...localInterfaces().keys()].toSorted().join()
 }
 
 /** Whether an IP address belongs to this machine. Container bridges do not count, as many machines share theirs. */
@@ -50,7 +50,7 @@ export function ipOf(address: string): string | undefined {
  *
  * @param interfaces interface names by IP address
  */
-export function inOrderOfReach(addresses: readonly string[], interfaces: ReadonlyMap<string, string>): string[] {
+export function inDialOrder(addresses: readonly string[], interfaces: ReadonlyMap<string, string>): string[] {
   return addresses.toSorted((a, b) => reachOf(a, interfaces) - reachOf(b, interfaces))
 }
 

@@ -12,14 +12,14 @@ export function relayedBy(relay: string): string {
 }
 
 /** Whether an address is usable from other hosts: not unix, loopback, link-local or in-memory. */
-export function leadsOutside(address: string): boolean {
+export function isExternalAddress(address: string): boolean {
   return !/^\/(unix\/|ip4\/127\.|ip6\/::1\/|ip4\/169\.254\.|ip6\/fe80:|memory\/)/.test(address)
 }
 
 /** The address at which local actors reach a root's relay; undefined if the root has no TCP port. */
 export function relayAddress(addresses: readonly string[]): string | undefined {
   const ports = addresses.filter((address) => address.includes('/tcp/') && !isRelayed(address))
-  return ports.find((address) => !leadsOutside(address)) ?? ports[0]
+  return ports.find((address) => !isExternalAddress(address)) ?? ports[0]
 }
 
 /** The address of a root's own relay, which its descendants use too. */
@@ -42,5 +42,5 @@ export function relaysIn(addresses: readonly string[]): { peerId: string; addrs:
 
 /** Whether a connection comes from the machine that this actor runs on. */
 export function isOfThisMachine(address: string, own: ReadonlyMap<string, string>): boolean {
-  return !isRelayed(address) && (!leadsOutside(address) || own.has(ipOf(address) ?? ''))
+  return !isRelayed(address) && (!isExternalAddress(address) || own.has(ipOf(address) ?? ''))
 }

@@ -11,7 +11,7 @@ const ROUNDS = 5
  * Aborts connections that do not answer in time: the peer is frozen or gone, or a NAT has dropped their state. TCP
  * would take 15 minutes, and until then every dial would reuse the dead connection.
  */
-export async function abortDeaf(connections: readonly Connection[], withinMs: number): Promise<void> {
+export async function abortUnresponsive(connections: readonly Connection[], withinMs: number): Promise<void> {
   const abortIfSilent = async (connection: Connection): Promise<void> => {
     if (!(await answers(connection, withinMs))) connection.abort(new Error(`nothing came back within ${withinMs} ms`))
   }

@@ -8,7 +8,7 @@ type Merge = (peer: PeerId, data: Parameters<PeerStore['merge']>[1], options?: o
  * Skips peer store writes for greenroom's protocols. libp2p delays each new stream for such a write on both sides, and
  * nothing reads the result.
  */
-export function leaveUnnoted(store: PeerStore): void {
+export function skipProtocolWrites(store: PeerStore): void {
   const merge: Merge = store.merge.bind(store)
   ;(store as { merge: Merge }).merge = async (peer, data, options) =>
     isOwnProtocol(data) ? undefined : await merge(peer, data, options)

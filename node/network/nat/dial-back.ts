@@ -5,12 +5,12 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { ownIpOf } from '../libp2p-internals/connection-fields.ts'
 import { firstToAnswer } from '../connections/dial-race.ts'
-import type { InnerParts } from '../connections/dialling.ts'
-import { loopTimeout } from '../../scopes/loop-timer.ts'
-import { interfacesNow, ipOf, isOwn, ownInterfaces } from '../connections/local-interfaces.ts'
-import { leadsOutside } from '../connections/multiaddrs.ts'
+import type { Libp2pComponents } from '../connections/dialling.ts'
+import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { interfacesFingerprint, ipOf, isOwn, localInterfaces } from '../connections/local-interfaces.ts'
+import { isExternalAddress } from '../connections/multiaddrs.ts'
 import { readAddress } from './observed-ports.ts'
-import { toldAddresses } from '../connections/announced-addresses.ts'
+import { announcedAddresses } from '../connections/announced-addresses.ts'
 
 /** Asks a relay to dial the requester and report the address that worked. */
 const DIAL_BACK_PROTOCOL = '/greenroom/dial-back/1'
@@ -27,7 +27,7 @@ const MAX_REQUEST_BYTES = 1_024
 const PORT = /^(\/ip[46]\/[^/]+)\/tcp\/(\d+)$/
 
 /** Serves dial-back requests, as in libp2p's AutoNAT, so that members can learn whether they are reachable. */
-export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSignal): Promise<void> {
+export async function serveDialBack(node: Libp2p, parts: Libp2pComponents, closing: AbortSignal): Promise<void> {
   const dialled = new Set<string>()
 
   const reach = async (peer: string, addresses: readonly string[], signal: AbortSignal): Promise<string> => {
@@ -36,7 +36,7 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
       connection.abort(new Error('the dial-back is complete'))
       // A route over a container bridge works only from this machine.
       const ip = ownIpOf(connection)
-      if (ip !== undefined && !isOwn(ip, ownInterfaces()))
+      if (ip !== undefined && !isOwn(ip, localInterfaces()))
         throw new Error('the address is reachable only from this machine')
       return address
     }
@@ -46,7 +46,7 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
   const answer = async (stream: Stream, { remotePeer, remoteAddr }: Connection): Promise<void> => {
     const peer = remotePeer.toString()
     const frames = lpStream(stream, { maxDataLength: MAX_REQUEST_BYTES })
-    const over = AbortSignal.any([closing, loopTimeout(DIAL_BACK_MS)])
+    const over = AbortSignal.any([closing, LoopTimer.signal(DIAL_BACK_MS)])
     const isBusy = dialled.has(peer) || dialled.size >= MAX_DIALLED_BACK
     try {
       if (isBusy) throw new Error('too many dial-back requests')
@@ -62,8 +62,8 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
       )
       // A faster failure would reveal which ports of other hosts are open.
       if (found === '' && !over.aborted) await ended
-      await frames.write(Buffer.from(found), { signal: loopTimeout(DIAL_BACK_MS) })
-      await stream.close({ signal: loopTimeout(DIAL_BACK_MS) })
+      await frames.write(Buffer.from(found), { signal: LoopTimer.signal(DIAL_BACK_MS) })
+      await stream.close({ signal: LoopTimer.signal(DIAL_BACK_MS) })
     } catch (error) {
       stream.abort(error as Error)
     }
@@ -76,9 +76,9 @@ export async function dialBack(node: Libp2p, parts: InnerParts, closing: AbortSi
 }
 
 /** This relay's listen and announced addresses. */
-function ownPorts(node: Libp2p, { addressManager, transportManager }: InnerParts): string[] {
+function ownPorts(node: Libp2p, { addressManager, transportManager }: Libp2pComponents): string[] {
   const listening = transportManager.getListeners().flatMap((listener) => listener.getAddrs())
-  return [...listening, ...toldAddresses(node, addressManager)].map(withoutPeer)
+  return [...listening, ...announcedAddresses(node, addressManager)].map(withoutPeer)
 }
 
 /**
@@ -94,7 +94,7 @@ function candidateAddresses(announced: readonly string[], seen: string, own: rea
     (address) =>
       address.startsWith('/dns') || (isPort(address) && isIpv4(address) === hasIpv4 && !isPrivate(multiaddr(address))),
   )
-  const here = ownInterfaces()
+  const here = localInterfaces()
   return portsOf([...outside, ...ports]).filter(
     (address) =>
       isIpv4(address) === hasIpv4 && !here.has(ipOf(address)!) && !(isPublic && isPrivate(multiaddr(address))),
@@ -103,7 +103,7 @@ function candidateAddresses(announced: readonly string[], seen: string, own: rea
 
 /** Whether this is an IP and TCP address that other machines could dial. */
 function isPort(address: string): boolean {
-  return PORT.test(address) && leadsOutside(address) && !/^\/ip(4\/0\.|6\/::(\/|ffff:))/i.test(address)
+  return PORT.test(address) && isExternalAddress(address) && !/^\/ip(4\/0\.|6\/::(\/|ffff:))/i.test(address)
 }
 
 function isIpv4(address: string): boolean {
@@ -134,13 +134,13 @@ interface Found {
 }
 
 /** Asks relays whether this actor can be dialled. */
-export class DialledBack {
+export class DialBackClient {
   readonly #node: Libp2p
-  readonly #addresses: InnerParts['addressManager']
+  readonly #addresses: Libp2pComponents['addressManager']
   /** Discovered addresses, such as a router's forwarded port, by relay. */
   readonly #found = new Map<string, Found>()
 
-  constructor(node: Libp2p, { addressManager }: InnerParts) {
+  constructor(node: Libp2p, { addressManager }: Libp2pComponents) {
     this.#node = node
     this.#addresses = addressManager
   }
@@ -148,7 +148,7 @@ export class DialledBack {
   /** The discovered addresses to advertise. */
   get found(): string[] {
     if (this.#found.size === 0) return []
-    const interfaces = interfacesNow()
+    const interfaces = interfacesFingerprint()
     for (const [relay, found] of this.#found)
       if (found.interfaces !== interfaces || performance.now() > found.until) this.#found.delete(relay)
     const addresses = new Set([...this.#found.values()].map(({ address }) => address))
@@ -163,8 +163,8 @@ export class DialledBack {
    * @throws Error when the peer does not relay for members
    */
   async by(relay: Connection, signal: AbortSignal): Promise<boolean> {
-    const interfaces = interfacesNow()
-    const known = portsOf(toldAddresses(this.#node, this.#addresses))
+    const interfaces = interfacesFingerprint()
+    const known = portsOf(announcedAddresses(this.#node, this.#addresses))
     const reached = await ask(relay, known.slice(0, MAX_DIAL_BACK_ADDRESSES), signal)
     const peer = relay.remotePeer.toString()
     if (reached === '' || known.includes(reached)) this.#found.delete(peer)

@@ -1,11 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
-import type { Dialling, InnerParts } from '../connections/dialling.ts'
+import type { Dialling, Libp2pComponents } from '../connections/dialling.ts'
 import { describeError } from '../../errors/errors.ts'
 import type { HolePunching } from './hole-punching.ts'
 import { areaLog } from '../../actor/log.ts'
-import { ownInterfaces } from '../connections/local-interfaces.ts'
+import { localInterfaces } from '../connections/local-interfaces.ts'
 import { isOfThisMachine, isRelayed, relayIn } from '../connections/multiaddrs.ts'
 
 /**
@@ -21,15 +21,15 @@ export const DIRECT_PAUSE_MS = 1_000
  * It dials the peer's addresses first, then tries hole punching, which is loaded on first use. Hole punching needs
  * Linux, because other systems cannot dial from a port that is in use.
  */
-export class DirectWays {
+export class DirectUpgrade {
   readonly #node: Libp2p
-  readonly #parts: InnerParts
+  readonly #parts: Libp2pComponents
   readonly #dialling: Pick<Dialling, 'connectDirectly'>
   readonly #closing = new AbortController()
   readonly #upgrading = new Set<string>()
   #loading: Promise<HolePunching | undefined> | undefined
 
-  constructor(node: Libp2p, parts: InnerParts, dialling: Pick<Dialling, 'connectDirectly'>) {
+  constructor(node: Libp2p, parts: Libp2pComponents, dialling: Pick<Dialling, 'connectDirectly'>) {
     this.#node = node
     this.#parts = parts
     this.#dialling = dialling
@@ -118,5 +118,5 @@ export class DirectWays {
 /** Whether a connection passes through a relay on another machine. */
 function usesRemoteRelay({ remoteAddr }: Connection): boolean {
   const relay = relayIn(remoteAddr.toString())
-  return relay !== undefined && !isOfThisMachine(relay, ownInterfaces())
+  return relay !== undefined && !isOfThisMachine(relay, localInterfaces())
 }

@@ -4,13 +4,13 @@ import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { firstToAnswer } from '../connections/dial-race.ts'
-import type { InnerParts } from '../connections/dialling.ts'
+import type { Libp2pComponents } from '../connections/dialling.ts'
 import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
-import { loopTimeout } from '../../scopes/loop-timer.ts'
-import { ownInterfaces } from '../connections/local-interfaces.ts'
+import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { localInterfaces } from '../connections/local-interfaces.ts'
 import { isOfThisMachine, relayIn } from '../connections/multiaddrs.ts'
-import { MAX_SEEN_BYTES, readAddress, type SeenPort, SeenPorts } from './observed-ports.ts'
+import { MAX_SEEN_BYTES, readAddress, type ObservedPort, ObservedPorts } from './observed-ports.ts'
 
 /** Exchanges two actors' observed addresses and starts their simultaneous dials. */
 export const PUNCH_PROTOCOL = '/greenroom/punch/1'
@@ -31,15 +31,15 @@ export const MAX_PUNCHING = 64
  */
 export class HolePunching {
   readonly #node: Libp2p
-  readonly #parts: InnerParts
-  readonly #ports: SeenPorts
+  readonly #parts: Libp2pComponents
+  readonly #ports: ObservedPorts
   readonly #closing: AbortSignal
   readonly #peers = new Set<string>()
 
-  constructor(node: Libp2p, parts: InnerParts, closing: AbortSignal) {
+  constructor(node: Libp2p, parts: Libp2pComponents, closing: AbortSignal) {
     this.#node = node
     this.#parts = parts
-    this.#ports = new SeenPorts(parts, closing)
+    this.#ports = new ObservedPorts(parts, closing)
     this.#closing = closing
   }
 
@@ -54,7 +54,7 @@ export class HolePunching {
 
   /** Makes one attempt. The relayed connection stays open as a fallback. */
   async begin(connection: Connection): Promise<void> {
-    const signal = AbortSignal.any([this.#closing, loopTimeout(PUNCH_MS)])
+    const signal = AbortSignal.any([this.#closing, LoopTimer.signal(PUNCH_MS)])
     try {
       const stream = await connection.newStream(PUNCH_PROTOCOL, { signal, runOnLimitedConnection: true })
       await this.#punch(stream, connection, 'lead')
@@ -66,12 +66,12 @@ export class HolePunching {
   async #punch(stream: Stream, connection: Connection, role: 'lead' | 'follow'): Promise<void> {
     const frames = lpStream(stream, { maxDataLength: MAX_SEEN_BYTES })
     const peer = connection.remotePeer.toString()
-    const signal = AbortSignal.any([this.#closing, loopTimeout(PUNCH_MS)])
+    const signal = AbortSignal.any([this.#closing, LoopTimer.signal(PUNCH_MS)])
     try {
       if (this.#peers.has(peer) || this.#peers.size >= MAX_PUNCHING)
         throw new Error('too many hole punching attempts are in progress')
       const relay = relayIn(connection.remoteAddr.toString())
-      if (relay === undefined || isOfThisMachine(relay, ownInterfaces()))
+      if (relay === undefined || isOfThisMachine(relay, localInterfaces()))
         throw new Error('hole punching needs a relay on another machine')
       this.#peers.add(peer)
       try {
@@ -95,7 +95,7 @@ export class HolePunching {
   /** Retries until connected. The peer's NAT may refuse dials until the peer has dialled out. */
   async #dialUntilConnected(
     address: string,
-    port: SeenPort,
+    port: ObservedPort,
     role: 'lead' | 'follow',
     signal: AbortSignal,
   ): Promise<void> {

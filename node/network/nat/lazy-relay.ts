@@ -2,7 +2,7 @@ import type { CircuitRelayTransportComponents as Components } from '@libp2p/circ
 import { serviceDependencies, start, stop, type Transport, transportSymbol } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { isRelayed, relayedBy } from '../connections/multiaddrs.ts'
-import type { InnerParts } from '../connections/dialling.ts'
+import type { Libp2pComponents } from '../connections/dialling.ts'
 import type { RelayListener } from './relay-listener.ts'
 
 /** Loads the circuit relay transport. */
@@ -55,7 +55,7 @@ export function lazyRelay(): LazyRelay {
  * @param relay the relay's address, with its peer id
  * @throws Error when the relay refuses or does not answer
  */
-export async function listenAt({ transportManager, loadRelay }: InnerParts, relay: string): Promise<void> {
+export async function listenAt({ transportManager, loadRelay }: Libp2pComponents, relay: string): Promise<void> {
   await loadRelay?.()
   const { RelayListener } = await import('./relay-listener.ts')
   const peer = relay.slice(relay.lastIndexOf('/p2p/'))

@@ -3,10 +3,10 @@ import type { Connection, Libp2p } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { firstToAnswer } from '../connections/dial-race.ts'
-import type { InnerParts } from '../connections/dialling.ts'
-import { loopTimeout } from '../../scopes/loop-timer.ts'
+import type { Libp2pComponents } from '../connections/dialling.ts'
+import { LoopTimer } from '../../scopes/loop-timer.ts'
 import { ipOf } from '../connections/local-interfaces.ts'
-import { SEEN_PROTOCOL } from '../connections/duplicate-connections.ts'
+import { OBSERVED_ADDRESS_PROTOCOL } from '../connections/duplicate-connections.ts'
 
 /** Timeout in milliseconds for an observed-address request, on both sides. */
 export const SEEN_MS = 5_000
@@ -19,7 +19,7 @@ const [FIRST_PORT, LAST_PORT] = [20_000, 32_767]
 const PORTS_TRIED = 5
 
 /** A local port and its address as observed by a relay. */
-export interface SeenPort {
+export interface ObservedPort {
   readonly localPort: number
   /** All interfaces, of the family by which the relay was reached. */
   readonly localAddress: string
@@ -27,9 +27,9 @@ export interface SeenPort {
 }
 
 /** Serves observed-address requests, so that members can learn their address outside their NAT. */
-export async function tellSeen(node: Libp2p): Promise<void> {
-  await node.handle(SEEN_PROTOCOL, (stream, { remoteAddr }) => {
-    const signal = loopTimeout(SEEN_MS)
+export async function serveObservedAddress(node: Libp2p): Promise<void> {
+  await node.handle(OBSERVED_ADDRESS_PROTOCOL, (stream, { remoteAddr }) => {
+    const signal = LoopTimer.signal(SEEN_MS)
     void lpStream(stream)
       .write(Buffer.from(remoteAddr.toString()), { signal })
       .then(async () => await stream.close({ signal }))
@@ -38,13 +38,16 @@ export async function tellSeen(node: Libp2p): Promise<void> {
 }
 
 /** Keeps each observed port connected to its relay while in use, because a NAT soon forgets an idle mapping. */
-export class SeenPorts {
-  readonly #dial: InnerParts['transportManager']['dial']
+export class ObservedPorts {
+  readonly #dial: Libp2pComponents['transportManager']['dial']
   readonly #closing: AbortSignal
   /** By the address of the relay. */
-  readonly #open = new Map<string, { users: number; readonly made: Promise<SeenPort & { connection: Connection }> }>()
+  readonly #open = new Map<
+    string,
+    { users: number; readonly made: Promise<ObservedPort & { connection: Connection }> }
+  >()
 
-  constructor({ transportManager }: InnerParts, closing: AbortSignal) {
+  constructor({ transportManager }: Libp2pComponents, closing: AbortSignal) {
     this.#closing = closing
     this.#dial = async (address, options) => await transportManager.dial(address, options)
   }
@@ -55,7 +58,7 @@ export class SeenPorts {
    * @param relay its address, ending in its peer id
    * @throws Error when the relay is unreachable or does not answer
    */
-  async use<T>(relay: string, signal: AbortSignal, work: (port: SeenPort) => Promise<T>): Promise<T> {
+  async use<T>(relay: string, signal: AbortSignal, work: (port: ObservedPort) => Promise<T>): Promise<T> {
     const entry = this.#open.get(relay) ?? { users: 0, made: this.#make(relay) }
     this.#open.set(relay, entry)
     entry.users += 1
@@ -75,8 +78,8 @@ export class SeenPorts {
     }
   }
 
-  async #make(relay: string): Promise<SeenPort & { connection: Connection }> {
-    const signal = AbortSignal.any([this.#closing, loopTimeout(SEEN_MS)])
+  async #make(relay: string): Promise<ObservedPort & { connection: Connection }> {
+    const signal = AbortSignal.any([this.#closing, LoopTimer.signal(SEEN_MS)])
     const localAddress = relay.startsWith('/ip6/') ? '::' : '0.0.0.0'
     for (let tried = 1; ; tried++) {
       const localPort = randomInt(FIRST_PORT, LAST_PORT + 1)
@@ -100,7 +103,7 @@ export class SeenPorts {
 /** The stream stays open as a marker: neither side uses this connection for calls or closes it as a duplicate. */
 async function askSeen(connection: Connection, signal: AbortSignal): Promise<string> {
   try {
-    const stream = await connection.newStream(SEEN_PROTOCOL, { signal })
+    const stream = await connection.newStream(OBSERVED_ADDRESS_PROTOCOL, { signal })
     const frames = lpStream(stream, { maxDataLength: MAX_SEEN_BYTES })
     return readAddress((await frames.read({ signal })).subarray())
   } catch (error) {

@@ -5,7 +5,7 @@ import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { MAX_GATEWAYS, PORT_MAPPING_CHECK_MS, PORT_MAPPING_RENEW_MS, PORT_MAPPING_WAIT_MS } from './port-mapping.ts'
-import { leadsOutside } from '../connections/multiaddrs.ts'
+import { isExternalAddress } from '../connections/multiaddrs.ts'
 
 /** Milliseconds for which a router is asked to keep a mapping. */
 const LEASE_MS = 3_600_000
@@ -177,6 +177,6 @@ export class PortMapper {
 /** A private IPv4 address needs a mapping, and a public IPv6 address an opening in the firewall. */
 function mappableEndpoint(address: string): Endpoint[] {
   const [, family, ip, port] = /^\/ip([46])\/([^/]+)\/tcp\/(\d+)$/.exec(address) ?? []
-  if (ip === undefined || !leadsOutside(address) || isPrivateIp(ip) !== (family === '4')) return []
+  if (ip === undefined || !isExternalAddress(address) || isPrivateIp(ip) !== (family === '4')) return []
   return [{ ip, port: Number(port) }]
 }

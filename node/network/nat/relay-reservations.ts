@@ -1,9 +1,9 @@
 import type { ConnectionEnds } from '../connections/connection-ends.ts'
 import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
-import { loopTimeout } from '../../scopes/loop-timer.ts'
-import { interfacesNow } from '../connections/local-interfaces.ts'
-import { leadsOutside } from '../connections/multiaddrs.ts'
+import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { interfacesFingerprint } from '../connections/local-interfaces.ts'
+import { isExternalAddress } from '../connections/multiaddrs.ts'
 
 /** Maximum relays at which an actor keeps reservations. */
 export const MAX_RELAYS = 2
@@ -32,7 +32,7 @@ interface RelayedHost {
 }
 
 /** Maintains the relay reservations of an actor behind NAT, and replaces lost ones. */
-export class RelayPlaces {
+export class RelayReservations {
   /** Resolves when all relays have been asked once; never rejects. */
   readonly first: Promise<void>
   readonly #host: RelayedHost
@@ -43,7 +43,7 @@ export class RelayPlaces {
   readonly #log = areaLog('discovery')
   readonly #closing = new AbortController()
   readonly #unlink: () => void
-  #interfaces = interfacesNow()
+  #interfaces = interfacesFingerprint()
   #timer: NodeJS.Timeout | undefined
   #pause = RELAY_RETRY_MS
   #asking = false
@@ -68,7 +68,7 @@ export class RelayPlaces {
 
   /** Repeats the dial-backs if the local addresses have changed. */
   moved(): void {
-    const now = interfacesNow()
+    const now = interfacesFingerprint()
     if (!this.#unlessReached || now === this.#interfaces) return
     this.#interfaces = now
     this.#found.clear()
@@ -102,10 +102,10 @@ export class RelayPlaces {
   }
 
   async #settle({ peerId, addrs }: Relay): Promise<void> {
-    const outside = addrs.find(leadsOutside) ?? addrs[0]
+    const outside = addrs.find(isExternalAddress) ?? addrs[0]
     if (outside === undefined) throw new Error('the relay has no address')
     const address = /\/p2p\/[^/]+$/.test(outside) ? outside : `${outside}/p2p/${peerId}`
-    const signal = AbortSignal.any([loopTimeout(ASK_MS), this.#closing.signal])
+    const signal = AbortSignal.any([LoopTimer.signal(ASK_MS), this.#closing.signal])
     await this.#host.reach(peerId, addrs, signal)
     if (this.#unlessReached) {
       const interfaces = this.#interfaces

@@ -4,7 +4,7 @@ import { lpStream } from '@libp2p/utils'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
-import { loopTimeout, withLoopTimeout } from '../../scopes/loop-timer.ts'
+import { LoopTimer, withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { deriveFrom, MAX_SECRETS, type MeshSecrets } from './mesh-secrets.ts'
 
 /** A challenge and response that proves, on an open connection, which secrets a peer knows. */
@@ -23,7 +23,7 @@ const BYTES = 32
  * Peers that were members before the rotation are exempt, because they may be busy for minutes. All others are
  * challenged.
  */
-export class FormerConnections {
+export class ExpiredSecretConnections {
   readonly #node: Libp2p
   readonly #secrets: MeshSecrets
   readonly #unlisten: () => void
@@ -162,7 +162,7 @@ export class FormerConnections {
   }
 
   #signal(): AbortSignal {
-    return AbortSignal.any([loopTimeout(SHOW_WITHIN_MS), this.#closing.signal])
+    return AbortSignal.any([LoopTimer.signal(SHOW_WITHIN_MS), this.#closing.signal])
   }
 }
 

@@ -6,13 +6,13 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import type { Identity } from './identity.ts'
-import { loopTimeout } from '../../scopes/loop-timer.ts'
+import { LoopTimer } from '../../scopes/loop-timer.ts'
 import { deriveFrom, MAX_SECRETS } from './mesh-secrets.ts'
 import { offerKeys, takeOffer } from './secret-offer.ts'
 import { throwIfWrongPeer } from './wrong-peer.ts'
 
 /** The encryption protocol that a joiner negotiates to redeem an invitation. */
-export const DOOR_PROTOCOL = '/greenroom/door/1'
+export const JOIN_PROTOCOL = '/greenroom/door/1'
 /** Maximum bytes in a join request. */
 export const MAX_QUESTION_BYTES = 4 * 1024
 /** Maximum bytes in a join response. */
@@ -27,7 +27,7 @@ export const MAX_DOOR_KEYS: number = MAX_SECRETS
 const LEAVE_MS = 1_000
 
 /** Handles requests from peers that have an invitation but not the mesh secret. */
-export interface Door {
+export interface JoinEndpoint {
   /**
    * The accepted keys, newest first, at most {@link MAX_DOOR_KEYS}. Each is 32 bytes, is carried by invitations, and
    * does not reveal the mesh secret.
@@ -49,7 +49,7 @@ type Components = Parameters<MakeNoise>[0]
  * Noise needs its prologue before the first message. So joiners negotiate a separate protocol in order to share a port
  * with members.
  */
-export function doorEncrypter(endpoint: Door): (components: Components) => ConnectionEncrypter {
+export function joinEncrypter(endpoint: JoinEndpoint): (components: Components) => ConnectionEncrypter {
   return (components) => {
     let active = 0
     const secureInbound = async (stream: MessageStream, options: SecureConnectionOptions = {}): Promise<never> => {
@@ -64,7 +64,7 @@ export function doorEncrypter(endpoint: Door): (components: Components) => Conne
     }
     const secureOutbound = async (): Promise<never> =>
       await Promise.reject(new Error('members do not dial the join endpoint'))
-    return { protocol: DOOR_PROTOCOL, secureInbound, secureOutbound }
+    return { protocol: JOIN_PROTOCOL, secureInbound, secureOutbound }
   }
 }
 
@@ -74,7 +74,7 @@ export function doorEncrypter(endpoint: Door): (components: Components) => Conne
  * @param addresses multiaddrs ending in a peer id, tried in turn
  * @throws Error when no address answers, or the key is refused
  */
-export async function visitDoor(
+export async function requestJoin(
   addresses: readonly string[],
   identity: Identity,
   key: Uint8Array,
@@ -84,7 +84,7 @@ export async function visitDoor(
   return await outsideScopes(async () => {
     let answer: Uint8Array | undefined
     const joiner = (components: Components): ConnectionEncrypter => ({
-      protocol: DOOR_PROTOCOL,
+      protocol: JOIN_PROTOCOL,
       secureInbound: async () => await Promise.reject(new Error('a joiner accepts no connections')),
       secureOutbound: async (stream, options) => {
         await offerKeys(stream, [offerKeyOf(key)], options?.signal === undefined ? {} : { signal: options.signal })
@@ -121,20 +121,20 @@ export async function visitDoor(
 }
 
 function joinNoise(key: Uint8Array): MakeNoise {
-  return noise({ prologueBytes: deriveFrom(key, DOOR_PROTOCOL) })
+  return noise({ prologueBytes: deriveFrom(key, JOIN_PROTOCOL) })
 }
 
 function offerKeyOf(key: Uint8Array): Uint8Array {
-  return deriveFrom(key, `${DOOR_PROTOCOL}/offer`)
+  return deriveFrom(key, `${JOIN_PROTOCOL}/offer`)
 }
 
 async function receive(
-  endpoint: Door,
+  endpoint: JoinEndpoint,
   components: Components,
   stream: MessageStream,
   options: SecureConnectionOptions,
 ): Promise<void> {
-  const signal = AbortSignal.any([loopTimeout(VISIT_TIMEOUT_MS), ...(options.signal ? [options.signal] : [])])
+  const signal = AbortSignal.any([LoopTimer.signal(VISIT_TIMEOUT_MS), ...(options.signal ? [options.signal] : [])])
   const keys = endpoint.keys().slice(0, MAX_DOOR_KEYS)
   const key = keys[await takeOffer(stream, keys.map(offerKeyOf), { signal })]!
   const { connection, remotePeer } = await joinNoise(key)(components).secureInbound(stream, {
@@ -146,7 +146,7 @@ async function receive(
   const request = (await frames.read({ signal })).subarray()
   await frames.write(await endpoint.answer(request, remotePeer.toString(), key), { signal })
   // Returning aborts the connection, so wait for the joiner to read the response and disconnect.
-  await frames.read({ signal: loopTimeout(LEAVE_MS) }).catch(() => {})
+  await frames.read({ signal: LoopTimer.signal(LEAVE_MS) }).catch(() => {})
 }
 
 async function ask(

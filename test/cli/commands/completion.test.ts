@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { placeOf } from '../../../cli/commands/completion.ts'
+import { completionPosition } from '../../../cli/commands/completion.ts'
 import { greenroomCommand } from '../../../cli/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -65,7 +65,7 @@ describe('completion', () => {
 
   test('knows what a word is there for', () => {
     const program = greenroomCommand(() => async () => {})
-    const place = (...words: string[]): object => placeOf(program, words)
+    const place = (...words: string[]): object => completionPosition(program, words)
     expect(place('call', '-m', 'studio', 'tenor', '')).toMatchObject({
       command: 'call',
       option: undefined,

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { chooseMesh } from '../../../cli/mesh/choose-mesh.ts'
 import { addContext, listContexts, removeContext, useContext } from '../../../cli/commands/context.ts'
-import { contextsFile, keepContexts, MAX_CONTEXTS, readContexts } from '../../../cli/mesh/contexts.ts'
+import { contextsFile, saveContexts, MAX_CONTEXTS, readContexts } from '../../../cli/mesh/contexts.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { greenroomWith } from '../support/greenroom.ts'
 
@@ -94,6 +94,6 @@ describe('contexts', () => {
     await expect(addContext('x', 'greenroom:nonsense', {})).rejects.toThrow('truncated or altered')
     await expect(useContext('x', {})).rejects.toThrow("no context is called 'x'")
     const many = Array.from({ length: MAX_CONTEXTS + 1 }, (_, i) => [`c${i}`, 'mesh'] as const)
-    expect(() => keepContexts({ current: undefined, meshes: new Map(many) })).toThrow('256 contexts')
+    expect(() => saveContexts({ current: undefined, meshes: new Map(many) })).toThrow('256 contexts')
   })
 })

@@ -6,7 +6,7 @@ import { textOf, widthOfLine } from '../../../cli/watch/line.ts'
 import { paint } from '../../../cli/watch/paint.ts'
 import { type Page, press } from '../../../cli/watch/press.ts'
 import { drawScreen } from '../../../cli/watch/screen.ts'
-import type { Seen } from '../../../cli/watch/seen.ts'
+import type { ScreenData } from '../../../cli/watch/seen.ts'
 import { MAX_FILTER, START, TABS, type ViewState } from '../../../cli/watch/view-state.ts'
 import type { ActorVitals, MemberSnapshot } from '../../../index.ts'
 
@@ -93,7 +93,7 @@ function meshOf(): MeshModel {
   return model
 }
 
-const seen: Seen = {
+const seen: ScreenData = {
   mesh: 'studio',
   gate: { name: 'globe', id: 'id-globe' },
   model: meshOf(),
@@ -102,7 +102,7 @@ const seen: Seen = {
   log: [],
   note: undefined,
 }
-const textAt = (view: ViewState, columns: number, rows: number, what: Seen = seen): string =>
+const textAt = (view: ViewState, columns: number, rows: number, what: ScreenData = seen): string =>
   drawScreen(what, view, { columns, rows }).lines.map(textOf).join('\n')
 
 describe('the screen', () => {

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import {
-  doorKeyOf,
+  joinKeyOf,
   encodeGrant,
   encodeInvitation,
   type Invitation,
@@ -13,7 +13,7 @@ import {
   readGrant,
   readInvitation,
 } from '../../../discovery/admission/invitation-format.ts'
-import { Invitations, MAX_COUNTED_INVITATIONS } from '../../../discovery/admission/invitation-issuer.ts'
+import { InvitationIssuer, MAX_COUNTED_INVITATIONS } from '../../../discovery/admission/invitation-issuer.ts'
 import { invite } from '../../../index.ts'
 import { isInvitation, MAX_INVITATION_CHARACTERS } from '../../../node/input/find-invitation.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
@@ -26,7 +26,7 @@ const secret = new Uint8Array(randomBytes(32))
 const address = '/ip4/192.0.2.7/tcp/4001/p2p/12D3KooWGj1SUB9VXFtGohS9sKkLMQNtUsmchZ1NVFwkgcm4tCTc'
 
 function invitation(limits: Parameters<typeof newGrant>[2] = {}, addresses: string[] = [address]): Invitation {
-  return { ...newGrant(secret, 'studio', limits), doorKey: doorKeyOf(secret), addresses }
+  return { ...newGrant(secret, 'studio', limits), doorKey: joinKeyOf(secret), addresses }
 }
 
 describe('an invitation', () => {
@@ -107,7 +107,8 @@ describe('a grant', () => {
 })
 
 describe('a machine', () => {
-  const machine = (mesh = 'studio', its = secret): Invitations => new Invitations(mesh, () => its, runtime.path)
+  const machine = (mesh = 'studio', its = secret): InvitationIssuer =>
+    new InvitationIssuer(mesh, () => its, runtime.path)
 
   test('lets in any number by an invitation without limits, also one that another machine made', async () => {
     const grant = newGrant(secret, 'studio', {})

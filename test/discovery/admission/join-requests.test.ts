@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { doorKeyOf } from '../../../discovery/admission/invitation-format.ts'
+import { joinKeyOf } from '../../../discovery/admission/invitation-format.ts'
 import { renew } from '../../../discovery/admission/join-requests.ts'
 import { type Ledger, newLedger } from '../../../discovery/admission/ledger.ts'
 import { encode } from '../../../rpc/codec/codec.ts'
@@ -15,7 +15,7 @@ const newSecret = (): Uint8Array => new Uint8Array(randomBytes(32))
 test('who asks for the newest secret hears whether it was refused, nobody has a later one, the door is shut, or nobody is there', async () => {
   const [former, newest] = [newSecret(), newSecret()]
   const refused = async (): Promise<Uint8Array> => encode(['refused', 'it was not known here']).slice()
-  const door = { keys: () => [doorKeyOf(former)], answer: refused }
+  const door = { keys: () => [joinKeyOf(former)], answer: refused }
   const listen = ['/ip4/127.0.0.1/tcp/0']
   const root = await startHost({ identity: await openIdentity(), secret: former, listen, joinEndpoint: door })
   const identity = await openIdentity()

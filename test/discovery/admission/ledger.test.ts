@@ -3,8 +3,8 @@ import { mkdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { MAX_BAN_REASON, MAX_BANS, openBan, type SignedBan } from '../../../discovery/records/ban.ts'
-import { keepLedger, readLedger } from '../../../discovery/admission/ledger-file.ts'
-import { packNews, unpackNews } from '../../../discovery/admission/ledger-messages.ts'
+import { saveLedger, readLedger } from '../../../discovery/admission/ledger-file.ts'
+import { packUpdate, unpackUpdate } from '../../../discovery/admission/ledger-messages.ts'
 import {
   KNOWN_MEMBER_MS,
   Ledger,
@@ -95,7 +95,7 @@ describe('a ban', () => {
     ban(ledger, bob.peerId, false)
     for (let i = 1; i < MAX_BANS; i++) ban(ledger, (await openIdentity()).peerId)
     ban(ledger, eve.peerId)
-    expect(ledger.words).toHaveLength(MAX_BANS)
+    expect(ledger.banEntries).toHaveLength(MAX_BANS)
     expect(() => ban(ledger, bob.peerId)).toThrow('are banned')
     expect(() => ledger.ban(eve.peerId, '', true, 'x'.repeat(MAX_BAN_REASON + 1), by(ada), ada, now)).toThrow('reason')
   }, 60_000)
@@ -165,8 +165,8 @@ describe('a change of the secret', () => {
     const ledger = fresh()
     rotate(ledger, ada, [ada])
     expect(ledger.secrets.map(({ until }) => until)).toEqual([undefined, now + 1_000])
-    expect(ledger.doorSecrets(now + RENEW_MS - 1)).toHaveLength(2)
-    expect(ledger.doorSecrets(now + RENEW_MS)).toEqual([ledger.newest])
+    expect(ledger.joinSecrets(now + RENEW_MS - 1)).toHaveLength(2)
+    expect(ledger.joinSecrets(now + RENEW_MS)).toEqual([ledger.newest])
     for (let i = 0; i < 9; i++) rotate(ledger, ada, [ada], now + i)
     expect(ledger.secrets).toHaveLength(1 + MAX_FORMER_SECRETS)
     for (const overlap of [MIN_OVERLAP_MS - 1, MAX_OVERLAP_MS + 1, 1.5])
@@ -267,13 +267,13 @@ test('a ledger is kept in a file of this user, and what others wrote meanwhile i
   one.see('somebody', now - 9)
   one.see('somebody', now + 9)
   one.see('a stranger', now, 'zB')
-  expect(await keepLedger(path, one)).toBe(false)
+  expect(await saveLedger(path, one)).toBe(false)
   const kept = await readLedger(path, mesh)
   expect(kept?.content.known.get('somebody')).toEqual({ since: now - 9, last: now + 9 })
   expect(kept?.seen).toContainEqual({ id: 'a stranger', name: 'zB' })
   expect(statSync(path).mode & 0o777).toBe(0o600)
   ban(two, bob.peerId)
-  expect(await keepLedger(path, two)).toBe(true)
+  expect(await saveLedger(path, two)).toBe(true)
   const read = await readLedger(path, mesh)
   expect(read?.newest).toEqual(one.newest)
   expect(read?.banned.map(({ peer }) => peer).sort()).toEqual([bob.peerId, eve.peerId].sort())
@@ -293,8 +293,8 @@ test('a program that missed many changes takes over what this user has joined by
   expect(running.follow(elsewhere, now)).toBe(false)
   expect(stranger.follow(joined, now)).toBe(false)
   expect([joined.hasHad(secret), elsewhere.hasHad(secret)]).toEqual([true, false])
-  await keepLedger(path, joined)
-  expect(await keepLedger(path, running)).toBe(true)
+  await saveLedger(path, joined)
+  expect(await saveLedger(path, running)).toBe(true)
   expect(running.newest).toEqual(newest)
   expect(running.follow(joined, now)).toBe(false)
   expect((await readLedger(path, mesh))?.newest).toEqual(newest)
@@ -303,11 +303,11 @@ test('a program that missed many changes takes over what this user has joined by
 test.each([[undefined], [[]], [[1, []]], [[null, [[1, 2]]]], [[[1, 2, 3], []]]])(
   '%j is no news of a ledger',
   (value) => {
-    expect(() => unpackNews(value, mesh, now)).toThrow(/./)
+    expect(() => unpackUpdate(value, mesh, now)).toThrow(/./)
     const ledger = fresh()
     const word = ban(ledger, eve.peerId)
     const rotation = rotate(ledger, ada, [ada])
-    const { bans, rotation: read } = unpackNews(packNews({ rotation, bans: [word] }), mesh, now)
+    const { bans, rotation: read } = unpackUpdate(packUpdate({ rotation, bans: [word] }), mesh, now)
     expect([bans[0]?.ban, read?.rotation]).toEqual([word.ban, rotation.rotation])
   },
 )

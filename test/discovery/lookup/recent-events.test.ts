@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import type { Discovery } from '../../../discovery/shell/discovery.ts'
 import type { Observation } from '../../../discovery/shell/observation.ts'
-import { keepNews, MAX_KEPT_NEWS } from '../../../discovery/lookup/recent-events.ts'
+import { keepRecentEvents, MAX_KEPT_NEWS } from '../../../discovery/lookup/recent-events.ts'
 
 test('a root remembers the latest of what concerns the whole mesh, and not what concerns its links', () => {
   let tell: (observed: Observation) => void = () => {}
   const registry = { stored: () => undefined }
   const discovery = { state: { registry }, onEvent: (listener: typeof tell) => (tell = listener) }
-  const news = keepNews(discovery as unknown as Discovery)
+  const news = keepRecentEvents(discovery as unknown as Discovery)
   for (let term = 1; term <= MAX_KEPT_NEWS + 2; term++) {
     tell({ type: 'stands', term })
     tell({ type: 'linkUp', peerId: 'somebody' })

@@ -86,7 +86,9 @@ test('nothing is no name', () => {
 })
 
 test('the words for a selection stay short', () => {
-  const { words } = selectionOf('twin', { where: { tags: Array.from({ length: 32 }, (_, i) => `${i}`.repeat(60)) } })
+  const { description: words } = selectionOf('twin', {
+    where: { tags: Array.from({ length: 32 }, (_, i) => `${i}`.repeat(60)) },
+  })
   expect(words).toMatch(/^an actor named 'twin' where \{ tags:/)
   expect(words.length).toBeLessThan(200)
 })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { createCore } from '../../../discovery/core/state/state.ts'
-import { readJoinPlaces } from '../../../discovery/seeds/join-addresses.ts'
-import { MAX_PLACE_ADDRESSES, PlaceWatch } from '../../../discovery/seeds/seed-watch.ts'
+import { readJoinSeeds } from '../../../discovery/seeds/join-addresses.ts'
+import { MAX_PLACE_ADDRESSES, SeedWatch } from '../../../discovery/seeds/seed-watch.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
 import { MAX_JOIN_PLACES } from '../../../discovery/seeds/join-addresses.ts'
 
@@ -12,10 +12,10 @@ async function look(
 ): Promise<{ hinted: string[]; asked: string[] }> {
   const hinted: string[] = []
   const asked: string[] = []
-  const watch = new PlaceWatch({
+  const watch = new SeedWatch({
     host: {
       peerId: 'self',
-      meet: async (address) => {
+      dialAddress: async (address) => {
         asked.push(address)
         const peer = there.get(address)
         if (peer === undefined) throw new Error('nobody is there')
@@ -26,7 +26,7 @@ async function look(
       state: createCore({ profile: profiles.loopback }),
       hint: (peers) => hinted.push(...peers.map(({ peerId }) => peerId)),
     },
-    places: ['/dns4/mesh.internal/tcp/4001'],
+    seeds: ['/dns4/mesh.internal/tcp/4001'],
     resolve: async () => await Promise.resolve(addresses.map((address) => ({ address, family: 4 }))),
   })
   await watch.first
@@ -52,8 +52,8 @@ test('of one name MAX_PLACE_ADDRESSES are dialled', async () => {
 test('places are told from addresses with peer ids, and there are MAX_JOIN_PLACES at most', () => {
   const peer = '12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb'
   const place = '/dns4/mesh.internal/tcp/4001'
-  const { hints, places } = readJoinPlaces([place, `/ip4/192.0.2.1/tcp/1/p2p/${peer}`])
+  const { hints, places } = readJoinSeeds([place, `/ip4/192.0.2.1/tcp/1/p2p/${peer}`])
   expect([places, hints.map(({ peerId }) => peerId)]).toEqual([[place], [peer]])
-  expect(() => readJoinPlaces(Array.from({ length: MAX_JOIN_PLACES + 1 }, () => place))).toThrow('at most 16')
-  expect(() => readJoinPlaces(['nowhere'])).toThrow("'nowhere'")
+  expect(() => readJoinSeeds(Array.from({ length: MAX_JOIN_PLACES + 1 }, () => place))).toThrow('at most 16')
+  expect(() => readJoinSeeds(['nowhere'])).toThrow("'nowhere'")
 })

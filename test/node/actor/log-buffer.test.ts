@@ -3,16 +3,16 @@ import { type CallRef, CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import {
   areaLog,
-  lastingLogLevel,
+  permanentLogLevel,
   logLevel,
   MAX_LEVEL_MS,
   nameLogs,
-  passingLogLevel,
+  temporaryLogLevel,
   redirectLogs,
   setLogLevel,
 } from '../../../node/actor/log.ts'
 import {
-  LogBook,
+  LogBuffer,
   type LogLine,
   MAX_KEPT_CHARACTERS,
   MAX_KEPT_LINES,
@@ -29,7 +29,7 @@ afterEach(() => {
 
 describe('the book of a log', () => {
   test('keeps the latest lines, and counts all of them', () => {
-    const book = new LogBook(actor)
+    const book = new LogBuffer(actor)
     for (let i = 1; i <= 3 * MAX_KEPT_LINES + 5; i++) book.write(line(`line ${i}`))
     const kept = book.recent()
     expect(kept).toHaveLength(MAX_KEPT_LINES)
@@ -38,7 +38,7 @@ describe('the book of a log', () => {
   })
 
   test('keeps no more characters than its bound, however long the lines are', () => {
-    const book = new LogBook(actor)
+    const book = new LogBuffer(actor)
     for (let i = 0; i < 200; i++) book.write(line('x'.repeat(MAX_LINE_TEXT)))
     const characters = book.recent().reduce((sum, { text }) => sum + text.length, 0)
     expect(characters).toBeLessThanOrEqual(MAX_KEPT_CHARACTERS)
@@ -46,7 +46,7 @@ describe('the book of a log', () => {
   })
 
   test('tells those who read along, until they leave', () => {
-    const book = new LogBook(actor)
+    const book = new LogBuffer(actor)
     const read: string[] = []
     const leave = book.read(({ text }) => void read.push(text))
     book.write(line('one'))
@@ -98,11 +98,11 @@ describe('a level for a time', () => {
     setLogLevel('info')
     setLogLevel('trace', 1_000)
     setLogLevel('debug', 5_000)
-    expect([logLevel(), lastingLogLevel()]).toEqual(['debug', 'info'])
+    expect([logLevel(), permanentLogLevel()]).toEqual(['debug', 'info'])
     vi.advanceTimersByTime(2_000)
-    expect(passingLogLevel()).toEqual({ level: 'debug', forMs: 3_000 })
+    expect(temporaryLogLevel()).toEqual({ level: 'debug', forMs: 3_000 })
     vi.advanceTimersByTime(3_000)
-    expect([logLevel(), lastingLogLevel(), passingLogLevel()]).toEqual(['info', 'info', undefined])
+    expect([logLevel(), permanentLogLevel(), temporaryLogLevel()]).toEqual(['info', 'info', undefined])
   })
 
   test('is over when a level is set that stays', () => {

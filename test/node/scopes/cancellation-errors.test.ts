@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { isEcho, isStrayEcho } from '../../../node/scopes/cancellation-errors.ts'
+import { isCancellationError, isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
 import { Cancelled } from '../../../node/errors/errors.ts'
 
 const reason = new Cancelled('donny', 'enough')
@@ -12,7 +12,7 @@ describe('an echo', () => {
     ['what `await using` makes of two echoes', suppressed(reason, abortError(reason))],
     ['what several resources make of theirs', suppressed(reason, suppressed(reason, reason))],
   ])('%s is one', (_, error) => {
-    expect(isEcho(error, reason)).toBe(true)
+    expect(isCancellationError(error, reason)).toBe(true)
   })
 
   test.each([
@@ -30,12 +30,12 @@ describe('an echo', () => {
     ['null', null],
     ['a string', 'enough'],
   ])('%s is none', (_, error) => {
-    expect(isEcho(error, reason)).toBe(false)
+    expect(isCancellationError(error, reason)).toBe(false)
   })
 
   test('nothing is an echo of a scope that was not cancelled', () => {
-    expect(isEcho(reason, undefined)).toBe(false)
-    expect(isEcho(undefined, undefined)).toBe(false)
+    expect(isCancellationError(reason, undefined)).toBe(false)
+    expect(isCancellationError(undefined, undefined)).toBe(false)
   })
 })
 
@@ -55,7 +55,7 @@ describe('the echo of some cancel, which nobody awaited', () => {
     ['what throws when it is looked at', hostile, false],
     ['nothing', undefined, false],
   ])('%s is told apart', (_, error, echo) => {
-    expect(isStrayEcho(error)).toBe(echo)
+    expect(isAnyCancellationError(error)).toBe(echo)
   })
 })
 

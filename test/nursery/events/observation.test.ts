@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { type ActorEvent, ActorEvents, MAX_EVENT_TEXT } from '../../../node/actor/actor-events.ts'
-import { LogBook, type LogLine } from '../../../node/actor/log-buffer.ts'
+import { LogBuffer, type LogLine } from '../../../node/actor/log-buffer.ts'
 import type { ParentMessage } from '../../../nursery/process/boot-message.ts'
 import { LatestWins, SAY_AGAIN_MS } from '../../../nursery/process/latest-wins.ts'
 import { MAX_OBSERVED_CHARACTERS, MAX_OBSERVED_ITEMS } from '../../../nursery/events/lossy-queue.ts'
@@ -12,7 +12,7 @@ import {
   type Observed,
   readObserved,
   unionOf,
-  type Wish,
+  type ObserveFilter,
 } from '../../../nursery/events/observed.ts'
 import {
   BATCH_PACE_MS,
@@ -20,19 +20,19 @@ import {
   OBSERVED_AT_ONCE,
   ObservedQueue,
 } from '../../../nursery/events/observed-queue.ts'
-import { PASS_UP_MS, PassingUp, UNTAKEN_MS } from '../../../nursery/events/forwarding.ts'
+import { PASS_UP_MS, Forwarder, UNTAKEN_MS } from '../../../nursery/events/forwarding.ts'
 
 const actor = { name: 'donny', id: 'id-of-donny' }
 const fact = { type: 'restarting', child: { name: 'phoenix', id: 'id' }, why: 'it burnt', delayMs: 5 } as const
-const all: Wish = { events: true, level: 'trace' }
+const all: ObserveFilter = { events: true, level: 'trace' }
 
 function line(seq: number, text = 'text', level: LogLine['level'] = 'info'): Observed {
   return { line: { at: seq, seq, actor, area: 'actor', level, text } }
 }
 
-function opened(): { observation: Observation; events: ActorEvents; book: LogBook } {
+function opened(): { observation: Observation; events: ActorEvents; book: LogBuffer } {
   const events = new ActorEvents(actor)
-  const book = new LogBook(actor)
+  const book = new LogBuffer(actor)
   return { observation: new Observation(events, book), events, book }
 }
 
@@ -96,7 +96,7 @@ test('who wants the events of all and the lines of one is not passed the lines o
 describe('an actor', () => {
   test('is listened to while somebody observes, and children hear of what is wanted, and of its end', () => {
     const { observation, events, book } = opened()
-    const wishes: Wish[] = []
+    const wishes: ObserveFilter[] = []
     const forget = observation.add({ observe: (wish) => void wishes.push(wish), recall: async () => [] })
     events.emit(fact)
     expect(wishes).toEqual([])
@@ -145,7 +145,7 @@ describe('an actor', () => {
       { missed: 1e300 },
       { discovery: { at: 1, type: 'joined', alone: true } },
     ]
-    observation.fromBelow(told)
+    observation.receiveFromChild(told)
     expect(queue.takeAll()).toEqual([{ missed: 3 }, { event }, line(1)])
     expect(readObserved({ discovery: { at: 1, type: 'joined', alone: true } })).toBeDefined()
   })
@@ -172,10 +172,10 @@ describe('what is passed up to a parent', () => {
   test('leaves a batch at a time, the next one when it was taken; events leave at once', () => {
     const { observation, events, book } = opened()
     const sent: Observed[][] = []
-    const passing = new PassingUp(observation, (items) => void sent.push(items))
+    const passing = new Forwarder(observation, (items) => void sent.push(items))
     const say = (text: string): void => book.write({ at: 1, level: 'info', area: 'actor', text })
     say('nobody hears this')
-    passing.wish(all)
+    passing.setFilter(all)
     say('one')
     say('two')
     expect(sent).toEqual([])
@@ -184,14 +184,14 @@ describe('what is passed up to a parent', () => {
     events.emit(fact)
     vi.advanceTimersByTime(2 * PASS_UP_MS)
     expect(sent).toHaveLength(1)
-    passing.taken()
+    passing.acknowledge()
     vi.advanceTimersByTime(PASS_UP_MS)
     expect(sent).toHaveLength(2)
-    passing.taken()
+    passing.acknowledge()
     events.emit(fact)
     expect(sent).toHaveLength(3)
-    passing.taken()
-    passing.wish({ events: false, level: 'silent' })
+    passing.acknowledge()
+    passing.setFilter({ events: false, level: 'silent' })
     events.emit(fact)
     vi.advanceTimersByTime(PASS_UP_MS)
     expect(sent).toHaveLength(3)
@@ -200,8 +200,8 @@ describe('what is passed up to a parent', () => {
   test('goes on, slowly, when what was passed up is never taken: it may have been lost', () => {
     const { observation, events } = opened()
     const sent: Observed[][] = []
-    const passing = new PassingUp(observation, (items) => void sent.push(items))
-    passing.wish(all)
+    const passing = new Forwarder(observation, (items) => void sent.push(items))
+    passing.setFilter(all)
     for (let i = 0; i < 10; i++) events.emit(fact)
     expect(sent.map((items) => items.length)).toEqual([1])
     vi.advanceTimersByTime(UNTAKEN_MS + PASS_UP_MS)
@@ -215,10 +215,10 @@ describe('what is passed up to a parent', () => {
 test('a child that hears nothing has one wish to read, however often it changes, and learns the latest one', () => {
   const sent: ParentMessage[] = []
   const latest = new LatestWins((message) => void sent.push(message))
-  const say = (forMs: number): void => latest.say({ type: 'logLevel', level: 'info', forMs })
+  const say = (forMs: number): void => latest.send({ type: 'logLevel', level: 'info', forMs })
   for (let i = 1; i <= 1_000; i++) say(i)
   expect(sent).toEqual([{ type: 'logLevel', level: 'info', forMs: 1 }])
-  latest.heard()
+  latest.acknowledge()
   expect(sent.at(-1)).toEqual({ type: 'logLevel', level: 'info', forMs: 1_000 })
   say(1_001)
   vi.advanceTimersByTime(SAY_AGAIN_MS)

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import { nurseryReports } from '../../../index.ts'
 import {
   attachReport,
-  Books,
-  ChildPage,
+  NurseryRecorder,
+  ChildRecorder,
   MAX_REPORTED_CHILDREN,
   MAX_REPORTED_STEPS,
   MAX_REPORTED_TEXT,
@@ -12,7 +12,7 @@ import {
 
 describe('a report', () => {
   test('forgets the children that ended first when there are too many, and counts them', () => {
-    const books = new Books('root')
+    const books = new NurseryRecorder('root')
     const alive = books.open('actor', 'alive')
     for (let i = 0; i < MAX_REPORTED_CHILDREN + 9; i++) books.open('task', `task ${i}`).end('done')
     const { children, forgotten } = books.read()
@@ -25,14 +25,14 @@ describe('a report', () => {
   })
 
   test('tells nothing of a child that is too many while all the others are alive', () => {
-    const books = new Books('root')
+    const books = new NurseryRecorder('root')
     for (let i = 0; i <= MAX_REPORTED_CHILDREN; i++) books.open('task', `task ${i}`)
     expect(books.read()).toMatchObject({ forgotten: 1 })
     expect(books.read().children.at(-1)?.name).toBe(`task ${MAX_REPORTED_CHILDREN - 1}`)
   })
 
   test('remembers the latest steps and restarts of a child, and counts all restarts', () => {
-    const page = new ChildPage('actor', 'phoenix')
+    const page = new ChildRecorder('actor', 'phoenix')
     for (let i = 0; i < 100; i++) {
       page.step('cancel', `step ${i}`)
       page.restart(`restart ${i}`, 1.4)
@@ -44,7 +44,7 @@ describe('a report', () => {
   })
 
   test('shortens a long reason, and keeps the first end of a child', () => {
-    const page = new ChildPage('task', 'wordy')
+    const page = new ChildRecorder('task', 'wordy')
     page.end('failed', 'x'.repeat(MAX_REPORTED_TEXT * 2))
     page.end('done')
     expect(page.read().outcome).toBe('failed')
@@ -53,7 +53,7 @@ describe('a report', () => {
   })
 
   test('is a picture of its moment: what happens later does not change it', () => {
-    const books = new Books('root')
+    const books = new NurseryRecorder('root')
     const page = books.open('actor', 'a')
     const before = books.read()
     page.step('SIGKILL', 'late')
@@ -65,7 +65,7 @@ describe('a report', () => {
 
   test('is tied to errors in a bounded number, the latest ones', () => {
     const error = new Error('through many nurseries')
-    for (let i = 0; i < MAX_REPORTS_OF_ERROR + 5; i++) attachReport(error, new Books(`nursery ${i}`).read())
+    for (let i = 0; i < MAX_REPORTS_OF_ERROR + 5; i++) attachReport(error, new NurseryRecorder(`nursery ${i}`).read())
     expect(nurseryReports(error).length).toBe(MAX_REPORTS_OF_ERROR)
     expect(nurseryReports(error).at(-1)?.actor).toBe(`nursery ${MAX_REPORTS_OF_ERROR + 4}`)
   })

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } fr
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { keepMembership } from '../../../discovery/rendezvous/membership.ts'
+import { saveMembership } from '../../../discovery/rendezvous/membership.ts'
 import {
   acceptInvitation,
   currentActor,
@@ -203,7 +203,7 @@ describe('with an invitation', () => {
     await onMachine('torn', async () => {
       const mesh = await joinMesh({ mesh: 'studio' })
       await mesh.leave()
-      await keepMembership('studio', { secret: new Uint8Array(32), invitation: 'one', addresses: [] })
+      await saveMembership('studio', { secret: new Uint8Array(32), invitation: 'one', addresses: [] })
       await expect(joinMesh({ mesh: 'studio' })).rejects.toMatchObject({ code: 'MESH_NAME_IN_USE' })
       expect(await leaveMesh('studio')).toBe(true)
       expect((await knownMeshes()).filter(({ name }) => name === 'studio')).toEqual([])

@@ -1,14 +1,16 @@
 import { expect, test } from 'vitest'
-import { type News, storyOf } from '../../../nursery/observe/merge-events.ts'
+import { type DiscoveryHistory, mergeEvents } from '../../../nursery/observe/merge-events.ts'
 
 /** What a root remembers, as words and when it learnt of them. */
-function newsOf(name: string, told: Readonly<Record<string, number>>): News {
-  const items = Object.entries(told).map(([type, at]) => ({ discovery: { type, at } }) as unknown as News['items'][0])
+function newsOf(name: string, told: Readonly<Record<string, number>>): DiscoveryHistory {
+  const items = Object.entries(told).map(
+    ([type, at]) => ({ discovery: { type, at } }) as unknown as DiscoveryHistory['items'][0],
+  )
   return { from: { name, id: name, addresses: [] }, items }
 }
 
-function told(...news: News[]): string[] {
-  return [...storyOf(news)].map(([item, { name }]) =>
+function told(...news: DiscoveryHistory[]): string[] {
+  return [...mergeEvents(news)].map(([item, { name }]) =>
     'discovery' in item ? `${name}: ${item.discovery.type} ${item.discovery.at}` : '',
   )
 }

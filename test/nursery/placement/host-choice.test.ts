@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Registry } from '../../../discovery/core/registry/registry.ts'
 import type { ActorRecord } from '../../../discovery/records/record.ts'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
-import { GuestOutput, MAX_HELD_OUTPUT } from '../../../nursery/placement/guest-output.ts'
+import { HostedOutput, MAX_HELD_OUTPUT } from '../../../nursery/placement/guest-output.ts'
 import { hostSelection, MAX_HOST_CHOICES, noHost, rankHosts } from '../../../nursery/placement/host-choice.ts'
 import { hostingSettings, PLACED_ACTORS_BOUND } from '../../../nursery/placement/hosting-options.ts'
 import { moduleName } from '../../../nursery/placement/module-name.ts'
@@ -122,7 +122,7 @@ test('allowSpawn takes true, or a directory and numbers within their bounds', ()
 
 test('output is held within a bound while the owner is out of reach, and what was lost is counted', async () => {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()]
-  const output = new GuestOutput(stdout, stderr)
+  const output = new HostedOutput(stdout, stderr)
   stdout.write('kept')
   stdout.write(Buffer.alloc(MAX_HELD_OUTPUT))
   await new Promise((resolve) => setImmediate(resolve))

@@ -243,7 +243,7 @@ describe('a warm actor', () => {
     unlisten()
     await openNursery(async (nursery) => {
       const isKnown = (): boolean => findActors('new').some(({ id }) => id === peers[0])
-      const met = discovery.met(peers[0]!).then(isKnown)
+      const met = discovery.whenRegistered(peers[0]!).then(isKnown)
       expect(isKnown()).toBe(false)
       await nursery.startActor('new', { modules })
       expect(await met).toBe(true)
@@ -263,7 +263,7 @@ describe('a warm actor', () => {
       await openNursery(
         async (nursery) => {
           const { cancelled } = await cancelScope(async (scope) => {
-            vi.spyOn(discovery, 'met').mockImplementationOnce(async () => {
+            vi.spyOn(discovery, 'whenRegistered').mockImplementationOnce(async () => {
               scope.cancel()
               await new Promise(() => {})
             })

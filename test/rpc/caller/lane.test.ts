@@ -4,7 +4,7 @@ import { ActorDied, Cancelled, DeadlineExceeded, ProtocolError, RemoteActorError
 import { MAX_CALLS_WAITING, MAX_WAITING_BYTES } from '../../../rpc/caller/call-queue.ts'
 import { encodeFailure } from '../../../rpc/codec/error-codec.ts'
 import { Stats } from '../../../rpc/stats/stats.ts'
-import { Kinship } from '../../../rpc/wire/tree-auth.ts'
+import { TreeAuth } from '../../../rpc/wire/tree-auth.ts'
 import { checkFunctionId } from '../../../rpc/functions/exposed.ts'
 import { MAX_CALLS_IN_FLIGHT } from '../../../rpc/caller/calls-in-flight.ts'
 import { Lane } from '../../../rpc/caller/lane.ts'
@@ -44,7 +44,7 @@ function open(obituary: () => Promise<ActorDied | undefined> = () => Promise.res
   const lane = new Lane({
     peer: gretchen,
     stats: new Stats(),
-    acquaintance: new Kinship('donny', new Uint8Array(32), 'tree').meet('gretchen'),
+    peerAuth: new TreeAuth('donny', new Uint8Array(32), 'tree').forPeer('gretchen'),
     nextId: () => ++id,
     onClose: obituary,
     openPart: async () => await Promise.reject(new Error('no part is opened here')),

@@ -15,10 +15,10 @@ test('a lane that was opened ahead, or is being opened, is that of the first cal
   await using mesh = await meshInProcess([ledger], 3)
   const [a, b, c] = mesh.actors as [InProcessActor, InProcessActor, InProcessActor]
   for (const other of [b, c]) await a.host.connect(other.id, other.target.addresses)
-  a.rpc.expect(b.id)
-  a.rpc.expect(b.id)
+  a.rpc.preopenLane(b.id)
+  a.rpc.preopenLane(b.id)
   expect(await a.portalTo(b).run(note, 1)).toBe(1)
-  a.rpc.expect(c.id)
+  a.rpc.preopenLane(c.id)
   await eventually('it is open', () => streamsBetween(a, c) > 0)
   expect(await a.portalTo(c).run(note, 2)).toBe(2)
   await eventually('one is left', () => streamsBetween(a, b) === 1 && streamsBetween(a, c) === 1)
@@ -27,7 +27,7 @@ test('a lane that was opened ahead, or is being opened, is that of the first cal
 test('who cannot be reached ahead is called as any other', async () => {
   await using mesh = await meshInProcess([ledger])
   const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
-  a.rpc.expect(b.id)
+  a.rpc.preopenLane(b.id)
   expect(await a.portalTo(b).run(note, 1)).toBe(1)
 })
 
@@ -35,7 +35,7 @@ test('a lane that was opened ahead and ended by its peer is opened anew', async 
   await using mesh = await meshInProcess([ledger])
   const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
   const connection = await a.host.connect(b.id, b.target.addresses)
-  a.rpc.expect(b.id)
+  a.rpc.preopenLane(b.id)
   await eventually('it is open', () => streamsBetween(a, b) > 0)
   connection.abort(new Error('the cable was cut'))
   await eventually('it is gone', () => streamsBetween(a, b) === 0)

@@ -24,7 +24,7 @@ function inOrder(actors: readonly InProcessActor[]): [InProcessActor, InProcessA
 /** Dials a peer that is connected: to libp2p an address without a peer id is that of somebody else. */
 async function dialAnyway(from: InProcessActor, to: InProcessActor): Promise<void> {
   const port = to.host.addresses().find((address) => address.includes('/tcp/')) ?? ''
-  await from.host.meet(port.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))
+  await from.host.dialAddress(port.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))
 }
 
 test('two actors that dial each other at one moment end with one connection, and their calls go on in order', async () => {
@@ -60,7 +60,7 @@ test('a lane that was opened ahead goes over to the connection that stays, and k
   const [lower, higher] = inOrder(mesh.actors)
   await dialAnyway(higher, lower)
   await eventually('they are connected', () => connectionsOf(lower).length === 1)
-  lower.rpc.expect(higher.id)
+  lower.rpc.preopenLane(higher.id)
   await eventually('it is open', () => connectionsOf(lower).some(({ streams }) => streams > 0))
   await dialAnyway(lower, higher)
   await eventually('one is left', () => [lower, higher].every((actor) => connectionsOf(actor).length === 1))

@@ -114,10 +114,12 @@ describe('a call by the text of its name', () => {
   test('that is cancelled reaches the function', async () => {
     const scope = new CancelScope(currentScope())
     const hanging = scope.run(async () => await a.portalTo(b).invoke('stage#hang'))
-    await eventually('hang runs', () => b.rpc.underWay().served.some(({ functionId }) => functionId === 'stage#hang'))
+    await eventually('hang runs', () =>
+      b.rpc.activeCalls().served.some(({ functionId }) => functionId === 'stage#hang'),
+    )
     scope.cancel('enough')
     expect(await failureOf(hanging)).toMatchObject({ code: 'CANCELLED' })
-    expect(b.rpc.underWay().served.filter(({ functionId }) => functionId === 'stage#hang')).toEqual([])
+    expect(b.rpc.activeCalls().served.filter(({ functionId }) => functionId === 'stage#hang')).toEqual([])
   })
 
   test('that raises is told as any other error is', async () => {

@@ -1,22 +1,22 @@
 import { expect, test } from 'vitest'
-import { WaitingLine } from '../../../rpc/queues/fifo.ts'
+import { Fifo } from '../../../rpc/queues/fifo.ts'
 
 const members = Array.from({ length: 5 }, (_, i) => ({ i }))
 
 test('who came first leaves first; who gives up is passed over', () => {
-  const line = new WaitingLine<object>()
+  const line = new Fifo<object>()
   for (const member of members) line.push(member)
   expect(line.shift()).toBe(members[0])
-  line.leave(members[1]!)
-  line.leave(members[3]!)
+  line.remove(members[1]!)
+  line.remove(members[3]!)
   expect(line.size).toBe(2)
   expect([line.shift(), line.shift(), line.shift()]).toEqual([members[2], members[4], undefined])
 })
 
 test('an emptied line goes on with whoever comes next', () => {
-  const line = new WaitingLine<object>()
+  const line = new Fifo<object>()
   line.push(members[0]!)
-  line.leave(members[0]!)
+  line.remove(members[0]!)
   expect(line.shift()).toBeUndefined()
   line.push(members[1]!)
   line.push(members[2]!)
@@ -26,7 +26,7 @@ test('an emptied line goes on with whoever comes next', () => {
 })
 
 test('a long line is taken apart in no more time than it took to build', () => {
-  const line = new WaitingLine<object>()
+  const line = new Fifo<object>()
   const many = Array.from({ length: 65_536 }, (_, i) => ({ i }))
   for (const member of many) line.push(member)
   expect(many.every((member) => line.shift() === member)).toBe(true)

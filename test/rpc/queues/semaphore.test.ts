@@ -1,42 +1,42 @@
 import { expect, test } from 'vitest'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
-import { Places } from '../../../rpc/queues/semaphore.ts'
+import { Semaphore } from '../../../rpc/queues/semaphore.ts'
 import { within } from '../../support/within.ts'
 
 const full = new Error('full')
 const scope = new CancelScope()
 
 test('who finds no place waits until one is given, in the order of arrival', async () => {
-  const places = new Places(1, 10, () => full)
-  expect(places.take(scope)).toBeUndefined()
+  const places = new Semaphore(1, 10, () => full)
+  expect(places.acquire(scope)).toBeUndefined()
   const order: number[] = []
   const waiting = [1, 2, 3].map(async (i) => {
-    await places.take(scope)
+    await places.acquire(scope)
     order.push(i)
-    places.give()
+    places.release()
   })
-  places.give()
+  places.release()
   await within('all of them', Promise.all(waiting))
   expect(order).toEqual([1, 2, 3])
-  expect(places.take(scope)).toBeUndefined()
+  expect(places.acquire(scope)).toBeUndefined()
 })
 
 test('who is cancelled while it waits takes no place away', async () => {
-  const places = new Places(1, 10, () => full)
-  void places.take(scope)
+  const places = new Semaphore(1, 10, () => full)
+  void places.acquire(scope)
   const cancelled = new CancelScope()
-  const gone = places.take(cancelled)
-  const next = places.take(scope)
+  const gone = places.acquire(cancelled)
+  const next = places.acquire(scope)
   cancelled.cancel('enough')
   await expect(gone).rejects.toBe(cancelled.reason)
-  places.give()
+  places.release()
   await within('the next one', next!)
 })
 
 test('more than may wait are refused', async () => {
-  const places = new Places(0, 1, () => full)
-  const first = places.take(scope)
-  await expect(places.take(scope)).rejects.toBe(full)
-  places.admitAll()
+  const places = new Semaphore(0, 1, () => full)
+  const first = places.acquire(scope)
+  await expect(places.acquire(scope)).rejects.toBe(full)
+  places.wakeAll()
   await within('the first one', first!)
 })

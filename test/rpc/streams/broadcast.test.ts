@@ -7,7 +7,7 @@ import {
   MAX_RELAYS_PER_PEER,
   type Outcome,
   readOutcomes,
-  RelayDesk,
+  BroadcastRelay,
   type RelayedCall,
 } from '../../../rpc/streams/broadcast.ts'
 import { MAX_VALUE_DEPTH } from '../../../rpc/codec/transferable.ts'
@@ -144,7 +144,7 @@ describe('a relay', () => {
 describe('a desk', () => {
   const desk = (line: (id: string) => Promise<unknown> = async () => await Promise.resolve('done')) => {
     let refused = 0
-    const made = new RelayDesk({ self: { name: 'r', id: 'r' }, call: line, refused: () => (refused += 1) })
+    const made = new BroadcastRelay({ self: { name: 'r', id: 'r' }, call: line, refused: () => (refused += 1) })
     return { made, refused: () => refused }
   }
   const request = (...args: unknown[]): ReadyRequest => ({

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { afterEach, describe, expect, test } from 'vitest'
 import { InvalidArgument, RemoteActorError } from '../../../node/errors/errors.ts'
-import { Kinship, type StackPolicy, TREE_KEY_BYTES } from '../../../rpc/wire/tree-auth.ts'
+import { TreeAuth, type StackPolicy, TREE_KEY_BYTES } from '../../../rpc/wire/tree-auth.ts'
 import { CALL, FAILURE, KINSHIP, KINSHIP_BACK, LANE_PROTOCOL } from '../../../rpc/wire/protocol.ts'
 import { libp2pWire } from '../../../rpc/wire/wire.ts'
 import { FrameStream } from '../../../rpc/wire/frame-stream.ts'
@@ -20,74 +20,74 @@ const key = (): Uint8Array => new Uint8Array(randomBytes(TREE_KEY_BYTES))
 
 describe('a proof', () => {
   const treeKey = key()
-  const donny = new Kinship('donny', treeKey, 'tree')
-  const gretchen = new Kinship('gretchen', treeKey, 'tree')
+  const donny = new TreeAuth('donny', treeKey, 'tree')
+  const gretchen = new TreeAuth('gretchen', treeKey, 'tree')
 
   test('of an actor with the same key makes it kin', () => {
-    const peer = gretchen.meet('donny')
-    expect(peer.kin).toBe(false)
-    peer.hear(donny.meet('gretchen').proof)
-    expect(peer.kin).toBe(true)
+    const peer = gretchen.forPeer('donny')
+    expect(peer.sameTree).toBe(false)
+    peer.verify(donny.forPeer('gretchen').proof)
+    expect(peer.sameTree).toBe(true)
   })
 
   test('made with another key is none', () => {
-    const peer = gretchen.meet('donny')
-    peer.hear(new Kinship('donny', key(), 'tree').meet('gretchen').proof)
-    expect(peer.kin).toBe(false)
+    const peer = gretchen.forPeer('donny')
+    peer.verify(new TreeAuth('donny', key(), 'tree').forPeer('gretchen').proof)
+    expect(peer.sameTree).toBe(false)
   })
 
   test('is worth nothing to another actor, towards another actor, or sent back', () => {
-    const overheard = donny.meet('gretchen').proof
+    const overheard = donny.forPeer('gretchen').proof
     for (const peer of [
-      gretchen.meet('walter'),
-      new Kinship('walter', treeKey, 'tree').meet('donny'),
-      donny.meet('gretchen'),
+      gretchen.forPeer('walter'),
+      new TreeAuth('walter', treeKey, 'tree').forPeer('donny'),
+      donny.forPeer('gretchen'),
     ]) {
-      peer.hear(overheard)
-      expect(peer.kin).toBe(false)
+      peer.verify(overheard)
+      expect(peer.sameTree).toBe(false)
     }
   })
 
   test.each([undefined, null, '', 'x'.repeat(32), 7, [], new Uint8Array(0), new Uint8Array(32), new Uint8Array(33)])(
     'that is %o is none, and no error',
     (proof) => {
-      const peer = gretchen.meet('donny')
-      peer.hear(proof)
-      expect(peer.kin).toBe(false)
+      const peer = gretchen.forPeer('donny')
+      peer.verify(proof)
+      expect(peer.sameTree).toBe(false)
     },
   )
 
   test('once given is not undone by a wrong one', () => {
-    const peer = gretchen.meet('donny')
-    peer.hear(donny.meet('gretchen').proof)
-    peer.hear(new Uint8Array(32))
-    expect(peer.kin).toBe(true)
+    const peer = gretchen.forPeer('donny')
+    peer.verify(donny.forPeer('gretchen').proof)
+    peer.verify(new Uint8Array(32))
+    expect(peer.sameTree).toBe(true)
   })
 
   test('who is of another tree is kin by a key of its own, and makes nobody else kin', () => {
     const own = key()
-    const walter = new Kinship('walter', own, 'tree')
-    const owner = new Kinship('owner', treeKey, 'tree')
-    owner.relate('walter', own)
-    const seen = owner.meet('walter')
-    seen.hear(walter.meet('owner').proof)
-    expect(seen.kin).toBe(true)
-    const back = walter.meet('owner')
-    back.hear(owner.meet('walter').proof)
-    expect(back.kin).toBe(true)
+    const walter = new TreeAuth('walter', own, 'tree')
+    const owner = new TreeAuth('owner', treeKey, 'tree')
+    owner.addPeerKey('walter', own)
+    const seen = owner.forPeer('walter')
+    seen.verify(walter.forPeer('owner').proof)
+    expect(seen.sameTree).toBe(true)
+    const back = walter.forPeer('owner')
+    back.verify(owner.forPeer('walter').proof)
+    expect(back.sameTree).toBe(true)
     for (const other of [donny, gretchen]) {
-      const stranger = other.meet('walter')
-      stranger.hear(walter.meet('donny').proof)
-      expect(stranger.kin).toBe(false)
+      const stranger = other.forPeer('walter')
+      stranger.verify(walter.forPeer('donny').proof)
+      expect(stranger.sameTree).toBe(false)
     }
-    owner.unrelate('walter')
-    const later = owner.meet('walter')
-    later.hear(walter.meet('owner').proof)
-    expect(later.kin).toBe(false)
+    owner.removePeerKey('walter')
+    const later = owner.forPeer('walter')
+    later.verify(walter.forPeer('owner').proof)
+    expect(later.sameTree).toBe(false)
   })
 
   test('needs a key of TREE_KEY_BYTES', () => {
-    expect(() => new Kinship('donny', new Uint8Array(TREE_KEY_BYTES - 1), 'tree')).toThrow(InvalidArgument)
+    expect(() => new TreeAuth('donny', new Uint8Array(TREE_KEY_BYTES - 1), 'tree')).toThrow(InvalidArgument)
   })
 })
 
@@ -97,9 +97,9 @@ test.each<[StackPolicy, boolean, boolean]>([
   ['none', false, false],
 ])('with %s, strangers see stacks: %s, kin: %s', (policy, stranger, kin) => {
   const treeKey = key()
-  const peer = new Kinship('gretchen', treeKey, policy).meet('donny')
+  const peer = new TreeAuth('gretchen', treeKey, policy).forPeer('donny')
   expect(peer.seesStacks).toBe(stranger)
-  peer.hear(new Kinship('donny', treeKey, policy).meet('gretchen').proof)
+  peer.verify(new TreeAuth('donny', treeKey, policy).forPeer('gretchen').proof)
   expect(peer.seesStacks).toBe(kin)
 })
 
@@ -219,15 +219,15 @@ describe('between actors', () => {
     const tree = newTree()
     const [, b] = await meshOf(tree, tree)
     const { lane, replies, id } = await rawLane(b!)
-    const peer = new Kinship(id, tree.treeKey, 'tree').meet(b!.id)
+    const peer = new TreeAuth(id, tree.treeKey, 'tree').forPeer(b!.id)
     lane.send([KINSHIP, 0, peer.proof])
     lane.send([KINSHIP, 0, peer.proof])
     lane.send([CALL, 1, 'stage#raise', ['range'], 0, 'value'])
     await eventually('the call is answered', () => replies.some(([type]) => type === FAILURE))
     const back = replies.filter(([type]) => type === KINSHIP_BACK)
     expect(back).toHaveLength(1)
-    peer.hear(back[0]![2])
-    expect(peer.kin).toBe(true)
+    peer.verify(back[0]![2])
+    expect(peer.sameTree).toBe(true)
     expect(JSON.stringify(replies)).toContain(RAISED_HERE)
   })
 })

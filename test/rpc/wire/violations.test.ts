@@ -5,7 +5,7 @@ import {
   BAN_MS,
   MAX_STRIKES,
   MAX_WATCHED_PEERS,
-  Misconduct,
+  Violations,
   REFUSED_STREAMS_PER_STRIKE,
   STRIKES_WINDOW_MS,
 } from '../../../rpc/wire/violations.ts'
@@ -14,7 +14,7 @@ import { Stats } from '../../../rpc/stats/stats.ts'
 const dropped: [peer: string, ms: number][] = []
 const lines: string[] = []
 let stats: Stats
-let misconduct: Misconduct
+let misconduct: Violations
 let undo: () => void
 
 beforeEach(() => {
@@ -23,7 +23,7 @@ beforeEach(() => {
   lines.length = 0
   undo = redirectLogs((line) => lines.push(line))
   stats = new Stats()
-  misconduct = new Misconduct((peer, _, ms) => dropped.push([peer, ms]), stats)
+  misconduct = new Violations((peer, _, ms) => dropped.push([peer, ms]), stats)
 })
 afterEach(() => {
   undo()
@@ -31,7 +31,7 @@ afterEach(() => {
 })
 
 function breach(peer: string, times: number): void {
-  for (let i = 0; i < times; i++) misconduct.breach(peer, new ProtocolError(`breach ${i}`))
+  for (let i = 0; i < times; i++) misconduct.report(peer, new ProtocolError(`breach ${i}`))
 }
 
 describe('a peer that breaks the protocol', () => {

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
-import { RelayDesk } from '../../../rpc/streams/broadcast.ts'
+import { BroadcastRelay } from '../../../rpc/streams/broadcast.ts'
 import { Builtins } from '../../../rpc/functions/builtins.ts'
 import { Callee } from '../../../rpc/callee/callee.ts'
-import { Kinship } from '../../../rpc/wire/tree-auth.ts'
+import { TreeAuth } from '../../../rpc/wire/tree-auth.ts'
 import { Lane } from '../../../rpc/caller/lane.ts'
-import { Misconduct } from '../../../rpc/wire/violations.ts'
+import { Violations } from '../../../rpc/wire/violations.ts'
 import { CALL, DESCRIBE, RESULT } from '../../../rpc/wire/protocol.ts'
 import { Stats } from '../../../rpc/stats/stats.ts'
 import { MAX_PEERS_IN_TRAFFIC, WireOwners } from '../../../rpc/wire/wire-owners.ts'
@@ -13,8 +13,8 @@ import { framed } from '../fixtures/frames.ts'
 import { RecordingWire } from '../fixtures/recording-wire.ts'
 
 const stats = new Stats()
-const violations = new Misconduct(() => {}, stats)
-const treeAuth = new Kinship('donny', new Uint8Array(32), 'tree')
+const violations = new Violations(() => {}, stats)
+const treeAuth = new TreeAuth('donny', new Uint8Array(32), 'tree')
 
 describe('the traffic of a peer', () => {
   test('is one for all wires to it, and not that of another', () => {
@@ -36,7 +36,7 @@ describe('the traffic of a peer', () => {
     const lane = new Lane({
       peer: { name: 'gretchen', id: 'gretchen' },
       stats,
-      acquaintance: treeAuth.meet('gretchen'),
+      peerAuth: treeAuth.forPeer('gretchen'),
       nextId: () => 1,
       onClose: async () => await Promise.resolve(undefined),
       openPart: async () => await Promise.reject(new Error('no part is opened here')),
@@ -58,7 +58,7 @@ describe('the traffic of a peer', () => {
       treeAuth,
       stats,
       builtins: new Builtins(),
-      relays: new RelayDesk({ self: { name: 'donny', id: 'donny' }, call: () => undefined, refused: () => {} }),
+      relays: new BroadcastRelay({ self: { name: 'donny', id: 'donny' }, call: () => undefined, refused: () => {} }),
       onCancelActor: () => {},
     })
     const wire = new RecordingWire()

@@ -9,12 +9,12 @@ export const DISTURBED_MS = 0.05
 /** Initial writes without polling. During start-up, replies wait for real work and not for a CPU to wake. */
 export const FIRST_WRITES = 100
 /** Maximum backoff, in writes without polling. The backoff doubles each time polling finds no reply. */
-export const MAX_WRITES_PASSED = 1_023
+export const MAX_WRITES_SKIPPED = 1_023
 /** A read of this many bytes indicates a bulk transfer, and suspends polling for the next few writes. */
 export const BULK_BYTES = 16 * 1024
-export const WRITES_PASSED_IN_BULK = 16
+export const WRITES_SKIPPED_IN_BULK = 16
 /** Maximum consecutive polls, regardless of the clock. */
-export const MAX_LOOKS = 1_000
+export const MAX_POLLS = 1_000
 
 /** With one CPU, polling would keep the other process from replying. */
 const hasSpareCpu = availableParallelism() > 1
@@ -41,12 +41,12 @@ export class BusyPoll {
     const now = performance.now()
     const disturbed = now - this.#polledAt >= DISTURBED_MS
     this.#polledAt = now
-    if (!disturbed && !this.#answered && now < this.#until && ++this.#polls < MAX_LOOKS) {
+    if (!disturbed && !this.#answered && now < this.#until && ++this.#polls < MAX_POLLS) {
       setImmediate(this.#poll)
       return
     }
     this.#polling = false
-    if (!this.#answered) this.#skipping = this.#backoff = Math.min(2 * this.#backoff + 1, MAX_WRITES_PASSED)
+    if (!this.#answered) this.#skipping = this.#backoff = Math.min(2 * this.#backoff + 1, MAX_WRITES_SKIPPED)
   }
 
   constructor(enabled = hasSpareCpu && isTuned('GREENROOM_BUSY_POLL')) {
@@ -72,7 +72,7 @@ export class BusyPoll {
 
   /** Records a read. */
   read(bytes: number): void {
-    if (bytes >= BULK_BYTES) this.#skipping = WRITES_PASSED_IN_BULK
+    if (bytes >= BULK_BYTES) this.#skipping = WRITES_SKIPPED_IN_BULK
     if (!this.#polling || this.#answered) return
     const now = performance.now()
     if (now - this.#polledAt >= DISTURBED_MS) return

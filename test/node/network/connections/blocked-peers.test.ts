@@ -1,27 +1,27 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { BarredPeers, MAX_BARRED_PEERS } from '../../../../node/network/connections/blocked-peers.ts'
+import { BlockedPeers, MAX_BLOCKED_PEERS } from '../../../../node/network/connections/blocked-peers.ts'
 
 test('a peer is barred for its time, and nobody else is', async () => {
-  const barred = new BarredPeers()
-  barred.bar('one', 20)
+  const barred = new BlockedPeers()
+  barred.block('one', 20)
   expect([barred.has('one'), barred.has('other')]).toEqual([true, false])
   await delay(25)
   expect(barred.has('one')).toBe(false)
 })
 
 test('whoever is barred again is barred for the later time', async () => {
-  const barred = new BarredPeers()
-  barred.bar('one', 5)
-  barred.bar('one', 100_000)
+  const barred = new BlockedPeers()
+  barred.block('one', 5)
+  barred.block('one', 100_000)
   await delay(10)
   expect(barred.has('one')).toBe(true)
 })
 
-test('above MAX_BARRED_PEERS the one that was barred first is let in', () => {
-  const barred = new BarredPeers()
-  for (let i = 0; i <= MAX_BARRED_PEERS; i++) barred.bar(`peer ${i}`, 100_000)
+test('above MAX_BLOCKED_PEERS the one that was barred first is let in', () => {
+  const barred = new BlockedPeers()
+  for (let i = 0; i <= MAX_BLOCKED_PEERS; i++) barred.block(`peer ${i}`, 100_000)
   expect(barred.has('peer 0')).toBe(false)
   expect(barred.has('peer 1')).toBe(true)
-  expect(barred.has(`peer ${MAX_BARRED_PEERS}`)).toBe(true)
+  expect(barred.has(`peer ${MAX_BLOCKED_PEERS}`)).toBe(true)
 })

@@ -1,8 +1,8 @@
 import type { Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { expect, test } from 'vitest'
-import { BarredPeers } from '../../../../node/network/connections/blocked-peers.ts'
-import { Dialling, type InnerParts } from '../../../../node/network/connections/dialling.ts'
+import { BlockedPeers } from '../../../../node/network/connections/blocked-peers.ts'
+import { Dialling, type Libp2pComponents } from '../../../../node/network/connections/dialling.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 
 test('of a peer of another machine that is connected by a relay no loopback address is dialled: it leads to this machine', async () => {
@@ -12,9 +12,9 @@ test('of a peer of another machine that is connected by a relay no loopback addr
     dialled.push(address.toString())
     return await Promise.reject(new Error('connect ECONNREFUSED'))
   }
-  const dialling = new Dialling({} as Libp2p, new BarredPeers(), {
+  const dialling = new Dialling({} as Libp2p, new BlockedPeers(), {
     transportManager: { dial },
-  } as unknown as InnerParts)
+  } as unknown as Libp2pComponents)
   const addresses = [`/ip4/198.51.100.1/tcp/4001/p2p/${relay}/p2p-circuit/p2p/${peer}`, '/ip4/127.0.0.1/tcp/4001']
   dialling.follow(() => addresses)
   await expect(dialling.connectDirectly(peer!)).rejects.toThrow('no address to dial')

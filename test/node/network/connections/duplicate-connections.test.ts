@@ -4,7 +4,7 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { expect, test } from 'vitest'
 import { type Host, startHost } from '../../../../node/network/host.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
-import { MEET_AGAIN_MS } from '../../../../node/network/connections/gossip-peers.ts'
+import { GOSSIP_RECONNECT_MS } from '../../../../node/network/connections/gossip-peers.ts'
 import { relayAddress } from '../../../../node/network/connections/multiaddrs.ts'
 import { SETTLE_MS } from '../../../../node/network/connections/duplicate-connections.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -34,7 +34,7 @@ async function startPair(relays = false): Promise<Pair> {
 /** Dials a peer that may be connected: to libp2p an address without a peer id is that of somebody else. */
 async function dialAnyway(from: Host, to: Host): Promise<void> {
   const [address = ''] = to.addresses()
-  await from.meet(address.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))
+  await from.dialAddress(address.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))
 }
 
 function portOf(host: Host): number {
@@ -124,7 +124,7 @@ test('gossip goes over to a connection that answers more slowly, and neither end
   const { lower, higher } = pair
   await gossipOverHigher(pair)
   await using path = await startLossyPath(portOf(higher), 100)
-  await lower.meet(`/ip4/127.0.0.1/tcp/${path.port}`, AbortSignal.timeout(5_000))
+  await lower.dialAddress(`/ip4/127.0.0.1/tcp/${path.port}`, AbortSignal.timeout(5_000))
   await eventually('there are two', () => dialsOf(pair).every(({ length }) => length === 2))
   await untilOne(pair)
   for (const { gossip } of [lower, higher]) expect(gossip!.getSubscribers(TOPIC)).toHaveLength(1)
@@ -136,13 +136,13 @@ test('gossip does not go over to a connection that has ended while its answer wa
   const { lower, higher } = pair
   await gossipOverHigher(pair)
   await using path = await startLossyPath(portOf(higher))
-  await lower.meet(`/ip4/127.0.0.1/tcp/${path.port}`, AbortSignal.timeout(5_000))
+  await lower.dialAddress(`/ip4/127.0.0.1/tcp/${path.port}`, AbortSignal.timeout(5_000))
   await eventually('there are two', () => dialsOf(pair).every(({ length }) => length === 2))
   path.lose()
   await delay(SETTLE_MS + 200)
-  await Promise.all([lower.abortDeaf(higher.peerId, 300), higher.abortDeaf(lower.peerId, 300)])
+  await Promise.all([lower.abortUnresponsive(higher.peerId, 300), higher.abortUnresponsive(lower.peerId, 300)])
   await eventually('the silent one is gone', () => dialsOf(pair).flat().join() === 'higher,higher')
-  await delay(2 * MEET_AGAIN_MS)
+  await delay(2 * GOSSIP_RECONNECT_MS)
   await eventually('both gossip', async () => await gossipsBothWays(pair))
 })
 
@@ -153,7 +153,7 @@ test('gossip comes back from a connection that ends before it has gone over', as
   await higher.handle('/last/1', () => {})
   const moved = Promise.withResolvers<void>()
   // streams move in the order in which they were opened: that of gossip has been told already
-  lower.surplus.moveBy(['/last/1'], (to) => {
+  lower.duplicates.moveBy(['/last/1'], (to) => {
     to.abort(new Error('the cable was cut'))
     moved.resolve()
   })
@@ -161,7 +161,7 @@ test('gossip comes back from a connection that ends before it has gone over', as
   await dialAnyway(lower, higher)
   await moved.promise
   await eventually('the first one is left', () => dialsOf(pair).flat().join() === 'higher,higher')
-  await delay(2 * MEET_AGAIN_MS)
+  await delay(2 * GOSSIP_RECONNECT_MS)
   await eventually('both gossip', async () => await gossipsBothWays(pair))
 })
 
@@ -174,7 +174,10 @@ test('one that answers is not ended for one that is silent', async () => {
   path.lose()
   await dialAnyway(higher, lower)
   await eventually('there are two', () => dialsOf(pair).every(({ length }) => length === 2))
-  await Promise.all([lower.abortDeaf(higher.peerId, 2 * SETTLE_MS), higher.abortDeaf(lower.peerId, 2 * SETTLE_MS)])
+  await Promise.all([
+    lower.abortUnresponsive(higher.peerId, 2 * SETTLE_MS),
+    higher.abortUnresponsive(lower.peerId, 2 * SETTLE_MS),
+  ])
   await eventually('the silent one is gone', () => dialsOf(pair).flat().join() === 'higher,higher')
 })
 
@@ -188,7 +191,7 @@ test.each([
     const [from, to] = [pair[one], pair[other]]
     await using slow = await startLossyPath(portOf(to), 300)
     const dial = async (port: number): Promise<unknown> =>
-      await from.meet(`/ip4/127.0.0.1/tcp/${port}`, AbortSignal.timeout(10_000))
+      await from.dialAddress(`/ip4/127.0.0.1/tcp/${port}`, AbortSignal.timeout(10_000))
     await dial(slow.port)
     await dial(portOf(to))
     await eventually('the other end knows the second one', () => to.connections().length === 1)
@@ -208,7 +211,7 @@ test('of three that one end has dialled one is left, also when the one that was 
   await using slowest = await startLossyPath(portOf(to), 800)
   await using slow = await startLossyPath(portOf(to), 150)
   for (const port of [slowest.port, slow.port, portOf(to)])
-    await from.meet(`/ip4/127.0.0.1/tcp/${port}`, AbortSignal.timeout(10_000))
+    await from.dialAddress(`/ip4/127.0.0.1/tcp/${port}`, AbortSignal.timeout(10_000))
   await eventually('the other end knows one', () => to.connections().length > 0)
   await from.handle('/long/1', (stream) => stream.addEventListener('remoteCloseWrite', () => void stream.close()))
   const used: Connection[] = []
@@ -222,7 +225,7 @@ test('of three that one end has dialled one is left, also when the one that was 
   }
   await eventually('both are left', next)
   slowest.lose()
-  await Promise.all([from.abortDeaf(to.peerId, 1_000), to.abortDeaf(from.peerId, 1_000)])
+  await Promise.all([from.abortUnresponsive(to.peerId, 1_000), to.abortUnresponsive(from.peerId, 1_000)])
   await eventually('both know', () => dialsOf(pair).every(({ length }) => length === 2))
   await Promise.all([openLasting(from, to), openLasting(to, from)])
   for (const stream of long) await stream.close()
@@ -235,7 +238,7 @@ test('one that was to end is left for a later one when the one that was to stay 
   await higher.connect(lower.peerId, lower.addresses())
   await lower.handle('/last/1', (far) => far.addEventListener('remoteCloseWrite', () => void far.close()))
   let moves = 0
-  higher.surplus.moveBy(['/last/1'], (to) => {
+  higher.duplicates.moveBy(['/last/1'], (to) => {
     moves += 1
     if (moves === 1) to.abort(new Error('the cable was cut'))
     else void stream.close()
@@ -252,14 +255,15 @@ test('gossip that each end has begun over another one goes on both ways when one
   const { lower: from, higher: to } = pair
   for (const { gossip } of [from, to]) gossip!.subscribe(TOPIC)
   await using slow = await startLossyPath(portOf(to), 100)
-  for (const port of [slow.port, portOf(to)]) await from.meet(`/ip4/127.0.0.1/tcp/${port}`, AbortSignal.timeout(10_000))
+  for (const port of [slow.port, portOf(to)])
+    await from.dialAddress(`/ip4/127.0.0.1/tcp/${port}`, AbortSignal.timeout(10_000))
   await eventually('the other end knows the second one', () => to.connections().length === 1)
   from.introduce(to.peerId)
   to.introduce(from.peerId)
   await eventually('both gossip', async () => await gossipsBothWays(pair))
   slow.cut()
   await eventually('the slow one is gone', () => dialsOf(pair).flat().join() === 'lower,lower')
-  await delay(2 * MEET_AGAIN_MS)
+  await delay(2 * GOSSIP_RECONNECT_MS)
   await eventually('both gossip', async () => await gossipsBothWays(pair))
 })
 
@@ -269,7 +273,7 @@ async function openLasting(from: Host, to: Host): Promise<() => Promise<Stream>>
   await to.handle(protocol, (stream) => stream.addEventListener('remoteCloseWrite', () => void stream.close()))
   const open = async (connection: Connection): Promise<Stream> => await connection.newStream(protocol)
   let current = open(await from.connect(to.peerId, []))
-  from.surplus.moveBy([protocol], (next) => {
+  from.duplicates.moveBy([protocol], (next) => {
     const former = current
     current = open(next).finally(() => void former.then(async (stream) => await stream.close()))
   })

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { type Host, startHost } from '../../../../node/network/host.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
-import { MEET_AGAIN_MS } from '../../../../node/network/connections/gossip-peers.ts'
+import { GOSSIP_RECONNECT_MS } from '../../../../node/network/connections/gossip-peers.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 
@@ -20,7 +20,7 @@ async function listener(secret: Uint8Array): Promise<{ host: Host; heard: Set<st
   return { host, heard, [Symbol.asyncDispose]: async () => await host.stop() }
 }
 
-test(`gossip goes on over the connection that is left when another one breaks, MEET_AGAIN_MS (${MEET_AGAIN_MS} ms) later`, async () => {
+test(`gossip goes on over the connection that is left when another one breaks, GOSSIP_RECONNECT_MS (${GOSSIP_RECONNECT_MS} ms) later`, async () => {
   const secret = new Uint8Array(randomBytes(32))
   await using a = await listener(secret)
   await using b = await listener(secret)
@@ -41,7 +41,7 @@ test(`gossip goes on over the connection that is left when another one breaks, M
   await reaches(a, b)
   await reaches(b, a)
   // to libp2p an address without a peer id is that of somebody else
-  await a.host.meet(other.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))
+  await a.host.dialAddress(other.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))
   await eventually('both have two connections', () => [a, b].every(({ host }) => host.connections().length === 2))
   first.abort(new Error('the cable was cut'))
   await eventually('both have noticed', () => [a, b].every(({ host }) => host.connections().length === 1))

@@ -1,7 +1,7 @@
 import type os from 'node:os'
 import { networkInterfaces } from 'node:os'
 import { expect, test, vi } from 'vitest'
-import { inOrderOfReach, ipOf, isOwn, ownInterfaces } from '../../../../node/network/connections/local-interfaces.ts'
+import { inDialOrder, ipOf, isOwn, localInterfaces } from '../../../../node/network/connections/local-interfaces.ts'
 import { plainIp } from '../../../../node/network/libp2p-internals/connection-fields.ts'
 
 const system = vi.hoisted(() => ({ tells: true }))
@@ -18,12 +18,12 @@ vi.mock('node:os', async (importActual) => {
 
 test('when the system does not tell addresses, those of before count; without any an error says what to allow', () => {
   system.tells = false
-  expect(() => ownInterfaces()).toThrow(/AF_NETLINK.*ulimit -n.*system error 97/)
+  expect(() => localInterfaces()).toThrow(/AF_NETLINK.*ulimit -n.*system error 97/)
   system.tells = true
-  const before = ownInterfaces()
+  const before = localInterfaces()
   expect(before.size).toBeGreaterThan(0)
   system.tells = false
-  expect(ownInterfaces()).toEqual(before)
+  expect(localInterfaces()).toEqual(before)
   system.tells = true
 })
 
@@ -39,7 +39,7 @@ test('addresses are told in the order in which others should try them: interface
   const relayed = '/ip4/198.51.100.1/tcp/4001/p2p/12D3KooWRelay/p2p-circuit'
   const unix = '/unix/%00greenroom-1'
   expect(
-    inOrderOfReach(
+    inDialOrder(
       [
         unix,
         at('127.0.0.1'),
@@ -66,11 +66,11 @@ test('addresses are told in the order in which others should try them: interface
 
 test('an address of the same range as a bridge is no bridge where another interface has it, as in a container', () => {
   const both = ['/ip4/172.17.0.2/tcp/1', '/ip4/127.0.0.1/tcp/1']
-  expect(inOrderOfReach(both.toReversed(), new Map([['172.17.0.2', 'eth0']]))).toEqual(both)
+  expect(inDialOrder(both.toReversed(), new Map([['172.17.0.2', 'eth0']]))).toEqual(both)
 })
 
 test('the addresses of this machine are known by their interfaces', () => {
-  const own = ownInterfaces()
+  const own = localInterfaces()
   for (const [name, addresses] of Object.entries(networkInterfaces()))
     for (const { address } of addresses ?? []) expect(own.get(address)).toBe(name)
   expect(own.size).toBeGreaterThan(0)

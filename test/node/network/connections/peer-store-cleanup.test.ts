@@ -3,8 +3,8 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { Dialling, type InnerParts } from '../../../../node/network/connections/dialling.ts'
-import { BarredPeers } from '../../../../node/network/connections/blocked-peers.ts'
+import { Dialling, type Libp2pComponents } from '../../../../node/network/connections/dialling.ts'
+import { BlockedPeers } from '../../../../node/network/connections/blocked-peers.ts'
 import { forgetGonePeers } from '../../../../node/network/connections/peer-store-cleanup.ts'
 import { eventually } from '../../../support/eventually.ts'
 
@@ -40,7 +40,7 @@ test('a peer is forgotten when its last connection has closed, and those that ar
 
 test('so is one that could not be dialled', async () => {
   const [here, gone] = nodes as [Libp2p, Libp2p]
-  const dialling = new Dialling(here, new BarredPeers(), {} as InnerParts)
+  const dialling = new Dialling(here, new BlockedPeers(), {} as Libp2pComponents)
   const addresses = gone.getMultiaddrs().map(String)
   await gone.stop()
   await expect(dialling.connect(gone.peerId.toString(), addresses.slice(0, 1))).rejects.toThrow('ECONNREFUSED')

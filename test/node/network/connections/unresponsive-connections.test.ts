@@ -21,10 +21,10 @@ test('a connection over which nothing comes back is aborted, one that answers is
   const [, port = ''] = /\/tcp\/(\d+)/.exec(a.addresses()[0] ?? '') ?? []
   await using path = await startLossyPath(Number(port))
   const connection = await b.connect(a.peerId, [`/ip4/127.0.0.1/tcp/${path.port}`])
-  await b.abortDeaf(a.peerId, 2_000)
+  await b.abortUnresponsive(a.peerId, 2_000)
   expect([connection.status, b.isConnected(a.peerId)]).toEqual(['open', true])
   path.lose()
-  await b.abortDeaf(a.peerId, 200)
+  await b.abortUnresponsive(a.peerId, 200)
   await eventually('it is gone', () => !b.isConnected(a.peerId))
   expect(await b.connect(a.peerId, a.addresses())).not.toBe(connection)
 })

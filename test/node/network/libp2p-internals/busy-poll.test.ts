@@ -4,10 +4,10 @@ import {
   BusyPoll,
   DISTURBED_MS,
   FIRST_WRITES,
-  MAX_LOOKS,
-  MAX_WRITES_PASSED,
+  MAX_POLLS,
+  MAX_WRITES_SKIPPED,
   POLL_MS,
-  WRITES_PASSED_IN_BULK,
+  WRITES_SKIPPED_IN_BULK,
 } from '../../../../node/network/libp2p-internals/fast-path/busy-poll.ts'
 
 /** Milliseconds between two looks while nothing else happens. */
@@ -93,8 +93,8 @@ describe('an answer is looked for', () => {
       passed.push(without)
     }
     expect(passed.slice(0, 5)).toEqual([0, 1, 3, 7, 15])
-    expect(passed.at(-1)).toBe(MAX_WRITES_PASSED)
-    expect(writesPassed(poll)).toBe(MAX_WRITES_PASSED)
+    expect(passed.at(-1)).toBe(MAX_WRITES_SKIPPED)
+    expect(writesPassed(poll)).toBe(MAX_WRITES_SKIPPED)
     expect(Array.from({ length: 100 }, () => ask(poll))).not.toContain(false)
   })
 
@@ -108,13 +108,13 @@ describe('an answer is looked for', () => {
   test('not while the connection carries bulk', () => {
     const poll = settled()
     poll.read(BULK_BYTES)
-    expect(writesPassed(poll)).toBe(WRITES_PASSED_IN_BULK)
+    expect(writesPassed(poll)).toBe(WRITES_SKIPPED_IN_BULK)
   })
 
   test('so many times at most, though the clock stands still', () => {
     const poll = settled()
     poll.wrote()
-    expect(turnsAwake(0)).toBe(MAX_LOOKS)
+    expect(turnsAwake(0)).toBe(MAX_POLLS)
   })
 
   test('never when that is switched off', () => {

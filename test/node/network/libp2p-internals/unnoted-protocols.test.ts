@@ -3,7 +3,7 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import { expect, test } from 'vitest'
-import { leaveUnnoted } from '../../../../node/network/libp2p-internals/unnoted-protocols.ts'
+import { skipProtocolWrites } from '../../../../node/network/libp2p-internals/unnoted-protocols.ts'
 import { eventually } from '../../../support/eventually.ts'
 
 const start = async (): Promise<Libp2p> =>
@@ -17,7 +17,7 @@ const start = async (): Promise<Libp2p> =>
 test("the peer store is told who speaks other protocols, and not who speaks this project's", async () => {
   const [here, there] = [await start(), await start()]
   try {
-    for (const { peerStore } of [here, there]) leaveUnnoted(peerStore)
+    for (const { peerStore } of [here, there]) skipProtocolWrites(peerStore)
     const protocols = ['/greenroom/test/1', '/other/1']
     for (const protocol of protocols) await there.handle(protocol, () => {})
     for (const protocol of protocols) await here.dialProtocol(there.getMultiaddrs(), protocol)

@@ -5,14 +5,15 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { peerIdFromString } from '@libp2p/peer-id'
 import {
   DIAL_BACK_MS,
-  dialBack,
-  DialledBack,
+  serveDialBack,
+  DialBackClient,
   MAX_DIAL_BACK_ADDRESSES,
   MAX_DIALLED_BACK,
   MAX_FOUND_AGE_MS,
 } from '../../../../node/network/nat/dial-back.ts'
-import type { InnerParts } from '../../../../node/network/connections/dialling.ts'
+import type { Libp2pComponents } from '../../../../node/network/connections/dialling.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
+import { LoopTimer } from '../../../../node/scopes/loop-timer.ts'
 import { eventually } from '../../../support/eventually.ts'
 
 /** Those of this machine, which has a container. */
@@ -25,14 +26,8 @@ const interfaces = vi.hoisted(
 )
 vi.mock('../../../../node/network/connections/local-interfaces.ts', async (original) => ({
   ...(await original<object>()),
-  ownInterfaces: () => interfaces,
-  interfacesNow: () => [...interfaces.keys()].join(),
-}))
-
-// Lets the tests below shorten or trigger a timeout.
-vi.mock('../../../../node/scopes/loop-timer.ts', async (original) => ({
-  ...(await original<object>()),
-  loopTimeout: (ms: number) => AbortSignal.timeout(ms),
+  localInterfaces: () => interfaces,
+  interfacesFingerprint: () => [...interfaces.keys()].join(),
 }))
 
 afterEach(() => void vi.restoreAllMocks())
@@ -40,7 +35,7 @@ afterEach(() => void vi.restoreAllMocks())
 /** Lets DIAL_BACK_MS pass in a moment. */
 function hurry(): void {
   const timeout = AbortSignal.timeout.bind(AbortSignal)
-  vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => timeout(ms === DIAL_BACK_MS ? 100 : ms))
+  vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) => timeout(ms === DIAL_BACK_MS ? 100 : ms))
 }
 
 type Handler = (stream: Stream, connection: Connection) => void
@@ -70,7 +65,11 @@ async function relaying(
     },
     getListeners: () => [{ getAddrs: () => listening.map((address) => multiaddr(address)) }],
   }
-  await dialBack(node, { addressManager, transportManager } as unknown as InnerParts, new AbortController().signal)
+  await serveDialBack(
+    node,
+    { addressManager, transportManager } as unknown as Libp2pComponents,
+    new AbortController().signal,
+  )
   return handlers[0]!
 }
 
@@ -89,7 +88,7 @@ function asking(handler: Handler, told: readonly string[], seen: string, peer = 
       return near
     },
   } as unknown as Connection
-  const dialledBack = new DialledBack(node, { addressManager } as unknown as InnerParts)
+  const dialledBack = new DialBackClient(node, { addressManager } as unknown as Libp2pComponents)
   return {
     ask: async () => await dialledBack.by(connection, AbortSignal.timeout(30_000)),
     found: () => dialledBack.found,
@@ -162,7 +161,7 @@ test('what a relay alone gets to says nothing of others: itself, and containers 
 
 test('that it cannot connect a relay says after DIAL_BACK_MS, and never sooner: else it would tell which ports of others are open', async () => {
   const over = new AbortController()
-  vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) =>
+  vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) =>
     ms === DIAL_BACK_MS ? over.signal : new AbortController().signal,
   )
   let refused = 0
@@ -210,7 +209,7 @@ test('a relay dials ports of other machines alone, a few of them, and whoever an
 
 test(`one that nothing answers is given up after DIAL_BACK_MS (${DIAL_BACK_MS} ms); MAX_DIALLED_BACK (${MAX_DIALLED_BACK}) are tried at a time`, async () => {
   const late = new AbortController()
-  vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) =>
+  vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) =>
     ms === DIAL_BACK_MS ? late.signal : new AbortController().signal,
   )
   let dials = 0

@@ -2,8 +2,8 @@ import type { Connection, Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { expect, test, vi } from 'vitest'
-import type { InnerParts } from '../../../../node/network/connections/dialling.ts'
-import { DirectWays } from '../../../../node/network/nat/direct-upgrade.ts'
+import type { Libp2pComponents } from '../../../../node/network/connections/dialling.ts'
+import { DirectUpgrade } from '../../../../node/network/nat/direct-upgrade.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { eventually } from '../../../support/eventually.ts'
 
@@ -22,7 +22,7 @@ test('whoever came by a relay is dialled at its own addresses first: it may be o
     dialled.push(to)
     open.push({ remoteAddr: multiaddr('/ip4/198.51.100.7/tcp/4001') } as Connection)
   }
-  const ways = new DirectWays(node as unknown as Libp2p, {} as InnerParts, { connectDirectly })
+  const ways = new DirectUpgrade(node as unknown as Libp2p, {} as Libp2pComponents, { connectDirectly })
   const relayed = {
     remotePeer: peerIdFromString(peer),
     remoteAddr: multiaddr(`/ip4/198.51.100.1/tcp/4001/p2p/${relay}/p2p-circuit/p2p/${peer}`),

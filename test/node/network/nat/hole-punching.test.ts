@@ -3,23 +3,18 @@ import { lpStream, streamPair } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { afterEach, expect, test, vi } from 'vitest'
 import { peerIdFromString } from '@libp2p/peer-id'
-import type { InnerParts } from '../../../../node/network/connections/dialling.ts'
+import type { Libp2pComponents } from '../../../../node/network/connections/dialling.ts'
 import { HolePunching, MAX_PUNCHING, PUNCH_MS, PUNCH_PROTOCOL } from '../../../../node/network/nat/hole-punching.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
-import { SEEN_PROTOCOL } from '../../../../node/network/connections/duplicate-connections.ts'
-import { MAX_SEEN_BYTES, SEEN_MS, tellSeen } from '../../../../node/network/nat/observed-ports.ts'
+import { OBSERVED_ADDRESS_PROTOCOL } from '../../../../node/network/connections/duplicate-connections.ts'
+import { MAX_SEEN_BYTES, SEEN_MS, serveObservedAddress } from '../../../../node/network/nat/observed-ports.ts'
+import { LoopTimer } from '../../../../node/scopes/loop-timer.ts'
 import { eventually } from '../../../support/eventually.ts'
-
-// Lets the tests below shorten or trigger a timeout.
-vi.mock('../../../../node/scopes/loop-timer.ts', async (original) => ({
-  ...(await original<object>()),
-  loopTimeout: (ms: number) => AbortSignal.timeout(ms),
-}))
 
 afterEach(() => void vi.restoreAllMocks())
 
 type Handler = (stream: Stream, connection: Connection) => void
-type DialOptions = Parameters<InnerParts['transportManager']['dial']>[1]
+type DialOptions = Parameters<Libp2pComponents['transportManager']['dial']>[1]
 
 const [one, two, relay] = (await Promise.all([openIdentity(), openIdentity(), openIdentity()])).map(
   ({ peerId }) => peerId,
@@ -34,7 +29,7 @@ function handling(): { node: Libp2p; handlers: Map<string, Handler> } {
 }
 
 const atRelay = handling()
-await tellSeen(atRelay.node)
+await serveObservedAddress(atRelay.node)
 
 /** One end, whose router gives it an address. */
 class End implements Disposable {
@@ -58,7 +53,7 @@ class End implements Disposable {
     }
     this.#punching = new HolePunching(
       this.#handling.node,
-      { transportManager: { dial } } as unknown as InnerParts,
+      { transportManager: { dial } } as unknown as Libp2pComponents,
       this.#closing.signal,
     )
   }
@@ -112,7 +107,7 @@ test('both ends dial the address at which the relay saw the other one, from the 
 
 test(`who is refused dials again, for PUNCH_MS (${PUNCH_MS} ms) at most`, async () => {
   const over = new Map<number, AbortController>()
-  vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => {
+  vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) => {
     const controller = over.get(ms) ?? new AbortController()
     over.set(ms, controller)
     return controller.signal
@@ -160,7 +155,7 @@ test.each(['/dns4/example.org/tcp/80', '/ip4/203.0.113.9/udp/53', '/unix/x', 'no
 
 test('a relay tells nothing but the address that it sees', async () => {
   const [near, far] = await streamPair()
-  atRelay.handlers.get(SEEN_PROTOCOL)!(far, {
+  atRelay.handlers.get(OBSERVED_ADDRESS_PROTOCOL)!(far, {
     remoteAddr: multiaddr('/ip4/203.0.113.1/tcp/1'),
   } as unknown as Connection)
   expect(Buffer.from((await lpStream(near).read()).subarray()).toString()).toBe('/ip4/203.0.113.1/tcp/1')

@@ -3,24 +3,19 @@ import { EventEmitter } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Libp2p } from '@libp2p/interface'
 import { afterEach, expect, test, vi } from 'vitest'
-import { BarredPeers } from '../../../../node/network/connections/blocked-peers.ts'
+import { BlockedPeers } from '../../../../node/network/connections/blocked-peers.ts'
 import { Dialling } from '../../../../node/network/connections/dialling.ts'
 import { type Identity, openIdentity } from '../../../../node/network/security/identity.ts'
 import { startNode } from '../../../../node/network/libp2p-node.ts'
 import { MeshSecrets } from '../../../../node/network/security/mesh-secrets.ts'
 import type { Services } from '../../../../node/network/libp2p-node.ts'
-import { SEEN_MS, SeenPorts, tellSeen } from '../../../../node/network/nat/observed-ports.ts'
-import { SETTLE_MS, SurplusConnections } from '../../../../node/network/connections/duplicate-connections.ts'
+import { SEEN_MS, ObservedPorts, serveObservedAddress } from '../../../../node/network/nat/observed-ports.ts'
+import { SETTLE_MS, DuplicateConnections } from '../../../../node/network/connections/duplicate-connections.ts'
+import { LoopTimer } from '../../../../node/scopes/loop-timer.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 
 expectNothingLeft()
-// Lets the tests below shorten or trigger a timeout.
-vi.mock('../../../../node/scopes/loop-timer.ts', async (original) => ({
-  ...(await original<object>()),
-  loopTimeout: (ms: number) => AbortSignal.timeout(ms),
-}))
-
 afterEach(() => void vi.restoreAllMocks())
 
 const secret = new Uint8Array(randomBytes(32))
@@ -28,21 +23,21 @@ const secret = new Uint8Array(randomBytes(32))
 interface Node extends AsyncDisposable {
   readonly node: Libp2p
   readonly dialling: Dialling
-  readonly ports: SeenPorts
+  readonly ports: ObservedPorts
   readonly address: string
 }
 
 async function start(identity: Identity): Promise<Node> {
-  const barred = new BarredPeers()
+  const barred = new BlockedPeers()
   const listen = ['/ip4/127.0.0.1/tcp/0']
   const node = await startNode({ identity, secret: new MeshSecrets(secret) }, listen, barred, new EventEmitter(), {})
   const { parts } = node.services as unknown as Pick<Services, 'parts'>
-  const surplus = new SurplusConnections(node)
-  await tellSeen(node)
+  const surplus = new DuplicateConnections(node)
+  await serveObservedAddress(node)
   return {
     node,
     dialling: new Dialling(node, barred, parts),
-    ports: new SeenPorts(parts, new AbortController().signal),
+    ports: new ObservedPorts(parts, new AbortController().signal),
     address: node.getMultiaddrs().join(),
     [Symbol.asyncDispose]: async () => {
       surplus.close()
@@ -72,7 +67,7 @@ test.each(['lower', 'higher'])(
     const before = await used()
     const timeout = AbortSignal.timeout.bind(AbortSignal)
     // it is over while the port is still used
-    vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => timeout(ms === SEEN_MS ? SETTLE_MS : ms))
+    vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) => timeout(ms === SEEN_MS ? SETTLE_MS : ms))
     await member.ports.use(relay.address, AbortSignal.timeout(10_000), async () => {
       expect(await used()).toEqual(before)
       await delay(2 * SETTLE_MS)

@@ -5,14 +5,14 @@ import {
   MAX_RELAY_RETRY_MS,
   MAX_RELAYS,
   RELAY_RETRY_MS,
-  RelayPlaces,
+  RelayReservations,
 } from '../../../../node/network/nat/relay-reservations.ts'
 
 /** Those of this machine, as a test says. */
 const interfaces = vi.hoisted(() => new Map([['192.0.2.7', 'eth0']]))
 vi.mock('../../../../node/network/connections/local-interfaces.ts', async (original) => ({
   ...(await original<object>()),
-  interfacesNow: () => [...interfaces.keys()].join(),
+  interfacesFingerprint: () => [...interfaces.keys()].join(),
 }))
 
 beforeEach(() => void vi.useFakeTimers())
@@ -59,7 +59,7 @@ const relays = ['r1', 'r2', 'r3', 'r4'].map((peerId) => ({ peerId, addrs: ['/ip4
 
 test('places are kept at MAX_RELAYS of those that give one, and no other is asked', async () => {
   const { host, places, asked } = actor(new Set(['r2', 'r3', 'r4']))
-  const keeping = new RelayPlaces(host, [{ peerId: 'self', addrs: ['/ip4/192.0.2.9/tcp/1'] }, ...relays])
+  const keeping = new RelayReservations(host, [{ peerId: 'self', addrs: ['/ip4/192.0.2.9/tcp/1'] }, ...relays])
   await keeping.first
   expect([...places]).toEqual(['r2', 'r3'])
   expect(places.size).toBe(MAX_RELAYS)
@@ -70,7 +70,7 @@ test('places are kept at MAX_RELAYS of those that give one, and no other is aske
 test('a place that is lost is asked for again, there and elsewhere', async () => {
   const giving = new Set(['r1', 'r2', 'r4'])
   const { host, places, lose } = actor(giving)
-  const keeping = new RelayPlaces(host, relays)
+  const keeping = new RelayReservations(host, relays)
   await keeping.first
   giving.delete('r1')
   lose('r1')
@@ -81,7 +81,7 @@ test('a place that is lost is asked for again, there and elsewhere', async () =>
 
 test('who gives none is asked ever more seldom, and not at all once it is over', async () => {
   const { host, asked } = actor(new Set())
-  const keeping = new RelayPlaces(host, relays.slice(0, 1))
+  const keeping = new RelayReservations(host, relays.slice(0, 1))
   await keeping.first
   await vi.advanceTimersByTimeAsync(10 * MAX_RELAY_RETRY_MS)
   expect(asked.length).toBeGreaterThan(10)
@@ -95,7 +95,7 @@ test('who gives none is asked ever more seldom, and not at all once it is over',
 test('an actor that no relay accepts warns once', async ({ onTestFinished }) => {
   const lines: string[] = []
   onTestFinished(redirectLogs((line) => lines.push(line)))
-  const keeping = new RelayPlaces(actor(new Set()).host, relays)
+  const keeping = new RelayReservations(actor(new Set()).host, relays)
   await vi.advanceTimersByTimeAsync(10 * MAX_RELAY_RETRY_MS)
   keeping.close()
   expect(lines).toEqual([expect.stringContaining('other hosts may not reach this actor')])
@@ -106,7 +106,7 @@ describe('who wants places only where they are needed', () => {
     const giving = new Set(['r1', 'r2', 'r3'])
     const { host, places, lose, reachedBy } = actor(giving)
     for (const relay of giving) reachedBy.set(relay, false)
-    const keeping = new RelayPlaces(host, relays, true)
+    const keeping = new RelayReservations(host, relays, true)
     await keeping.first
     giving.delete('r1')
     lose('r1')
@@ -122,7 +122,7 @@ describe('who wants places only where they are needed', () => {
     const { host, places } = actor(new Set(['r1']))
     const answers: ((reached: boolean) => void)[] = []
     const isReachedBy = async (): Promise<boolean> => await new Promise((resolve) => answers.push(resolve))
-    const keeping = new RelayPlaces({ ...host, isReachedBy }, relays.slice(0, 1), true)
+    const keeping = new RelayReservations({ ...host, isReachedBy }, relays.slice(0, 1), true)
     await vi.advanceTimersByTimeAsync(1)
     interfaces.set('192.168.7.7', 'eth0')
     keeping.moved()
@@ -138,7 +138,7 @@ describe('who wants places only where they are needed', () => {
   test('keeps them at relays that cannot connect to it', async () => {
     const { host, places, reachedBy } = actor(new Set(['r1', 'r2', 'r3']))
     reachedBy.set('r2', true).set('r3', false)
-    const keeping = new RelayPlaces(host, relays, true)
+    const keeping = new RelayReservations(host, relays, true)
     await keeping.first
     expect([...places]).toEqual(['r3'])
     keeping.close()
@@ -147,7 +147,7 @@ describe('who wants places only where they are needed', () => {
   test('finds out anew every DIAL_BACK_AGAIN_MS', async () => {
     const { host, places, reachedBy } = actor(new Set(['r1', 'r2']))
     reachedBy.set('r1', true).set('r2', true)
-    const keeping = new RelayPlaces(host, relays.slice(0, 2), true)
+    const keeping = new RelayReservations(host, relays.slice(0, 2), true)
     await keeping.first
     reachedBy.set('r2', false)
     await vi.advanceTimersByTimeAsync(0.4 * DIAL_BACK_AGAIN_MS)
@@ -160,7 +160,7 @@ describe('who wants places only where they are needed', () => {
   test('finds out anew when its machine has other addresses, and not when it tells of others', async () => {
     const { host, places, reachedBy } = actor(new Set(['r1']))
     reachedBy.set('r1', true)
-    const keeping = new RelayPlaces(host, relays.slice(0, 1), true)
+    const keeping = new RelayReservations(host, relays.slice(0, 1), true)
     await keeping.first
     reachedBy.set('r1', false)
     keeping.moved()

@@ -4,7 +4,12 @@ import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import { type Host, startHost } from '../../../../node/network/host.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
-import { isRelayed, leadsOutside, relayAddress, relayedBy } from '../../../../node/network/connections/multiaddrs.ts'
+import {
+  isRelayed,
+  isExternalAddress,
+  relayAddress,
+  relayedBy,
+} from '../../../../node/network/connections/multiaddrs.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 import { within } from '../../../support/within.ts'
@@ -108,7 +113,7 @@ test.each([
   ['/unix/x', false],
   ['/ip4/127.0.0.1/tcp/1/p2p/12D3/p2p-circuit', false],
 ])('whether %s leads outside of this host: %s', (address, outside) => {
-  expect(leadsOutside(address)).toBe(outside)
+  expect(isExternalAddress(address)).toBe(outside)
 })
 
 test('an actor reaches its relay on the shortest way: the loopback interface if it listens there', () => {

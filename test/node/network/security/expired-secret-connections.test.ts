@@ -51,7 +51,7 @@ test('a connection ends with the secret that it was made with, unless its peer w
   await using unseen = await Peer.start()
   await using stranger = await Peer.start()
   await using late = await Peer.start()
-  ada.host.former.follow((peer) => peer === member.id || peer === late.id)
+  ada.host.expiredSecrets.follow((peer) => peer === member.id || peer === late.id)
   for (const peer of [member, unseen, stranger]) await peer.meet(ada)
   const until = Date.now() + deadline(1_000)
   ada.secrets.set(changed(until))
@@ -90,7 +90,7 @@ test('what a member shows is of no use to whoever passes it on', async () => {
   await using honest = await Peer.start()
   await using stranger = await Peer.start()
   // who has known it for long, and does not cut it off meanwhile
-  honest.host.former.follow((peer) => peer === stranger.id)
+  honest.host.expiredSecrets.follow((peer) => peer === stranger.id)
   await stranger.meet(ada)
   await stranger.meet(honest)
   const until = Date.now() + deadline(1_000)

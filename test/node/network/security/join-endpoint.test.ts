@@ -2,12 +2,12 @@ import { randomBytes } from 'node:crypto'
 import { connect } from 'node:net'
 import { describe, expect, test } from 'vitest'
 import {
-  type Door,
-  DOOR_PROTOCOL,
+  type JoinEndpoint,
+  JOIN_PROTOCOL,
   MAX_QUESTION_BYTES,
   MAX_VISITS,
   VISIT_TIMEOUT_MS,
-  visitDoor,
+  requestJoin,
 } from '../../../../node/network/security/join-endpoint.ts'
 import { type Host, startHost } from '../../../../node/network/host.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
@@ -22,7 +22,7 @@ const secret = new Uint8Array(randomBytes(32))
 
 /** A host with a door that answers as told; default with what it was asked, and by whom. */
 async function hostWithDoor(
-  answer: Door['answer'] = async (question, peer) => Buffer.from(`${Buffer.from(question).toString()} ${peer}`),
+  answer: JoinEndpoint['answer'] = async (question, peer) => Buffer.from(`${Buffer.from(question).toString()} ${peer}`),
 ): Promise<Host & AsyncDisposable> {
   const host = await startHost({ identity: await openIdentity(), secret, joinEndpoint: { keys: () => [key], answer } })
   return Object.assign(host, { [Symbol.asyncDispose]: async () => await host.stop() })
@@ -34,7 +34,7 @@ describe('the door of a host', () => {
   test('answers one question of whoever has its key, and knows who asks', async () => {
     await using host = await hostWithDoor()
     const identity = await openIdentity()
-    const answer = await visitDoor(ports(host), identity, key, Buffer.from('may I'))
+    const answer = await requestJoin(ports(host), identity, key, Buffer.from('may I'))
     expect(Buffer.from(answer).toString()).toBe(`may I ${identity.peerId}`)
   })
 
@@ -49,7 +49,7 @@ describe('the door of a host', () => {
     const met: string[] = []
     host.onConnect((peer) => met.push(peer))
     const identity = await openIdentity()
-    const visit = visitDoor(ports(host), identity, key, Buffer.from('may I'))
+    const visit = requestJoin(ports(host), identity, key, Buffer.from('may I'))
     await within('the question', asked.promise)
     expect(host.isConnected(identity.peerId)).toBe(false)
     answered.resolve()
@@ -64,14 +64,14 @@ describe('the door of a host', () => {
       return Buffer.from('yes')
     })
     const wrong = new Uint8Array(randomBytes(32))
-    await expect(visitDoor(ports(host), await openIdentity(), wrong, Buffer.from('hi'))).rejects.toThrow(/./)
+    await expect(requestJoin(ports(host), await openIdentity(), wrong, Buffer.from('hi'))).rejects.toThrow(/./)
     expect(questions).toBe(0)
   })
 
   test('a host without one turns visitors away, and members do not notice', async () => {
     await using host = await hostWithDoor()
     const closed = await startHost({ identity: await openIdentity(), secret })
-    await expect(visitDoor(ports(closed), await openIdentity(), key, Buffer.from('hi'))).rejects.toThrow(/./)
+    await expect(requestJoin(ports(closed), await openIdentity(), key, Buffer.from('hi'))).rejects.toThrow(/./)
     await closed.connect(host.peerId, host.addresses())
     expect(closed.isConnected(host.peerId)).toBe(true)
     await closed.stop()
@@ -80,9 +80,9 @@ describe('the door of a host', () => {
   test('the addresses are tried one after the other, and what failed at each is told', async () => {
     await using host = await hostWithDoor()
     const gone = '/ip4/127.0.0.1/tcp/1'
-    const answer = await visitDoor([gone, ...ports(host)], await openIdentity(), key, Buffer.from('hi'))
+    const answer = await requestJoin([gone, ...ports(host)], await openIdentity(), key, Buffer.from('hi'))
     expect(answer.byteLength).toBeGreaterThan(0)
-    const failed = visitDoor([gone, '/ip4/127.0.0.1/tcp/2'], await openIdentity(), key, Buffer.from('hi'))
+    const failed = requestJoin([gone, '/ip4/127.0.0.1/tcp/2'], await openIdentity(), key, Buffer.from('hi'))
     await expect(failed).rejects.toMatchObject({ errors: [expect.any(Error), expect.any(Error)] })
   })
 
@@ -93,7 +93,7 @@ describe('the door of a host', () => {
       return Buffer.from('yes')
     })
     const identity = await openIdentity()
-    await expect(visitDoor(ports(host), identity, key, randomBytes(MAX_QUESTION_BYTES + 1))).rejects.toThrow(/./)
+    await expect(requestJoin(ports(host), identity, key, randomBytes(MAX_QUESTION_BYTES + 1))).rejects.toThrow(/./)
     expect(questions).toBe(0)
   })
 
@@ -106,7 +106,7 @@ describe('the door of a host', () => {
       return Buffer.from('yes')
     })
     const visit = async (): Promise<Uint8Array> =>
-      await visitDoor(ports(host), await openIdentity(), key, Buffer.from('hi'))
+      await requestJoin(ports(host), await openIdentity(), key, Buffer.from('hi'))
     const visits = Array.from({ length: MAX_VISITS }, visit)
     await eventually('all are at the door', () => inside === MAX_VISITS)
     await expect(visit()).rejects.toThrow(/./)
@@ -120,7 +120,7 @@ describe('the door of a host', () => {
     const [, port] = /\/tcp\/(\d+)/.exec(ports(host)[0]!)!
     const socket = connect(Number(port), '127.0.0.1')
     const line = (text: string): Buffer => Buffer.concat([Buffer.of(text.length + 1), Buffer.from(`${text}\n`)])
-    socket.write(Buffer.concat([line('/multistream/1.0.0'), line(DOOR_PROTOCOL)]))
+    socket.write(Buffer.concat([line('/multistream/1.0.0'), line(JOIN_PROTOCOL)]))
     socket.resume()
     socket.on('error', () => {})
     await within('the end', new Promise((resolve) => socket.once('close', resolve)), 2 * VISIT_TIMEOUT_MS)
