@@ -1,5 +1,5 @@
 import { expose, failAfter, findActor, findActors, sleep } from '../index.ts'
-import { answer } from './instruments.ts'
+import { answer } from './timing/instruments.ts'
 import { ARGUMENT, IDLE_MS, PIECE_BYTES } from './subject.ts'
 
 /** Timeout for an actor's record to appear in the registry. */

@@ -3,7 +3,7 @@
 //   npm run build && node bench/commands.ts [runs of each]
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { median } from './statistics.ts'
+import { median } from './timing/statistics.ts'
 import { startTroupe, TROUPE } from './troupe.ts'
 
 /** Uncounted runs that fill the compile cache. */

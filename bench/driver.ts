@@ -1,5 +1,5 @@
 import { coreStep } from './core-step.ts'
-import { answer } from './instruments.ts'
+import { answer } from './timing/instruments.ts'
 import {
   ARGUMENT,
   type HostsEvent,
@@ -9,9 +9,9 @@ import {
   PIECE_BYTES,
   type Subject,
 } from './subject.ts'
-import { ratePerSecond, roundTrips } from './load.ts'
-import { Meter } from './meter.ts'
-import { percentile } from './statistics.ts'
+import { ratePerSecond, roundTrips } from './timing/load.ts'
+import { Meter } from './timing/meter.ts'
+import { percentile } from './timing/statistics.ts'
 
 /** A measurement request to the calling process of a pair. */
 export type Command =

@@ -1,9 +1,9 @@
 // Benchmarks greenroom against its floors (minimal baselines), interleaved in one run. See `npm run bench -- --help`.
 import { type Options, readOptions } from './options.ts'
-import { profilePair } from './profile.ts'
-import { runRounds } from './rounds.ts'
-import { RunningPairs } from './running-pairs.ts'
-import { describeMachine, head, printed, type Row, rowsOf } from './table.ts'
+import { profilePair } from './runner/profile.ts'
+import { runRounds } from './runner/rounds.ts'
+import { RunningPairs } from './runner/running-pairs.ts'
+import { describeMachine, head, printed, type Row, rowsOf } from './runner/table.ts'
 
 const options = readOptions(process.argv.slice(2))
 if (options !== undefined) await main(options)

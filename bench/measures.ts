@@ -1,5 +1,5 @@
-import { HOSTS_MEASURES } from './hosts-measures.ts'
-import type { Measure, RowPlan, Target } from './measure.ts'
+import { HOSTS_MEASURES } from './hosts/hosts-measures.ts'
+import type { Measure, RowPlan, Target } from './runner/measure.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
 
 const BYTE_FLOORS = ['libp2p', 'tcp', 'tls'] as const

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { median } from './statistics.ts'
+import { median } from './timing/statistics.ts'
 import { startTroupe } from './troupe.ts'
 
 /** `watch` comes last, because actors keep sampling themselves for a while after it ends. */

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util'
-import type { Measure } from './measure.ts'
+import type { Measure } from './runner/measure.ts'
 import { chooseMeasures } from './measures.ts'
-import { type PairName, PAIRS } from './pair.ts'
+import { type PairName, PAIRS } from './runner/pair.ts'
 
 export interface Options {
   readonly measures: readonly Measure[]

@@ -1,4 +1,4 @@
-import type { Question } from './instruments.ts'
+import type { Question } from './timing/instruments.ts'
 
 /** A stream's items: small numbers, or pieces of 64 KiB. */
 export type Kind = 'items' | 'pieces'

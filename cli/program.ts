@@ -1,11 +1,11 @@
 import { Command } from 'commander'
 // Importing index.ts would make --help load the library.
 import { GREENROOM_VERSION } from '../node/system/version.ts'
-import { declareControl } from './declare/acting.ts'
+import { declareControl } from './declare/control.ts'
 import { type Act, Declaration } from './declare/declaration.ts'
-import { declareMembership } from './declare/joining.ts'
-import { declareInspect } from './declare/looking.ts'
-import { declareSetup } from './declare/preparing.ts'
+import { declareMembership } from './declare/membership.ts'
+import { declareInspect } from './declare/inspect.ts'
+import { declareSetup } from './declare/setup.ts'
 import { EXIT_CODES_HELP } from './exit-code.ts'
 
 /**

@@ -6,7 +6,7 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
-import { monotonic } from '../mesh-talk.ts'
+import { monotonic } from '../mesh/messages.ts'
 import { ARGUMENT } from '../subject.ts'
 
 const PROTOCOL = '/greenroom-bench/dial-once/1'

@@ -2,8 +2,8 @@
 // Otherwise it is a client that takes tasks over IPC.
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { roundTrips } from '../load.ts'
-import { percentile } from '../statistics.ts'
+import { roundTrips } from '../timing/load.ts'
+import { percentile } from '../timing/statistics.ts'
 
 /** Wire size of a greenroom call with the benchmark's argument. */
 const BYTES = 192

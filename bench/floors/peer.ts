@@ -1,4 +1,4 @@
-import { answer, type Question } from '../instruments.ts'
+import { answer, type Question } from '../timing/instruments.ts'
 import { type Kind, PIECE_BYTES, type Subject } from '../subject.ts'
 import type { Link } from './link.ts'
 

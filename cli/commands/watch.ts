@@ -25,7 +25,7 @@ export async function watch(options: WatchOptions): Promise<number> {
       EXIT.usage,
       `--interval must be at least ${MIN_WATCH_INTERVAL_MS} ms, got ${interval} ms`,
     )
-  const see = demo ? async () => await (await import('../watch/demo/see-demo.ts')).openDemo() : openMeshView
+  const see = demo ? async () => await (await import('../watch/demo/open-demo.ts')).openDemo() : openMeshView
   const code = await withMesh(
     options,
     async (meshView) => {

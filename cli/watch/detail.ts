@@ -5,7 +5,7 @@ import { showUs } from './actor-columns.ts'
 import { healthOf } from './health.ts'
 import { cell, type Line, plain, rule, span } from './line.ts'
 import { showCount, showRate, showShare } from './numbers.ts'
-import type { ScreenData } from './seen.ts'
+import type { ScreenData } from './screen-data.ts'
 import { streamColumns } from './stream-list.ts'
 import { drawGrid } from './grid.ts'
 

@@ -1,7 +1,7 @@
 import { visible, showRef } from '../output/text.ts'
 import { cutLine, type Line, span } from './line.ts'
 import { showCount } from './numbers.ts'
-import type { ScreenData } from './seen.ts'
+import type { ScreenData } from './screen-data.ts'
 import type { Confirmation, ViewState } from './view-state.ts'
 
 const QUIT_HINT = '  ? help  q quit'

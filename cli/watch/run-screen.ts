@@ -2,10 +2,10 @@ import { cancelScope } from '../../index.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { press } from './press.ts'
 import { drawScreen, type Screen } from './screen.ts'
-import { openTerminal, type TerminalOptions, type ScreenSource } from './shell.ts'
+import { openTerminal, type TerminalOptions, type ScreenSource } from './terminal.ts'
 import { START, type ViewState } from './view-state.ts'
-import { MeshWatcher } from './watching.ts'
-import type { ScreenData, Size } from './seen.ts'
+import { MeshWatcher } from './mesh-watcher.ts'
+import type { ScreenData, Size } from './screen-data.ts'
 
 /** Minimum milliseconds between repaints caused by mesh updates, so that a slow link keeps up. */
 const REPAINT_MS = 250

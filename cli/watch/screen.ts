@@ -11,7 +11,7 @@ import { beside, cutLine, fillLine, type Line, rule, span, withEnd } from './lin
 import { logLines } from './log-lines.ts'
 import { showCount, showRate } from './numbers.ts'
 import { chosenRow, type Page, type Row } from './press.ts'
-import type { ScreenData, Size } from './seen.ts'
+import type { ScreenData, Size } from './screen-data.ts'
 import { streamColumns, streamRows } from './stream-list.ts'
 import { type Tab, TABS, type ViewState } from './view-state.ts'
 

@@ -5,7 +5,7 @@ import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { isSignedBy, SIGNATURE_BYTES, signBytes } from '../records/signing.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
-import { isCount } from '../records/preview-value.ts'
+import { isCount } from '../records/untrusted-values.ts'
 
 /** Maximum members on a rotation's roster. The most recently seen are kept. */
 export const MAX_ROSTER = 4_096

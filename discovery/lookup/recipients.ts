@@ -1,5 +1,5 @@
 import { LimitExceeded } from '../../node/errors/errors.ts'
-import { MAX_RELAY_TARGETS } from '../../rpc/streams/broadcast.ts'
+import { MAX_RELAY_TARGETS } from '../../rpc/callee/broadcast-relay.ts'
 import type { Registry } from '../core/registry/registry.ts'
 import type { ActorRecord } from '../records/record.ts'
 import { select, type Selection } from './selection.ts'

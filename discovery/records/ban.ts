@@ -2,7 +2,7 @@ import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { isPeerId, isSignedBy, SIGNATURE_BYTES, signBytes } from './signing.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
-import { isCount } from './preview-value.ts'
+import { isCount } from './untrusted-values.ts'
 
 /** Maximum ban entries per mesh, including lifted bans. */
 export const MAX_BANS = 1_024

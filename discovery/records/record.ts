@@ -3,7 +3,7 @@ import { Packr } from '../../rpc/codec/msgpack.ts'
 import { describeError, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { MAX_GROUP_BYTES, MAX_GROUPS, MAX_TAG_BYTES, MAX_TAGS, MAX_VERSION_BYTES, type Metadata } from './metadata.ts'
 import { PROOF_BYTES } from './secret-proof.ts'
-import { show } from './preview-value.ts'
+import { show } from './untrusted-values.ts'
 import { isSignedBy, publicKeyIn, SIGNATURE_BYTES, signBytes } from './signing.ts'
 
 /** A `leaving` actor still answers calls, but look-ups skip it. `left` is final. */

@@ -3,7 +3,7 @@ import type { ProtocolError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import { LoopTimer, withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { FrameStream } from '../../rpc/wire/frame-stream.ts'
-import { negotiate } from '../../rpc/wire/open-stream.ts'
+import { negotiate } from '../../rpc/caller/open-stream.ts'
 import { libp2pWire } from '../../rpc/wire/wire.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
 

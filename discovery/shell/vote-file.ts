@@ -12,7 +12,7 @@ import {
   replacePrivateFile,
 } from '../rendezvous/private-files.ts'
 import { lockForProcess, type ProcessLock } from '../rendezvous/process-lock.ts'
-import { isCount } from '../records/preview-value.ts'
+import { isCount } from '../records/untrusted-values.ts'
 
 export const MAX_VOTE_FILE_BYTES = 64 * 1024
 

@@ -30,7 +30,7 @@ import type { PortMapper } from './nat/port-mapper.ts'
 import { type StreamHandler, StreamHandlers } from './stream-handlers.ts'
 import { bestOf, DuplicateConnections } from './connections/duplicate-connections.ts'
 import { nearbyAddresses, announcedAddresses } from './connections/announced-addresses.ts'
-import { skipProtocolWrites } from './libp2p-internals/unnoted-protocols.ts'
+import { skipProtocolWrites } from './libp2p-internals/skip-protocol-writes.ts'
 
 const LOOPBACK = '/ip4/127.0.0.1/tcp/0'
 const UNIX = '/unix/'

@@ -25,7 +25,7 @@ import { warmUp } from './warm-up.ts'
 import { measureActor } from '../observe/measure-actor.ts'
 import { noteStopSignal } from '../process/stop-signal.ts'
 import { applyEnvironment } from '../process/environment.ts'
-import { resolveTypeScriptImports } from './typescript-imports.ts'
+import { resolveTypeScriptImports } from '../process/typescript-imports.ts'
 
 /**
  * The entry file of a child process or thread. It imports no user code until the parent has sent the list of modules

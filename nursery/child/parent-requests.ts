@@ -3,7 +3,7 @@ import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ChildMessage, ParentRequest } from '../process/boot-message.ts'
 import { serveBuiltins } from '../observe/builtins.ts'
 import { boundsBelow, describeActor } from '../observe/describe-tree.ts'
-import { Forwarder } from '../events/forwarding.ts'
+import { Forwarder } from '../events/forwarder.ts'
 
 /** Answers the parent's requests on the IPC channel, and serves the built-in functions to the mesh. */
 export class ParentRequests {

@@ -1,6 +1,6 @@
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
-import type { MeshSeeds } from '../joining/joining.ts'
+import type { MeshSeeds } from '../joining/find-seeds.ts'
 import { measureActor } from '../observe/measure-actor.ts'
 import type { RootConfig } from '../root/root-config.ts'
 import type { Extension } from '../runtime/extension.ts'

@@ -3,7 +3,7 @@ import { readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { type OptionType, showGiven } from '../../node/input/read-options.ts'
-import { MAX_GATEWAYS } from '../../node/network/nat/port-mapping.ts'
+import { MAX_GATEWAYS } from '../../node/network/nat/port-mapping-limits.ts'
 
 /** See `MeshOptions.relay`. */
 export type RelayOption = 'offer' | 'use' | 'auto' | readonly string[]

@@ -23,7 +23,7 @@ import { followMesh, type FollowRequest, RECALLED_MS } from './follow-mesh.ts'
 import type { ActOutcome, EventOptions, Gap, LogOptions, MeshEvent, MeshObserver, MeshTrees } from './mesh-observer.ts'
 import { MAX_NAMED_ACTORS, MAX_RECALLED_ITEMS, refOf } from '../events/observed.ts'
 import { LOG_LEVEL_OPTIONS } from './set-log-level.ts'
-import { mapConcurrently } from '../runtime/map-concurrently.ts'
+import { mapConcurrently } from './map-concurrently.ts'
 import { isSilence, type ObserverConnection } from './observer-connection.ts'
 
 /** Maximum actors that one observer queries concurrently. */

@@ -21,7 +21,7 @@ import {
   type Wait,
 } from '../events/actor-tree.ts'
 import { type ChildRecorder, type EndedReport, whyCancelled } from '../events/report.ts'
-import { wallClock } from '../runtime/wall-clock.ts'
+import { wallClock } from './wall-clock.ts'
 
 /** Children get this share of their parent's timeout, so the parent has time to report those that do not answer. */
 const SHARE_BELOW = 0.75

@@ -20,7 +20,7 @@ import {
   MAX_VITAL_ENTRIES,
   type StreamVitals,
 } from '../events/actor-vitals.ts'
-import { wallClock } from '../runtime/wall-clock.ts'
+import { wallClock } from './wall-clock.ts'
 
 export interface VitalsOptions {
   /** Measures round trips to up to 64 connected peers, waiting this many milliseconds, 0 to 60,000. Default 0: off. */

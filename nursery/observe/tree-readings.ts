@@ -5,7 +5,7 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ActorVitals } from '../events/actor-vitals.ts'
 import { readVitalsOf } from './read-vitals.ts'
-import { mapConcurrently } from '../runtime/map-concurrently.ts'
+import { mapConcurrently } from './map-concurrently.ts'
 
 /** Maximum descendants included in a root's metrics, oldest first. The rest are only counted. */
 export const MAX_SCRAPED_ACTORS = 256

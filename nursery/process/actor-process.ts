@@ -23,7 +23,7 @@ import { ShutdownEscalation } from './shutdown-escalation.ts'
 import { LatestWins } from './latest-wins.ts'
 import type { StepName } from '../events/report.ts'
 import { hasStopSignal, SAME_SIGNAL_MS } from './stop-signal.ts'
-import { compilerAdvice } from '../child/typescript-imports.ts'
+import { compilerAdvice } from './typescript-imports.ts'
 
 /** Default boot timeout. It is generous because many children may boot at once on few cores. */
 export const BOOT_TIMEOUT_MS = 60_000

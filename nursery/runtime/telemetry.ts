@@ -1,7 +1,7 @@
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { setTracing, type TraceSpan, tracing } from '../../node/scopes/tracing.ts'
-import { outcomeOf } from '../../rpc/stats/call-span.ts'
+import { outcomeOf } from '../../rpc/tracing/call-span.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
 
 /** The global key under which all 1.x copies of the OpenTelemetry API store their providers. */

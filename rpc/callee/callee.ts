@@ -4,7 +4,7 @@ import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { type ActorRef, type Cancelled, InvalidArgument, LimitExceeded, NotExposed } from '../../node/errors/errors.ts'
 import { describeLookalike } from '../../node/input/names.ts'
 import { waitAtMost } from '../queues/wait-at-most.ts'
-import type { BroadcastRelay } from '../streams/broadcast.ts'
+import type { BroadcastRelay } from './broadcast-relay.ts'
 import { type Builtins, isBuiltin } from '../functions/builtins.ts'
 import {
   type AnyFunction,

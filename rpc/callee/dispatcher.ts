@@ -1,7 +1,7 @@
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
-import type { BroadcastRelay } from '../streams/broadcast.ts'
+import type { BroadcastRelay } from './broadcast-relay.ts'
 import type { ExposedFunction } from '../functions/exposed.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import type { CallOutcome, BatchTime } from '../stats/stats.ts'

@@ -2,7 +2,7 @@ import { Cancelled, describeError, LimitExceeded, ProtocolError } from '../../no
 import { isTrace, type TraceSpan, tracing } from '../../node/scopes/tracing.ts'
 import { withArguments } from '../streams/argument-streams.ts'
 import { isBuiltin } from '../functions/builtins.ts'
-import { servedSpan } from '../stats/call-span.ts'
+import { servedSpan } from '../tracing/call-span.ts'
 import type { ExposedFunction } from '../functions/exposed.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
 import type { PeerAuth } from '../wire/tree-auth.ts'

@@ -1,6 +1,6 @@
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { TraceSpan } from '../../node/scopes/tracing.ts'
-import { setStreamed } from '../stats/call-span.ts'
+import { setStreamed } from '../tracing/call-span.ts'
 import type { Channel } from '../streams/channel.ts'
 import { calleeContext } from '../streams/context.ts'
 import type { ExposedFunction } from '../functions/exposed.ts'

@@ -15,7 +15,7 @@ import {
   readOutcomes,
   relayArguments,
   type RelayedCall,
-} from '../streams/broadcast.ts'
+} from '../callee/broadcast-relay.ts'
 import { builtinId } from '../functions/builtins.ts'
 import { MAX_CALLS_WAITING } from './call-queue.ts'
 import type { Callee } from '../callee/callee.ts'
@@ -23,7 +23,7 @@ import type { TreeAuth } from '../wire/tree-auth.ts'
 import type { Lane } from './lane.ts'
 import { actorEndedError, Lanes } from './lanes.ts'
 import { ExitReports } from './exit-reports.ts'
-import { openStream } from '../wire/open-stream.ts'
+import { openStream } from './open-stream.ts'
 import { awaitOutcome } from './pending-call.ts'
 import { Semaphore } from '../queues/semaphore.ts'
 import { type FunctionDescription, LANE_PROTOCOL, STREAM_PROTOCOL } from '../wire/protocol.ts'

@@ -6,7 +6,7 @@ import { ActorDied, type ActorRef, Cancelled, DeadlineExceeded, RemoteActorError
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
 import type { CallGroup } from './call-group.ts'
-import { atCallSite, isPerCallError } from './call-site.ts'
+import { atCallSite, isPerCallError } from '../codec/call-site.ts'
 import type { CallKind, StreamArgument } from '../wire/protocol.ts'
 import type { CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
 import type { ValueGraph } from '../codec/encode-graph.ts'

@@ -1,6 +1,6 @@
 import { ActorDied, Cancelled, ProtocolError } from '../../node/errors/errors.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
-import { atCallSite } from './call-site.ts'
+import { atCallSite } from '../codec/call-site.ts'
 import type { Caller } from './caller.ts'
 import type { Target } from './target.ts'
 import { channelStream, type ContextStream, endedBeforeStart } from '../streams/context.ts'

@@ -1,7 +1,7 @@
 import { type CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied, type ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
-import { atCallSite } from './call-site.ts'
+import { atCallSite } from '../codec/call-site.ts'
 import { type FanOut, fanOut, type SubscribeOptions, type Subscription } from '../streams/fan-out.ts'
 import type { Channel } from '../streams/channel.ts'
 import type { OpenedCall } from './open-call.ts'

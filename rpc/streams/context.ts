@@ -1,5 +1,5 @@
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
-import { atCallSite } from '../caller/call-site.ts'
+import { atCallSite } from '../codec/call-site.ts'
 import type { Channel } from './channel.ts'
 
 /** A context's two-way stream. Each side iterates over the values that the other sends. */

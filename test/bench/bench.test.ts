@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { MEASURES } from '../../bench/measures.ts'
-import type { Row } from '../../bench/table.ts'
+import type { Row } from '../../bench/runner/table.ts'
 import { whyNoNetwork } from '../hosts/support/network.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { type Program, startProgram } from '../support/program.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { Meter } from '../../bench/meter.ts'
-import { selfTimes } from '../../bench/profile.ts'
-import { percentile, summarise } from '../../bench/statistics.ts'
+import { Meter } from '../../bench/timing/meter.ts'
+import { selfTimes } from '../../bench/runner/profile.ts'
+import { percentile, summarise } from '../../bench/timing/statistics.ts'
 
 test('a percentile is the nearest rank of the sorted values', () => {
   const values = Array.from({ length: 100 }, (_, i) => 100 - i)

@@ -90,7 +90,7 @@ export {
   MAX_GATEWAYS,
   PORT_MAPPING_CHECK_MS,
   PORT_MAPPING_RENEW_MS,
-} from '../../node/network/nat/port-mapping.ts'
+} from '../../node/network/nat/port-mapping-limits.ts'
 export {
   MAX_RELAYS,
   RELAY_RETRY_MS,
@@ -119,7 +119,7 @@ export {
   TREE_TIMEOUT_MS,
 } from '../../nursery/events/actor-tree.ts'
 export { MAX_VITAL_ENTRIES, MAX_BRIEF_STREAMS } from '../../nursery/events/actor-vitals.ts'
-export { PASS_UP_MS, UNTAKEN_MS } from '../../nursery/events/forwarding.ts'
+export { PASS_UP_MS, UNTAKEN_MS } from '../../nursery/events/forwarder.ts'
 export { MAX_OBSERVED_ITEMS, MAX_OBSERVED_CHARACTERS } from '../../nursery/events/lossy-queue.ts'
 export { MAX_OBSERVERS } from '../../nursery/events/observation.ts'
 export { OBSERVED_AT_ONCE, MAX_BATCH_CHARACTERS, BATCH_PACE_MS } from '../../nursery/events/observed-queue.ts'
@@ -138,8 +138,8 @@ export { OBSERVE_AGAIN_MS, RECALLED_MS, MAX_FOLLOWED_ROOTS, MAX_TELLERS } from '
 export { MAX_GATES_TRIED } from '../../nursery/observe/observe-mesh.ts'
 export { GATE_TIMEOUT_MS, MAX_OTHER_GATES } from '../../nursery/observe/observer-connection.ts'
 export { MAX_SCRAPED_ACTORS, SCRAPE_ACTOR_MS, SCRAPE_MS } from '../../nursery/observe/tree-readings.ts'
-export { MAX_HELD_OUTPUT } from '../../nursery/placement/guest-output.ts'
-export { MAX_TOLD } from '../../nursery/placement/guest.ts'
+export { MAX_HELD_OUTPUT } from '../../nursery/placement/hosted-output.ts'
+export { MAX_TOLD } from '../../nursery/placement/hosted-actor.ts'
 export { HOST_REFUSALS } from '../../nursery/placement/host-link.ts'
 export {
   MAX_PLACED_ACTORS,
@@ -193,7 +193,7 @@ export { MAX_BUILTIN_CALLS } from '../../rpc/functions/builtins.ts'
 export { MAX_WAITERS } from '../../rpc/queues/wait-queue.ts'
 export { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
 export { MAX_ASSEMBLING_BYTES } from '../../rpc/streams/assembly-budget.ts'
-export { MAX_RELAY_TARGETS, MAX_RELAYS_PER_PEER, MAX_CONNECTING } from '../../rpc/streams/broadcast.ts'
+export { MAX_RELAY_TARGETS, MAX_RELAYS_PER_PEER, MAX_CONNECTING } from '../../rpc/callee/broadcast-relay.ts'
 export { MAX_SUBSCRIBERS } from '../../rpc/streams/fan-out.ts'
 export {
   WINDOW_ITEMS,
@@ -206,7 +206,7 @@ export { ARRIVAL_TIMEOUT_MS, MAX_UNCLAIMED_STREAMS } from '../../rpc/streams/str
 export { MAX_FRAME_BYTES } from '../../rpc/wire/frame-reader.ts'
 export { MAX_QUEUED_BYTES } from '../../rpc/wire/frame-stream.ts'
 export { FRAME_TIMEOUT_MS } from '../../rpc/wire/frame-timeout.ts'
-export { NEGOTIATION_TIMEOUT_MS } from '../../rpc/wire/open-stream.ts'
+export { NEGOTIATION_TIMEOUT_MS } from '../../rpc/caller/open-stream.ts'
 export { MAX_PIECE_BYTES, PIECE_BYTES, MAX_VALUE_BYTES, MAX_STREAM_ARGUMENTS } from '../../rpc/wire/protocol.ts'
 export { MAX_STRIKES, STRIKES_WINDOW_MS, BAN_MS, REFUSED_STREAMS_PER_STRIKE } from '../../rpc/wire/violations.ts'
 export { MAX_PEERS_IN_TRAFFIC } from '../../rpc/wire/wire-owners.ts'

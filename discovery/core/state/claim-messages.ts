@@ -1,4 +1,4 @@
-import { show } from '../../records/preview-value.ts'
+import { show } from '../../records/untrusted-values.ts'
 import { coreLimits } from '../registry/limits.ts'
 import type { Fence, Token } from './token.ts'
 import { BadMessage, encodeToken, readNumber, readPeerId, readToken } from './wire-fields.ts'

@@ -1,4 +1,4 @@
-import { show } from '../../records/preview-value.ts'
+import { show } from '../../records/untrusted-values.ts'
 import type { LeaderClaim, Standing, Token } from './token.ts'
 import { BadMessage, encodeToken, readFlag, readNumber, readPeerId, readToken } from './wire-fields.ts'
 import { MAX_ELECTORS } from './quorum.ts'

@@ -1,6 +1,6 @@
 import type { Accusation, Digest, EndNotice, Fact } from '../registry/fact.ts'
 import type { ActorRecord, SignedRecord } from '../../records/record.ts'
-import { show } from '../../records/preview-value.ts'
+import { show } from '../../records/untrusted-values.ts'
 import { LEVELS, SPAN } from '../registry/buckets.ts'
 import { encodeLeaderClaim, encodeElection, parseElection, readLeaderClaim } from './election-messages.ts'
 import type { ElectionMessage } from './election-messages.ts'

@@ -1,5 +1,5 @@
 import { GreenroomError } from '../../../node/errors/errors.ts'
-import { show } from '../../records/preview-value.ts'
+import { show } from '../../records/untrusted-values.ts'
 import type { Token } from './token.ts'
 
 /** A message that was refused, with the field and the reason; `code` is `BAD_MESSAGE`. */

@@ -4,7 +4,12 @@ import { isPrivateIp } from '@libp2p/utils'
 import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
-import { MAX_GATEWAYS, PORT_MAPPING_CHECK_MS, PORT_MAPPING_RENEW_MS, PORT_MAPPING_WAIT_MS } from './port-mapping.ts'
+import {
+  MAX_GATEWAYS,
+  PORT_MAPPING_CHECK_MS,
+  PORT_MAPPING_RENEW_MS,
+  PORT_MAPPING_WAIT_MS,
+} from './port-mapping-limits.ts'
 import { isExternalAddress } from '../connections/multiaddrs.ts'
 
 /** Milliseconds for which a router is asked to keep a mapping. */

@@ -6,7 +6,7 @@ import { textOf, widthOfLine } from '../../../cli/watch/line.ts'
 import { paint } from '../../../cli/watch/paint.ts'
 import { type Page, press } from '../../../cli/watch/press.ts'
 import { drawScreen } from '../../../cli/watch/screen.ts'
-import type { ScreenData } from '../../../cli/watch/seen.ts'
+import type { ScreenData } from '../../../cli/watch/screen-data.ts'
 import { MAX_FILTER, START, TABS, type ViewState } from '../../../cli/watch/view-state.ts'
 import type { ActorVitals, MemberSnapshot } from '../../../index.ts'
 

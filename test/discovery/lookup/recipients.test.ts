@@ -4,7 +4,7 @@ import { profiles } from '../../../discovery/records/profile.ts'
 import { MAX_BROADCAST_ACTORS, type Part, partsOf, recipientsOf } from '../../../discovery/lookup/recipients.ts'
 import { selectionOf } from '../../../discovery/lookup/selection.ts'
 import { LimitExceeded } from '../../../node/errors/errors.ts'
-import { MAX_RELAY_TARGETS } from '../../../rpc/streams/broadcast.ts'
+import { MAX_RELAY_TARGETS } from '../../../rpc/callee/broadcast-relay.ts'
 import { known } from '../support/core-harness.ts'
 
 /** A mesh of trees, by how many actors named `hand` are below each root. */

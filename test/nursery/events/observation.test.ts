@@ -20,7 +20,7 @@ import {
   OBSERVED_AT_ONCE,
   ObservedQueue,
 } from '../../../nursery/events/observed-queue.ts'
-import { PASS_UP_MS, Forwarder, UNTAKEN_MS } from '../../../nursery/events/forwarding.ts'
+import { PASS_UP_MS, Forwarder, UNTAKEN_MS } from '../../../nursery/events/forwarder.ts'
 
 const actor = { name: 'donny', id: 'id-of-donny' }
 const fact = { type: 'restarting', child: { name: 'phoenix', id: 'id' }, why: 'it burnt', delayMs: 5 } as const

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
-import { MAX_GATEWAYS } from '../../../node/network/nat/port-mapping.ts'
+import { MAX_GATEWAYS } from '../../../node/network/nat/port-mapping-limits.ts'
 import { addressesType, portMappingType, relayType } from '../../../nursery/joining/network-options.ts'
 import { findRelays } from '../../../nursery/extensions/relay.ts'
 import { loadRootConfig } from '../../../nursery/root/root-config.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
-import { BroadcastRelay } from '../../../rpc/streams/broadcast.ts'
+import { BroadcastRelay } from '../../../rpc/callee/broadcast-relay.ts'
 import { Builtins } from '../../../rpc/functions/builtins.ts'
 import { Callee } from '../../../rpc/callee/callee.ts'
 import { TreeAuth } from '../../../rpc/wire/tree-auth.ts'

@@ -2,7 +2,7 @@ import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied, type ActorRef, LimitExceeded, ProtocolError, RemoteActorError } from '../../node/errors/errors.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
 import { decodeFailure, encodeFailure } from '../codec/error-codec.ts'
-import type { ReadyRequest } from './large-values.ts'
+import type { ReadyRequest } from '../streams/large-values.ts'
 import { MAX_VALUE_DEPTH, transferable } from '../codec/transferable.ts'
 
 /** Targets per relay request. A larger tree needs several requests. */

@@ -3,7 +3,7 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import { expect, test } from 'vitest'
-import { skipProtocolWrites } from '../../../../node/network/libp2p-internals/unnoted-protocols.ts'
+import { skipProtocolWrites } from '../../../../node/network/libp2p-internals/skip-protocol-writes.ts'
 import { eventually } from '../../../support/eventually.ts'
 
 const start = async (): Promise<Libp2p> =>

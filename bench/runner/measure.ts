@@ -1,4 +1,4 @@
-import type { Command } from './driver.ts'
+import type { Command } from '../driver.ts'
 import type { PairName } from './pair.ts'
 
 /** A bound on a row's median `ratio`, greenroom's median `value`, or the `worst` round. */

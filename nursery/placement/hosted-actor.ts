@@ -10,7 +10,7 @@ import type { ChildMessage, ParentRequest } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents } from '../process/carrier.ts'
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
 import { makeBootMessage } from '../runtime/make-boot-message.ts'
-import { HostedOutput } from './guest-output.ts'
+import { HostedOutput } from './hosted-output.ts'
 import { LOST_GRACE_MS, SILENCE_CAUSES } from './placement-times.ts'
 import {
   ACCEPTED,

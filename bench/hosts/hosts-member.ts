@@ -1,4 +1,4 @@
-// A root on its own host, driven by `bench/hosts.ts`. It serves echoes and makes calls on request.
+// A root on its own host, driven by `bench/hosts/hosts.ts`. It serves echoes and makes calls on request.
 import {
   currentActor,
   expose,
@@ -9,11 +9,11 @@ import {
   sleep,
   waitForActor,
   watchActors,
-} from '../index.ts'
-import { ratePerSecond, roundTrips } from './load.ts'
-import { monotonic } from './mesh-talk.ts'
-import { percentile } from './statistics.ts'
-import { ARGUMENT } from './subject.ts'
+} from '../../index.ts'
+import { ratePerSecond, roundTrips } from '../timing/load.ts'
+import { monotonic } from '../mesh/messages.ts'
+import { percentile } from '../timing/statistics.ts'
+import { ARGUMENT } from '../subject.ts'
 
 /** The root's options, passed as one JSON argument. */
 export interface MemberPlan {

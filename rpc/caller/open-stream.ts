@@ -2,8 +2,8 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
-import { MAX_CALLS_WAITING } from '../caller/call-queue.ts'
-import { MAX_STREAMS_OPENING } from '../caller/lane.ts'
+import { MAX_CALLS_WAITING } from './call-queue.ts'
+import { MAX_STREAMS_OPENING } from './lane.ts'
 import { Semaphore } from '../queues/semaphore.ts'
 
 /** Milliseconds in which a peer that is not known to be alive has to accept a stream. libp2p gives the opener as long. */

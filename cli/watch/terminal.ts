@@ -4,7 +4,7 @@ import { holdErrors } from './hold-errors.ts'
 import { keysOf } from './keys.ts'
 import type { Line } from './line.ts'
 import { paint } from './paint.ts'
-import type { Size } from './seen.ts'
+import type { Size } from './screen-data.ts'
 
 /** Includes repaints caused by keys. Only changed lines are sent. */
 const MAX_FRAMES_A_SECOND = 10

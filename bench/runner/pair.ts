@@ -1,18 +1,18 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import type { Command, Reading, Reply } from './driver.ts'
+import type { Command, Reading, Reply } from '../driver.ts'
 
 /** The systems under test: greenroom, greenroom without its fast path, a large mesh, several hosts, and the floors. */
 export const PAIRS = {
-  greenroom: { file: './greenroom.ts', env: {} },
-  stock: { file: './greenroom.ts', env: { GREENROOM_FAST_PATH: 'off' } },
-  mesh: { file: './mesh.ts', env: {} },
-  hosts: { file: './hosts.ts', env: {} },
-  libp2p: { file: './floors/libp2p.ts', env: {} },
-  tcp: { file: './floors/tcp.ts', env: {} },
-  tls: { file: './floors/tls.ts', env: {} },
-  ipc: { file: './floors/ipc.ts', env: {} },
+  greenroom: { file: '../greenroom.ts', env: {} },
+  stock: { file: '../greenroom.ts', env: { GREENROOM_FAST_PATH: 'off' } },
+  mesh: { file: '../mesh/mesh.ts', env: {} },
+  hosts: { file: '../hosts/hosts.ts', env: {} },
+  libp2p: { file: '../floors/libp2p.ts', env: {} },
+  tcp: { file: '../floors/tcp.ts', env: {} },
+  tls: { file: '../floors/tls.ts', env: {} },
+  ipc: { file: '../floors/ipc.ts', env: {} },
 } as const
 
 export type PairName = keyof typeof PAIRS

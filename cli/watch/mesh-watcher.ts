@@ -6,7 +6,7 @@ import { MeshReader } from '../model/mesh-reader.ts'
 import { showGap } from '../output/show-event.ts'
 import { showRef } from '../output/text.ts'
 import type { Confirmation, ViewState } from './view-state.ts'
-import type { ScreenData, ShownLine } from './seen.ts'
+import type { ScreenData, ShownLine } from './screen-data.ts'
 
 /** Maximum log lines kept. The oldest is dropped first. */
 const MAX_LOG_LINES = 1_000

@@ -9,7 +9,7 @@ import type { Pair } from './pair.ts'
 /** Rows printed per profile, by function and by package. */
 const TOP = 20
 const TOP_PLACES = 10
-const root = fileURLToPath(new URL('../', import.meta.url))
+const root = fileURLToPath(new URL('../../', import.meta.url))
 
 /** Where the time of one process went while it was not idle. */
 export interface SelfTimes {

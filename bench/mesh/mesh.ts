@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { type Command, type Reading, serve } from './driver.ts'
+import { type Command, type Reading, serve } from '../driver.ts'
 import { MeshMember } from './mesh-member.ts'
-import { monotonic } from './mesh-talk.ts'
-import { percentile } from './statistics.ts'
+import { monotonic } from './messages.ts'
+import { percentile } from '../timing/statistics.ts'
 
 const ROOTS = Number(process.env['GREENROOM_BENCH_ROOTS'] ?? 16)
 /** Time for the mesh to settle before each measurement. */

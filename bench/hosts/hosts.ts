@@ -7,15 +7,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { invite } from '../index.ts'
-import { shareSecret } from '../test/hosts/support/member.ts'
-import { type Host, makeNetwork } from '../test/hosts/support/network.ts'
+import { invite } from '../../index.ts'
+import { shareSecret } from '../../test/hosts/support/member.ts'
+import { type Host, makeNetwork } from '../../test/hosts/support/network.ts'
 import { buildLibrary } from './built-library.ts'
-import { type Command, type Reading, serve } from './driver.ts'
-import type { EchoTask } from './floors/echo.ts'
+import { type Command, type Reading, serve } from '../driver.ts'
+import type { EchoTask } from '../floors/echo.ts'
 import type { MemberPlan, MemberReply, MemberTask } from './hosts-member.ts'
-import { monotonic } from './mesh-talk.ts'
-import type { HostsEvent } from './subject.ts'
+import { monotonic } from '../mesh/messages.ts'
+import type { HostsEvent } from '../subject.ts'
 
 const MESH = 'bench-hosts'
 /** A quick mode for tests. Its figures are meaningless. */
@@ -120,8 +120,8 @@ const measures: Record<HostsEvent, (windowMs: number) => Promise<Reading>> = {
     const fromSources: number[] = []
     for (let i = 0; i < NEWCOMERS; i++) {
       ours.push(await join(library))
-      bare.push(await untilAnswered('./floors/dial-once.ts', [listen, floorAddress]))
-      fromSources.push(await join(new URL('../index.ts', import.meta.url).href))
+      bare.push(await untilAnswered('../floors/dial-once.ts', [listen, floorAddress]))
+      fromSources.push(await join(new URL('../../index.ts', import.meta.url).href))
     }
     const [ms, floor] = [middle(ours), middle(bare)]
     return { ms, floor, beyond: Math.max(0.1, ms - floor), fromSources: middle(fromSources) }
@@ -232,12 +232,12 @@ async function measure(command: Command): Promise<Reading> {
   return await measures[command.what](command.windowMs)
 }
 
-const floorServer = start(one, join(base, 'floor'), './floors/dial-once.ts', [tcp(one.address, 0)])
+const floorServer = start(one, join(base, 'floor'), '../floors/dial-once.ts', [tcp(one.address, 0)])
 const { address: floorAddress } = await receive<{ address: string }>(floorServer)
 const [echoFar, echoNear, echoCaller] = [
-  start(one, join(base, 'echo'), './floors/echo.ts', ['answer']),
-  start(two, join(base, 'echo'), './floors/echo.ts', ['answer']),
-  start(two, join(base, 'echo'), './floors/echo.ts', ['call']),
+  start(one, join(base, 'echo'), '../floors/echo.ts', ['answer']),
+  start(two, join(base, 'echo'), '../floors/echo.ts', ['answer']),
+  start(two, join(base, 'echo'), '../floors/echo.ts', ['call']),
 ] as const
 const portOf = async (child: ChildProcess): Promise<number> => (await receive<{ port: number }>(child)).port
 const [farPort, nearPort] = await Promise.all([echoFar, echoNear, echoCaller].map(portOf))

@@ -1,8 +1,8 @@
 // Joins with the invitation in `GREENROOM_JOIN`, finds an actor, and reports when one call has returned. The library's
 // URL is an argument.
-import type * as Library from '../index.ts'
-import { monotonic } from './mesh-talk.ts'
-import { ARGUMENT } from './subject.ts'
+import type * as Library from '../../index.ts'
+import { monotonic } from '../mesh/messages.ts'
+import { ARGUMENT } from '../subject.ts'
 
 const [name = '', listen = '', library = ''] = process.argv.slice(2)
 const { failAfter, run, waitForActor } = (await import(library)) as typeof Library

@@ -1,4 +1,4 @@
-import type { Reading } from './driver.ts'
+import type { Reading } from '../driver.ts'
 import type { Measure } from './measure.ts'
 import type { Pair, PairName } from './pair.ts'
 

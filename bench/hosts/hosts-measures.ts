@@ -1,6 +1,6 @@
-import { profiles } from '../discovery/records/profile.ts'
-import { whyNoNetwork } from '../test/hosts/support/network.ts'
-import type { Measure } from './measure.ts'
+import { profiles } from '../../discovery/records/profile.ts'
+import { whyNoNetwork } from '../../test/hosts/support/network.ts'
+import type { Measure } from '../runner/measure.ts'
 
 /** The target for detecting a partitioned host is a probe, an indirect probe and the longest suspicion. */
 const { probe, suspicion } = profiles.lan

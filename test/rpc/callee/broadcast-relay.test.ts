@@ -9,7 +9,7 @@ import {
   readOutcomes,
   BroadcastRelay,
   type RelayedCall,
-} from '../../../rpc/streams/broadcast.ts'
+} from '../../../rpc/callee/broadcast-relay.ts'
 import { MAX_VALUE_DEPTH } from '../../../rpc/codec/transferable.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { ProtocolError } from '../../../node/errors/errors.ts'

@@ -1,6 +1,6 @@
-// A root driven by `bench/mesh.ts`. It reports membership events and exits when its IPC channel closes.
-import { currentActor, expose, type Nursery, openNursery, run, sleep, watchActors, watchArbiter } from '../index.ts'
-import { monotonic, type RootMessage, type RootTask } from './mesh-talk.ts'
+// A root driven by `bench/mesh/mesh.ts`. It reports membership events and exits when its IPC channel closes.
+import { currentActor, expose, type Nursery, openNursery, run, sleep, watchActors, watchArbiter } from '../../index.ts'
+import { monotonic, type RootMessage, type RootTask } from './messages.ts'
 
 export function pid(): number {
   return process.pid

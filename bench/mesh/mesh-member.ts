@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { monotonic, type RootMessage, type RootTask } from './mesh-talk.ts'
+import { monotonic, type RootMessage, type RootTask } from './messages.ts'
 
 const file = fileURLToPath(new URL('./mesh-root.ts', import.meta.url))
 

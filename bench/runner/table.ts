@@ -2,7 +2,7 @@ import { availableParallelism, cpus, loadavg } from 'node:os'
 import type { Measure, RowPlan, Target } from './measure.ts'
 import type { PairName } from './pair.ts'
 import type { Readings } from './rounds.ts'
-import { median, summarise, type Summary } from './statistics.ts'
+import { median, summarise, type Summary } from '../timing/statistics.ts'
 
 /** One row with its numbers; `cells` are by pair, greenroom's own under `greenroom` whichever path it took. */
 export interface Row {
