@@ -40,7 +40,10 @@ export async function startTroupe(): Promise<Troupe> {
     async [Symbol.asyncDispose]() {
       for (const root of roots) root.kill('SIGTERM')
       await Promise.all(
-        roots.map(async (root) => root.exitCode ?? (await new Promise((resolve) => root.once('exit', resolve)))),
+        roots.map(
+          async (root) =>
+            root.exitCode ?? root.signalCode ?? (await new Promise((resolve) => root.once('exit', resolve))),
+        ),
       )
       rmSync(directory, { recursive: true, force: true })
     },

@@ -68,7 +68,9 @@ export async function allWritten(): Promise<void> {
 async function drained(signal: AbortSignal): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   process.stdout.once('drain', resolve)
-  signal.addEventListener('abort', () => resolve(), { once: true })
+  const onAbort = (): void => resolve()
+  signal.addEventListener('abort', onAbort)
   await promise
+  signal.removeEventListener('abort', onAbort)
   process.stdout.removeListener('drain', resolve)
 }

@@ -117,9 +117,9 @@ async function* observe(
       const wanted = ofMesh.filter((item) => isWanted(item, request))
       const before = latestOf([...(await observation.recall(bounds, request.below)), ...wanted], request.recent)
       yield before
-      const known = new Set(before.map(keyOf))
+      const known = new Set<string | undefined>(before.flatMap((item) => keyOf(item) ?? []))
       // Items that arrived while the history was gathered may be in the history too.
-      const meanwhile = queue.takeAll().filter((item) => 'missed' in item || !known.has(keyOf(item)))
+      const meanwhile = queue.takeAll().filter((item) => !known.has(keyOf(item)))
       if (meanwhile.length > 0) yield meanwhile
     }
     yield* batches

@@ -287,7 +287,8 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       expect((error as ActorDied).message).toContain('exited with code 7')
     })
 
-    test.skipIf(startMethod === 'thread')(
+    // A thread has no process of its own to kill.
+    test.each(startMethod === 'thread' ? [] : ['SIGKILL'])(
       'an actor that is killed rejects the call in flight with an error that says so, once',
       async () => {
         let heard: unknown
