@@ -50,7 +50,7 @@ export class SeedWatch {
   async #round(): Promise<void> {
     const { seeds: places, discovery } = this.#options
     const found = new Set((await Promise.all(places.map((place) => this.#resolve(place)))).flat())
-    for (const address of this.#found.keys()) if (!found.has(address)) this.#met.delete(address)
+    for (const address of this.#found.keys()) if (!found.has(address)) this.#found.delete(address)
     const wanted = [...found].filter((address) => !this.#isKnown(address))
     const work = async (): Promise<void> => {
       for (let address = wanted.pop(); address !== undefined; address = wanted.pop()) await this.#dial(address)
