@@ -6,7 +6,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { isSecretRefused } from '../shell/dial-outcome.ts'
 import { joinKeyOf, encodeGrant, type Invitation, readGrant } from './invitation-format.ts'
-import type { InvitationIssuer, Refusal } from './invitation-issuer.ts'
+import type { InvitationIssuer, Refusal } from './invitations.ts'
 import { type LedgerUpdate, packUpdate, unpackUpdate } from './ledger-messages.ts'
 import type { Ledger } from './ledger.ts'
 

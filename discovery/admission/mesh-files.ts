@@ -5,7 +5,7 @@ import type { KeyStore } from '../../node/network/security/identity.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
 import { MAX_ADDRESS_BOOK_BYTES } from '../seeds/address-book.ts'
-import { InvitationIssuer } from './invitation-issuer.ts'
+import { InvitationIssuer } from './invitations.ts'
 import { saveLedger } from './ledger-file.ts'
 import { type Ledger, newLedger } from './ledger.ts'
 import {

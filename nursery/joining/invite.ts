@@ -5,7 +5,7 @@ import {
   encodeInvitation,
   MAX_INVITATION_ADDRESSES,
 } from '../../discovery/admission/invitation-format.ts'
-import { INVITATION_LIMITS, type InvitationLimits } from '../../discovery/admission/invitation-issuer.ts'
+import { INVITATION_LIMITS, type InvitationLimits } from '../../discovery/admission/invitations.ts'
 import { readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
 import { openMesh } from '../../discovery/admission/mesh-files.ts'
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'

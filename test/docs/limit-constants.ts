@@ -7,7 +7,7 @@ export {
   MAX_INVITATION_MS,
   MAX_INVITATION_USES,
 } from '../../discovery/admission/invitation-format.ts'
-export { MAX_COUNTED_INVITATIONS } from '../../discovery/admission/invitation-issuer.ts'
+export { MAX_COUNTED_INVITATIONS } from '../../discovery/admission/invitations.ts'
 export { MAX_LEDGER_BYTES, EXCHANGE_TIMEOUT_MS, MAX_EXCHANGES } from '../../discovery/admission/ledger-exchange.ts'
 export { MAX_LEDGER_FILE_BYTES } from '../../discovery/admission/ledger-file.ts'
 export {

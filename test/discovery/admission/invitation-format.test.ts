@@ -13,7 +13,7 @@ import {
   readGrant,
   readInvitation,
 } from '../../../discovery/admission/invitation-format.ts'
-import { InvitationIssuer, MAX_COUNTED_INVITATIONS } from '../../../discovery/admission/invitation-issuer.ts'
+import { InvitationIssuer, MAX_COUNTED_INVITATIONS } from '../../../discovery/admission/invitations.ts'
 import { invite } from '../../../index.ts'
 import { isInvitation, MAX_INVITATION_CHARACTERS } from '../../../node/input/find-invitation.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
