@@ -161,7 +161,7 @@ async function upInBackground(
     if (json) await openOutput(true).document(report)
     else
       console.log(
-        `process ${child.pid} is the peer of this host in mesh '${mesh}': 'greenroom leave --mesh ${mesh}' ends it\n${describeOrigin(report, invitation !== undefined)}`,
+        `process ${child.pid} is the peer of this host in mesh '${mesh}': 'greenroom leave --mesh ${mesh}' ends it and deletes this machine's copy of the secret; 'kill ${child.pid}' only stops it\n${describeOrigin(report, invitation !== undefined)}`,
       )
   } finally {
     clearTimeout(late)

@@ -310,7 +310,7 @@ class Shell implements Discovery {
         return
       case 'drop':
         this.#neighbours.drop(effect.peerId)
-        if (effect.deaf) this.#handlers.abortIfUnresponsive(effect.peerId)
+        if (effect.unresponsive) this.#handlers.abortIfUnresponsive(effect.peerId)
         return
       case 'dial':
         void this.#dial(effect.peerId, effect.addrs, effect.within)

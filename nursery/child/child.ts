@@ -52,7 +52,7 @@ const parent = openParentChannel({
   onMessage: (message) => {
     if (message.type === 'boot') void boot(message)
     else if (message.type === 'prepare') void prepare(message)
-    else if (message.type === 'surroundings') applyEnvironment(message)
+    else if (message.type === 'environment') applyEnvironment(message)
     else if (message.type === 'access') admit(message)
     else if (message.type === 'cancel') void end(new Cancelled(message.by, message.why))
     else if (message.type === 'obeySignal') void obeySigterm()

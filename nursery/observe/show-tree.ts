@@ -75,9 +75,10 @@ function showRestarts(tree: ActorTree, { restarts, lastRestart }: ChildTree): st
 
 function showCarrier({ kind, id, pid, host, startMethod }: ChildTree): string {
   if (kind === 'task') return ''
-  const carrier = startMethod === 'thread' ? `thread of process ${pid}` : `${startMethod ?? 'process'}, process ${pid}`
+  const process = pid === undefined ? 'no process yet' : `process ${pid}`
+  const carrier = { process, thread: `thread of ${process}`, warm: `warm, ${process}` }[startMethod ?? 'process']
   const where = host === undefined ? '' : ` on ${oneLine(host.name) || showId(host.id)}`
-  const words = [id === '' ? undefined : showId(id), carrier.replace('process, process', 'process') + where]
+  const words = [id === '' ? undefined : showId(id), carrier + where]
   return ` (${words.filter((word) => word !== undefined).join(', ')})`
 }
 

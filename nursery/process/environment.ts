@@ -9,7 +9,7 @@ export interface ProcessEnvironment {
 
 /** Updates a child's environment after its process has started. */
 export interface EnvironmentMessage {
-  readonly type: 'surroundings'
+  readonly type: 'environment'
   readonly directory: string | undefined
   /** The changed variables. `undefined` deletes one. */
   readonly variables: Readonly<Record<string, string | undefined>>
@@ -36,7 +36,7 @@ export function changesSince(before: ProcessEnvironment): EnvironmentMessage | u
   const moved = now.directory !== before.directory
   if (!moved && changed.length === 0) return undefined
   return {
-    type: 'surroundings',
+    type: 'environment',
     directory: moved ? now.directory : undefined,
     variables: Object.fromEntries(changed.map((name) => [name, now.variables[name]])),
   }

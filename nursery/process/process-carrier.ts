@@ -43,7 +43,7 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
   else if (stdio !== 'inherit') passed = passOutput(name, stdio, child.stdout!, child.stderr!)
   const carrier = carrierOf(child, limits, events, passed)
   const directory = workingDirectory()
-  if (cwd !== undefined && cwd !== directory) carrier.send({ type: 'surroundings', directory, variables: {} })
+  if (cwd !== undefined && cwd !== directory) carrier.send({ type: 'environment', directory, variables: {} })
   // Set the priority before the child creates threads, so that they inherit it.
   if (limits.nice !== undefined && child.pid !== undefined) {
     try {

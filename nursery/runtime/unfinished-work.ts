@@ -11,8 +11,8 @@ const MAX_NAMED = 10
 export const MAIN_FUNCTION = 'the function given to run()'
 
 /** The body, tasks and actors of a nursery that have not ended. */
-export function unfinishedIn({ recorder: books, runningBody }: LiveNursery): string[] {
-  const children = books.alive().map((page) => `${page.read().kind} '${page.name}'`)
+export function unfinishedIn({ recorder, runningBody }: LiveNursery): string[] {
+  const children = recorder.alive().map((page) => `${page.read().kind} '${page.name}'`)
   if (runningBody === undefined) return children
   return [`the body of a nursery${runningBody === '' ? '' : ` (${runningBody})`}`, ...children]
 }

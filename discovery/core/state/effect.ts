@@ -13,7 +13,7 @@ export type Effect =
   /** Publish by gossip to all roots. */
   | { readonly type: 'publish'; readonly message: Facts }
   /** Close the discovery stream. The connection stays open for calls, unless it is unresponsive. */
-  | { readonly type: 'drop'; readonly peerId: string; readonly deaf: boolean }
+  | { readonly type: 'drop'; readonly peerId: string; readonly unresponsive: boolean }
   /** Dial with a timeout in milliseconds and answer with `dialled`. An existing connection counts as `reached`. */
   | { readonly type: 'dial'; readonly peerId: string; readonly addrs: readonly string[]; readonly within: number }
   /** Feed a `timer` input at this time on the core's clock. Replaces the timer of the same name. */

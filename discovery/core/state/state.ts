@@ -235,8 +235,8 @@ export function send({ state, effects }: Turn, to: string, message: Message): vo
 }
 
 /** Drops a link. Its connection stays open for calls, unless it is unresponsive. */
-export function dropLink({ state, effects }: Turn, peerId: string, deaf = false): void {
-  if (state.links.delete(peerId)) effects.push({ type: 'drop', peerId, deaf })
+export function dropLink({ state, effects }: Turn, peerId: string, unresponsive = false): void {
+  if (state.links.delete(peerId)) effects.push({ type: 'drop', peerId, unresponsive })
 }
 
 export function emit({ effects }: Turn, event: Event): void {

@@ -297,4 +297,6 @@ test('the text of a tree has one line for each entry, however its names are writ
     '   ├─ … and 3 more',
     '   └─ one-shot extra failed 2.0 s ago: RangeError: stage fright',
   ])
+  Object.assign(tree.nurseries[0]!.children[1]!, { pid: undefined })
+  expect(showTree(tree)).toContain('actor understudy (…hhhhjjjj, no process yet on ber lin)')
 })

@@ -173,7 +173,7 @@ describe('a broadcast', () => {
     }
     await expect(broadcast('a', shanties as unknown as typeof portray)).rejects.toThrow('crew#shanties is a stream')
     await expect(broadcast('a', enlist, (() => {}) as never)).rejects.toThrow('args[0]')
-    await expect(broadcast('a', enlist, shanties() as never)).rejects.toThrow('args[0] streams')
+    await expect(broadcast('a', enlist, shanties() as never)).rejects.toThrow('args[0] is a stream')
     const anonymous = (): number => 1
     await expect(broadcast('a', anonymous)).rejects.toBeInstanceOf(NotExposed)
   })
