@@ -2,6 +2,7 @@ import { createHash, randomBytes } from 'node:crypto'
 import { readdir, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { KeyStore } from '../../node/network/security/identity.ts'
+import { GreenroomError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
 import { MAX_ADDRESS_BOOK_BYTES } from '../seeds/address-book.ts'
@@ -63,8 +64,16 @@ export async function openMesh(mesh: string): Promise<MeshFiles> {
   if (given !== undefined && stored.ledger !== undefined)
     if (stored.hasConflict || !belongsTo(stored.ledger, stored.membership, given)) throw nameInUse(mesh)
   const first = given ?? stored.ledger?.newest ?? randomBytes(SECRET_BYTES)
-  if (stored.membership === undefined && (await foundMembership(paths, first)) !== undefined)
+  if (stored.membership === undefined) {
+    try {
+      await foundMembership(paths, first)
+    } catch (error) {
+      // The first release founded a mesh without looking at the state directory.
+      if (!(error instanceof GreenroomError) || error.code !== 'RENDEZVOUS_UNSAFE') throw error
+      return await openTransient(paths, first, error.message)
+    }
     stored = await readStoredMesh(paths)
+  }
   const { membership, ledger, hasConflict } = stored
   if (membership === undefined || ledger === undefined)
     return await openTransient(
@@ -101,6 +110,19 @@ async function openDurable(
     for (const folder of folders) await updateRuntimeSecret(folder, ledger.newest)
     return news
   }
+  // The next process that may write to the state directory copies these changes there.
+  const orInRuntime = async <T>(saving: Promise<T>, fallback: () => Promise<T>): Promise<T> => {
+    try {
+      return await saving
+    } catch (error) {
+      if (!isDenied(error)) throw error
+      warnOnce(
+        `changes to mesh '${mesh}' are stored only in ${runtime} and may not survive a reboot: make ${paths.state} writable`,
+      )
+      await createRuntimeSecret(runtime, ledger.newest)
+      return await fallback()
+    }
+  }
   await openPrivateDirectory(kept)
   try {
     for (const folder of copies) await migrate(folder, kept)
@@ -119,19 +141,33 @@ async function openDurable(
     ledger,
     invitations,
     addresses: join(kept, 'addresses.json'),
-    keyFor: (name) => keyStore(kept, name),
-    save: keep,
+    keyFor: (name) => {
+      const store = keyStore(kept, name)
+      const storeInRuntime = async (key: Uint8Array): Promise<Uint8Array> =>
+        await keyStore(await openPrivateDirectory(join(runtime, 'keys')), name).store(key)
+      return { ...store, store: (key) => orInRuntime(store.store(key), () => storeInRuntime(key)) }
+    },
+    save: () => orInRuntime(keep(), () => saveInRuntime(runtime, ledger)),
     readSecrets: async () => ((await readStoredMesh(paths)).ledger ?? ledger).secrets,
   }
 }
 
 let lastWarning: string | undefined
 
-/** Keeps everything in the runtime folder, as the first release did. */
-async function openTransient({ mesh, runtime }: MeshPaths, secret: Uint8Array, reason: string): Promise<MeshFiles> {
-  const warning = `mesh '${mesh}' is stored only in ${runtime} and may not survive a reboot: ${reason}`
+function warnOnce(warning: string): void {
   if (warning !== lastWarning) areaLog('discovery').warn(warning)
   lastWarning = warning
+}
+
+async function saveInRuntime(runtime: string, ledger: Ledger): Promise<boolean> {
+  const news = await saveLedger(join(runtime, 'ledger.json'), ledger)
+  await updateRuntimeSecret(runtime, ledger.newest)
+  return news
+}
+
+/** Keeps everything in the runtime folder, as the first release did. */
+async function openTransient({ mesh, runtime }: MeshPaths, secret: Uint8Array, reason: string): Promise<MeshFiles> {
+  warnOnce(`mesh '${mesh}' is stored only in ${runtime} and may not survive a reboot: ${reason}`)
   await createRuntimeSecret(runtime, secret)
   const keys = await openPrivateDirectory(join(runtime, 'keys'))
   const ledger = (await readRuntimeLedger(runtime, mesh)) ?? newLedger(mesh, secret)
@@ -141,11 +177,7 @@ async function openTransient({ mesh, runtime }: MeshPaths, secret: Uint8Array, r
     invitations: new InvitationIssuer(mesh, () => ledger.newest, runtime),
     addresses: join(runtime, 'addresses.json'),
     keyFor: (name) => keyStore(keys, name),
-    save: async () => {
-      const news = await saveLedger(join(runtime, 'ledger.json'), ledger)
-      await updateRuntimeSecret(runtime, ledger.newest)
-      return news
-    },
+    save: () => saveInRuntime(runtime, ledger),
     readSecrets: async () => ((await readRuntimeLedger(runtime, mesh)) ?? ledger).secrets,
   }
 }

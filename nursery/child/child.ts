@@ -19,6 +19,7 @@ import { importModule } from './import-module.ts'
 import { startOrphanGuard } from '../process/orphan-guard.ts'
 import type { ActorLimits } from '../process/limits.ts'
 import { useLimits } from '../process/node-options.ts'
+import { hasOwnSigtermHandler } from './own-sigterm-handler.ts'
 import { openParentChannel } from './parent-channel.ts'
 import { ignoreTerminalErrors } from '../root/process-signals.ts'
 import { warmUp } from './warm-up.ts'
@@ -132,7 +133,7 @@ async function boot(message: BootMessage): Promise<void> {
     await measureActor(runtime)
     runtime.scope.onCancel((reason) => void end(reason))
     if (access !== undefined) admit(access)
-    if (!parent.isThread) process.on('SIGTERM', deferSigterm)
+    if (!parent.isThread) process.prependListener('SIGTERM', deferSigterm)
     await parent.send({ type: 'ready', target: runtime.self })
   } catch (error) {
     await parent.send({ type: 'bootFailed', failure: encodeFailure(error, self, stacks), module })
@@ -167,6 +168,8 @@ async function end(reason: Cancelled): Promise<void> {
 
 /** A service manager signals every process at once. Only the parent can tell whether the whole tree is stopping. */
 function deferSigterm(): void {
+  // This listener runs first, so a `once` handler is still counted.
+  if (hasOwnSigtermHandler()) return
   noteStopSignal()
   void parent.send({ type: 'signalled' })
 }

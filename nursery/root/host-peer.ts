@@ -14,7 +14,7 @@ export interface HostPeer {
   /** The log file of a host peer that runs in the background. Only this user can read it. */
   readonly logFile: string
   /** Whether this machine has the mesh's secret. If not, the next program that names the mesh founds a new one. */
-  readonly hasSecret: boolean
+  readonly hasSecret?: boolean
 }
 
 /**

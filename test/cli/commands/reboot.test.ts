@@ -147,8 +147,32 @@ describe('a founder', () => {
       expect(saved.id).toBe(first.id)
       await saved.stop()
       expect(saved.program.stderr).toEqual([])
+
+      const secret = secretOf(a)
+      await sandboxed.run('rotate')
+      await sandboxed.run('ban', STOLEN)
+      expect(secretOf(a)).not.toBe(secret)
+      const renamed = await sandboxed.up('b')
+      await renamed.stop()
+      await (await a.up('a')).stop()
+      a.clearRuntime()
+      const writable = await a.up('b')
+      expect(writable.id).toBe(renamed.id)
+      expect(secretOf(a)).not.toBe(secret)
+      expect(await a.run('ban', '--json')).toContain(STOLEN)
+      await writable.stop()
     },
   )
+
+  test('runs with a state directory that others can read, saves nothing there, and names the cure', async () => {
+    const a = machine('a')
+    mkdirSync(a.state, { recursive: true })
+    chmodSync(a.state, 0o755)
+    const peer = await a.up('a')
+    await peer.program.waitForLine(/may not survive a reboot.*chmod 700/)
+    await peer.stop()
+    expect(readdirSync(a.state).filter((name) => name.endsWith('.json'))).toEqual([])
+  })
 })
 
 describe('with the first release on the same machine', () => {

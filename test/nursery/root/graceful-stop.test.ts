@@ -100,6 +100,12 @@ test('SIGTERM to one child lets it clean up, and its nursery sees it die', async
   expect(root.stderr.join('\n')).toMatch(/ActorDied: .*killed by SIGTERM/)
 })
 
+test('a child with its own SIGTERM handler decides when it exits', async () => {
+  const root = await startProgram(new URL('../fixtures/flushing-program.ts', import.meta.url))
+  await root.waitForExit(20_000)
+  expect(root.stdout).toEqual(['flushed'])
+})
+
 test('a second SIGTERM to one child kills it', async () => {
   const root = await start('actor', 600_000, 60_000)
   const pid = await pidOf(root, 'worker')
