@@ -24,7 +24,8 @@ export default defineConfig({
           name: 'quick',
           include: ['test/**/*.test.ts', 'examples/**/*.test.ts'],
           exclude: [...configDefaults.exclude, ...LONG_TESTS],
-          maxWorkers: 2,
+          // More than the cores, because these tests often wait.
+          maxWorkers: 3,
           sequence: { groupOrder: 0 },
         },
       },

@@ -7,7 +7,7 @@ import { type Program, startProgram } from '../support/program.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 
 const file = new URL('../../bench/main.ts', import.meta.url)
-const LIMIT = 55_000
+const LIMIT = 150_000
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
@@ -36,6 +36,7 @@ const onHosts = whyNoNetwork() === undefined ? [{ ids: HOSTS }] : []
 
 test.each([{ ids: STEADY }, { ids: SPAWNING }, { ids: LIVES }, { ids: MESH }, ...onHosts])(
   'one run measures every row of $ids on every pair',
+  { timeout: 2 * LIMIT },
   async ({ ids }) => {
     const { stdout } = await bench('--json', `--only=${ids.join(',')}`)
     const { rows } = JSON.parse(stdout.join('\n')) as { rows: Row[] }

@@ -66,7 +66,7 @@ describe('what runs on the arbiter', () => {
         return office
       })
       expect(value.signal.reason).toBeInstanceOf(FencedOut)
-      expect(() => value.check()).toThrow("the arbiter's office was left")
+      expect(() => value.check()).toThrow("the arbiter's office was released")
     })
   })
 

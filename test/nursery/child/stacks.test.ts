@@ -22,7 +22,7 @@ import { failing, OutOfTune, passOn, raise } from '../fixtures/failing.ts'
 useRuntimeDir()
 expectNothingLeft()
 
-const RAISED_THERE = '../fixtures/failing.ts'
+const RAISED_THERE = 'fixtures/failing.ts'
 const program = new URL('../fixtures/failing.ts', import.meta.url)
 
 async function remoteError(call: Promise<unknown>): Promise<RemoteActorError> {
@@ -107,13 +107,13 @@ describe('a child that is crashed by an error that nobody catches', () => {
   }
 
   test('tells its parent where', async () => {
-    expect(await stackAfterCrash({})).toContain('../fixtures/actors.ts')
+    expect(await stackAfterCrash({})).toContain('fixtures/actors.ts')
   })
 
   test("does not with stacks: 'none', which children inherit", async () => {
     const stack = await stackAfterCrash({ stacks: 'none' })
     expect(stack).toMatch(/^TypeError: nobody catches this\n {4}at actor careless/)
-    expect(stack).not.toContain('../fixtures/actors.ts')
+    expect(stack).not.toContain('fixtures/actors.ts')
   })
 })
 

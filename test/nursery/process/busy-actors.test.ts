@@ -26,6 +26,8 @@ expectNothingLeft()
 
 /** Longer than every timeout of dials, streams and frames. */
 const BLOCK_MS = 14_000
+/** A root that starts a dozen processes on a loaded machine can stall past the 2 s that the loopback profile allows. */
+const PROFILE = 'lan'
 const options = { mesh: 'placement', name: 'main', modules: [busy] }
 
 type Start = (name: string) => Promise<Portal>
@@ -37,7 +39,7 @@ async function withActors(body: (start: Start) => Promise<void>): Promise<void> 
         await body(async (name) => await nursery.startActor(name, { modules: [busy] }))
         nursery.cancel()
       }),
-    options,
+    { ...options, profile: PROFILE },
   )
 }
 
@@ -71,7 +73,7 @@ const scenarios: Record<string, (start: Start) => Promise<void>> = {
     const command = await startProgram(new URL('../../../cli/index.ts', import.meta.url), { args })
     await result
     await command.waitForExit()
-    expect([...command.stderr, ...command.stdout]).toEqual(['4'])
+    expect([...command.stderr, ...command.stdout], `it printed: ${command.stderr.join()}`).toEqual(['4'])
   },
   'streams wait for a blocked child, however many were given up before': async (start) => {
     const { portal, result } = await startBlocked(start, 'streamer')
@@ -105,7 +107,7 @@ const scenarios: Record<string, (start: Start) => Promise<void>> = {
 }
 
 test('no call fails because a child blocks its event loop', { timeout: 120_000 }, async () => {
-  const args = [JSON.stringify({ name: 'alpha', allowSpawn: true })]
+  const args = [JSON.stringify({ name: 'alpha', allowSpawn: true, profile: PROFILE })]
   const host = await startProgram(new URL('../fixtures/host-program.ts', import.meta.url), { args })
   await host.waitForLine(/^up/)
   const failures: string[] = []

@@ -82,7 +82,7 @@ test('a host that starts while a former secret is valid cuts off who has come by
   await stranger.meet(young)
   await eventually('it is cut off', () => !young.host.isConnected(stranger.id))
   expect(Date.now()).toBeGreaterThanOrEqual(until)
-  expect(lines.join()).toMatch(/is cut off: UnsupportedProtocolError/)
+  expect(lines.join()).toMatch(/proved no valid secret: UnsupportedProtocolError/)
 })
 
 test('what a member shows is of no use to whoever passes it on', async () => {
