@@ -5,15 +5,11 @@ import { WARM_ACTORS } from '../process/warm-pool.ts'
 import { privateMesh } from '../runtime/runtime-options.ts'
 import { startRuntime } from '../runtime/start-runtime.ts'
 
-/** Built-in modules that user code often imports and the library does not. */
-const COMMON_BUILTINS = ['node:fs/promises'] as const
-
 /**
  * Starts and stops a throwaway actor in a private mesh, so that V8 compiles the boot code. Compiling would otherwise be
  * half of a warm process's remaining start time.
  */
 export async function warmUp(): Promise<void> {
-  for (const module of COMMON_BUILTINS) process.getBuiltinModule(module)
   const identity = await openIdentity()
   const mesh = privateMesh()
   const runtime = await startRuntime({

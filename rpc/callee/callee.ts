@@ -54,16 +54,12 @@ export class Callee {
   /** Tasks started by `perform`, with their caller's peer id. */
   readonly #invoked = new Map<Task, string>()
   #running = 0
-  /** Caches the last counter, because consecutive calls often name the same function. */
-  #lastCalled = ''
-  #lastCounter: CallCounter
   #lastStats: { readonly at: BatchTime; readonly stats: ActorStats } | undefined
   #idle: PromiseWithResolvers<void> | undefined
   #silent: Cancelled | undefined
 
   constructor(options: CalleeOptions) {
     this.#options = options
-    this.#lastCounter = options.stats.unnamed
     this.#arrivals = new StreamArrivals((peer) => options.violations.streamRefused(peer), options.isAlive)
     this.#dispatcher = {
       self: options.self,
@@ -200,13 +196,9 @@ export class Callee {
 
   /** Returns `undefined` for built-ins, which are not counted. */
   #counterOf(functionId: string): CallCounter | undefined {
-    if (functionId === this.#lastCalled) return this.#lastCounter
     const { stats } = this.#options
     const known = stats.known(functionId)
-    if (known !== undefined) {
-      this.#lastCalled = functionId
-      return (this.#lastCounter = known)
-    }
+    if (known !== undefined) return known
     const exposed = this.#exposed(functionId)
     if (exposed !== undefined) return stats.served(exposed.id, exposed.kind)
     return isBuiltin(functionId) ? undefined : stats.unnamed

@@ -212,11 +212,7 @@ export class FrameWriter {
     const { bytes, start, end }: Encoded = encodeInPlace(value)
     const size = end - start
     if (size > this.#limit) throw tooLarge(size, this.#limit)
-    this.#reserve(size)
-    const slab = this.#slab
-    if (size > LOOP_TEXT) slab.set(bytes.subarray(start, end), this.#end)
-    else for (let i = start, at = this.#end; i < end; i++) slab[at++] = bytes[i]!
-    this.#end += size
+    this.encoded(bytes.subarray(start, end))
   }
 
   #reserve(bytes: number): void {
