@@ -16,7 +16,7 @@ export const LONG_TESTS = [
   'nursery/process/{busy-actors,memory,child-entry}',
   'nursery/root/{uptime,graceful-stop}',
   'node/network/connections/duplicate-connections',
-  // Large sets of cases on many processes. A smaller file covers each of these features in the quick run.
+  // Large sets of cases on many processes.
   'nursery/one-cancels-all',
   'nursery/placement/placement',
   'nursery/supervision/supervision-methods',
