@@ -10,7 +10,7 @@ import { packageList } from './bundle/package-list.ts'
 import { runtimeCode } from './bundle/runtime-code.ts'
 
 /** The modules that a child may import. */
-const LIBRARY = ['index', '{node,rpc,discovery,telemetry,nursery}/**/*']
+const LIBRARY = ['index', '{node,rpc,discovery,telemetry,nursery,patterns}/**/*']
 /** The command's entry point. Its lazy imports become separate files. */
 const COMMAND = 'cli/main'
 /** Packages that only the command uses. They stay out of the library's chunk, so the command starts without it. */
@@ -48,7 +48,9 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   const telemetry = join(sources, 'telemetry', sep)
   // Needed only by the command's demo.
   const testing = join(sources, 'testing', sep)
-  const apart = [telemetry, testing]
+  // Only the files that index.ts imports statically join the library's chunk.
+  const patterns = join(sources, 'patterns', sep)
+  const apart = [telemetry, testing, patterns]
   const ofCommand = (id: string): boolean => id.startsWith(command) || COMMAND_PACKAGES.test(id)
   const bundle = await rolldown({
     input: Object.fromEntries([...modules, COMMAND].map((name) => [name, join(from, name + extension)])),

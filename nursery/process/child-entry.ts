@@ -114,7 +114,7 @@ function fingerprint(library: string): string {
         'package-lock.json',
         'scripts/boot-bundle.ts',
         'scripts/bundle/*.ts',
-        '{node,rpc,discovery,telemetry,nursery,cli}/**/*.ts',
+        '{node,rpc,discovery,telemetry,nursery,patterns,cli}/**/*.ts',
       ],
       { cwd: library },
     )

@@ -78,6 +78,7 @@ describe('the bundle of a copy of the sources', () => {
       'rpc',
       'discovery',
       'nursery',
+      'patterns',
       'telemetry',
       'cli',
       'scripts',
