@@ -81,6 +81,7 @@ export type {
   ServedCall,
   Wait,
 } from './nursery/events/actor-tree.ts'
+export type { PatternFigures, PoolFigures, ServiceFigures, TopicFigures } from './telemetry/pattern-figures.ts'
 export type { ActorVitals, ConnectionVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
 export { describeTree, type TreeOptions } from './nursery/observe/describe-tree.ts'
 export { hostPeerOf, runHostPeer, type HostPeer } from './nursery/root/host-peer.ts'

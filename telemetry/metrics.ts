@@ -1,4 +1,5 @@
 import type { CallStats } from '../node/actor/actor-stats.ts'
+import type { PatternFigures } from './pattern-figures.ts'
 import type { ActorReading } from './reading.ts'
 
 /** The labels of a series, apart from those that identify the actor. */
@@ -132,6 +133,64 @@ export const METRICS: readonly Metric[] = [
   gauge('greenroom.uptime', 's', 'Time since the actor started', ({ at, startedAt }) => [
     [Math.max(0, at - startedAt) / 1_000],
   ]),
+  gauge('greenroom.pool.workers', '{actor}', 'Workers of a pool', figures('pool', ['workers'])),
+  gauge(
+    'greenroom.pool.tasks.pending',
+    '{task}',
+    'Unfinished tasks of a pool',
+    figures('pool', ['running', 'queued'], 'state'),
+  ),
+  counter(
+    'greenroom.pool.tasks',
+    '{task}',
+    'Finished tasks of a pool',
+    figures('pool', ['succeeded', 'failed'], 'outcome'),
+  ),
+  counter('greenroom.pool.retries', '{task}', 'Tasks that were sent again', figures('pool', ['retried'])),
+  counter('greenroom.pool.replacements', '{actor}', 'Workers that died or were killed', figures('pool', ['replaced'])),
+  gauge(
+    'greenroom.service.members',
+    '{actor}',
+    'Members of a service that this actor calls',
+    figures('service', ['members']),
+  ),
+  gauge(
+    'greenroom.service.members.avoided',
+    '{actor}',
+    'Members that are passed over because they fail',
+    figures('service', ['avoided']),
+  ),
+  gauge(
+    'greenroom.service.calls.pending',
+    '{call}',
+    'Unfinished calls to a service',
+    figures('service', ['running', 'queued'], 'state'),
+  ),
+  counter(
+    'greenroom.service.calls',
+    '{call}',
+    'Finished calls to a service',
+    figures('service', ['succeeded', 'failed'], 'outcome'),
+  ),
+  counter('greenroom.service.retries', '{call}', 'Calls that were sent again', figures('service', ['retried'])),
+  gauge(
+    'greenroom.topic.subscribers',
+    '{subscription}',
+    'Open subscriptions in this actor',
+    figures('topic', ['subscribers']),
+  ),
+  gauge(
+    'greenroom.topic.queued',
+    '{message}',
+    'Messages that subscribers have yet to read',
+    figures('topic', ['queued']),
+  ),
+  counter(
+    'greenroom.topic.messages',
+    '{message}',
+    'Messages of a topic',
+    figures('topic', ['published', 'delivered', 'lost'], 'what'),
+  ),
 ]
 
 function counter(name: string, unit: string, description: string, read: Metric['read']): Metric {
@@ -140,6 +199,23 @@ function counter(name: string, unit: string, description: string, read: Metric['
 
 function gauge(name: string, unit: string, description: string, read: Metric['read']): Metric {
   return { name, unit, description, kind: 'gauge', read }
+}
+
+/** Reads figures of each pool, service or topic. `label` tells several figures of one metric apart. */
+function figures<Kind extends PatternFigures['kind']>(
+  kind: Kind,
+  fields: readonly (keyof Extract<PatternFigures, { kind: Kind }> & string)[],
+  label?: string,
+): Metric['read'] {
+  return ({ patterns = [] }) =>
+    patterns
+      .filter((one): one is Extract<PatternFigures, { kind: Kind }> => one.kind === kind)
+      .flatMap((one) =>
+        fields.map((field) => {
+          const labels = { [kind]: one.name, ...(label === undefined ? {} : { [label]: field }) }
+          return [Number(one[field]), labels] as const
+        }),
+      )
 }
 
 /** Calls by function and outcome. Together with `*`, the series add up to all calls. */

@@ -1,6 +1,7 @@
 import type { ActorStats } from '../node/actor/actor-stats.ts'
 import type { ActorRef } from '../node/errors/errors.ts'
 import type { ProcessReading } from '../node/actor/process-meter.ts'
+import type { PatternFigures } from './pattern-figures.ts'
 
 /** The part of an actor's vitals from which metrics are computed. Times are milliseconds since the epoch. */
 export interface ActorReading extends ActorRef, ProcessReading {
@@ -24,6 +25,8 @@ export interface ActorReading extends ActorRef, ProcessReading {
     /** Items that wait here for their consumer. */
     readonly queued: number
   }[]
+  /** The actor's pools, services and topics: at most 256, the oldest first. Older builds omit the field. */
+  readonly patterns?: readonly PatternFigures[]
   readonly discovery: {
     /** Neighbours whose discovery stream is up. */
     readonly links: number

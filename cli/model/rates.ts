@@ -1,4 +1,4 @@
-import type { ActorStats, ActorVitals, Latency } from '../../index.ts'
+import type { ActorStats, ActorVitals, Latency, PatternFigures } from '../../index.ts'
 
 /** Minimum milliseconds between two readings for computing rates. */
 export const MIN_RATE_MS = 50
@@ -17,6 +17,8 @@ export interface Rates {
   readonly itemsOut: number
   /** Latency of incoming calls. */
   readonly latency: LatencyBetween | null
+  /** Completed tasks, calls or messages of each pool, service and topic, by {@link patternKey}. */
+  readonly patterns: Readonly<Record<string, number>>
 }
 
 /** Undefined when the readings are too close, or the actor restarted in between. */
@@ -35,7 +37,27 @@ export function ratesBetween(before: ActorVitals, after: ActorVitals): Rates | u
     itemsIn: perSecond(({ streams }) => streams.itemsReceived),
     itemsOut: perSecond(({ streams }) => streams.itemsSent),
     latency: latencyBetween(a.served.latency, b.served.latency),
+    patterns: patternRates(before, after, overMs),
   }
+}
+
+export function patternKey({ kind, name }: PatternFigures): string {
+  return `${kind} ${name}`
+}
+
+/** Finished tasks or calls. For a topic, messages published plus messages delivered. */
+export function completedBy(figures: PatternFigures): number {
+  return figures.kind === 'topic' ? figures.published + figures.delivered : figures.succeeded + figures.failed
+}
+
+function patternRates(before: ActorVitals, after: ActorVitals, overMs: number): Rates['patterns'] {
+  const counted = new Map(before.patterns?.map((one) => [patternKey(one), completedBy(one)]))
+  const rates: Record<string, number> = {}
+  for (const one of after.patterns ?? []) {
+    const key = patternKey(one)
+    rates[key] = (Math.max(0, completedBy(one) - (counted.get(key) ?? 0)) * 1_000) / overMs
+  }
+  return rates
 }
 
 /** How long the calls took that ended between two readings of the same counters, in microseconds. */

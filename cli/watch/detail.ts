@@ -5,6 +5,7 @@ import { showUs } from './actor-columns.ts'
 import { healthOf } from './health.ts'
 import { cell, type Line, plain, rule, span } from './line.ts'
 import { showCount, showRate, showShare } from './numbers.ts'
+import { PATTERN_COLUMNS, patternRowsOf } from './pattern-list.ts'
 import type { ScreenData } from './screen-data.ts'
 import { streamColumns } from './stream-list.ts'
 import { drawGrid } from './grid.ts'
@@ -17,6 +18,7 @@ export function detailLines(id: string, seen: ScreenData, columns: number): Line
   return [
     ...factLines(actor, seen),
     ...functionLines(actor, columns),
+    ...patternLines(actor, columns),
     ...streamLines(actor, seen, columns),
     ...(told?.tree === undefined ? [] : treeLines(told.tree, seen.now, columns)),
     ...(told?.silent === undefined
@@ -127,6 +129,15 @@ function functionLines({ vitals }: ActorView, columns: number): Line[] {
       undefined,
       '',
     ),
+  ]
+}
+
+function patternLines(actor: ActorView, columns: number): Line[] {
+  const rows = patternRowsOf(actor)
+  if (rows.length === 0) return []
+  return [
+    rule('pools, services and topics', columns),
+    ...drawGrid(PATTERN_COLUMNS.slice(1), rows, { columns, rows: rows.length + 1 }, undefined, ''),
   ]
 }
 

@@ -2,6 +2,7 @@ import { cutLine, type Line, span } from './line.ts'
 
 const KEYS: readonly (readonly [string, string])[] = [
   ['1 to 5, Tab', 'mesh, actors, streams, events, departed actors'],
+  ['6', 'pools, services and topics'],
   ['up, down, j, k', 'selects a row, or scrolls; also PgUp, PgDn, Home, End'],
   ['Enter', 'opens the actor details; Esc goes back'],
   ['l', 'follows its log; v: next level; f: jump to the end'],
@@ -18,6 +19,7 @@ const WORDS = [
   'unsure (some of its probes fail); SUSPECT (other roots cannot reach it);',
   'SILENT (no answer to this screen). P50, P99: latency of calls served since the',
   'last poll. CREDIT: items that a stream may send before it must wait.',
+  'SIZE: workers, usable members or subscribers. FAILED of a topic: lost messages.',
 ]
 
 /** The help screen, truncated to fit. */

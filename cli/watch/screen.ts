@@ -7,9 +7,10 @@ import { actorOf, eventColumns, eventRows, eventText, goneColumns, goneRows, not
 import { footer } from './footer.ts'
 import { drawGrid, type GridColumn, type GridRow, rowsThatShow } from './grid.ts'
 import { helpLines } from './help.ts'
-import { beside, cutLine, fillLine, type Line, rule, span, withEnd } from './line.ts'
+import { beside, cutLine, fillLine, type Line, rule, span, widthOfLine, withEnd } from './line.ts'
 import { logLines } from './log-lines.ts'
 import { showCount, showRate } from './numbers.ts'
+import { PATTERN_COLUMNS, patternRows } from './pattern-list.ts'
 import { chosenRow, type Page, type Row } from './press.ts'
 import type { ScreenData, Size } from './screen-data.ts'
 import { streamColumns, streamRows } from './stream-list.ts'
@@ -145,6 +146,13 @@ function drawTab(seen: ScreenData, view: ViewState, tab: Tab, size: Size): Body 
       return list(actorColumns(now), flatRows(model, view), ({ actor }) => actor.member, none)
     case 'streams':
       return list(streamColumns(now), streamRows(model, view.filter), ({ at }) => at, 'no stream is open')
+    case 'patterns':
+      return list(
+        PATTERN_COLUMNS,
+        patternRows(model, view.filter),
+        ({ actor }) => actor.member,
+        'no pool, service or topic is in use',
+      )
     case 'events':
       return list(
         eventColumns(model, now),
@@ -186,10 +194,12 @@ function header({ mesh, model, now }: ScreenData, { paused }: ViewState, columns
 }
 
 function secondLine(seen: ScreenData, view: ViewState, columns: number): Line {
-  return withEnd(whereLine(view), totals(seen), columns)
+  const [where, all] = [whereLine(seen, view), totals(seen)]
+  // In a narrow window the latency is dropped first.
+  return withEnd(where, widthOfLine([...where, ...all]) < columns ? all : all.slice(0, -1), columns)
 }
 
-function whereLine(view: ViewState): Line {
+function whereLine({ model }: ScreenData, view: ViewState): Line {
   const { detail, log } = view
   if (view.helping) return [span('help', 'strong')]
   if (log !== undefined)
@@ -198,7 +208,8 @@ function whereLine(view: ViewState): Line {
       span(` from ${log.level} on${log.back > 0 ? `, ${log.back} lines back` : ''}`),
     ]
   if (detail !== undefined) return [span(showRef(detail.actor), 'strong')]
-  const tabs = TABS.flatMap((tab, i): Line => [
+  const hasPatterns = view.tab === 'patterns' || patternRows(model, '').length > 0
+  const tabs = TABS.filter((tab) => tab !== 'patterns' || hasPatterns).flatMap((tab, i): Line => [
     span(i === 0 ? '' : ' '),
     span(tab === view.tab ? `[${i + 1} ${tab}]` : `${i + 1} ${tab}`, tab === view.tab ? 'strong' : 'dim'),
   ])

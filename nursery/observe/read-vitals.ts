@@ -109,6 +109,7 @@ export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, b
       queued: stream.queued,
     })),
     leftOut: Math.max(0, connections.length - MAX_VITAL_ENTRIES) + Math.max(0, streams.length - mostStreams),
+    patterns: runtime.patterns.read(MAX_VITAL_ENTRIES),
     discovery: discoveryOf(runtime, brief),
     children: childrenOf(runtime),
   }

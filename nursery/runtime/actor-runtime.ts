@@ -9,6 +9,7 @@ import { PerActor } from '../../node/scopes/per-actor.ts'
 import type { ProcessMeter } from '../../node/actor/process-meter.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
+import type { PatternRegistry } from '../../telemetry/pattern-figures.ts'
 import type { CarrierStarter } from '../process/carriers.ts'
 import type { Children } from '../process/children.ts'
 import type { Observation } from '../events/observation.ts'
@@ -45,6 +46,8 @@ export interface ActorRuntime {
   /** Events and logs of this actor and its descendants, for observers. */
   readonly observation: Observation
   readonly meter: ProcessMeter
+  /** The figures of this actor's pools, services and topics. */
+  readonly patterns: PatternRegistry
   /** Milliseconds since the epoch. */
   readonly startedAt: number
   /** Banned peer ids. */

@@ -4,6 +4,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { outerRelay, relayAddress } from '../../node/network/connections/multiaddrs.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { PatternRegistry } from '../../telemetry/pattern-figures.ts'
 import { Carriers } from '../process/carriers.ts'
 import { Children } from '../process/children.ts'
 import type { ActorRuntime, LiveNursery } from './actor-runtime.ts'
@@ -55,6 +56,7 @@ export function createRuntime(
     events,
     observation,
     meter,
+    patterns: new PatternRegistry(),
     children: new Children(observation),
     startedAt: stats.since,
     get relay() {

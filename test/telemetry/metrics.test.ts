@@ -53,6 +53,12 @@ describe('the text for Prometheus', () => {
     expect(calls('*', 'succeeded')).toBe(0)
   })
 
+  test('labels the figures of pools, services and topics with their names', () => {
+    expect(samples.get(`greenroom_pool_tasks_pending{${alice},pool="thumbs",state="queued"}`)).toBe(7)
+    expect(samples.get(`greenroom_service_members{${alice},service="shop"}`)).toBe(3)
+    expect(samples.get(`greenroom_topic_messages_total{${alice},topic="prices",what="lost"}`)).toBe(9)
+  })
+
   test('has latencies as histograms', () => {
     const bucket = (le: string): number | undefined =>
       samples.get(`greenroom_server_call_duration_bucket{${alice},le="${le}"}`)

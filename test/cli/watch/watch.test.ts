@@ -106,6 +106,31 @@ const textAt = (view: ViewState, columns: number, rows: number, what: ScreenData
   drawScreen(what, view, { columns, rows }).lines.map(textOf).join('\n')
 
 describe('the screen', () => {
+  test('lists pools, services and topics with their rates, in a tab and in the details', () => {
+    const model = meshOf()
+    for (const [uptimeMs, done] of [
+      [3_000, 100],
+      [5_000, 160],
+    ] as const) {
+      const calls = { running: 2, queued: 7, succeeded: done, failed: 1, retried: 5 }
+      const patterns = [
+        { kind: 'pool', name: 'thumbs', workers: 4, replaced: 0, ...calls },
+        { kind: 'service', name: 'shop', members: 3, avoided: 1, ...calls },
+        { kind: 'topic', name: 'prices', subscribers: 2, queued: 0, published: 0, delivered: done, lost: 9 },
+      ] as const
+      model.takeVitals('id-globe', { ...vitals(uptimeMs, 40), patterns }, NOW)
+    }
+    const show = (view: Partial<ViewState>): string =>
+      textAt({ ...START, ...view }, 80, 40, { ...seen, model }).replaceAll(/ +/g, ' ')
+    expect(show({})).toMatch(/6 patterns .*calls\/s/)
+    for (const text of [show({ tab: 'patterns' }), show({ detail: { actor: member('globe'), offset: 0 } })]) {
+      expect(text).toContain('pool thumbs 4 2 7 30 161 1')
+      expect(text).toContain('service shop 2/3 2 7 30 161 1')
+      expect(text).toContain('topic prices 2 - 0 30 160 9')
+    }
+    expect(show({ tab: 'patterns', filter: 'shop' })).not.toContain('thumbs')
+  })
+
   test.each([
     [80, 24],
     [200, 50],
@@ -298,7 +323,7 @@ describe('keys', () => {
     expect(after(START, 'end', 'home').chosen.mesh).toBe('a')
     expect(after(START, 'pagedown').chosen.mesh).toBe('c')
     expect(after(START, 'tab').tab).toBe('actors')
-    expect(after(START, 'backtab').tab).toBe('gone')
+    expect(after(START, 'backtab').tab).toBe('patterns')
     expect(after(START, '4').tab).toBe('events')
     expect(press(START, 'down', { ...page, rows: [] }).view).toEqual(START)
   })

@@ -47,6 +47,31 @@ export function readingOf(name: string, calls: Readonly<Record<string, number>>)
       isArbiter: true,
       counters: { acks: 11, missed: 1, suspicions: 2, elections: 3, gossipSent: 4, neighbourReceivedBytes: 500 },
     },
+    patterns: [
+      {
+        kind: 'pool',
+        name: 'thumbs',
+        workers: 4,
+        running: 3,
+        queued: 7,
+        succeeded: 90,
+        failed: 2,
+        retried: 1,
+        replaced: 1,
+      },
+      {
+        kind: 'service',
+        name: 'shop',
+        members: 3,
+        avoided: 1,
+        running: 5,
+        queued: 0,
+        succeeded: 40,
+        failed: 6,
+        retried: 2,
+      },
+      { kind: 'topic', name: 'prices', subscribers: 2, queued: 8, published: 10, delivered: 20, lost: 9 },
+    ],
     children: { starting: 1, running: 2, restarting: 3, restarts: 4 },
   }
 }

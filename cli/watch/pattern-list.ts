@@ -1,0 +1,76 @@
+import type { PatternFigures } from '../../index.ts'
+import type { ActorView, MeshModel } from '../model/mesh-model.ts'
+import { completedBy, patternKey } from '../model/rates.ts'
+import { visible } from '../output/text.ts'
+import { matches } from './actor-rows.ts'
+import type { GridColumn, GridRow } from './grid.ts'
+import { type Span, span } from './line.ts'
+import { showRate } from './numbers.ts'
+
+/** A pool, service or topic in one actor. */
+export interface PatternRow {
+  readonly actor: ActorView
+  readonly figures: PatternFigures
+}
+
+export function patternRows(model: MeshModel, filter: string): GridRow<PatternRow>[] {
+  return model.actors
+    .filter((actor) => actor.silent === undefined)
+    .flatMap(patternRowsOf)
+    .filter(({ value: { actor, figures } }) => matches(actor, filter) || patternKey(figures).includes(filter))
+}
+
+export function patternRowsOf(actor: ActorView): GridRow<PatternRow>[] {
+  return (actor.vitals?.patterns ?? []).map((figures) => ({
+    key: `${actor.member.id} ${patternKey(figures)}`,
+    value: { actor, figures },
+  }))
+}
+
+export const PATTERN_COLUMNS: readonly GridColumn<PatternRow>[] = [
+  { title: 'ACTOR', width: 12, rank: 2, cell: ({ actor }) => visible(actor.member.name) },
+  { title: 'KIND', width: 7, rank: 1, cell: ({ figures }) => visible(figures.kind) },
+  { title: 'NAME', width: 12, wide: true, rank: 0, cell: ({ figures }) => visible(figures.name) },
+  { title: 'SIZE', width: 5, rank: 3, right: true, cell: sizeCell },
+  {
+    title: 'NOW',
+    width: 5,
+    rank: 7,
+    right: true,
+    cell: ({ figures }) => (figures.kind === 'topic' ? '-' : count(figures.running)),
+  },
+  { title: 'QUEUE', width: 6, rank: 6, right: true, cell: ({ figures }) => count(figures.queued) },
+  {
+    title: 'DONE/S',
+    width: 6,
+    rank: 4,
+    right: true,
+    cell: ({ actor, figures }) => showRate(actor.rates?.patterns[patternKey(figures)]),
+  },
+  { title: 'DONE', width: 9, rank: 8, right: true, cell: ({ figures }) => count(completedBy(figures)) },
+  { title: 'FAILED', width: 7, rank: 5, right: true, cell: failedCell },
+  {
+    title: 'RETRIED',
+    width: 7,
+    rank: 9,
+    right: true,
+    cell: ({ figures }) => (figures.kind === 'topic' ? '-' : count(figures.retried)),
+  },
+]
+
+function sizeCell({ figures }: PatternRow): Span | string {
+  if (figures.kind !== 'service') return count(figures.kind === 'pool' ? figures.workers : figures.subscribers)
+  const { members, avoided } = figures
+  if (members > 0 && avoided === 0) return count(members)
+  return span(`${count(members - avoided)}/${count(members)}`, 'warn')
+}
+
+function failedCell({ figures }: PatternRow): Span {
+  const failed = figures.kind === 'topic' ? figures.lost : figures.failed
+  return span(count(failed), failed > 0 ? 'bad' : 'plain')
+}
+
+/** The value comes from another actor, so it is escaped like any text. */
+function count(value: number): string {
+  return visible(String(value))
+}
