@@ -4,7 +4,7 @@ import { type Encoded, encodeInPlace } from '../codec/codec.ts'
 /** Size of a frame's length prefix. */
 export const HEADER_BYTES = 4
 /** Bounds of a slab's size, which follows the size of the batches. */
-const MIN_SLAB_BYTES = 512
+const MIN_SLAB_BYTES = 4 * 1024
 const MAX_SLAB_BYTES = 64 * 1024
 /** Up to this length, a loop copies faster than a native call. */
 const LOOP_TEXT = 64
@@ -223,7 +223,8 @@ export class FrameWriter {
   #grow(bytes: number): void {
     const waiting = this.#end - this.#start
     const wanted = Math.max(MIN_SLAB_BYTES, Math.min(MAX_SLAB_BYTES, 8 * (waiting + bytes)))
-    const slab = Buffer.allocUnsafe(Math.max(wanted, 2 * waiting + bytes))
+    // A slice of Node's buffer pool would keep the pool's whole 64 KiB alive for as long as the stream is idle.
+    const slab = Buffer.allocUnsafeSlow(Math.max(wanted, 2 * waiting + bytes))
     slab.set(this.#slab.subarray(this.#start, this.#end))
     this.#frame -= this.#start
     this.#end = waiting
