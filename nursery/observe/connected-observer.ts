@@ -12,6 +12,7 @@ import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { checkLogLevel, LOG_LEVELS, type LogLevel } from '../../node/actor/log.ts'
 import type { LogLine } from '../../node/actor/log-buffer.ts'
+import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Target } from '../../rpc/caller/target.ts'
@@ -75,7 +76,7 @@ export class ConnectedObserver implements MeshObserver {
     const { gate } = this.#connection
     // Only roots store bans.
     const root = roots.find(({ id }) => id === gate.id) ?? roots[0] ?? gate
-    return (await failAfter(ACT_TIMEOUT_MS, async () => await this.#ask(root, 'bans'))) as BannedMember[]
+    return (await failAfterLoopTime(ACT_TIMEOUT_MS, async () => await this.#ask(root, 'bans'))) as BannedMember[]
   }
 
   portal(member: Target): Portal {
@@ -147,7 +148,7 @@ export class ConnectedObserver implements MeshObserver {
       where === undefined ? members.filter(({ parent }) => parent === null) : selectMembers(members, { where })
     return await mapConcurrently(chosen, MAX_ASKED_AT_ONCE, async (member): Promise<ActOutcome> => {
       try {
-        await failAfter(ACT_TIMEOUT_MS, async () => await this.#act(member, 'setLogLevel', level, forMs))
+        await failAfterLoopTime(ACT_TIMEOUT_MS, async () => await this.#act(member, 'setLogLevel', level, forMs))
         return { actor: refOf(member) }
       } catch (error) {
         return { actor: refOf(member), why: describeError(error) }
@@ -169,7 +170,7 @@ export class ConnectedObserver implements MeshObserver {
     const { reason } = readOptions('kill', options, END_OPTIONS)
     if (member.parent !== null) return await this.#endByParent(member, true, reason)
     try {
-      await failAfter(ACT_TIMEOUT_MS, async () => await this.#act(member, 'kill', reason))
+      await failAfterLoopTime(ACT_TIMEOUT_MS, async () => await this.#act(member, 'kill', reason))
     } catch (error) {
       if (!isSilence(error)) throw refusalIn(error)
       throw new GreenroomError(

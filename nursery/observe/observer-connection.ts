@@ -4,7 +4,7 @@ import type { DiscoverySnapshot, MemberSnapshot, SnapshotOptions } from '../../d
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { failAfter } from '../../node/scopes/timeouts.ts'
+import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
 
 /** How long to wait for the gate before switching to another root. */
 export const GATE_TIMEOUT_MS = 5_000
@@ -58,7 +58,10 @@ export class ObserverConnection {
     for (;;) {
       const gate = this.#gate
       try {
-        const answer = failAfter(GATE_TIMEOUT_MS, async () => await this.portal(gate).call(builtinId('look'), options))
+        const answer = failAfterLoopTime(
+          GATE_TIMEOUT_MS,
+          async () => await this.portal(gate).call(builtinId('look'), options),
+        )
         return (await answer) as DiscoverySnapshot
       } catch (error) {
         if (!(isSilence(error) || isEnding(error)) || gate.id === this.self.id) throw error

@@ -6,7 +6,8 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import type { Identity } from './identity.ts'
-import { LoopTimer } from '../../scopes/loop-timer.ts'
+import { MAX_HANDSHAKE_MS } from '../connections/inbound-handshakes.ts'
+import { LoopTimer, withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { deriveFrom, MAX_SECRETS } from './mesh-secrets.ts'
 import { offerKeys, takeOffer } from './secret-offer.ts'
 import { throwIfWrongPeer } from './wrong-peer.ts'
@@ -100,14 +101,17 @@ export async function requestJoin(
       privateKey: identity.privateKey,
       transports: [tcp()],
       connectionEncrypters: [joiner],
-      connectionManager: { dialTimeout: VISIT_TIMEOUT_MS, reconnectRetries: 0 },
+      // libp2p's own limit counts real time, so it must not be the one that fires.
+      connectionManager: { addressDialTimeout: MAX_HANDSHAKE_MS, reconnectRetries: 0 },
       connectionMonitor: { enabled: false },
     })
     await node.start()
     try {
       const failures: unknown[] = []
       for (const address of addresses) {
-        await node.dial(multiaddr(address), signal === undefined ? {} : { signal }).catch((error: unknown) => {
+        const dial = async (limit: AbortSignal): Promise<unknown> =>
+          await node.dial(multiaddr(address), { signal: limit })
+        await withLoopTimeout(VISIT_TIMEOUT_MS, dial, { signal }).catch((error: unknown) => {
           failures.push(error)
         })
         if (answer !== undefined) return answer

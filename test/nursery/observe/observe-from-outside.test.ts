@@ -15,6 +15,7 @@ import {
   setLogLevel,
 } from '../../../index.ts'
 import { MAX_OBSERVERS } from '../../../nursery/events/observation.ts'
+import { GATE_TIMEOUT_MS } from '../../../nursery/observe/observer-connection.ts'
 import { builtinId, MAX_BUILTIN_CALLS } from '../../../rpc/functions/builtins.ts'
 import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -314,6 +315,14 @@ describe('an observer from outside', () => {
       ])
     },
   )
+
+  test('keeps its gate after blocking its own event loop past the timeout', async () => {
+    const { gate } = observer
+    const members = observer.members()
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, GATE_TIMEOUT_MS + 100)
+    expect((await members).map(({ name }) => name)).toContain('frank')
+    expect(observer.gate).toBe(gate)
+  })
 
   test('goes on with another root when the one that it looks through ends; a root that is asked to end says by whom', async () => {
     const gate = await member(observer.gate.name)
