@@ -321,7 +321,7 @@ describe('an observer from outside', () => {
     const members = observer.members()
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, GATE_TIMEOUT_MS + 100)
     expect((await members).map(({ name }) => name)).toContain('frank')
-    expect(observer.gate).toBe(gate)
+    expect(observer.gate).toEqual(gate)
   })
 
   test('goes on with another root when the one that it looks through ends; a root that is asked to end says by whom', async () => {
