@@ -15,6 +15,7 @@ export default defineConfig({
     testTimeout: limit,
     hookTimeout: limit,
     retry: 0,
+    tags: [{ name: 'quick', description: 'A test of a long file that npm test runs too, to cover its feature.' }],
     // the sources run on Node's own type stripping, as they do for a person and in the children that tests start
     experimental: { viteModuleRunner: false },
     projects: [

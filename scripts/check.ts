@@ -1,14 +1,15 @@
 // Runs the project's checks in order.
 //
-//   npm test                          the static checks and the quick tests
+//   npm test                          the static checks, the quick files, and the long files' tests tagged 'quick'
 //   npm run test:long                 the long tests (test/long-tests.ts)
 //   npm test -- --all                 both, as CI does
 //   npm test -- --only=types,lint     only these checks
 //   npm test -- test/rpc              the test files, quick or long, whose path contains this
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { parseArgs } from 'node:util'
+import { LONG_TESTS } from '../test/long-tests.ts'
 import { endCommands, root, runCommand } from './run-command.ts'
 import type { CommandResult } from './run-command.ts'
 
@@ -29,14 +30,10 @@ interface Counts {
 
 /** The part of vitest's JSON report that is read here. */
 interface Report {
-  numPassedTests: number
-  numFailedTests: number
-  numPendingTests: number
-  numTodoTests: number
   testResults: {
     name: string
     status: string
-    assertionResults: { status: string; fullName: string; failureMessages: string[] }[]
+    assertionResults: { status: string; fullName: string; tags: string[]; failureMessages: string[] }[]
   }[]
 }
 
@@ -45,7 +42,8 @@ const { values, positionals } = parseArgs({
   options: { only: { type: 'string' }, long: { type: 'boolean' }, all: { type: 'boolean' } },
 })
 const temporary = mkdtempSync(join(tmpdir(), 'greenroom-check-'))
-const report = join(temporary, 'tests.json')
+const quickOnly = values.long !== true && values.all !== true && positionals.length === 0
+const results: Report['testResults'] = []
 
 const checks: Record<string, () => Promise<CommandResult>> = {
   types: () => runCommand('tsc', ['-p', 'tsconfig.json'], toolLimit),
@@ -54,7 +52,7 @@ const checks: Record<string, () => Promise<CommandResult>> = {
   unused: () => runCommand('knip', ['--no-progress'], toolLimit),
   build,
   package: checkPackage,
-  tests: () => runCommand('vitest', ['run', ...vitestReporters(), ...vitestProjects(), ...positionals], Infinity, true),
+  tests: runTests,
 }
 
 /** A test run of chosen files needs no other check, unless it is asked for. */
@@ -123,39 +121,53 @@ async function checkPackage(): Promise<CommandResult> {
   return { ok: publint.ok && attw.ok, output: `${publint.output}\n${attw.output}` }
 }
 
-function vitestProjects(): string[] {
-  if (values.long === true) return ['--project=long']
-  return values.all === true || positionals.length > 0 ? [] : ['--project=quick']
+async function runTests(): Promise<CommandResult> {
+  if (!quickOnly) return await runVitest([...(values.long === true ? ['--project=long'] : []), ...positionals])
+  const quick = await runVitest(['--project=quick'])
+  if (interrupted) return quick
+  // A second run, because vitest applies a tag filter to every project.
+  const files = globSync(LONG_TESTS, { cwd: root }).filter((file) =>
+    /tags: .*'quick'/.test(readFileSync(join(root, file), 'utf8')),
+  )
+  const tagged = await runVitest(['--project=long', '--maxWorkers=3', ...files], 'quick')
+  return { ok: quick.ok && tagged.ok, output: quick.output + tagged.output }
 }
 
-function vitestReporters(): string[] {
-  return [
-    '--reporter=./scripts/progress-reporter.ts',
-    '--reporter=minimal',
-    '--reporter=json',
-    `--outputFile.json=${report}`,
-  ]
+/** Runs vitest and adds its report to `results`. */
+async function runVitest(args: readonly string[], tag?: string): Promise<CommandResult> {
+  const report = join(temporary, `${tag ?? 'tests'}.json`)
+  const reporters = ['./scripts/progress-reporter.ts', 'minimal', 'json'].map((name) => `--reporter=${name}`)
+  const filter = tag === undefined ? [] : [`--tags-filter=${tag}`]
+  const result = await runCommand(
+    'vitest',
+    ['run', ...reporters, `--outputFile.json=${report}`, ...filter, ...args],
+    Infinity,
+    true,
+  )
+  if (!existsSync(report)) return { ...result, ok: false }
+  for (const file of (JSON.parse(readFileSync(report, 'utf8')) as Report).testResults) {
+    // vitest reports the tests outside the filter as skipped.
+    const assertionResults = file.assertionResults.filter(({ tags }) => tag === undefined || tags.includes(tag))
+    results.push({ ...file, assertionResults })
+  }
+  return result
 }
 
 function readCounts(): Counts {
-  let result: Report
-  try {
-    result = JSON.parse(readFileSync(report, 'utf8')) as Report
-  } catch {
-    return { passed: 0, failed: 0, skipped: 0, failures: [] }
-  }
+  const tests = results.flatMap(({ assertionResults }) => assertionResults)
+  const count = (wanted: string): number => tests.filter(({ status }) => status === wanted).length
   // a file that fails outside its tests, like in an import or a hook, counts as one failure, else no number would
   // show it
-  const brokenFiles = result.testResults.filter(
+  const brokenFiles = results.filter(
     (file) => file.status === 'failed' && file.assertionResults.every((test) => test.status !== 'failed'),
   )
   return {
-    passed: result.numPassedTests,
-    failed: result.numFailedTests + brokenFiles.length,
-    skipped: result.numPendingTests + result.numTodoTests,
+    passed: count('passed'),
+    failed: count('failed') + brokenFiles.length,
+    skipped: tests.length - count('passed') - count('failed'),
     failures: [
       ...brokenFiles.map(({ name }) => relative(root, name)),
-      ...result.testResults.flatMap(({ name, assertionResults }) =>
+      ...results.flatMap(({ name, assertionResults }) =>
         assertionResults
           .filter(({ status }) => status === 'failed')
           .map(({ fullName, failureMessages }) => {

@@ -1,4 +1,4 @@
-/** The files that `npm run test:long` runs and `npm test` leaves out. */
+/** The files that `npm run test:long` runs in full. `npm test` runs only their tests with `{ tags: 'quick' }`. */
 export const LONG_TESTS = [
   // Installs, other Node versions, launchers, Wine and the soak.
   'package/*',
@@ -12,15 +12,20 @@ export const LONG_TESTS = [
   'rpc/wire/{fuzz-frames,fuzz-live,hostile-peer}',
   'node/network/libp2p-internals/fast-path-{soak,hostile,fallback}',
   // Tests that wait out real timeouts, or watch memory over many runs.
-  'hosts/{nat,moving,names,examples,port-mapping}',
+  'hosts/{nat,moving,names,examples,port-mapping,placement}',
   'nursery/process/{busy-actors,memory,child-entry}',
   'nursery/root/{uptime,graceful-stop}',
   'node/network/connections/duplicate-connections',
   // Large sets of cases on many processes.
-  'nursery/one-cancels-all',
+  'nursery/{nursery,one-cancels-all,run-on-arbiter}',
+  'nursery/events/actor-tree',
+  'nursery/process/{boot-failures,orphans,start-methods}',
+  'nursery/root/signals',
+  'rpc/caller/reconnect',
+  'cli/{command,commands/completion,commands/membership}',
   'nursery/placement/placement',
-  'nursery/supervision/supervision-methods',
-  'nursery/joining/membership',
-  'nursery/mesh/{broadcast,claims}',
+  'nursery/supervision/{supervision,supervision-methods}',
+  'nursery/joining/{membership,named-mesh}',
+  'nursery/mesh/{broadcast,claims,quorum}',
   'cli/{secrecy,commands/reboot,watch/watch-terminal}',
 ].map((name) => `test/${name}.test.ts`)

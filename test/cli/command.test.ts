@@ -37,18 +37,22 @@ async function json<T>(...args: string[]): Promise<T> {
 }
 
 describe('greenroom members', () => {
-  test('shows the roots with their health, round trip, version and tags; one of them is the arbiter', async () => {
-    const { stdout, code } = await greenroom('members', ...mesh)
-    const [head = '', ...rows] = stdout.split('\n')
-    expect(head).toMatch(/NAME +ID +HEALTH +RTT +UP +ACTORS +VERSION +TAGS +ADDRESS/)
-    expect(rows.map((row) => /\w+/.exec(row)?.[0] ?? '').toSorted()).toEqual(['circus', 'opera', 'theatre'])
-    for (const row of rows)
-      expect(row).toMatch(
-        /^[* ] \w+ +\w{8} +up +[\d.]+ (ms|µs) +[\d.]+ m?s +[34] +1\.2\.3 +root +\/ip4\/127\.0\.0\.1\/tcp\/\d+$/,
-      )
-    expect(rows.filter((row) => row.startsWith('*'))).toHaveLength(1)
-    expect(code).toBe(0)
-  })
+  test(
+    'shows the roots with their health, round trip, version and tags; one of them is the arbiter',
+    { tags: 'quick' },
+    async () => {
+      const { stdout, code } = await greenroom('members', ...mesh)
+      const [head = '', ...rows] = stdout.split('\n')
+      expect(head).toMatch(/NAME +ID +HEALTH +RTT +UP +ACTORS +VERSION +TAGS +ADDRESS/)
+      expect(rows.map((row) => /\w+/.exec(row)?.[0] ?? '').toSorted()).toEqual(['circus', 'opera', 'theatre'])
+      for (const row of rows)
+        expect(row).toMatch(
+          /^[* ] \w+ +\w{8} +up +[\d.]+ (ms|µs) +[\d.]+ m?s +[34] +1\.2\.3 +root +\/ip4\/127\.0\.0\.1\/tcp\/\d+$/,
+        )
+      expect(rows.filter((row) => row.startsWith('*'))).toHaveLength(1)
+      expect(code).toBe(0)
+    },
+  )
 
   test('says the same in JSON', async () => {
     const members = await json<(Named & Record<string, unknown>)[]>('members')
@@ -72,7 +76,7 @@ describe('greenroom members', () => {
 })
 
 describe('greenroom actors', () => {
-  test('shows each actor below its parent, itself left out', async () => {
+  test('shows each actor below its parent, itself left out', { tags: 'quick' }, async () => {
     const { stdout, code } = await greenroom('actors', ...mesh)
     const lines = stdout.split('\n').map((line) => line.slice(2).replace(/ \(\w{8}\).*$/, ''))
     expect(lines.toSorted()).toEqual(
@@ -97,7 +101,7 @@ describe('greenroom actors', () => {
 })
 
 describe('greenroom arbiter', () => {
-  test('names who rules, in which term, and who elects', async () => {
+  test('names who rules, in which term, and who elects', { tags: 'quick' }, async () => {
     const report = await json<{
       since: number
       history: { since: number }[]
@@ -117,7 +121,7 @@ describe('greenroom arbiter', () => {
 })
 
 describe('greenroom call', () => {
-  test('prints a value as it is, and in JSON those that JSON has no words for', async () => {
+  test('prints a value as it is, and in JSON those that JSON has no words for', { tags: 'quick' }, async () => {
     expect(await greenroom('call', 'tenor', 'troupe#hi', ...mesh)).toEqual({
       code: 0,
       stdout: 'Hi my name is tenor',
@@ -171,7 +175,7 @@ describe('greenroom call', () => {
 })
 
 describe('greenroom stream', () => {
-  test('prints items as lines, and leaves after --first', async () => {
+  test('prints items as lines, and leaves after --first', { tags: 'quick' }, async () => {
     expect(await greenroom('stream', 'lion', 'troupe#count', '3', ...mesh)).toMatchObject({
       code: 0,
       stdout: '1\n2\n3',
@@ -195,7 +199,7 @@ describe('greenroom stream', () => {
 })
 
 describe('greenroom describe, ping and rtt', () => {
-  test('describe shows what an actor serves and counts', async () => {
+  test('describe shows what an actor serves and counts', { tags: 'quick' }, async () => {
     const report = await json<Named & { functions: { id: string }[]; parent: Named }>('describe', 'chorus')
     expect(report).toMatchObject({
       name: 'chorus',
@@ -234,7 +238,7 @@ describe('greenroom describe, ping and rtt', () => {
     await follower.waitForExit()
   })
 
-  test('ping and rtt count who answers', async () => {
+  test('ping and rtt count who answers', { tags: 'quick' }, async () => {
     expect(await json('ping', 'chorus', '--count', '3', '--interval', '1ms')).toMatchObject({
       name: 'chorus',
       sent: 3,
@@ -251,7 +255,7 @@ describe('greenroom describe, ping and rtt', () => {
 })
 
 describe('greenroom tree and top', () => {
-  test('tree shows what runs below each root', async () => {
+  test('tree shows what runs below each root', { tags: 'quick' }, async () => {
     const { trees, silent } = await json<{
       trees: { name: string; nurseries: { children: Named[] }[] }[]
       silent: unknown[]
@@ -267,7 +271,7 @@ describe('greenroom tree and top', () => {
     expect(stdout).toMatch(/actor tenor \(…\w{8}, thread of process \d+\)/)
   })
 
-  test('top shows as many as are asked for, the busiest first', async () => {
+  test('top shows as many as are asked for, the busiest first', { tags: 'quick' }, async () => {
     const reports = await json<{ name: string; cpuShare: number; overMs: number }[]>(
       'top',
       '--sort',
@@ -306,7 +310,7 @@ describe('greenroom logs, level, events, cancel and kill', () => {
     return lines(stdout)
   }
 
-  test('logs shows what actors wrote, and follows what they write', async () => {
+  test('logs shows what actors wrote, and follows what they write', { tags: 'quick' }, async () => {
     await greenroom('call', 'lion', 'troupe#mutter', '"roar\\u001b[2J"', ...mesh)
     const { stdout } = await greenroom('logs', 'lion', '--level', 'warn', ...mesh)
     expect(stdout).toMatch(/ WARN {2}lion \(\w{8}\) actor \[\w+[^\]]*\]: roar\\x1b\[2J$/m)
@@ -333,42 +337,46 @@ describe('greenroom logs, level, events, cancel and kill', () => {
     expect((await follower.waitForExit()).code).toBe(130)
   })
 
-  test('level changes from which level on an actor writes', async () => {
+  test('level changes from which level on an actor writes', { tags: 'quick' }, async () => {
     expect(await json('level', 'debug', 'clown', '--for', '1m')).toMatchObject([
       { name: 'clown', level: 'debug', silent: null },
     ])
     expect((await json<{ silent: null }[]>('level', 'warn')).map(({ silent }) => silent)).toEqual([null, null, null])
   })
 
-  test('kill ends an actor, names who did so in its events, and its parent restarts it with that reason', async () => {
-    const follower = await startGreenroom('events', '--follow', '--json', ...mesh)
-    expect(await json('kill', 'chorus', '--reason', 'off key')).toMatchObject({
-      name: 'chorus',
-      act: 'kill',
-      reason: 'off key',
-    })
-    await follower.waitForLine(/"restarting".*"chorus"|"chorus".*"restarting"/)
-    follower.kill('SIGINT')
-    await follower.waitForExit()
-    const past = await happened('opera')
-    expect(past.find(({ act }) => act === 'kill')).toMatchObject({
-      by: { observer: true },
-      target: { name: 'chorus' },
-      why: 'off key',
-    })
-    expect(past.find(({ type }) => type === 'restarting')).toMatchObject({
-      child: { name: 'chorus' },
-      why: expect.stringContaining('off key') as string,
-    })
-    await eventually(
-      'it is up again',
-      async () => (await greenroom('call', 'chorus', 'troupe#hi', ...mesh)).code === 0,
-      20_000,
-    )
-    expect((await greenroom('tree', 'opera', ...mesh)).stdout).toMatch(
-      /actor chorus .*: 1 restart, the last one [\d.]+ s ago \(.*off key/,
-    )
-  })
+  test(
+    'kill ends an actor, names who did so in its events, and its parent restarts it with that reason',
+    { tags: 'quick' },
+    async () => {
+      const follower = await startGreenroom('events', '--follow', '--json', ...mesh)
+      expect(await json('kill', 'chorus', '--reason', 'off key')).toMatchObject({
+        name: 'chorus',
+        act: 'kill',
+        reason: 'off key',
+      })
+      await follower.waitForLine(/"restarting".*"chorus"|"chorus".*"restarting"/)
+      follower.kill('SIGINT')
+      await follower.waitForExit()
+      const past = await happened('opera')
+      expect(past.find(({ act }) => act === 'kill')).toMatchObject({
+        by: { observer: true },
+        target: { name: 'chorus' },
+        why: 'off key',
+      })
+      expect(past.find(({ type }) => type === 'restarting')).toMatchObject({
+        child: { name: 'chorus' },
+        why: expect.stringContaining('off key') as string,
+      })
+      await eventually(
+        'it is up again',
+        async () => (await greenroom('call', 'chorus', 'troupe#hi', ...mesh)).code === 0,
+        20_000,
+      )
+      expect((await greenroom('tree', 'opera', ...mesh)).stdout).toMatch(
+        /actor chorus .*: 1 restart, the last one [\d.]+ s ago \(.*off key/,
+      )
+    },
+  )
 
   test('kill of a service that has joined is refused with the exit code for that, and with where its process is', async () => {
     await using _service = await joinMesh({ mesh: 'shown', name: 'web' })
@@ -394,7 +402,7 @@ describe('greenroom logs, level, events, cancel and kill', () => {
     )
   })
 
-  test('cancel asks an actor to end; a call is an act that names who made it', async () => {
+  test('cancel asks an actor to end; a call is an act that names who made it', { tags: 'quick' }, async () => {
     expect((await greenroom('cancel', 'frank', ...mesh)).stdout).toMatch(/^frank \(\w{8}\) was asked to end$/)
     await greenroom('call', 'tenor', 'troupe#hi', ...mesh)
     const acts = await happened('--type', 'act')
@@ -580,7 +588,7 @@ describe('an actor whose root is frozen', () => {
 })
 
 describe('greenroom without a mesh', () => {
-  test('says that nobody is there, and what to do, with an exit code of its own', async () => {
+  test('says that nobody is there, and what to do, with an exit code of its own', { tags: 'quick' }, async () => {
     const { stderr, code } = await greenroom('actors', '--mesh', 'empty', '--json')
     expect(JSON.parse(stderr)).toMatchObject({
       error: { code: 'NOBODY_THERE', exitCode: 3, details: { mesh: 'empty' } },

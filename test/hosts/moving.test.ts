@@ -81,7 +81,7 @@ describe.skipIf(reason !== undefined)(`an address that changes${reason === undef
     for (const member of [c, b, a]) await member.leave()
   }, 60_000)
 
-  test('while its host is cut off leads to it once that is back', async () => {
+  test('while its host is cut off leads to it once that is back', { tags: 'quick', timeout: 90_000 }, async () => {
     using network = makeNetwork(2)
     const [one, two] = network.hosts as [Host, Host]
     const [first, second] = directories(network.hosts) as [string, string]
@@ -100,7 +100,7 @@ describe.skipIf(reason !== undefined)(`an address that changes${reason === undef
     const { addresses } = readInvitation(await b.invite())
     expect(addresses).toEqual([`/ip4/${two.address}/tcp/${PORT}/p2p/${b.id}`])
     for (const member of [b, a]) await member.leave()
-  }, 90_000)
+  })
 
   test.each(['a name', 'the name in an invitation'])(
     'of both ends at once is found again by %s',

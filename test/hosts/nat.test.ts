@@ -112,34 +112,38 @@ describe.skipIf(reason !== undefined)(`hosts behind routers${reason === undefine
     for (const member of [c, b, r]) await member.leave()
   }, 120_000)
 
-  test("with relay: 'auto' those alone take a place whom the relay cannot connect to, and a port that a router passes on is told to others", async ({
-    skip,
-  }) => {
-    using network = makeNetwork(4)
-    const [relay, open, ...routers] = network.hosts as [Host, Host, Host, Host]
-    const noFirewall = whyNoFirewall(relay)
-    if (noFirewall !== undefined) skip(noFirewall)
-    const [closed, passed] = routers.map((router) => network.behind(router)) as [Host, Host]
-    // no holes can be punched through this one
-    translate(routers[0], { ports: 'random' })
-    translate(routers[1], { open: { port: PORT, to: passed } })
-    const at = placesFor(runtime.path, [relay, open, closed, passed])
-    const r = await startMember({ ...at(0), name: 'r', also: { relay: 'offer' } })
-    const others = { join: r.addresses, also: { relay: 'auto' } } as const
-    const o = await startMember({ ...at(1), ...others, name: 'o' })
-    const c = await startMember({ ...at(2), ...others, name: 'c', actors: ['gretchen'], profile: 'loopback' })
-    const p = await startMember({ ...at(3), ...others, name: 'p', actors: ['donny'] })
-    const names = ['r', 'o', 'c', 'p', 'donny', 'gretchen']
-    await expectAgreement([r, o, c, p], names, 20_000)
-    expect([await placesOf(o), await placesOf(c), await placesOf(p)]).toEqual([0, 1, 0])
-    expect(readInvitation(await p.invite()).addresses).toContain(`/ip4/${routers[1]!.address}/tcp/${PORT}/p2p/${p.id}`)
-    await expectFoundEverywhere([r, o, c, p], names)
-    expect(await o.ways('p')).toEqual(['direct'])
-    await eventually('a relay is of no use between two of whom one is open', async () =>
-      (await c.ways('p')).includes('direct'),
-    )
-    for (const member of [p, c, o, r]) await member.leave()
-  }, 120_000)
+  test(
+    "with relay: 'auto' those alone take a place whom the relay cannot connect to, and a port that a router passes on is told to others",
+    { tags: 'quick', timeout: 120_000 },
+    async ({ skip }) => {
+      using network = makeNetwork(4)
+      const [relay, open, ...routers] = network.hosts as [Host, Host, Host, Host]
+      const noFirewall = whyNoFirewall(relay)
+      if (noFirewall !== undefined) skip(noFirewall)
+      const [closed, passed] = routers.map((router) => network.behind(router)) as [Host, Host]
+      // no holes can be punched through this one
+      translate(routers[0], { ports: 'random' })
+      translate(routers[1], { open: { port: PORT, to: passed } })
+      const at = placesFor(runtime.path, [relay, open, closed, passed])
+      const r = await startMember({ ...at(0), name: 'r', also: { relay: 'offer' } })
+      const others = { join: r.addresses, also: { relay: 'auto' } } as const
+      const o = await startMember({ ...at(1), ...others, name: 'o' })
+      const c = await startMember({ ...at(2), ...others, name: 'c', actors: ['gretchen'], profile: 'loopback' })
+      const p = await startMember({ ...at(3), ...others, name: 'p', actors: ['donny'] })
+      const names = ['r', 'o', 'c', 'p', 'donny', 'gretchen']
+      await expectAgreement([r, o, c, p], names, 20_000)
+      expect([await placesOf(o), await placesOf(c), await placesOf(p)]).toEqual([0, 1, 0])
+      expect(readInvitation(await p.invite()).addresses).toContain(
+        `/ip4/${routers[1]!.address}/tcp/${PORT}/p2p/${p.id}`,
+      )
+      await expectFoundEverywhere([r, o, c, p], names)
+      expect(await o.ways('p')).toEqual(['direct'])
+      await eventually('a relay is of no use between two of whom one is open', async () =>
+        (await c.ways('p')).includes('direct'),
+      )
+      for (const member of [p, c, o, r]) await member.leave()
+    },
+  )
 
   for (const startMethod of ['process', 'warm', 'thread'] as const)
     test(`start actors (${startMethod}), and are known to neighbours, though the address that they announce leads to them from outside alone`, async ({

@@ -83,6 +83,7 @@ describe.skipIf(reason !== undefined)(`hosts${reason === undefined ? '' : `: ${r
 
   test(
     'have an arbiter in each half when they are cut two from three, and one when they are healed',
+    { tags: 'quick', timeout: TEST_MS },
     async () => {
       await using hosts = await startHosts(5, runtime.path)
       const { network, members } = hosts
@@ -93,7 +94,6 @@ describe.skipIf(reason !== undefined)(`hosts${reason === undefined ? '' : `: ${r
       ])
       await expectHealed(hosts)
     },
-    TEST_MS,
   )
 
   test(

@@ -22,7 +22,7 @@ async function startNode(plan: { options?: object; router?: object } = {}): Prom
 describe.skipIf(reason !== undefined)(`port mapping${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft()
 
-  test('finds the router, announces its address, and releases the port at the end', async () => {
+  test('finds the router, announces its address, and releases the port at the end', { tags: 'quick' }, async () => {
     await using node = await startNode({ options: { portMapping: true } })
     await node.waitForLine(MAPPED, 20_000)
     const request = await node.waitForLine('AddAnyPortMapping')

@@ -49,7 +49,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
   })
   afterEach(async () => await mesh.leave())
 
-  describe('a nursery that succeeds', () => {
+  describe('a nursery that succeeds', { tags: startMethod === 'process' ? ['quick'] : [] }, () => {
     test('returns the value of its body after every child has ended', async () => {
       let who: CarriedBy | undefined
       const value = await openNursery(async (nursery) => {
@@ -164,7 +164,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
     })
   })
 
-  describe('one cancels all', () => {
+  describe('one cancels all', { tags: startMethod === 'thread' ? ['quick'] : [] }, () => {
     test('the failure of a one-shot cancels its siblings and is thrown bare', async () => {
       const all: CarriedBy[] = []
       const error = await failureOf(
@@ -321,7 +321,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
     })
   })
 
-  describe('cancelled from outside', () => {
+  describe('cancelled from outside', { tags: startMethod === 'process' ? ['quick'] : [] }, () => {
     test('a scope around it takes the whole subtree down and absorbs only its own cancel', async () => {
       let inner: unknown
       const { cancelled } = await moveOnAfter(600, async () => {

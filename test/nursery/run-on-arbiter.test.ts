@@ -56,7 +56,7 @@ async function beginning(root: Program): Promise<{ at: number; term: number; ord
 }
 
 describe('what runs on the arbiter', () => {
-  test('runs at once in a mesh of one, and gives its value', async () => {
+  test('runs at once in a mesh of one, and gives its value', { tags: 'quick' }, async () => {
     await run(async () => {
       const { portal, term } = await getArbiter()
       expect(portal.id).toBe(currentActor().id)
@@ -116,7 +116,7 @@ describe('what runs on the arbiter', () => {
     })
   })
 
-  test('goes on elsewhere, with a higher token, when the arbiter is killed', () =>
+  test('goes on elsewhere, with a higher token, when the arbiter is killed', { tags: 'quick' }, () =>
     withPrograms(['first', 'second', 'third'], 'function', async (first, second, third) => {
       const before = await beginning(first)
       first.kill('SIGKILL')
@@ -125,7 +125,8 @@ describe('what runs on the arbiter', () => {
       expect(after.at - killed).toBeLessThan(deadline(1_200 + 2 * lease))
       expect(after.order > before.order).toBe(true)
       expect([second, third].filter(({ stdout }) => stdout.some((line) => line.startsWith('begins')))).toHaveLength(1)
-    }))
+    }),
+  )
 
   test('ends before the lease of a stopped arbiter is used by the next one', () =>
     withPrograms(['first', 'second', 'third'], 'function', async (first, second, third) => {

@@ -21,7 +21,7 @@ async function offered(...words: string[]): Promise<string[]> {
 }
 
 describe('completion', () => {
-  test('offers subcommands, their options, and the shells that there are scripts for', async () => {
+  test('offers subcommands, their options, and the shells that there are scripts for', { tags: 'quick' }, async () => {
     expect(await offered('me')).toEqual(['members'])
     expect(await offered('context', '')).toEqual(expect.arrayContaining(['list', 'use', 'add', 'remove']))
     expect(await offered('members', '--t')).toEqual(['--timeout'])

@@ -41,28 +41,32 @@ async function expectMembers(on: Machine, ...names: string[]): Promise<void> {
 }
 
 describe('a founder', () => {
-  test('keeps its rotated secret, identity, bans, addresses and invitation counts over a reboot', async () => {
-    const [a, b] = [machine('a'), machine('b')]
-    const before = await a.up('a')
-    expect(before.founded).toBe(true)
-    await a.run('rotate')
-    await a.run('ban', STOLEN)
-    const invitation = await a.invite(before, '--uses', '2')
-    await b.run('join', invitation)
-    const member = await b.up('b')
-    await expectMembers(a, 'a', 'b')
-    await before.stop()
-    a.clearRuntime()
-    expect(readFileSync(join(a.state, 'studio.kept/addresses.json'), 'utf8')).toContain(member.id)
+  test(
+    'keeps its rotated secret, identity, bans, addresses and invitation counts over a reboot',
+    { tags: 'quick' },
+    async () => {
+      const [a, b] = [machine('a'), machine('b')]
+      const before = await a.up('a')
+      expect(before.founded).toBe(true)
+      await a.run('rotate')
+      await a.run('ban', STOLEN)
+      const invitation = await a.invite(before, '--uses', '2')
+      await b.run('join', invitation)
+      const member = await b.up('b')
+      await expectMembers(a, 'a', 'b')
+      await before.stop()
+      a.clearRuntime()
+      expect(readFileSync(join(a.state, 'studio.kept/addresses.json'), 'utf8')).toContain(member.id)
 
-    const after = await a.up('a', before)
-    expect(after).toMatchObject({ id: before.id, founded: false })
-    await expectMembers(a, 'a', 'b')
-    expect(await a.run('ban', '--json')).toContain(STOLEN)
-    await machine('c').run('join', invitation)
-    expect(await machine('d').fail('join', invitation)).toContain('2 times already')
-    await Promise.all([after.stop(), member.stop()])
-  })
+      const after = await a.up('a', before)
+      expect(after).toMatchObject({ id: before.id, founded: false })
+      await expectMembers(a, 'a', 'b')
+      expect(await a.run('ban', '--json')).toContain(STOLEN)
+      await machine('c').run('join', invitation)
+      expect(await machine('d').fail('join', invitation)).toContain('2 times already')
+      await Promise.all([after.stop(), member.stop()])
+    },
+  )
 
   test('says whether it founded or rejoined, and leaves no file when it leaves', async () => {
     const a = machine('a')

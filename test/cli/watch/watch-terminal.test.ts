@@ -347,7 +347,7 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
 })
 
 describe('greenroom watch', () => {
-  test('has a demo that needs no mesh', async () => {
+  test('has a demo that needs no mesh', { tags: 'quick' }, async () => {
     using runtime = makeRuntimeDir()
     using terminal = openTerminal(runtime.path, 80, 24, ['watch', '--demo'])
     const cast = ['globe', 'rose', 'swan', 'hamlet', 'juliet', 'puck']

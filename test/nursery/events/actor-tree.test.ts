@@ -149,7 +149,7 @@ test('an actor below tells in time of its own child that does not', async () => 
   )
 })
 
-test('an actor that is restarted says so, and who waits for it too', async () => {
+test('an actor that is restarted says so, and who waits for it too', { tags: 'quick' }, async () => {
   await using _mesh = await joinMesh({ name: 'opera', logLevel: 'error' })
   await openNursery(
     async (nursery) => {
@@ -172,33 +172,37 @@ test('an actor that is restarted says so, and who waits for it too', async () =>
   )
 })
 
-test('what is too much is counted: waits, texts and children are told up to their bounds', async () => {
-  await using _mesh = await joinMesh({ name: 'opera' })
-  await openNursery(async (nursery) => {
-    for (let i = 0; i < 60; i++) nursery.start(async () => await sleep(600_000))
-    const gone = 'x'.repeat(250)
-    nursery.start(async () => await waitForActor(gone))
-    const tree = await describeTree()
-    expect(tree.waits).toHaveLength(MAX_TREE_ENTRIES)
-    expect(tree.leftOut).toBe(61 - MAX_TREE_ENTRIES)
-    expect(tree.nurseries[0]?.children).toHaveLength(61)
-    const less = await describeActor(currentRuntime(), { timeoutMs: 100, children: 10 })
-    expect(less.nurseries[0]).toMatchObject({ leftOut: 51 })
-    expect(less.nurseries[0]?.children).toHaveLength(10)
-    expect(showTree(less)).toContain('… and 51 more')
-    const few = await describeActor(currentRuntime(), { timeoutMs: 100, children: 10, entries: 7 })
-    expect(few).toMatchObject({ waits: { length: 7 }, serves: [], leftOut: 61 - 7 })
-    expect(MAX_TREE_CHILDREN).toBeGreaterThan(1_000)
-    nursery.cancel()
-  })
-  await openNursery(async (nursery) => {
-    const gone = 'x'.repeat(250)
-    nursery.start(async () => await waitForActor(gone))
-    const [wait] = (await describeTree()).waits
-    expect(wait?.what).toHaveLength(MAX_TREE_TEXT)
-    nursery.cancel()
-  })
-})
+test(
+  'what is too much is counted: waits, texts and children are told up to their bounds',
+  { tags: 'quick' },
+  async () => {
+    await using _mesh = await joinMesh({ name: 'opera' })
+    await openNursery(async (nursery) => {
+      for (let i = 0; i < 60; i++) nursery.start(async () => await sleep(600_000))
+      const gone = 'x'.repeat(250)
+      nursery.start(async () => await waitForActor(gone))
+      const tree = await describeTree()
+      expect(tree.waits).toHaveLength(MAX_TREE_ENTRIES)
+      expect(tree.leftOut).toBe(61 - MAX_TREE_ENTRIES)
+      expect(tree.nurseries[0]?.children).toHaveLength(61)
+      const less = await describeActor(currentRuntime(), { timeoutMs: 100, children: 10 })
+      expect(less.nurseries[0]).toMatchObject({ leftOut: 51 })
+      expect(less.nurseries[0]?.children).toHaveLength(10)
+      expect(showTree(less)).toContain('… and 51 more')
+      const few = await describeActor(currentRuntime(), { timeoutMs: 100, children: 10, entries: 7 })
+      expect(few).toMatchObject({ waits: { length: 7 }, serves: [], leftOut: 61 - 7 })
+      expect(MAX_TREE_CHILDREN).toBeGreaterThan(1_000)
+      nursery.cancel()
+    })
+    await openNursery(async (nursery) => {
+      const gone = 'x'.repeat(250)
+      nursery.start(async () => await waitForActor(gone))
+      const [wait] = (await describeTree()).waits
+      expect(wait?.what).toHaveLength(MAX_TREE_TEXT)
+      nursery.cancel()
+    })
+  },
+)
 
 test('what is told is given back when it is over: no wait stays in the books', async () => {
   await using _mesh = await joinMesh({ name: 'opera' })
@@ -214,7 +218,7 @@ test('what cannot be described or shown is refused by name', async () => {
   expect(() => showTree(undefined as never)).toThrow('showTree takes the result of describeTree(), got undefined')
 })
 
-test('the text of a tree has one line for each entry, however its names are written', () => {
+test('the text of a tree has one line for each entry, however its names are written', { tags: 'quick' }, () => {
   const at = 10_000_000
   const empty = { at, cancelled: undefined, waits: [], serves: [], nurseries: [], leftOut: 0 }
   const tree: ActorTree = {

@@ -250,7 +250,7 @@ describe('banMember', () => {
     })
   }, 180_000)
 
-  test('with a change of the secret, who is banned does not get the new one', async () => {
+  test('with a change of the secret, who is banned does not get the new one', { tags: 'quick' }, async () => {
     const { paths, secret } = machines(2)
     const [here = '', elsewhere = ''] = paths
     await operate(here, async () => {

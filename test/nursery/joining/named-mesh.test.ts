@@ -48,7 +48,7 @@ async function endInOrder(...roots: Program[]): Promise<void> {
 const rootFiles = (): string[] => readdirSync(join(runtimeDir.path, `greenroom-${process.getuid?.()}`, 'test', 'roots'))
 
 describe('programs of one mesh name', () => {
-  test('find each other and each other’s actors, whoever was first', async () => {
+  test('find each other and each other’s actors, whoever was first', { tags: 'quick' }, async () => {
     const a = await startRoot('a', 'donny')
     const b = await startRoot('b', 'gretchen')
     for (const root of [a, b])
@@ -65,7 +65,7 @@ describe('programs of one mesh name', () => {
     await endInOrder(...roots)
   })
 
-  test('elect a new arbiter when the present one is killed', async () => {
+  test('elect a new arbiter when the present one is killed', { tags: 'quick' }, async () => {
     const oldest = await startRoot('oldest')
     const others = [await startRoot('b'), await startRoot('c')]
     for (const root of others) await root.waitForLine(`${oldest.id} rules`)
@@ -119,7 +119,7 @@ describe('programs of one mesh name', () => {
     await endInOrder(other)
   })
 
-  test('keep their identity over restarts when asked to', async () => {
+  test('keep their identity over restarts when asked to', { tags: 'quick' }, async () => {
     const ids: string[] = []
     for (let i = 0; i < 2; i++) {
       await using mesh = await joinMesh({ mesh: 'test', name: 'keeper', identity: 'kept' })
@@ -155,7 +155,7 @@ describe('looking up', () => {
     for (const name of ['', 7, {}] as string[]) expect(() => findActors(name)).toThrow(InvalidArgument)
   })
 
-  test('a killed actor leaves the registry: look-ups give undefined', async () => {
+  test('a killed actor leaves the registry: look-ups give undefined', { tags: 'quick' }, async () => {
     await using _mesh = await joinMesh()
     const death = openNursery(async (nursery) => {
       const victim = await nursery.startActor('victim', { modules: [actors] })
@@ -241,7 +241,7 @@ describe('looking up', () => {
     expect(findActors('twin')).toEqual([])
   })
 
-  test('a watcher sees who is up, then who comes and goes', async () => {
+  test('a watcher sees who is up, then who comes and goes', { tags: 'quick' }, async () => {
     await using mesh = await joinMesh({ name: 'watcher' })
     const seen: string[] = []
     await moveOnAfter(deadline(10_000), async () => {

@@ -99,7 +99,7 @@ describe('a broadcast', () => {
     await end(ship)
   })
 
-  test('tells the death of one actor from what the others gave', async () => {
+  test('tells the death of one actor from what the others gave', { tags: 'quick' }, async () => {
     const ship = await startCrew('ship', 3)
     await using _mesh = await joinMesh({ mesh: 'test', name: 'port' })
     await known(3)
@@ -180,7 +180,7 @@ describe('a broadcast', () => {
 })
 
 describe('a group', () => {
-  test('has those who have joined it, until they leave or end', async () => {
+  test('has those who have joined it, until they leave or end', { tags: 'quick' }, async () => {
     await using mesh = await joinMesh({ name: 'root' })
     const seen: string[] = []
     const watching = failAfter(deadline(30_000), async () => {

@@ -83,7 +83,7 @@ async function millisecondsOf(work: Promise<unknown>): Promise<number> {
 }
 
 describe('a claimed name', () => {
-  test('is held at once in a mesh of one, and free again when its block ends', async () => {
+  test('is held at once in a mesh of one, and free again when its block ends', { tags: 'quick' }, async () => {
     await run(async () => {
       const tokens = []
       for (let times = 0; times < 2; times++) {
@@ -109,7 +109,7 @@ describe('a claimed name', () => {
     })
   })
 
-  test('is waited for in line, and given up in its turn', async () => {
+  test('is waited for in line, and given up in its turn', { tags: 'quick' }, async () => {
     await run(async () => {
       const order: number[] = []
       await openNursery((nursery) => {
@@ -150,7 +150,7 @@ describe('a claimed name', () => {
     })
   })
 
-  test('cancels the work that runs by it when it is lost', async () => {
+  test('cancels the work that runs by it when it is lost', { tags: 'quick' }, async () => {
     await run(async () => {
       const crown = await claim('crown')
       const { value } = await moveOnAfter(deadline(2_000), async () => {
@@ -208,7 +208,7 @@ describe('a claimed name', () => {
 })
 
 describe('of several roots', () => {
-  test('one holds a name; when it is killed, the next one does within two seconds', () =>
+  test('one holds a name; when it is killed, the next one does within two seconds', { tags: 'quick' }, () =>
     inMesh(async () => {
       const king = await startRoot('king')
       const heir = await startRoot('heir')
@@ -218,7 +218,8 @@ describe('of several roots', () => {
       king.program.kill('SIGKILL')
       expect(await millisecondsOf(waiting)).toBeLessThan(deadline(2_000))
       expect((await waiting) > first).toBe(true)
-    }))
+    }),
+  )
 
   test('a child holds a name; when it is killed, the next one does within a second', () =>
     inMesh(async () => {

@@ -99,7 +99,7 @@ describe('an elector', () => {
   })
 })
 
-test('an arbiter that is ended in order hands its office over well within a lease', async () => {
+test('an arbiter that is ended in order hands its office over well within a lease', { tags: 'quick' }, async () => {
   const roots = await Promise.all(['a', 'b', 'c'].map((name) => startElector(name, 'a,b,c')))
   await complete(3)
   const first = await commonTerm(roots)

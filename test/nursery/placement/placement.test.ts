@@ -136,21 +136,25 @@ describe('an actor on another host', () => {
     }, swift)
   })
 
-  test('gives values and errors of registered classes with their stacks to its owner, as a main task too', async () => {
-    await startHosts('alpha')
-    await openNursery(async (nursery) => {
-      const one = await nursery.runInActor({ name: 'once', on: 'alpha' }, whereAmI)
-      expect((await one.result()).name).toBe('once')
-      const portal = await nursery.startActor('walter', { modules, on: { where: {}, name: 'alpha' } })
-      const error = (await failureOf(portal.run(overbook, 12))) as RemoteActorError
-      expect(error).toBeInstanceOf(RemoteActorError)
-      expect(error.origin.name).toBe('walter')
-      expect(error.cause).toBeInstanceOf(Overbooked)
-      expect(error.cause).toMatchObject({ seats: 12, message: 'too many tickets' })
-      expect(error.remoteStack).toContain('placed.ts')
-      nursery.cancel()
-    })
-  })
+  test(
+    'gives values and errors of registered classes with their stacks to its owner, as a main task too',
+    { tags: 'quick' },
+    async () => {
+      await startHosts('alpha')
+      await openNursery(async (nursery) => {
+        const one = await nursery.runInActor({ name: 'once', on: 'alpha' }, whereAmI)
+        expect((await one.result()).name).toBe('once')
+        const portal = await nursery.startActor('walter', { modules, on: { where: {}, name: 'alpha' } })
+        const error = (await failureOf(portal.run(overbook, 12))) as RemoteActorError
+        expect(error).toBeInstanceOf(RemoteActorError)
+        expect(error.origin.name).toBe('walter')
+        expect(error.cause).toBeInstanceOf(Overbooked)
+        expect(error.cause).toMatchObject({ seats: 12, message: 'too many tickets' })
+        expect(error.remoteStack).toContain('placed.ts')
+        nursery.cancel()
+      })
+    },
+  )
 
   test('sends what it writes home, to the end', async () => {
     await startHosts('alpha')
@@ -251,27 +255,33 @@ describe('an actor on another host', () => {
 })
 
 describe('a host', () => {
-  test('starts nothing for others unless it allows that, and an error says who was asked for and who is there', async () => {
-    await startHosts({ name: 'closed', allowSpawn: false }, { name: 'open', tags: ['disk'] })
-    await openNursery(async (nursery) => {
-      const refused = async (on: Parameters<typeof nursery.startActor>[1]): Promise<string> => {
-        const error = await failureOf(nursery.startActor('walter', { modules, ...on }))
-        expect(error).toBeInstanceOf(BootFailed)
-        return (error as Error).message
-      }
-      expect(await refused({ on: 'closed' })).toMatch(/no host named 'closed' among .*: open \(\w+\) \[disk\]/)
-      expect(await refused({ on: { where: { tags: ['gpu'] } } })).toMatch(/no host where .*gpu.* open/)
-      // oxlint-disable-next-line typescript/no-explicit-any
-      await expect(nursery.startActor('walter', { on: 7 as any })).rejects.toThrow('on must be the name of a host peer')
-      await expect(nursery.startActor('walter', { on: 'open', startMethod: 'thread' })).rejects.toThrow(
-        'on another host is always a process',
-      )
-      await expect(nursery.startActor('walter', { modules: ['./a.js'] })).rejects.toThrow(
-        'pass the module returned by expose()',
-      )
-      nursery.cancel()
-    })
-  })
+  test(
+    'starts nothing for others unless it allows that, and an error says who was asked for and who is there',
+    { tags: 'quick' },
+    async () => {
+      await startHosts({ name: 'closed', allowSpawn: false }, { name: 'open', tags: ['disk'] })
+      await openNursery(async (nursery) => {
+        const refused = async (on: Parameters<typeof nursery.startActor>[1]): Promise<string> => {
+          const error = await failureOf(nursery.startActor('walter', { modules, ...on }))
+          expect(error).toBeInstanceOf(BootFailed)
+          return (error as Error).message
+        }
+        expect(await refused({ on: 'closed' })).toMatch(/no host named 'closed' among .*: open \(\w+\) \[disk\]/)
+        expect(await refused({ on: { where: { tags: ['gpu'] } } })).toMatch(/no host where .*gpu.* open/)
+        // oxlint-disable-next-line typescript/no-explicit-any
+        await expect(nursery.startActor('walter', { on: 7 as any })).rejects.toThrow(
+          'on must be the name of a host peer',
+        )
+        await expect(nursery.startActor('walter', { on: 'open', startMethod: 'thread' })).rejects.toThrow(
+          'on another host is always a process',
+        )
+        await expect(nursery.startActor('walter', { modules: ['./a.js'] })).rejects.toThrow(
+          'pass the module returned by expose()',
+        )
+        nursery.cancel()
+      })
+    },
+  )
 
   test('finds modules by package and path or below its directory, and says where it looked for one that is not there', async () => {
     const directory = dirname(fileURLToPath(new URL('../fixtures/placed.ts', import.meta.url)))

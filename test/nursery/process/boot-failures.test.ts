@@ -48,7 +48,7 @@ async function bootFailure(module: ExposedModule, bootTimeoutMs = 60_000): Promi
   )
 }
 
-test('a module that is missing is named, with the cause', async () => {
+test('a module that is missing is named, with the cause', { tags: 'quick' }, async () => {
   const error = await bootFailure(fixture('not-there.ts'))
   expect(error.actorName).toBe('broken')
   expect(error.module).toContain('not-there.ts')
@@ -56,7 +56,7 @@ test('a module that is missing is named, with the cause', async () => {
   expect(error.cause).toMatchObject({ code: 'ERR_MODULE_NOT_FOUND' })
 })
 
-test('a module that throws on import is named, with its own error as the cause', async () => {
+test('a module that throws on import is named, with its own error as the cause', { tags: 'quick' }, async () => {
   const error = await bootFailure(fixture('throws-on-import.ts'))
   expect(error.message).toContain('throws-on-import.ts')
   expect(error.cause).toBeInstanceOf(RangeError)

@@ -124,7 +124,7 @@ test('no call fails because a child blocks its event loop', { timeout: 120_000 }
   expect(failures).toEqual([])
 })
 
-test('errors on both sides name a blocked root as the cause', async () => {
+test('errors on both sides name a blocked root as the cause', { tags: 'quick' }, async () => {
   await run(async () => {
     const root = await startProgram(new URL('../fixtures/blocking-root.ts', import.meta.url))
     await root.waitForLine('calling')

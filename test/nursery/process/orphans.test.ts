@@ -34,7 +34,7 @@ test('SIGINT while the actors are still being started leaves nothing', async () 
   expect(await root.waitForExit()).toEqual({ code: 130, signal: null })
 })
 
-test('Ctrl-C reaches the whole group, and the tree still ends in order', async () => {
+test('Ctrl-C reaches the whole group, and the tree still ends in order', { tags: 'quick' }, async () => {
   const root = await startProgram(program)
   await root.waitForLine('up')
   const pids = root.stdout.map((line) => Number(/\d+$/.exec(line)?.[0])).filter((pid) => pid > 0)
@@ -78,7 +78,7 @@ test('a block that nobody awaits does not outlive its actor', async () => {
   expect(processes.list()).toEqual([])
 })
 
-test('SIGKILL of a root takes every descendant with it, a busy grandchild included', async () => {
+test('SIGKILL of a root takes every descendant with it, a busy grandchild included', { tags: 'quick' }, async () => {
   const processes = watchProcesses()
   const root = await startProgram(program, { args: ['busy-tree'] })
   await root.waitForLine(/^busy \d+/, 20_000)

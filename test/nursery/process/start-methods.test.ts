@@ -125,7 +125,7 @@ test.each(['process', 'warm', 'thread'] as const)(
 )
 
 describe('a warm actor', () => {
-  test('runs in a process that was there before it had a name', async () => {
+  test('runs in a process that was there before it had a name', { tags: 'quick' }, async () => {
     const watcher = watchProcesses()
     await using _mesh = await warmMesh()
     const before = watcher.list().map(({ pid }) => pid)
@@ -343,7 +343,7 @@ describe('a warm actor', () => {
 })
 
 describe('an actor that is a thread', () => {
-  test('shares the process, and is a member of the mesh of its own', async () => {
+  test('shares the process, and is a member of the mesh of its own', { tags: 'quick' }, async () => {
     await using mesh = await joinMesh({ startMethod: 'thread' })
     await openNursery(async (nursery) => {
       const portal = await nursery.startActor('thread', { modules })
@@ -375,7 +375,7 @@ describe('an actor that is a thread', () => {
     expect((error as Error).message).toContain("'below' cannot be a process, because its parent is a thread")
   })
 
-  test('is ended by force when it is deaf, and so are the threads that it started', async () => {
+  test('is ended by force when it is deaf, and so are the threads that it started', { tags: 'quick' }, async () => {
     await using _mesh = await joinMesh({ startMethod: 'thread' })
     let below: Whereabouts | undefined
     await openNursery(
@@ -439,17 +439,21 @@ describe('limits', () => {
     },
   )
 
-  test('a process that is over its processor time dies with an error that says so, also when it is busy', async () => {
-    await using _mesh = await joinMesh()
-    const error = await failureOf(
-      openNursery(async (nursery) => {
-        const portal = await nursery.startActor('busy', { modules, limits: { cpuSeconds: 1 } })
-        await portal.run(spin)
-      }),
-    )
-    expect(error).toBeInstanceOf(ActorDied)
-    expect((error as Error).message).toMatch(/busy .* it exceeded its limit of 1 s of CPU time/)
-  })
+  test(
+    'a process that is over its processor time dies with an error that says so, also when it is busy',
+    { tags: 'quick' },
+    async () => {
+      await using _mesh = await joinMesh()
+      const error = await failureOf(
+        openNursery(async (nursery) => {
+          const portal = await nursery.startActor('busy', { modules, limits: { cpuSeconds: 1 } })
+          await portal.run(spin)
+        }),
+      )
+      expect(error).toBeInstanceOf(ActorDied)
+      expect((error as Error).message).toMatch(/busy .* it exceeded its limit of 1 s of CPU time/)
+    },
+  )
 
   test('a limit of memory is none of the actors below', async () => {
     await using _mesh = await joinMesh()
@@ -460,7 +464,7 @@ describe('limits', () => {
     })
   })
 
-  test('nice is the priority of the whole process', async () => {
+  test('nice is the priority of the whole process', { tags: 'quick' }, async () => {
     await using _mesh = await joinMesh()
     await openNursery(async (nursery) => {
       const portal = await nursery.startActor('polite', { modules, limits: { nice: 7 } })
@@ -540,7 +544,7 @@ describe('what an actor writes', () => {
     await eventually('it is gone', () => !isAlive(pid))
   })
 
-  test('is cut into several lines when a line has no end', async () => {
+  test('is cut into several lines when a line has no end', { tags: 'quick' }, async () => {
     await using program = await startProgram(new URL('../fixtures/start-methods.ts', import.meta.url), {
       args: ['process', 'prefix', String(MAX_OUTPUT_LINE + 10)],
     })

@@ -66,7 +66,7 @@ describe('SIGTERM to a root', () => {
 })
 
 describe('SIGTERM to every process', () => {
-  test('runs finally and onExit on every level', async () => {
+  test('runs finally and onExit on every level', { tags: 'quick' }, async () => {
     const root = await start('tree', 30_000)
     await signalAll(root, 'leaf', 'middle')
     expect(await root.waitForExit()).toEqual(TERMINATED)

@@ -18,7 +18,7 @@ async function startOpera(...args: string[]): Promise<{ root: Program; pids: num
   return { root, pids: line.split(' ').slice(1).map(Number) }
 }
 
-test('SIGHUP takes the tree down in order, as SIGTERM does, and exits with 129', async () => {
+test('SIGHUP takes the tree down in order, as SIGTERM does, and exits with 129', { tags: 'quick' }, async () => {
   const { root } = await startOpera()
   const sent = performance.now()
   root.kill('SIGHUP')

@@ -55,24 +55,28 @@ async function kill(nursery: Nursery, portal: Portal<never>): Promise<Identity> 
 }
 
 describe('the portal of a restarted actor', () => {
-  test('goes on working, with the id of the new process, under the same name and with the same statespace', async () => {
-    await openNursery(
-      async (nursery) => {
-        const state = { seats: 3 }
-        const portal = await nursery.startActor('phoenix', { modules, statespace: state })
-        state.seats = 4
-        const before = await kill(nursery, portal)
-        const after = await within('a call', portal.run(identity), 10_000)
-        expect(after.pid).not.toBe(before.pid)
-        expect(after.id).toBe(portal.id)
-        expect(after.id).not.toBe(before.id)
-        expect(after).toMatchObject({ name: 'phoenix', statespace: { seats: 3 } })
-        expect(portal.name).toBe('phoenix')
-        nursery.cancel()
-      },
-      { ...swift, strategy: 'one-for-one' },
-    )
-  })
+  test(
+    'goes on working, with the id of the new process, under the same name and with the same statespace',
+    { tags: 'quick' },
+    async () => {
+      await openNursery(
+        async (nursery) => {
+          const state = { seats: 3 }
+          const portal = await nursery.startActor('phoenix', { modules, statespace: state })
+          state.seats = 4
+          const before = await kill(nursery, portal)
+          const after = await within('a call', portal.run(identity), 10_000)
+          expect(after.pid).not.toBe(before.pid)
+          expect(after.id).toBe(portal.id)
+          expect(after.id).not.toBe(before.id)
+          expect(after).toMatchObject({ name: 'phoenix', statespace: { seats: 3 } })
+          expect(portal.name).toBe('phoenix')
+          nursery.cancel()
+        },
+        { ...swift, strategy: 'one-for-one' },
+      )
+    },
+  )
 
   test('rejects what is in flight with ActorDied, calls and streams, and takes streams again', async () => {
     await openNursery(
@@ -136,7 +140,7 @@ describe('the portal of a restarted actor', () => {
     )
   })
 
-  test('says so when the actor is not restarted any more, to those who wait as well', async () => {
+  test('says so when the actor is not restarted any more, to those who wait as well', { tags: 'quick' }, async () => {
     let portal: Portal<never> | undefined
     let waiting: Promise<unknown> | undefined
     const folder = mkdtempSync(join(tmpdir(), 'greenroom-once-'))
@@ -335,35 +339,39 @@ test('a transient actor that waits for its restart is given up at once when it i
   )
 })
 
-test('supervisors nest over processes: a failed one is its parent’s failure, and is restarted with a task around it', async () => {
-  await openNursery(
-    async (nursery) => {
-      let lives = 0
-      nursery.start(
-        async () => {
-          lives += 1
-          await openNursery(async (inner) => {
-            await inner.runInActor('manager', superviseBelow, ['worker'])
-          })
-        },
-        { restart: 'permanent' },
-      )
-      const pids = new Set<number>()
-      for (let kills = 0; kills < 2; kills++) {
-        const worker = await failAfter(deadline(20_000), async () => await waitForActor('worker'))
-        const { pid } = (await worker.call('supervised#identity')) as Identity
-        pids.add(pid)
-        process.kill(pid, 'SIGKILL')
-        await eventually('it is gone', () => findActors('worker').every(({ id }) => id !== worker.id))
-      }
-      const third = await failAfter(deadline(20_000), async () => await waitForActor('worker'))
-      expect(pids.has(((await third.call('supervised#identity')) as Identity).pid)).toBe(false)
-      expect(lives).toBe(2)
-      nursery.cancel()
-    },
-    { ...swift, strategy: 'one-for-one' },
-  )
-})
+test(
+  'supervisors nest over processes: a failed one is its parent’s failure, and is restarted with a task around it',
+  { tags: 'quick' },
+  async () => {
+    await openNursery(
+      async (nursery) => {
+        let lives = 0
+        nursery.start(
+          async () => {
+            lives += 1
+            await openNursery(async (inner) => {
+              await inner.runInActor('manager', superviseBelow, ['worker'])
+            })
+          },
+          { restart: 'permanent' },
+        )
+        const pids = new Set<number>()
+        for (let kills = 0; kills < 2; kills++) {
+          const worker = await failAfter(deadline(20_000), async () => await waitForActor('worker'))
+          const { pid } = (await worker.call('supervised#identity')) as Identity
+          pids.add(pid)
+          process.kill(pid, 'SIGKILL')
+          await eventually('it is gone', () => findActors('worker').every(({ id }) => id !== worker.id))
+        }
+        const third = await failAfter(deadline(20_000), async () => await waitForActor('worker'))
+        expect(pids.has(((await third.call('supervised#identity')) as Identity).pid)).toBe(false)
+        expect(lives).toBe(2)
+        nursery.cancel()
+      },
+      { ...swift, strategy: 'one-for-one' },
+    )
+  },
+)
 
 test('a failure of a one-shot cancels the supervised actors as well', async () => {
   let pid = 0
