@@ -21,7 +21,8 @@ const OF_TELEMETRY = [/^@opentelemetry\//, '@libp2p/prometheus-metrics', 'prom-c
 /** Packages for port mapping and local discovery. */
 const OF_NETWORKS = ['@achingbrain/nat-port-mapper', 'multicast-dns']
 /** The port mapper and the relay get chunks of their own, so that only actors which use them load them. */
-const USES_NETWORKS = /[\\/]((port-mapper|circuit-relay)\.[jt]s$|(circuit-relay-v2|nanoid|retimeable-signal)[\\/])/
+const USES_NETWORKS =
+  /[\\/]((port-mapper|circuit-relay|handoff-dial)\.[jt]s$|(circuit-relay-v2|nanoid|retimeable-signal)[\\/])/
 
 /** Large packages that only `greenroom watch` loads. */
 const OF_WATCH = [/^react(\/|$)/, 'ink']

@@ -12,7 +12,7 @@ export const LONG_TESTS = [
   'rpc/wire/{fuzz-frames,fuzz-live,hostile-peer}',
   'node/network/libp2p-internals/fast-path-{soak,hostile,fallback}',
   // Tests that wait out real timeouts, or watch memory over many runs.
-  'hosts/{nat,moving,names,examples,port-mapping,placement}',
+  'hosts/{nat,moving,names,examples,port-mapping,one-port-changes,placement}',
   'nursery/process/{busy-actors,memory,child-entry}',
   'nursery/root/{uptime,graceful-stop}',
   'node/network/connections/duplicate-connections',

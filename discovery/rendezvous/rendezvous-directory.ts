@@ -37,9 +37,9 @@ export class RendezvousDirectory {
     this.roots = join(folder, 'roots')
   }
 
-  async announce({ peerId, addrs, name }: Announcement): Promise<void> {
+  async announce({ peerId, addrs, name, hostPeer }: Announcement): Promise<void> {
     const entry: Entry = { peerId, pid: process.pid, startedAt: ownStartTime(), addrs: [...addrs], name }
-    const text = JSON.stringify(entry)
+    const text = JSON.stringify({ ...entry, hostPeer })
     if (readEntry(text, peerId) === undefined || text.length > rendezvousLimits.entryBytes) {
       throw new InvalidArgument(
         `the root '${name}' cannot be announced with peer id '${peerId}' and ${addrs.length} addresses`,

@@ -3,7 +3,7 @@ import { describeError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { isDenied } from './private-files.ts'
 import { openRendezvousFolder, RendezvousDirectory } from './rendezvous-directory.ts'
-import type { Announcement, Entry } from './rendezvous-entry.ts'
+import type { Announcement, Entry, HostPeerOffer } from './rendezvous-entry.ts'
 import { watchEntries } from './watch-entries.ts'
 
 export type { Entry } from './rendezvous-entry.ts'
@@ -28,6 +28,11 @@ export class Rendezvous {
   readonly #all: readonly RendezvousDirectory[]
   readonly #options: RendezvousOptions
   readonly #watches = new Set<() => void>()
+  readonly #listeners = new Set<(entries: readonly Entry[]) => void>()
+  /** The entries that a watch last reported. */
+  #latest: readonly Entry[] | undefined
+  #announced: Announcement | undefined
+  #offer: Pick<Announcement, 'hostPeer'> = {}
   #repairing: Promise<void> | undefined
   #isClosed = false
 
@@ -45,12 +50,19 @@ export class Rendezvous {
    * @throws GreenroomError `IDENTITY_IN_USE` when another running process has announced this peer id
    */
   async announce(announcement: Announcement): Promise<void> {
+    this.#announced = announcement
     for (const directory of this.#all) {
       if (this.#isClosed) return
-      await directory.announce(announcement).catch((error: unknown) => {
+      await directory.announce({ ...announcement, ...this.#offer }).catch((error: unknown) => {
         if (directory === this.#main || !isDenied(error)) throw error
       })
     }
+  }
+
+  /** Adds a host peer's offer to this root's entry. */
+  async offer(hostPeer: HostPeerOffer): Promise<void> {
+    this.#offer = { hostPeer }
+    if (this.#announced !== undefined) await this.announce(this.#announced)
   }
 
   /** The other running roots. Removes stale and invalid entries. */
@@ -74,6 +86,8 @@ export class Rendezvous {
       if (now === last) return
       last = now
       onChange(entries)
+      this.#latest = entries
+      for (const listener of this.#listeners) listener(entries)
     })
     const stop = (): void => {
       this.#watches.delete(stop)
@@ -81,6 +95,13 @@ export class Rendezvous {
     }
     this.#watches.add(stop)
     return stop
+  }
+
+  /** Shares the reports of a running {@link watch}, starting with its latest. Returns a function that unsubscribes. */
+  onChange(listener: (entries: readonly Entry[]) => void): () => void {
+    this.#listeners.add(listener)
+    if (this.#latest !== undefined) listener(this.#latest)
+    return () => void this.#listeners.delete(listener)
   }
 
   /** Removes the entry of a root that refused a dial, unless it changed since it was read. A live root restores it. */

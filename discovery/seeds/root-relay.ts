@@ -1,6 +1,6 @@
 import type { Host } from '../../node/network/host.ts'
 import { isExternalAddress, outerRelay, relayAddress } from '../../node/network/connections/multiaddrs.ts'
-import type { RelayReservations } from '../../node/network/nat/relay-reservations.ts'
+import { CurrentRelay } from '../../node/network/nat/current-relay.ts'
 import type { Discovery } from '../shell/discovery.ts'
 
 /**
@@ -15,33 +15,17 @@ export function followRootRelay(
   root: string,
   relay: string | undefined,
 ): () => void {
-  let at = peerIn(relay)
-  let reservations: RelayReservations | undefined
-  let over = false
-  const keep = async (address: string): Promise<void> => {
-    const peerId = (at = peerIn(address) ?? '')
-    const { RelayReservations } = await import('../../node/network/nat/relay-reservations.ts')
-    if (over || peerId !== at) return
-    reservations?.close()
-    reservations = new RelayReservations(host, [{ peerId, addrs: [address] }])
-  }
-  const follow = (addresses: readonly string[]): void => {
-    const now = outerRelay(addresses) ?? (addresses.some(isExternalAddress) ? relayAddress(addresses) : undefined)
-    if (now !== undefined && peerIn(now) !== at) void keep(now)
-  }
-  if (relay !== undefined) void keep(relay)
+  const current = new CurrentRelay(host)
+  const follow = (addresses: readonly string[]): void =>
+    current.use(outerRelay(addresses) ?? (addresses.some(isExternalAddress) ? relayAddress(addresses) : undefined))
+  current.use(relay)
   const unlisten = discovery.onEvent((event) => {
     if ((event.type === 'up' || event.type === 'updated') && event.record.peerId === root) follow(event.record.addrs)
   })
-  follow(discovery.state.registry.get(root)?.addrs ?? [])
+  const known = discovery.state.registry.get(root)
+  if (known !== undefined) follow(known.addrs)
   return () => {
-    over = true
     unlisten()
-    reservations?.close()
+    current.use(undefined)
   }
-}
-
-/** The peer id that an address ends in. */
-function peerIn(address: string | undefined): string | undefined {
-  return /\/p2p\/([^/]+)$/.exec(address ?? '')?.[1]
 }

@@ -1,6 +1,7 @@
 import { isWrongPeer } from '../../node/network/security/wrong-peer.ts'
 import type { DialOutcome } from '../core/state/input.ts'
 import { isError } from '../../node/errors/is-error.ts'
+import { RelayUnreachable } from '../../node/network/nat/relay-unreachable.ts'
 
 /** Classifies a failed dial. `refused` is definite, unlike a timeout: the port is closed or has another peer. */
 export function outcomeOf(error: unknown): Exclude<DialOutcome, 'reached'> {
@@ -8,7 +9,7 @@ export function outcomeOf(error: unknown): Exclude<DialOutcome, 'reached'> {
 }
 
 function isRefusal(error: unknown): boolean {
-  if (!isError(error)) return false
+  if (!isError(error) || error instanceof RelayUnreachable) return false
   if (error instanceof AggregateError) return error.errors.length > 0 && error.errors.every(isRefusal)
   const { code } = error as { code?: unknown }
   return code === 'ECONNREFUSED' || isWrongPeer(error) || isRefusal(error.cause)

@@ -27,6 +27,7 @@ import { openRecord } from '../records/record.ts'
 import type { LeadershipHistory } from './leadership-history.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import { newTraffic } from './traffic.ts'
+import { LocalRoots } from './local-roots.ts'
 
 /** Starts discovery for the actor of this process and makes it the current one. */
 export async function startDiscovery(options: DiscoveryOptions): Promise<Discovery> {
@@ -68,6 +69,7 @@ class Shell implements Discovery {
   readonly #listeners = new Set<(event: Observation) => void>()
   readonly #log = areaLog('discovery')
   readonly #inbox: Inbox
+  readonly #localRoots = new LocalRoots((peerId) => this.state.registry.get(peerId) !== undefined)
   readonly #unregister: () => void
   #closed = false
   #unwatch: (() => void) | undefined
@@ -147,6 +149,7 @@ class Shell implements Discovery {
     host.follow(
       (peerId) => this.state.registry.get(peerId)?.addrs,
       (peerId, giveUp) => onAbsenceTimeout(this, peerId, profile.dialTimeout, giveUp),
+      (peerId, addresses) => this.#localRoots.dialable(peerId, addresses),
     )
     host.expiredSecrets.follow((peerId) => this.state.registry.get(peerId) !== undefined)
     this.#gossip?.subscribe()
@@ -163,6 +166,7 @@ class Shell implements Discovery {
     })
     this.#feed({ type: 'peers', peers })
     this.#unwatch = rendezvous?.watch((entries) => {
+      this.#localRoots.update(entries)
       const others = entries.filter((entry) => entry.peerId !== host.peerId)
       this.#feed({ type: 'peers', peers: others.map(({ peerId, addrs }) => ({ peerId, addrs })) })
     })
@@ -285,6 +289,7 @@ class Shell implements Discovery {
     const { id, addresses, name } = this.self
     await rendezvous.announce({ peerId: id, addrs: addresses, name })
     const entries = await rendezvous.entries()
+    this.#localRoots.update(entries)
     return [...entries.map(({ peerId, addrs }) => ({ peerId, addrs })), ...join].filter(({ peerId }) => peerId !== id)
   }
 

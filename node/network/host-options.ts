@@ -2,6 +2,7 @@ import type { Libp2pOptions } from 'libp2p'
 import type { JoinEndpoint } from './security/join-endpoint.ts'
 import type { Identity } from './security/identity.ts'
 import type { MeshSecrets } from './security/mesh-secrets.ts'
+import type { InboundFilter } from './handoff/handoff-listener.ts'
 
 type HostMetrics = NonNullable<Libp2pOptions['metrics']>
 export type Transport = NonNullable<Libp2pOptions['transports']>[number]
@@ -32,6 +33,8 @@ export interface HostOptions {
   readonly metrics?: HostMetrics | undefined
   /** Answers joiners that do not have the mesh secret yet; default none. */
   readonly joinEndpoint?: JoinEndpoint | undefined
+  /** Diverts inbound connections that are meant for other actors; default none. */
+  readonly inboundFilter?: InboundFilter | undefined
   /** Use the fast path, which has the same wire format; default `on`, unless `GREENROOM_FAST_PATH=off` at start. */
   readonly fastPath?: 'on' | 'off' | undefined
 }

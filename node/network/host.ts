@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { EventEmitter } from 'node:events'
+import { EventEmitter, setMaxListeners } from 'node:events'
+import type { Socket } from 'node:net'
 import type { GossipSub } from '@libp2p/gossipsub'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
@@ -8,7 +9,7 @@ import { BlockedPeers } from './connections/blocked-peers.ts'
 import { outsideScopes } from '../scopes/cancel-scope.ts'
 import { ConnectionEnds } from './connections/connection-ends.ts'
 import { abortUnresponsive } from './connections/unresponsive-connections.ts'
-import { type AddressBook, Dialling, type GiveUpPolicy } from './connections/dialling.ts'
+import { type AddressBook, type AddressFilter, Dialling, type GiveUpPolicy } from './connections/dialling.ts'
 import type { DialBackClient } from './nat/dial-back.ts'
 import { DirectUpgrade } from './nat/direct-upgrade.ts'
 import { ExpiredSecretConnections } from './security/expired-secret-connections.ts'
@@ -31,6 +32,8 @@ import { type StreamHandler, StreamHandlers } from './stream-handlers.ts'
 import { bestOf, DuplicateConnections } from './connections/duplicate-connections.ts'
 import { nearbyAddresses, announcedAddresses } from './connections/announced-addresses.ts'
 import { skipProtocolWrites } from './libp2p-internals/skip-protocol-writes.ts'
+import { upgradeSocket } from './libp2p-internals/tcp-sockets.ts'
+import { HANDOFF_ACCEPTED } from './handoff/handoff-request.ts'
 
 const LOOPBACK = '/ip4/127.0.0.1/tcp/0'
 const UNIX = '/unix/'
@@ -54,12 +57,12 @@ export interface CallingHost {
   handle(protocol: string, handler: StreamHandler): Promise<void>
   /** Accepts streams of a protocol before there is a handler: the first {@link MAX_STREAMS_EXPECTED} wait for it. */
   expect(protocol: string): Promise<void>
-  /** Returns an open connection, or dials exactly these addresses. */
+  /** Returns an open connection, or dials only these addresses. */
   connect(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection>
   /** Returns an open connection, or dials the peer's latest addresses and then the given ones. */
   reach(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection>
   /** Sets the source of peers' latest addresses, and the policy for giving up on dead peers. */
-  follow(book: AddressBook, patience: GiveUpPolicy): void
+  follow(book: AddressBook, patience: GiveUpPolicy, filter?: AddressFilter): void
   readonly liveness: Liveness
   /** Whether there is a connection to a peer, or one that only waits for the peer's handshake. */
   hasRoute(peer: string): boolean
@@ -104,6 +107,8 @@ export interface Host extends CallingHost {
   isReachedBy(relay: string, signal: AbortSignal): Promise<boolean>
   /** Adds a connected peer to gossip. Peers that only exchange calls skip this cost. */
   introduce(peer: string): void
+  /** Takes over a socket that the root accepted for this actor. The socket is closed if the handshake fails. */
+  accept(socket: Socket): void
 }
 
 /** Starts a libp2p node for one actor. */
@@ -117,10 +122,11 @@ export async function startHost(given: HostOptions): Promise<Host> {
     const node = await outsideScopes(
       async () => await startNode({ ...options, secret }, listen, blocked, floods, services),
     )
-    const { gossip, introductions, parts } = node.services as unknown as Services
+    const { gossip, introductions, parts, sockets } = node.services as unknown as Services
     const dialling = new Dialling(node, blocked, parts)
     const direct = new DirectUpgrade(node, parts, dialling)
     const closing = new AbortController()
+    setMaxListeners(0, closing.signal)
     if (options.relays === 'members') {
       const [{ serveObservedAddress }, { serveDialBack }] = await Promise.all([
         import('./nat/observed-ports.ts'),
@@ -151,6 +157,10 @@ export async function startHost(given: HostOptions): Promise<Host> {
         await Promise.all([mapper?.close(), host.stop()])
       },
       gossip,
+      accept: (socket) =>
+        void outsideScopes(
+          async () => await upgradeSocket(sockets, socket, Uint8Array.of(HANDOFF_ACCEPTED), closing.signal),
+        ).catch(() => socket.destroy()),
       isReachedBy: async (relay, signal) =>
         await outsideScopes(async () => {
           const { DialBackClient } = await import('./nat/dial-back.ts')
@@ -238,7 +248,7 @@ function wrap(
     expect: async (protocol) => await handlers.expect(protocol),
     connect: async (peer, addresses, signal) => await dialling.connect(peer, addresses, signal),
     reach: async (peer, addresses, signal) => await dialling.reach(peer, addresses, signal),
-    follow: (book, patience) => dialling.follow(book, patience),
+    follow: (book, patience, filter) => dialling.follow(book, patience, filter),
     liveness: dialling.liveness,
     hasRoute: (peer) => dialling.hasRoute(peer),
     ends: new ConnectionEnds(node),

@@ -23,6 +23,7 @@ import { libp2pLogger } from './libp2p-logger.ts'
 import type { GossipSub } from '@libp2p/gossipsub'
 import type { GossipPeers } from './connections/gossip-peers.ts'
 import { clearLeftoverTimers } from './libp2p-internals/leftover-timers.ts'
+import type { SocketComponents } from './libp2p-internals/tcp-sockets.ts'
 
 /** Streams of one protocol that one peer may hold open at a time, in each direction. */
 export const MAX_STREAMS_PER_PEER = 2_048
@@ -80,8 +81,8 @@ export async function startNode(
     if (peer !== undefined) floods.emit('flood', peer.toString())
   }
   const at = options.relay === undefined ? [...listen] : [...listen, relayedBy(options.relay)]
-  const lazy = lazyRelay()
-  const relay = at.some(isRelayed) ? await relayTransport() : lazy.make
+  const lazy = lazyRelay(options.secret)
+  const relay = at.some(isRelayed) ? await relayTransport(options.secret) : lazy.make
   const node: Libp2p = await createLibp2p({
     privateKey: options.identity.privateKey,
     ...libp2pLogger(),
@@ -103,7 +104,7 @@ export async function startNode(
       reconnectRetries: 0,
     },
     connectionGater: {
-      ...timeInboundHandshakes(),
+      ...timeInboundHandshakes(options.inboundFilter),
       denyDialPeer: (peer) => blocked.has(peer.toString()),
       // Some dials bypass denyDialPeer, and a peer may be blocked during a dial.
       denyOutboundEncryptedConnection: (peer) => blocked.has(peer.toString()),
@@ -124,6 +125,7 @@ export async function startNode(
     connectionMonitor: { enabled: false },
     services: {
       ...services,
+      sockets: ({ upgrader, transportManager }: SocketComponents): SocketComponents => ({ upgrader, transportManager }),
       parts: ({ addressManager, transportManager }: Libp2pComponents): Libp2pComponents => ({
         addressManager,
         transportManager,
@@ -145,6 +147,7 @@ function tcpTransport(): Transport {
 /** The services of an actor's libp2p node. */
 export interface Services {
   parts: Libp2pComponents
+  sockets: SocketComponents
   gossip?: GossipSub
   introductions?: GossipPeers
 }

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import type { AccessMessage, BootMessage, PrepareMessage } from '../process/boot-message.ts'
 import { type EarlyStream, openEarly } from '../../discovery/shell/neighbours.ts'
 import { isCancellationError, isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
@@ -42,6 +43,7 @@ let requests: ParentRequests | undefined
 let secrets: MeshSecrets | undefined
 /** The latest secrets and bans that arrived during the boot. */
 let access: AccessMessage | undefined
+let booted: Promise<void> | undefined
 let ending = false
 /** The cancel reason when the parent or another ancestor has died. */
 const ORPHANED = 'it is gone'
@@ -50,8 +52,9 @@ let crashed = false
 useChildEntry(process.argv[1]!)
 
 const parent = openParentChannel({
-  onMessage: (message) => {
-    if (message.type === 'boot') void boot(message)
+  onMessage: (message, socket) => {
+    if (message.type === 'boot') booted = boot(message)
+    else if (message.type === 'socket') void routeSocket(socket, message.route)
     else if (message.type === 'prepare') void prepare(message)
     else if (message.type === 'environment') applyEnvironment(message)
     else if (message.type === 'access') admit(message)
@@ -145,6 +148,16 @@ function guardProcess(depth: number, limits: ActorLimits): void {
   if (parent.isThread) return
   useLimits(limits)
   startOrphanGuard(depth, limits, () => void end(new Cancelled('an ancestor', ORPHANED)))
+}
+
+/** Accepts a socket or passes it on. The socket is missing if its dialler gave up while it was queued. */
+async function routeSocket(socket: Socket | undefined, route: readonly string[]): Promise<void> {
+  if (socket === undefined) return
+  socket.on('error', () => {})
+  // Peers can find this actor shortly before its boot ends.
+  await booted
+  if (route.length === 0) runtime?.host.accept(socket)
+  else if (runtime?.carriers.passSocket?.(socket, route) !== true) socket.destroy()
 }
 
 /** Applies new secrets and bans. */

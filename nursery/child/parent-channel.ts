@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { ChildMessage, ParentMessage } from '../process/boot-message.ts'
 import type { ThreadData } from '../process/thread-carrier.ts'
@@ -14,7 +15,7 @@ export interface ParentChannel {
 }
 
 interface ParentEvents {
-  onMessage(message: ParentMessage): void
+  onMessage(message: ParentMessage, socket?: Socket): void
   onGone(): void
 }
 
@@ -28,7 +29,7 @@ function ofProcess(events: ParentEvents): ParentChannel {
   const send = process.send?.bind(process)
   delete process.send
   const output = usedOutput()
-  process.on('message', (message: ParentMessage) => events.onMessage(message))
+  process.on('message', (message: ParentMessage, socket) => events.onMessage(message, socket as Socket | undefined))
   process.once('disconnect', () => events.onGone())
   const tell = async (message: ChildMessage): Promise<void> =>
     await new Promise<void>((resolve) => {

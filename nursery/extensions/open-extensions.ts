@@ -26,6 +26,15 @@ const EXTENSIONS: readonly ((context: ExtensionContext) => Promise<Extension | f
   async ({ seeds }) => seeds.places.length > 0 && (await import('./seed-lookup.ts')).seedLookup(seeds.places),
   async ({ config, seeds, secrets }) =>
     config.relay && (await import('./relay.ts')).relay(config.relay, seeds, secrets),
+  // Only Linux is known to keep a socket intact when its sender closes it before the receiver has it.
+  async ({ config, secrets }) =>
+    config.network.relays !== false && process.platform === 'linux' && (await import('./handoff.ts')).handoff(secrets),
+  async ({ config, files }) =>
+    config.isHostPeer && files && (await import('./shared-port.ts')).sharePort(files.rendezvous),
+  async ({ config: { inherits }, files }) =>
+    (inherits.port || inherits.profile) &&
+    files &&
+    (await import('./shared-port.ts')).useSharedPort(files.rendezvous, inherits),
   async ({ config }) => config.mdns && (await import('./mdns.ts')).mdns(),
   async ({ config }) => config.hosting && (await import('./hosting.ts')).hosting(config.hosting),
 ]

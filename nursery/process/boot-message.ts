@@ -90,6 +90,8 @@ export type ParentMessage =
   | { readonly type: 'obeySignal' }
   /** The grace period is over: the child stops deferring SIGTERM. */
   | { readonly type: 'graceOver' }
+  /** Comes with a socket: for this child if `route` is empty, otherwise for the descendant at its end. */
+  | { readonly type: 'socket'; readonly route: readonly string[] }
   | ParentRequest
 
 /** Requests to a running actor. */

@@ -1,6 +1,7 @@
 import type { ChildMessage, ParentMessage } from './boot-message.ts'
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import type { StepName } from '../events/report.ts'
+import type { SocketSender } from './socket-sender.ts'
 
 /** Callbacks to a carrier's owner. */
 export interface CarrierEvents {
@@ -26,6 +27,8 @@ export interface Carrier {
   readonly noun: 'process' | 'thread'
   /** Sends over the IPC channel. @throws Error if the message cannot be cloned */
   send(message: ParentMessage): void
+  /** Only processes on this machine can receive sockets. */
+  readonly sendSocket?: SocketSender
   /** Either signal terminates a thread. @returns whether the carrier was still running */
   kill(signal: 'SIGTERM' | 'SIGKILL'): boolean
   /** Hands the events over to another owner. */

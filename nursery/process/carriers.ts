@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import type { ParentMessage, PrepareMessage } from './boot-message.ts'
 import type { Carrier, CarrierEvents } from './carrier.ts'
 import type { StartMethod } from '../events/start-method.ts'
@@ -7,12 +8,14 @@ import { startThread } from './thread-carrier.ts'
 import { WarmPool } from './warm-pool.ts'
 
 /** The interface of {@link Carriers}, which the in-process test mesh replaces. */
-export type CarrierStarter = Pick<Carriers, 'start' | 'tell' | 'warmUp' | 'refill' | 'waiting' | 'close'>
+export type CarrierStarter = Pick<Carriers, 'start' | 'tell' | 'warmUp' | 'refill' | 'waiting' | 'close'> &
+  Partial<Pick<Carriers, 'passSocket'>>
 
 /** Starts processes, warm processes and threads for an actor's children. */
 export class Carriers {
   readonly #pool: WarmPool
   readonly #started = new Set<Carrier>()
+  readonly #byPeer = new Map<string, Carrier>()
 
   /** @param prepare returns the first message for a warm process */
   constructor(prepare: () => Omit<PrepareMessage, 'type'>, warmActors: number) {
@@ -21,10 +24,19 @@ export class Carriers {
 
   /** `warm` falls back to a new process if none is idle. */
   start(method: StartMethod, options: CarrierOptions, events: CarrierEvents): Carrier {
+    let peer = ''
     const carrier = this.#begin(method, options, {
       ...events,
+      onMessage: (message) => {
+        if (message.type === 'identified' && !carrier.gone) {
+          peer = message.id
+          this.#byPeer.set(peer, carrier)
+        }
+        events.onMessage(message)
+      },
       onExit: (how, code) => {
         this.#started.delete(carrier)
+        this.#byPeer.delete(peer)
         events.onExit(how, code)
       },
     })
@@ -36,6 +48,11 @@ export class Carriers {
   tell(message: ParentMessage): void {
     for (const carrier of this.#started) carrier.send(message)
     this.#pool.tell(message)
+  }
+
+  /** Sends a socket down a route of peer ids that starts at a child. Returns false if that child cannot take it. */
+  passSocket(socket: Socket, [child = '', ...below]: readonly string[]): boolean {
+    return this.#byPeer.get(child)?.sendSocket?.(socket, below) ?? false
   }
 
   #begin(method: StartMethod, options: CarrierOptions, events: CarrierEvents): Carrier {

@@ -11,6 +11,7 @@ import { type ActorLimits, overLimit } from './limits.ts'
 import { nodeOptions, relativeStartupFiles, startupAdvice } from './node-options.ts'
 import { environment } from './environment.ts'
 import { spawnDirectory, workingDirectory } from './working-directory.ts'
+import { socketSender } from './socket-sender.ts'
 
 export interface CarrierOptions {
   readonly name: string
@@ -90,6 +91,7 @@ function carrierOf(
     send: (message) => {
       if (child.connected) child.send(message, () => {})
     },
+    sendSocket: socketSender(child),
     kill: (signal) => {
       // A child cannot tell our SIGTERM from that of a service manager, which it defers.
       if (signal === 'SIGTERM' && child.connected) child.send({ type: 'graceOver' } satisfies ParentMessage, () => {})

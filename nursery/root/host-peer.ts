@@ -40,6 +40,8 @@ export async function hostPeerOf(mesh: string): Promise<HostPeer> {
  * Like {@link run}, but registers this process as the host peer of a named mesh. By default it keeps its peer id across
  * restarts. A host has at most one host peer for each mesh.
  *
+ * Other programs of the mesh on this machine are reached through its port, and take its profile, unless they set their own.
+ *
  * @throws GreenroomError `ALREADY_UP` while another process is the host peer
  * @throws whatever `run` and the function throw
  * @example
@@ -68,6 +70,7 @@ export async function runHostPeer<T>(
         }
       },
       { identity: 'kept', ...checked },
+      true,
     )
   } finally {
     await unlock()

@@ -46,7 +46,8 @@ export interface MeshOptions extends MetadataOptions {
   readonly identity?: 'fresh' | 'kept'
   /**
    * Addresses to listen on: multiaddrs, `host:port`, or `:port` for all IPv4 interfaces. Default a free port of the loopback
-   * interface and, on Linux, an abstract unix socket.
+   * interface and, on Linux, an abstract unix socket. Without `listen`, `announce` and `relay`, other hosts reach this
+   * root through the port of `greenroom up`, whenever that runs on this machine.
    */
   readonly listen?: readonly string[]
   /** At most 8 addresses to advertise instead of the listen addresses, for a host behind a NAT. Default none. */
@@ -84,7 +85,10 @@ export interface MeshOptions extends MetadataOptions {
   readonly startMethod?: StartMethod
   /** The size of each actor's pool for the `warm` start method, 1 to 64; default 2. */
   readonly warmActors?: number
-  /** Network type. Sets the probe, suspicion and lease timeouts; default `loopback`. */
+  /**
+   * Network type. Sets the probe, suspicion and lease timeouts. Default the profile of `greenroom up` if that is already
+   * running on this machine, otherwise `loopback`.
+   */
   readonly profile?: ProfileName
   /** Which roots elect the arbiter; default the oldest live roots. */
   readonly arbiter?: ArbiterOptions

@@ -32,6 +32,9 @@ export interface RootConfig extends JoinTarget {
   /** Without `listen`, the libp2p node picks free local addresses. */
   readonly network: NetworkSettings & { readonly listen: readonly string[] | undefined }
   readonly keepsIdentity: boolean
+  readonly isHostPeer: boolean
+  /** The settings that the options leave to this machine's host peer. */
+  readonly inherits: { readonly port: boolean; readonly profile: boolean }
   /** Where votes are stored, if this root can be a declared elector. */
   readonly voteFile: Parameters<typeof openVoteFile>[0] | undefined
   readonly relay: RelayConfig | undefined
@@ -56,7 +59,7 @@ export interface RelayConfig {
  * @param options each already checked by {@link MESH_OPTIONS}
  * @throws InvalidArgument when options conflict
  */
-export async function loadRootConfig(options: MeshOptions): Promise<RootConfig> {
+export async function loadRootConfig(options: MeshOptions, isHostPeer = false): Promise<RootConfig> {
   const {
     name = 'root',
     modules = [],
@@ -97,6 +100,11 @@ export async function loadRootConfig(options: MeshOptions): Promise<RootConfig> 
     },
     ...resolveNetwork(options),
     keepsIdentity: identity === 'kept',
+    isHostPeer,
+    inherits: {
+      port: !isHostPeer && (options.listen ?? options.relay ?? options.announce?.[0]) === undefined,
+      profile: !isHostPeer && options.profile === undefined,
+    },
     voteFile: mesh !== undefined && mayVote(quorum, name) ? { mesh, name, stateDir: arbiter.stateDir } : undefined,
     mdns,
     metrics: options.metrics === undefined ? undefined : readEndpointAddress(options.metrics),

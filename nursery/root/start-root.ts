@@ -33,6 +33,7 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
       {
         ...config.actor,
         ...access,
+        profile: extensions.find(({ profile }) => profile !== undefined)?.profile ?? config.actor.profile,
         identity: await openIdentity(config.keepsIdentity ? files?.keyFor(config.actor.name) : undefined),
         network: { ...config.network, joinEndpoint: files && joinRequestHandler(files.ledger, files.invitations) },
         treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),

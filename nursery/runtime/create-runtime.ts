@@ -18,7 +18,7 @@ const RELEASE_MS = 200
 
 /** The boot stage that assembles the started parts, and adds the means to start children and to stop. */
 export function createRuntime(
-  { options, scope, teardown }: Boot,
+  { options, extensions, scope, teardown }: Boot,
   local: LocalActor,
   { rpc, cancels }: Calls,
   discovery: Discovery,
@@ -26,7 +26,10 @@ export function createRuntime(
   const { host, actor, self, root, events, observation, meter, stats, exits } = local
   const { secrets } = options
   const relayForChildren = (): string | undefined =>
-    options.relay ?? outerRelay(self.addresses) ?? (options.network?.relays ? relayAddress(host.nearby()) : undefined)
+    options.relay ??
+    extensions.map((extension) => extension.relayForChildren?.()).find(Boolean) ??
+    outerRelay(self.addresses) ??
+    (options.network?.relays ? relayAddress(host.nearby()) : undefined)
   const carriers =
     options.carriers ??
     new Carriers(

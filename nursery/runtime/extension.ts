@@ -1,3 +1,4 @@
+import type { ProfileName } from '../../discovery/records/profile.ts'
 import type { Actor } from '../../node/actor/current-actor.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import type { NetworkSettings } from './runtime-options.ts'
@@ -10,6 +11,10 @@ import type { NetworkSettings } from './runtime-options.ts'
 export interface Extension {
   /** Settings for the libp2p node. */
   readonly network?: NetworkSettings
+  /** Replaces the default profile. */
+  readonly profile?: ProfileName | undefined
+  /** The address of the relay at which new children listen, if this extension chooses one. */
+  relayForChildren?(): string | undefined
   /** Properties of the public actor. */
   readonly actor?: Partial<Pick<Actor, 'metricsUrl'>>
   /** Runs when calls and discovery are up, before the root waits for its first sync with the mesh. */

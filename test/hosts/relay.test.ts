@@ -9,6 +9,7 @@ import { shareSecret, startMember } from './support/member.ts'
 import { openOnly, whyNoFirewall } from './support/firewall.ts'
 import { knock } from './support/knock.ts'
 import { type Host, makeNetwork, whyNoNetwork } from './support/network.ts'
+import { eventually } from '../support/eventually.ts'
 
 const reason = whyNoNetwork()
 const PORT = 4001
@@ -56,6 +57,9 @@ describe.skipIf(reason !== undefined)(`actors of other hosts${reason === undefin
       const names = ['a', 'b', 'donny', 'gretchen']
       await expectAgreement([a, b], names, 10_000)
       await expectFoundEverywhere([a, b], names)
+      // A thread cannot be passed a socket.
+      const way = startMethod === 'thread' ? 'relayed' : 'direct'
+      await eventually(`the connection is ${way}`, async () => (await a.ways('gretchen')).includes(way))
       // all of it came over the one port of each host
       expect(one.traffic().connections).toBeLessThanOrEqual(2 * 2 + 2)
       await b.leave()

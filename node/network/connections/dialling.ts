@@ -55,6 +55,10 @@ export type AddressBook = (peer: string) => readonly string[] | undefined
  */
 export type GiveUpPolicy = (peer: string, giveUp: () => void) => () => void
 
+/** Leaves out the addresses at which a peer should not be dialled. */
+export type AddressFilter = (peer: string, addresses: readonly string[]) => readonly string[]
+
+const keepAll: AddressFilter = (_peer, addresses) => addresses
 const neverGiveUp: GiveUpPolicy = () => () => {}
 
 /** Opens an actor's outbound connections. */
@@ -72,6 +76,7 @@ export class Dialling {
   readonly #closing = new AbortController()
   #book: AddressBook = () => undefined
   #giveUpPolicy = neverGiveUp
+  #filter = keepAll
 
   constructor(node: Libp2p, blocked: BlockedPeers, parts: Libp2pComponents) {
     this.#node = node
@@ -80,7 +85,8 @@ export class Dialling {
     setMaxListeners(0, this.#closing.signal)
   }
 
-  follow(book: AddressBook, giveUpPolicy = neverGiveUp): void {
+  follow(book: AddressBook, giveUpPolicy = neverGiveUp, filter = keepAll): void {
+    this.#filter = filter
     this.#book = book
     this.#giveUpPolicy = giveUpPolicy
   }
@@ -134,7 +140,7 @@ export class Dialling {
    */
   async #redial(peer: string, latest: () => string[], firstError: unknown): Promise<Connection> {
     for (let ms = DIAL_TIMEOUT_MS; ; ms = Math.min(2 * ms, MAX_HANDSHAKE_MS)) {
-      const all = latest()
+      const all = this.#filter(peer, latest())
       const addresses = new Set([...all.filter((address) => address.startsWith(UNIX)), ...dialableFromHere(all)])
       const stalled = new Set<Multiaddr>()
       const dialled = this.#open(peer) ?? (await this.#race(peer, [...addresses], ms, stalled).catch(() => undefined))
@@ -162,11 +168,13 @@ export class Dialling {
     }
   }
 
-  /** Returns the best open connection, or dials exactly these addresses. */
+  /** Returns the best open connection, or dials only these addresses. */
   async connect(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     const open = this.#open(peer)
     if (open !== undefined) return open
-    const dialled = await outsideScopes(async () => await this.#dialLocalFirst(peer, addresses, signal))
+    const dialled = await outsideScopes(
+      async () => await this.#dialLocalFirst(peer, this.#filter(peer, addresses), signal),
+    )
     // The peer may have dialled at the same moment.
     return this.#open(peer) ?? dialled
   }

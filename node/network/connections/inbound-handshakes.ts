@@ -1,5 +1,6 @@
 import type { ConnectionGater, MultiaddrConnection } from '@libp2p/interface'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
+import type { InboundFilter } from '../handoff/handoff-listener.ts'
 
 /** Milliseconds that an inbound connection has for its handshake. */
 export const HANDSHAKE_TIMEOUT_MS = 10_000
@@ -10,7 +11,7 @@ export const MAX_HANDSHAKE_MS = 3_600_000
  * Gater hooks that time inbound handshakes in place of libp2p's real-time limit. A handshake takes several turns of the
  * event loop, so under that limit an actor that runs one long job each turn could accept no connection.
  */
-export function timeInboundHandshakes(): ConnectionGater {
+export function timeInboundHandshakes(filter?: InboundFilter): ConnectionGater {
   const timers = new WeakMap<MultiaddrConnection, LoopTimer>()
   return {
     denyInboundConnection: (connection) => {
@@ -18,7 +19,7 @@ export function timeInboundHandshakes(): ConnectionGater {
       const timer = new LoopTimer(HANDSHAKE_TIMEOUT_MS, abort).unref()
       timers.set(connection, timer)
       connection.addEventListener('close', () => timer.stop(), { once: true })
-      return false
+      return filter?.(connection, () => timer.stop()) ?? false
     },
     denyInboundUpgradedConnection: (_peer, connection) => {
       timers.get(connection)?.stop()

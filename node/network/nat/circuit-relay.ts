@@ -12,6 +12,10 @@ import { isRelayed, relayIn } from '../connections/multiaddrs.ts'
 import { withSingleReader } from '../libp2p-internals/hop-streams.ts'
 import { tieReservationsToConnections } from '../libp2p-internals/relay-server.ts'
 import { reservationStoreOf } from '../libp2p-internals/reservation-store.ts'
+import type { MeshSecrets } from '../security/mesh-secrets.ts'
+import { withHandoff } from '../handoff/handoff-dial.ts'
+import { RelayUnreachable } from './relay-unreachable.ts'
+import { describeError } from '../../errors/errors.ts'
 
 /** Maximum reservations per relay. Further actors are reachable only from their own machine. */
 export const MAX_RELAYED_ACTORS = 4_096
@@ -55,7 +59,7 @@ function withoutSockets<C extends { readonly addressManager: { getAddresses(): M
 }
 
 /** The transport of an actor that listens at a relay. */
-export function relayTransport(): (components: Components) => Transport {
+export function relayTransport(secrets: MeshSecrets): (components: Components) => Transport {
   const make = circuitRelayTransport({
     reservationCompletionTimeout: RELAY_REQUEST_MS,
     // libp2p discards queued requests, without settling them, whenever one succeeds.
@@ -69,11 +73,16 @@ export function relayTransport(): (components: Components) => Transport {
     const store = reservationStoreOf(transport)
     if (store !== undefined) transport.createListener = (): Listener => new RelayListener(store, components)
     const dialBy: Transport['dial'] = transport.dial.bind(transport)
-    const dial: Transport['dial'] = async (address, options) => {
+    const dialRelay: Transport['dial'] = async (address, options) => {
       // Dial the relay directly, in case the only connection to it is itself relayed.
-      await components.connectionManager.openConnection(multiaddr(relayIn(address.toString())), options)
+      await components.connectionManager
+        .openConnection(multiaddr(relayIn(address.toString())), options)
+        .catch((cause: unknown) => {
+          throw new RelayUnreachable(`cannot connect to the relay: ${describeError(cause)}`, { cause })
+        })
       return await dialBy(address, options)
     }
+    const dial = withHandoff(dialRelay, components.transportManager, secrets)
     return Object.defineProperties(transport, { [serviceDependencies]: { value: [] }, dial: { value: dial } })
   }
 }

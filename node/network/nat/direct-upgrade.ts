@@ -9,14 +9,14 @@ import { localInterfaces } from '../connections/local-interfaces.ts'
 import { isOfThisMachine, isRelayed, relayIn } from '../connections/multiaddrs.ts'
 
 /**
- * Hole punching attempts before a connection stays relayed. An attempt fails if both sides start it, or one is busy.
+ * Attempts before a connection stays relayed. Hole punching fails if both sides start it, or one is busy.
  */
 export const DIRECT_TRIES = 4
 /** Milliseconds between attempts, doubled each time, with jitter. */
 export const DIRECT_PAUSE_MS = 1_000
 
 /**
- * Upgrades connections through another machine's relay to direct ones, and retries when a direct connection breaks.
+ * Upgrades relayed connections to direct ones, and retries when a direct connection breaks.
  *
  * It dials the peer's addresses first, then tries hole punching, which is loaded on first use. Hole punching needs
  * Linux, because other systems cannot dial from a port that is in use.
@@ -44,7 +44,12 @@ export class DirectUpgrade {
   }
 
   readonly #onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
-    if (!usesRemoteRelay(connection)) return
+    if (!usesRemoteRelay(connection)) {
+      // The relay on this machine could not pass the socket on, but the dialler may have an open port.
+      if (connection.direction === 'inbound' && isRelayed(connection.remoteAddr.toString()))
+        void outsideScopes(async () => await this.#dialCaller(connection))
+      return
+    }
     // The inbound side starts: it holds the reservation, so it is the side behind NAT.
     void outsideScopes(async () => {
       // Delay loading, to leave the CPU to the new connection's first calls.
@@ -95,6 +100,12 @@ export class DirectUpgrade {
     } finally {
       this.#upgrading.delete(peer)
     }
+  }
+
+  /** Tries several times, because the record of a peer that has just joined arrives after its first call. */
+  async #dialCaller(connection: Connection): Promise<void> {
+    for (let tried = 0; tried < DIRECT_TRIES && this.#isNeeded(connection); tried++)
+      await this.#dialAfter(DIRECT_PAUSE_MS * 2 ** tried, connection)
   }
 
   /** The peer may be directly reachable even though its relay won the dial race. */

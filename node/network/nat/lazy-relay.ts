@@ -4,10 +4,11 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { isRelayed, relayedBy } from '../connections/multiaddrs.ts'
 import type { Libp2pComponents } from '../connections/dialling.ts'
 import type { RelayListener } from './relay-listener.ts'
+import type { MeshSecrets } from '../security/mesh-secrets.ts'
 
 /** Loads the circuit relay transport. */
-export async function relayTransport(): Promise<(components: Components) => Transport> {
-  return (await import('./circuit-relay.ts')).relayTransport()
+export async function relayTransport(secrets: MeshSecrets): Promise<(components: Components) => Transport> {
+  return (await import('./circuit-relay.ts')).relayTransport(secrets)
 }
 
 /** The relay transport of an actor that starts without listening at a relay. */
@@ -18,14 +19,14 @@ export interface LazyRelay {
 }
 
 /** Loads the relay transport on first use. The package is large, and most actors never need it. */
-export function lazyRelay(): LazyRelay {
+export function lazyRelay(secrets: MeshSecrets): LazyRelay {
   let made: Transport | undefined
   let loading: Promise<Transport> | undefined
   let load = async (): Promise<Transport> => await Promise.reject(new Error('the actor has not started'))
   const loaded = async (): Promise<Transport> => await (loading ??= load())
   const make = (components: Components): Transport => {
     load = async () => {
-      const transport = (await relayTransport())(components)
+      const transport = (await relayTransport(secrets))(components)
       await start(transport)
       made = transport
       return transport

@@ -1,0 +1,28 @@
+import type { Host } from '../host.ts'
+import type { RelayReservations } from './relay-reservations.ts'
+
+/** Keeps a reservation at one relay, which may change. */
+export class CurrentRelay {
+  readonly #host: Host
+  #peer: string | undefined
+  #reservations: RelayReservations | undefined
+
+  constructor(host: Host) {
+    this.#host = host
+  }
+
+  /** @param address ends in the relay's peer id; undefined stops the retries */
+  use(address: string | undefined): void {
+    const peer = /\/p2p\/([^/]+)$/.exec(address ?? '')?.[1]
+    if (peer === this.#peer) return
+    this.#peer = peer
+    this.#reservations?.close()
+    this.#reservations = undefined
+    if (address !== undefined && peer !== undefined) void this.#reserve(peer, address)
+  }
+
+  async #reserve(peerId: string, address: string): Promise<void> {
+    const { RelayReservations } = await import('./relay-reservations.ts')
+    if (peerId === this.#peer) this.#reservations ??= new RelayReservations(this.#host, [{ peerId, addrs: [address] }])
+  }
+}

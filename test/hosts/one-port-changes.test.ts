@@ -1,0 +1,116 @@
+import { readdirSync } from 'node:fs'
+import { describe, expect, test } from 'vitest'
+import { eventually } from '../support/eventually.ts'
+import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { releasedBuild } from '../support/released.ts'
+import { type Host, whyNoNetwork } from './support/network.ts'
+import { firewalledHosts, freeze, PORT, type Root, startRoot, startUp } from './support/routes.ts'
+
+const reason = whyNoNetwork()
+const OPEN = { listen: [`:${PORT}`], profile: 'lan' } as const
+const clientOf = (host: Host) => ({ name: 'client', join: [`${host.address}:${PORT}`], profile: 'lan' }) as const
+const routes = async (client: Root, to: string): Promise<string[]> => await client.call('client', 'routesTo', to)
+
+describe.skipIf(reason !== undefined)(`a host with one open port${reason === undefined ? '' : `: ${reason}`}`, () => {
+  expectNothingLeft()
+
+  test('relays past a busy parent, and connects directly once that parent runs again', async ({ skip }) => {
+    using machines = firewalledHosts(skip)
+    const [one, two] = machines.hosts as [Host, Host]
+    const server = await startRoot(machines, one, { name: 'server', ...OPEN })
+    const parent = await server.spawn('server', 'parent')
+    const names = ['first', 'second', 'third']
+    for (const name of names) await server.spawn('parent', name)
+    const client = await startRoot(machines, two, clientOf(one))
+    await client.call('server', 'pid')
+    const descriptors = (): number => readdirSync(`/proc/${server.program.pid}/fd`).length
+    const before = descriptors()
+    {
+      using _ = freeze(parent)
+      await Promise.all(names.map(async (name) => await client.call(name, 'pid')))
+      for (const name of names) expect(await routes(client, name)).toEqual(['relayed'])
+    }
+    for (const name of names)
+      await eventually('it is direct', async () => (await routes(client, name)).includes('direct'))
+    await eventually('the root has closed its copies', () => descriptors() <= before)
+
+    // Sockets that are still queued when the parent dies must not keep the root running.
+    await client.spawn('client', 'caller')
+    process.kill(parent, 'SIGSTOP')
+    await Promise.all(names.map(async (name) => await client.call('caller', 'pidOf', name)))
+    process.kill(parent, 'SIGKILL')
+    await server.stop()
+    await client.stop()
+  }, 120_000)
+
+  test('makes a running program reachable when `greenroom up` starts, and when it restarts', async ({ skip }) => {
+    using machines = firewalledHosts(skip)
+    const [one, two] = machines.hosts as [Host, Host]
+    const program = await startRoot(machines, one, { name: 'program' })
+    const child = await program.spawn('program', 'child')
+    const untilRelayed = async (is: boolean): Promise<void> => {
+      for (const name of ['program', 'child'])
+        await eventually(
+          `${name} follows`,
+          async () => (await program.call(name, 'addresses')).join().includes('circuit') === is,
+        )
+    }
+    for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
+      const up = await startUp(machines, one)
+      await untilRelayed(true)
+      const client = await startRoot(machines, two, clientOf(one))
+      expect([await client.call('program', 'pid'), await client.call('child', 'pid')]).toEqual([
+        program.program.pid,
+        child,
+      ])
+      await client.stop()
+      up.kill(signal)
+      await up.waitForExit()
+      await untilRelayed(false)
+    }
+    await program.program.waitForLine("keeps profile 'loopback', but the host peer has since started with 'lan'")
+    await program.stop()
+  }, 120_000)
+
+  test('connects a program directly to a caller with an open port, and sees its death at once', async ({ skip }) => {
+    using machines = firewalledHosts(skip)
+    const [one, two] = machines.hosts as [Host, Host]
+    // In this profile, suspicion would take at least 8 s.
+    await using _ = await startUp(machines, one, '--profile', 'wan')
+    const program = await startRoot(machines, one, { name: 'program' })
+    await program.spawn('program', 'child')
+    const client = await startRoot(machines, two, { ...clientOf(one), ...OPEN, profile: 'wan' })
+    await client.call('child', 'pid')
+    await eventually('it is direct', async () => (await routes(client, 'child')).includes('direct'), 25_000)
+    program.program.kill()
+    await eventually('the program is gone', async () => !(await client.call('client', 'knows', 'program')), 6_000)
+    await client.stop()
+  }, 120_000)
+
+  test('relays to and from the first release', async ({ skip }) => {
+    const build = await releasedBuild()
+    using machines = firewalledHosts(skip)
+    const [one, two] = machines.hosts as [Host, Host]
+    const released = await startRoot(
+      machines,
+      one,
+      { name: 'released', ...OPEN, listen: [`/ip4/0.0.0.0/tcp/${PORT}`] },
+      build,
+    )
+    const oldChild = await released.spawn('released', 'old-child')
+    const client = await startRoot(machines, two, { ...clientOf(one), ...OPEN })
+    const newChild = await client.spawn('client', 'new-child')
+    expect(await client.call('old-child', 'pid')).toBe(oldChild)
+    expect(await routes(client, 'old-child')).toEqual(['relayed'])
+    expect(await released.call('old-child', 'pidOf', 'new-child')).toBe(newChild)
+    expect(await client.call('new-child', 'routesTo', 'old-child')).toEqual(['relayed'])
+    await client.stop()
+
+    await using _ = await startUp(machines, two)
+    const program = await startRoot(machines, two, { name: 'program' })
+    expect(await released.call('old-child', 'pidOf', 'program')).toBe(program.program.pid)
+    const neighbour = await startRoot(machines, two, { name: 'neighbour' }, build)
+    expect(await neighbour.call('neighbour', 'knows', `up${two.number}`)).toBe(true)
+    for (const root of [neighbour, program, released]) await root.stop()
+  }, 300_000)
+})
