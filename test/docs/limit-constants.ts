@@ -34,6 +34,7 @@ export {
 export { CLOCK_MARGIN } from '../../discovery/core/election/leadership.ts'
 export { MAX_ELECTORS } from '../../discovery/core/state/quorum.ts'
 export { MAX_WAITING_CHANGES } from '../../discovery/lookup/changes.ts'
+export { MAX_QUEUED_SOCKETS } from '../../nursery/process/socket-sender.ts'
 export { MAX_KEPT_NEWS } from '../../discovery/lookup/recent-events.ts'
 export { MAX_BROADCAST_ACTORS } from '../../discovery/lookup/recipients.ts'
 export { MAX_BANS, MAX_BAN_REASON, MAX_BAN_BYTES } from '../../discovery/records/ban.ts'
