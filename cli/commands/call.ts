@@ -86,7 +86,7 @@ async function assertKind(portal: Portal, functionId: string, wanted: FunctionDe
 }
 
 /** Text goes into a pipe or file unchanged. Its own last line break is the one that ends the printed line. */
-function printable(value: unknown, onOneLine: boolean): string {
+export function printable(value: unknown, onOneLine: boolean): string {
   if (typeof value !== 'string' || process.stdout.isTTY) return showValue(value, onOneLine)
   return value.endsWith('\n') ? value.slice(0, -1) : value
 }

@@ -181,16 +181,17 @@ export class LimitExceeded extends GreenroomError {
   }
 }
 
-/** A consumer of a shared stream fell behind its buffer, and lost `missed` items at this position. Code `LAGGED`. */
+/** A subscriber of a shared stream or topic lost `missed` items at this position. Code `LAGGED`. */
 export class Lagged extends GreenroomError {
   readonly missed: number
 
   /** @param buffer the buffer size in items */
-  constructor(missed: number, buffer: number) {
+  constructor(missed: number, buffer: number, message?: string) {
     super(
       'LAGGED',
-      `${missed} items were lost to a consumer that was more than ${buffer} behind: ` +
-        "give the fan-out a larger buffer, or subscribe with { onLag: 'wait' }",
+      message ??
+        `${missed} items were lost to a consumer that was more than ${buffer} behind: ` +
+          "give the fan-out a larger buffer, or subscribe with { onLag: 'wait' }",
     )
     this.missed = missed
   }

@@ -19,7 +19,8 @@ export function decodeLoosely(bytes: Uint8Array): string {
   return new TextDecoder(encodingOf(bytes)).decode(bytes)
 }
 
-function encodingOf([first, second]: Uint8Array): string {
+/** Detects the encoding from the first two bytes. */
+export function encodingOf([first, second]: Uint8Array): string {
   if (first === 0xff && second === 0xfe) return 'utf-16le'
   if (first === 0xfe && second === 0xff) return 'utf-16be'
   // All our formats start with an ASCII character, which has one zero byte in UTF-16.

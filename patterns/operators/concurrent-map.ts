@@ -2,6 +2,7 @@ import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
 import { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
+import { addObservableInterop } from '../../rpc/streams/observable.ts'
 import { openSource, type Source, type SourceReader } from './open-source.ts'
 
 export interface ConcurrentMapSettings {
@@ -22,6 +23,10 @@ type Next<R> = IteratorResult<R, undefined>
  * It is not a generator, because `return()` must cancel the work even while a `next()` is pending.
  */
 export class ConcurrentMap<T, R> implements AsyncIterableIterator<R, undefined>, AsyncDisposable {
+  static {
+    addObservableInterop(this.prototype)
+  }
+
   readonly #source: Source<T>
   readonly #fn: (item: T, index: number) => R | PromiseLike<R>
   readonly #settings: ConcurrentMapSettings

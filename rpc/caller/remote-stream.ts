@@ -4,6 +4,7 @@ import type { RunningCall } from '../streams/argument-pumps.ts'
 import { atCallSite } from '../codec/call-site.ts'
 import { type FanOut, fanOut, type SubscribeOptions, type Subscription } from '../streams/fan-out.ts'
 import type { Channel } from '../streams/channel.ts'
+import { addObservableInterop } from '../streams/observable.ts'
 import type { OpenedCall } from './open-call.ts'
 
 /** A call's scope. `explain` maps a cancel caused by a signal or timeout to the error that the caller expects. */
@@ -18,6 +19,10 @@ export interface ExplainingScope extends CancelScope {
  * blocks, within a bound. The producer runs ahead of the consumer by one window at most.
  */
 export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, AsyncDisposable {
+  static {
+    addObservableInterop(this.prototype)
+  }
+
   readonly #opened: Promise<OpenedCall>
   readonly #producer: ActorRef
   readonly #explain: (error: unknown) => unknown

@@ -17,7 +17,7 @@ export interface FanOutOptions {
   readonly buffer?: number
 }
 
-const FAN_OUT_OPTIONS: OptionTypes<FanOutOptions> = { buffer: option.integer(1, MAX_FAN_OUT_BUFFER) }
+export const FAN_OUT_OPTIONS: OptionTypes<FanOutOptions> = { buffer: option.integer(1, MAX_FAN_OUT_BUFFER) }
 
 export interface SubscribeOptions {
   /**
@@ -27,7 +27,7 @@ export interface SubscribeOptions {
   readonly onLag?: 'raise' | 'wait'
 }
 
-const SUBSCRIBE_OPTIONS: OptionTypes<SubscribeOptions> = { onLag: option.oneOf(['raise', 'wait']) }
+export const SUBSCRIBE_OPTIONS: OptionTypes<SubscribeOptions> = { onLag: option.oneOf(['raise', 'wait']) }
 
 /**
  * One consumer's view of a shared stream: every item since it subscribed.
@@ -64,7 +64,8 @@ export interface FanOut<T> extends AsyncDisposable {
  *
  * The source is read on demand, at the pace of the fastest consumer. A consumer that falls more than `buffer` items
  * behind gets a `Lagged` error with the number of lost items. With `onLag: 'wait'` it slows the source instead and
- * loses nothing. The source is cancelled when the last consumer leaves.
+ * loses nothing. The source is cancelled when the last consumer leaves, or with the scope that made the fan-out. To
+ * serve several callers from one source, use `share`.
  *
  * Modelled on tokio's broadcast channel and tractor's `MsgStream.subscribe()`.
  *

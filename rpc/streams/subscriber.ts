@@ -1,8 +1,13 @@
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { MAX_WAITERS } from '../queues/wait-queue.ts'
+import { addObservableInterop } from './observable.ts'
 
-/** The part of a fan-out that a subscriber uses. */
+/** Milliseconds for which a subscription to a topic or shared stream waits for another read after an error. */
+export const ABANDONED_SUBSCRIPTION_MS = 60_000
+
+/** The part of a fan-out or topic that a subscriber uses. */
 export interface Feed<T> {
   /** Returns the next result, if available. @throws Lagged, or the source's error */
   take(): IteratorResult<T, undefined> | undefined
@@ -12,15 +17,23 @@ export interface Feed<T> {
   leave(): Promise<void>
 }
 
-/** One consumer of a fan-out. Not a generator, because it must continue after throwing `Lagged`. */
+/** One consumer of a fan-out or topic. Not a generator, because it must continue after throwing `Lagged`. */
 export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, AsyncDisposable {
+  static {
+    addObservableInterop(this.prototype)
+  }
+
   readonly #feed: Feed<T>
   readonly #reads: PromiseWithResolvers<IteratorResult<T, undefined>>[] = []
   /** Index of the next item. */
   at: number
   /** Whether the source waits for this subscriber. */
   readonly holdsUp: boolean
+  readonly #unlinks: (() => void)[] = []
   #left = false
+  /** Set when the subscription was closed from outside. */
+  #closed: { readonly error: Error; readonly done: Promise<unknown> } | undefined
+  #abandoned: NodeJS.Timeout | undefined
 
   constructor(feed: Feed<T>, at: number, holdsUp: boolean) {
     this.#feed = feed
@@ -28,12 +41,21 @@ export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, Async
     this.holdsUp = holdsUp
   }
 
+  /**
+   * Closes the subscription when the scope is cancelled, or when it is not read again after an error. `for await` does
+   * not close an iterator that throws, so a source that outlives its subscribers would keep it for ever.
+   */
+  closeWith(scope: CancelScope): void {
+    this.#unlinks.push(scope.onCancel((reason) => this.#close(reason)))
+  }
+
   async next(): Promise<IteratorResult<T, undefined>> {
     const scope = currentScope()
     if (scope.cancelled) await scope.checkpoint()
+    if (this.#closed !== undefined) throw this.#closed.error
     if (this.#left) return { done: true, value: undefined }
     if (this.#reads.length === 0) {
-      const result = this.#feed.take()
+      const result = this.#take()
       if (result !== undefined) return result
     }
     if (this.#reads.length >= MAX_WAITERS)
@@ -58,7 +80,7 @@ export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, Async
   wake(): void {
     while (this.#reads.length > 0) {
       try {
-        const result = this.#feed.take()
+        const result = this.#take()
         if (result === undefined) return
         this.#reads.shift()?.resolve(result)
       } catch (error) {
@@ -69,7 +91,12 @@ export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, Async
   }
 
   async return(): Promise<IteratorResult<T, undefined>> {
+    if (this.#left) {
+      await this.#closed?.done
+      return { done: true, value: undefined }
+    }
     this.#left = true
+    this.#detach()
     this.#feed.unwait()
     for (const read of this.#reads.splice(0)) read.resolve({ done: true, value: undefined })
     await this.#feed.leave()
@@ -82,5 +109,31 @@ export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, Async
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.return()
+  }
+
+  #take(): IteratorResult<T, undefined> | undefined {
+    if (this.#abandoned !== undefined) clearTimeout(this.#abandoned)
+    this.#abandoned = undefined
+    try {
+      const result = this.#feed.take()
+      if (result?.done === true) this.#detach()
+      return result
+    } catch (error) {
+      const why = 'this subscription has ended, because it was not read after its last error: subscribe again'
+      if (this.#unlinks.length > 0)
+        this.#abandoned = setTimeout(() => this.#close(new InvalidArgument(why)), ABANDONED_SUBSCRIPTION_MS).unref()
+      throw error
+    }
+  }
+
+  #close(error: Error): void {
+    for (const read of this.#reads.splice(0)) read.reject(error)
+    const done = this.return().catch((cause: unknown) => areaLog('rpc').warn('a shared stream failed to close', cause))
+    this.#closed = { error, done }
+  }
+
+  #detach(): void {
+    clearTimeout(this.#abandoned)
+    for (const unlink of this.#unlinks.splice(0)) unlink()
   }
 }

@@ -1,0 +1,14 @@
+/** A condition variable. All waiters share one promise. */
+export class Condition {
+  #change: PromiseWithResolvers<void> | undefined
+
+  /** Resolves once `holds` returns true. It is asked now and after each {@link notify}. */
+  async until(holds: () => boolean): Promise<void> {
+    while (!holds()) await (this.#change ??= Promise.withResolvers()).promise
+  }
+
+  notify(): void {
+    this.#change?.resolve()
+    this.#change = undefined
+  }
+}
