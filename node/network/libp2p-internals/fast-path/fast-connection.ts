@@ -1,5 +1,6 @@
 import { BusyPoll } from './busy-poll.ts'
 import { partsOf } from './ciphers.ts'
+import { countingPackets } from './count-packets.ts'
 import { DATA, HEADER_BYTES, MuxDecoder, WINDOW_UPDATE, writeHeader } from './mux-decoder.ts'
 import { NoiseDecoder } from './noise-decoder.ts'
 import { type BytesListener, SENDS_PARTS, TAKES_BYTES } from './on-bytes.ts'
@@ -38,6 +39,7 @@ class FrameTooLarge extends Error {
 export class FastConnection {
   readonly #socket: SocketConnection
   readonly #noise: NoiseConnection
+  readonly #ciphers: NoiseConnection['handshake']
   readonly #muxer: Muxer
   readonly #streams = new Map<number, MuxedStream>()
   readonly #noiseDecoder: NoiseDecoder
@@ -55,7 +57,8 @@ export class FastConnection {
     this.#noise = noise
     this.#muxer = muxer
     this.#onMissing = onMissing
-    this.#noiseDecoder = new NoiseDecoder(noise.handshake, (bytes) => this.#receivePlaintext(bytes))
+    this.#ciphers = countingPackets(noise)
+    this.#noiseDecoder = new NoiseDecoder(this.#ciphers, (bytes) => this.#receivePlaintext(bytes))
     this.#muxDecoder = new MuxDecoder({
       onDataHeader: (header) => this.#onDataHeader(header),
       onFrame: (header, data) => this.#onFrame(header, data),
@@ -96,7 +99,7 @@ export class FastConnection {
     writeHeader(this.#header, { type: DATA, flag: 0, streamID: stream.streamId, length })
     let sealed: Uint8Array[]
     try {
-      sealed = seal(this.#noise.handshake, [this.#header, ...parts], HEADER_BYTES + length)
+      sealed = seal(this.#ciphers, [this.#header, ...parts], HEADER_BYTES + length)
     } catch {
       // Nothing was sent. The stock path hits the same error and closes the connection.
       return undefined
@@ -111,7 +114,7 @@ export class FastConnection {
   /** Encrypts and writes the stock path's output, such as window updates and queued data. */
   #sendData(data: ByteList): { sentBytes: number; canSendMore: boolean } {
     const sentBytes = data.byteLength
-    const sealed = seal(this.#noise.handshake, partsOf(data), sentBytes)
+    const sealed = seal(this.#ciphers, partsOf(data), sentBytes)
     if (isIdle(this.#socket)) return { sentBytes, canSendMore: this.#write(sealed) }
     let canSendMore = true
     for (const part of sealed) canSendMore = this.#socket.send(part)

@@ -46,9 +46,9 @@ function prepare<S extends { connection: object }>(secured: S): S {
   return secured
 }
 
-/** Connections that are metered, relayed or in memory take the stock path by design. */
+/** Connections that are relayed or in memory take the stock path by design. */
 function isExpected(missing: string, noise: NoiseConnection): boolean {
-  return missing === 'noise.metrics' || (missing === 'noise.stream.socket' && !usesSocket(noise.stream))
+  return missing === 'noise.stream.socket' && !usesSocket(noise.stream)
 }
 
 function runStock(field: string): void {

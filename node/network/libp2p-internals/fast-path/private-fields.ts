@@ -1,3 +1,4 @@
+import type { Counter } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { BytesListener, PartsSender, SENDS_PARTS, TAKES_BYTES } from './on-bytes.ts'
 
@@ -46,7 +47,7 @@ export interface NoiseConnection extends MessageStream {
     decrypt(ciphertext: unknown, target?: Uint8Array): unknown
   }
   readonly decoder: { readonly buffer: ByteList }
-  readonly metrics: unknown
+  readonly metrics: Readonly<Record<'encryptedPackets' | 'decryptedPackets' | 'decryptErrors', Counter>> | undefined
   sendData(data: ByteList): { sentBytes: number; canSendMore: boolean }
 }
 
@@ -145,8 +146,7 @@ export function missingField(noise: unknown, muxer: unknown): string | undefined
     of('noise.handshake', (noise as NoiseConnection).handshake, { encrypt: 'function', decrypt: 'function' }) ??
     of('noise.decoder', (noise as NoiseConnection).decoder, { buffer: 'object' }) ??
     of('noise.decoder.buffer', (noise as NoiseConnection).decoder.buffer, BYTE_LIST) ??
-    // The fast path would bypass the per-packet counters.
-    ((noise as NoiseConnection).metrics === undefined ? undefined : 'noise.metrics') ??
+    missingCounter(noise as NoiseConnection) ??
     of('noise.stream', (noise as NoiseConnection).stream, { ...MESSAGE_STREAM, socket: 'object' }) ??
     of('noise.stream.readBuffer', (noise as NoiseConnection).stream.readBuffer, BYTE_LIST) ??
     of('noise.stream.writeBuffer', (noise as NoiseConnection).stream.writeBuffer, BYTE_LIST) ??
@@ -170,6 +170,15 @@ export function missingStreamField(stream: unknown): string | undefined {
     fields('stream.readBuffer', (stream as MuxedStream).readBuffer, BYTE_LIST) ??
     fields('stream.writeBuffer', (stream as MuxedStream).writeBuffer, BYTE_LIST)
   )
+}
+
+function missingCounter({ metrics }: NoiseConnection): string | undefined {
+  if (metrics === undefined) return undefined
+  return fields('noise.metrics', metrics, {
+    encryptedPackets: 'object',
+    decryptedPackets: 'object',
+    decryptErrors: 'object',
+  })
 }
 
 function fields(name: string, value: unknown, shapes: Shapes): string | undefined {

@@ -86,7 +86,7 @@ describe('a private field that is missing, or of another shape, is named', () =>
         expect([field, missingField(hidden.noise, hidden.muxer)]).toEqual([field, field])
       }
     }
-    expect(missingField(hiding(parts.noise, 'metrics', {}), parts.muxer)).toBe('noise.metrics')
+    expect(missingField(hiding(parts.noise, 'metrics', {}), parts.muxer)).toBe('noise.metrics.encryptedPackets')
     expect(missingField(undefined, parts.muxer)).toBe('noise')
     expect(missingField(parts.noise, null)).toBe('muxer')
   })
