@@ -22,6 +22,7 @@ export const LONG_TESTS = [
   'nursery/process/{boot-failures,orphans,start-methods}',
   'nursery/root/signals',
   'rpc/caller/reconnect',
+  'rpc/codec/released-codec',
   'cli/{command,commands/completion,commands/membership}',
   'nursery/placement/placement',
   'nursery/supervision/{supervision,supervision-methods}',

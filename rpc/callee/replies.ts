@@ -6,7 +6,7 @@ import { isBuiltin } from '../functions/builtins.ts'
 import { encodeFailure, type Fidelity } from '../codec/error-codec.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
 import type { PeerAuth } from '../wire/tree-auth.ts'
-import { sendFrame, sendResult } from '../wire/lane-frames.ts'
+import { encodeAhead, isLarge, sendFrame, sendResult } from '../wire/lane-frames.ts'
 import { isTooLargeForLane, offerLargeOutcome } from '../streams/large-values.ts'
 import { FAILURE, LARGE_OUTCOME, MAX_PIECE_BYTES, PART_RESULT, RESULT } from '../wire/protocol.ts'
 import type { Dispatcher } from './dispatcher.ts'
@@ -38,7 +38,12 @@ export class Replies {
     let ready: unknown
     try {
       ready = transferable(value, `the result of ${task.functionId}`)
-      sendResult(this.#frames, task.id, ready, MAX_PIECE_BYTES)
+      const encoded = encodeAhead(ready)
+      if (isLarge(encoded)) {
+        void this.#succeedBesideLane(task, encoded)
+        return
+      }
+      sendResult(this.#frames, task.id, encoded, MAX_PIECE_BYTES)
     } catch (error) {
       if (isTooLargeForLane(error)) {
         void this.#succeedBesideLane(task, ready)

@@ -1,6 +1,6 @@
 import { now } from '../../node/scopes/clock.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
-import { sendCall } from '../wire/lane-frames.ts'
+import { encodeAhead, isLarge, sendCall } from '../wire/lane-frames.ts'
 import { encodeArguments, isTooLargeForLane } from '../streams/large-values.ts'
 import type { PendingCall } from './pending-call.ts'
 import { CALL, MAX_PIECE_BYTES } from '../wire/protocol.ts'
@@ -23,13 +23,16 @@ export function transferableArguments(args: readonly unknown[]): readonly unknow
 export function sendRequest(frames: FrameStream, id: number, call: PendingCall): Uint8Array | undefined {
   const { functionId, args, kind, streams, trace } = call
   const timeoutMs = remaining(call.deadline)
-  try {
-    sendCall(frames, id, functionId, args, timeoutMs, kind!, streams, MAX_PIECE_BYTES, trace)
-    return undefined
-  } catch (error) {
-    if (!isTooLargeForLane(error)) throw error
+  const encoded = encodeAhead(args)
+  if (!isLarge(encoded)) {
+    try {
+      sendCall(frames, id, functionId, encoded, timeoutMs, kind!, streams, MAX_PIECE_BYTES, trace)
+      return undefined
+    } catch (error) {
+      if (!isTooLargeForLane(error)) throw error
+    }
   }
-  const large = encodeArguments(args, functionId)
+  const large = encodeArguments(isLarge(encoded) ? encoded : args, functionId)
   const rest = trace === undefined ? [] : [trace]
   frames.send([CALL, id, functionId, null, timeoutMs, kind, streams ?? [], ...rest])
   return large

@@ -1,31 +1,21 @@
 import { ProtocolError } from '../../node/errors/errors.ts'
-import { registerErrorExtension } from './error-extension.ts'
 import { fromGraph } from './decode-graph.ts'
-import { addExtension, Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE, Unpackr } from './msgpack.ts'
+import { decodeErrorValue } from './error-codec.ts'
+import { addExtension, EXTENSION, Unpackr } from './msgpack.ts'
 import { transferable } from './transferable.ts'
-import { ValueGraph } from './encode-graph.ts'
+import { ValueWriter } from './value-writer.ts'
 
-/** Bytes of memory that the encoder keeps between values. */
-const MAX_KEPT_BYTES = 256 * 1024
-const FIRST_KEPT_BYTES = 8 * 1024
+/** A larger message takes the writer's buffer with it, which also bounds the memory kept between messages. */
+export const MAX_SHARED_BYTES = 128 * 1024
 
 // References are off, because they let a few hostile bytes decode to a huge value; shared objects use ValueGraph.
-// Objects are sent as msgpackr records, redefined in each message, to distinguish them from a Map. Without `moreTypes`,
-// msgpackr 2.1.3 packs bytes of earlier messages into typed arrays. Like `structuredClone`, the codec ignores `toJSON`.
-const packr = new Packr({ moreTypes: true, useToJSON: false })
-// A separate instance keeps peers' record definitions away from the encoder. `copyBuffers` stops decoded bytes from
-// sharing, and pinning, the network chunk.
+// `copyBuffers` stops decoded bytes from sharing, and pinning, the network chunk.
 const unpackr = new Unpackr({ structuredClone: false, mapsAsObjects: false, copyBuffers: true })
-let encoding = false
-registerErrorExtension(() => encoding)
-addExtension({ Class: ValueGraph, type: 0x67, write: ({ nodes }: ValueGraph) => nodes, read: fromGraph })
+addExtension({ type: EXTENSION.error, read: decodeErrorValue })
+addExtension({ type: EXTENSION.graph, read: fromGraph })
 
-/** A range of the encoder's shared buffer. The next encoding overwrites it. */
-export interface Encoded {
-  readonly bytes: Uint8Array
-  readonly start: number
-  readonly end: number
-}
+/** Unset while it writes, because an error's getter may encode another value. */
+let idleWriter: ValueWriter | undefined
 
 /**
  * Encodes a value as a self-contained msgpack message, with msgpackr's extensions.
@@ -33,31 +23,22 @@ export interface Encoded {
  * @param value must be a tree; pass user values through `transferable()` first
  */
 export function encode(value: unknown): Uint8Array {
-  return pack(value)
+  const bytes = encodeInPlace(value)
+  return bytes.byteLength > MAX_SHARED_BYTES ? bytes : Buffer.from(bytes)
 }
 
-function pack(value: unknown, mode?: number): Buffer {
-  encoding = true
-  try {
-    const bytes = packr.pack(value, mode)
-    if (bytes.buffer.byteLength > MAX_KEPT_BYTES) packr.useBuffer(Buffer.allocUnsafeSlow(FIRST_KEPT_BYTES))
-    return bytes
-  } finally {
-    encoding = false
-  }
+/** Like {@link encode}, but the next encoding overwrites a result of up to {@link MAX_SHARED_BYTES}. */
+export function encodeInPlace(value: unknown): Uint8Array {
+  const writer = idleWriter ?? new ValueWriter()
+  idleWriter = undefined
+  const bytes = writer.write(value)
+  if (bytes.byteLength <= MAX_SHARED_BYTES) idleWriter = writer
+  return bytes
 }
 
 /** Copies a value as a call would. @throws InvalidArgument with the path to a part that cannot be sent */
 export function copyValue<T>(value: T, path: string): T {
   return decode(encode(transferable(value, path))) as T
-}
-
-/** Like {@link encode}, but into the shared buffer. Copy the result before encoding anything else. */
-export function encodeInPlace(value: unknown): Encoded {
-  // In these modes msgpackr returns its whole buffer with `start` and `end` set, which its types omit.
-  const whole = pack(value, REUSE_BUFFER_MODE | RESET_BUFFER_MODE) as Buffer & { start: number; end: number }
-  const { start, end } = whole
-  return { bytes: whole, start, end }
 }
 
 /** @throws ProtocolError when the bytes are not one well-formed value */

@@ -4,4 +4,18 @@ import build from 'msgpackr/index-no-eval'
 
 // msgpackr keeps extensions in one table for each build. Using a build other than the main one keeps our extensions and
 // the embedding program's apart. This build also compiles no code from a peer's keys, and loads no native addon.
-export const { addExtension, Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE, Unpackr } = build as typeof Msgpackr
+export const { addExtension, Packr, Unpackr } = build as typeof Msgpackr
+
+/** msgpackr takes the tokens from here to 0x7f for the ids of key sets, so they are not integers. */
+export const FIRST_RECORD = 0x40
+
+/** The msgpack extension types that greenroom writes. All but `error` and `graph` are built into msgpackr. */
+export const EXTENSION = {
+  undefined: 0,
+  error: 0x45,
+  graph: 0x67,
+  record: 0x72,
+  set: 0x73,
+  typedArray: 0x74,
+  date: 0xff,
+} as const

@@ -1,15 +1,13 @@
-import { types } from 'node:util'
+import { isDeepStrictEqual, types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isPlainText, toGraph, TYPED_ARRAYS } from './encode-graph.ts'
 
 /** Maximum nesting depth of a sent value. */
 export const MAX_VALUE_DEPTH = 100_000
-/** Deeper values are sent as a graph, which is flat, so that msgpackr does not recurse. */
+/** Deeper values are sent as a graph, which is flat, so that the codec does not recurse. */
 const MAX_TREE_DEPTH = 100
-
-// Objects seen by the current walk. Most values contain at most one object and need no set.
-let first: object | undefined
-let others: Set<object> | undefined
+/** From this length, comparing an array with a copy costs less than `Object.keys`, which makes a string of each index. */
+const LONG_ARRAY = 256
 
 /**
  * Prepares a value for encoding, preserving what `structuredClone` preserves. Returns the value itself if it is a tree
@@ -19,10 +17,7 @@ let others: Set<object> | undefined
  * @throws InvalidArgument with the path to a part that cannot be sent, such as `args[0].options.callback`
  */
 export function transferable(value: unknown, path: string, levels: number = MAX_VALUE_DEPTH): unknown {
-  const common = isTree(value, Math.min(levels, MAX_TREE_DEPTH))
-  first = undefined
-  others = undefined
-  if (common) return value
+  if (isObject(value) ? isTreeObject(value, Math.min(levels, MAX_TREE_DEPTH), new Set()) : isPlain(value)) return value
   try {
     return toGraph(value, path, levels)
   } catch (error) {
@@ -49,64 +44,58 @@ export function isPlain(value: unknown): boolean {
   }
 }
 
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null
+}
+
 /** Runs no user code, so that getters run only once, when the graph is built. */
-function isTree(value: unknown, levels: number): boolean {
-  return typeof value === 'object' && value !== null ? isTreeObject(value, levels) : isPlain(value)
+function isTree(value: unknown, levels: number, seen: Set<object>): boolean {
+  return isObject(value) ? isTreeObject(value, levels, seen) : typeof value !== 'function' && typeof value !== 'symbol'
 }
 
-function isTreeObject(object: object, levels: number): boolean {
-  if (levels === 0 || types.isProxy(object) || !isNew(object)) return false
+function isTreeObject(object: object, levels: number, seen: Set<object>): boolean {
+  if (levels === 0 || types.isProxy(object) || seen.size === seen.add(object).size) return false
+  if (Array.isArray(object)) return isTreeArray(object, levels, seen)
   const prototype: unknown = Object.getPrototypeOf(object)
-  if (prototype === Object.prototype) return isTreeRecord(object, levels)
-  if (prototype === Array.prototype) return Array.isArray(object) && isTreeArray(object, levels)
-  if (prototype === null) return !types.isModuleNamespaceObject(object) && isTreeRecord(object, levels)
-  return isTreeInstance(object, prototype, levels)
+  if (prototype === Object.prototype) return isTreeRecord(object, levels, seen)
+  if (prototype === null) return !types.isModuleNamespaceObject(object) && isTreeRecord(object, levels, seen)
+  return isTreeInstance(object, prototype, levels, seen)
 }
 
-function isNew(object: object): boolean {
-  if (others !== undefined) return others.size < others.add(object).size
-  if (first === undefined) first = object
-  else if (first === object) return false
-  else others = new Set([first, object])
-  return true
-}
-
-function isTreeRecord(object: object, levels: number): boolean {
+function isTreeRecord(object: object, levels: number, seen: Set<object>): boolean {
   if (Symbol.asyncIterator in object) return false
-  for (const key in object) {
-    const property = Object.getOwnPropertyDescriptor(object, key)
-    if (property === undefined) continue
-    // msgpackr uses `__keys__` internally, and renames `__proto__`.
-    if (property.get !== undefined || property.set !== undefined || key === '__proto__' || key === '__keys__')
-      return false
-    if (!isPlainText(key) || !isTree(property.value, levels - 1)) return false
+  for (const key of Object.keys(object)) {
+    const property = Object.getOwnPropertyDescriptor(object, key)!
+    // msgpackr renames `__proto__` in a record.
+    if (property.get !== undefined || key === '__proto__' || !isTree(property.value, levels - 1, seen)) return false
   }
   return true
 }
 
-function isTreeArray(array: readonly unknown[], levels: number): boolean {
-  if (Symbol.asyncIterator in array) return false
+function isTreeArray(array: readonly unknown[], levels: number, seen: Set<object>): boolean {
   const { length } = array
+  if (Object.getPrototypeOf(array) !== Array.prototype || Symbol.asyncIterator in array) return false
   for (let i = 0; i < length; i++) {
     const item = array[i]
-    if (!isTree(item, levels - 1) || (item === undefined && !Object.hasOwn(array, i))) return false
+    if (!isTree(item, levels - 1, seen) || (item === undefined && !Object.hasOwn(array, i))) return false
   }
   // Extra properties, as on a RegExp match, need a graph.
-  return Object.keys(array).length === length
+  return length < LONG_ARRAY ? Object.keys(array).length === length : isDeepStrictEqual(array, [...array])
 }
 
 const VIEWS: ReadonlySet<unknown> = new Set(
   [...TYPED_ARRAYS, Buffer, DataView].map((View) => View.prototype as unknown),
 )
 
-function isTreeInstance(object: object, prototype: unknown, levels: number): boolean {
+function isTreeInstance(object: object, prototype: unknown, levels: number, seen: Set<object>): boolean {
   if (VIEWS.has(prototype)) return ArrayBuffer.isView(object) && isReadable(object)
   if (prototype === Map.prototype && types.isMap(object)) {
-    for (const [key, item] of object) if (!isTree(key, levels - 1) || !isTree(item, levels - 1)) return false
+    for (const [key, item] of object)
+      if (!isTree(key, levels - 1, seen) || !isTree(item, levels - 1, seen)) return false
     return true
   }
   if (prototype === Set.prototype && types.isSet(object)) {
-    for (const item of object) if (!isTree(item, levels - 1)) return false
+    for (const item of object) if (!isTree(item, levels - 1, seen)) return false
     return true
   }
   if (prototype === Date.prototype) return types.isDate(object)

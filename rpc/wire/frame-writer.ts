@@ -1,20 +1,25 @@
 import { LimitExceeded } from '../../node/errors/errors.ts'
-import { type Encoded, encodeInPlace } from '../codec/codec.ts'
+import { encodeInPlace } from '../codec/codec.ts'
+import { Encoded } from '../codec/value-writer.ts'
+import {
+  MAX_HEAD_BYTES,
+  SHORT_TEXT_BYTES,
+  writeArrayHead,
+  writeNumber,
+  writeShortText,
+  writeText,
+} from '../codec/write-primitives.ts'
 
 /** Size of a frame's length prefix. */
 export const HEADER_BYTES = 4
 /** Bounds of a slab's size, which follows the size of the batches. */
 const MIN_SLAB_BYTES = 4 * 1024
 const MAX_SLAB_BYTES = 64 * 1024
-/** Up to this length, a loop copies faster than a native call. */
-const LOOP_TEXT = 64
-/** Integers below this take one byte. msgpackr reserves 0x40 to 0x7f for its records. */
-const ONE_BYTE = 0x40
 
 /**
  * Writes length-prefixed frames into a slab that is sent without copying.
  *
- * Primitives are encoded here. Other values are encoded by msgpackr and copied in. Sent bytes are never overwritten, so
+ * Primitives are encoded here. Other values are encoded by the codec and copied in. Sent bytes are never overwritten, so
  * the transport may keep them.
  */
 export class FrameWriter {
@@ -98,12 +103,8 @@ export class FrameWriter {
 
   /** Writes an array header. The elements must follow. */
   array(length: number): void {
-    this.#reserve(5)
-    if (length < 16) this.#slab[this.#end++] = 0x90 | length
-    else {
-      this.#slab[this.#end++] = 0xdd
-      this.#end = this.#slab.writeUInt32BE(length, this.#end)
-    }
+    this.#reserve(MAX_HEAD_BYTES)
+    this.#end = writeArrayHead(this.#slab, this.#end, length)
   }
 
   /** Writes any transferable value. */
@@ -138,81 +139,27 @@ export class FrameWriter {
   }
 
   #number(value: number): void {
-    this.#reserve(9)
-    const slab = this.#slab
-    if (value >>> 0 !== value || Object.is(value, -0)) {
-      slab[this.#end++] = 0xcb
-      this.#end = slab.writeDoubleBE(value, this.#end)
-    } else if (value < ONE_BYTE) slab[this.#end++] = value
-    else if (value < 0x100) {
-      slab[this.#end++] = 0xcc
-      slab[this.#end++] = value
-    } else if (value < 0x10000) {
-      slab[this.#end++] = 0xcd
-      slab[this.#end++] = value >>> 8
-      slab[this.#end++] = value
-    } else {
-      slab[this.#end++] = 0xce
-      slab[this.#end++] = value >>> 24
-      slab[this.#end++] = value >>> 16
-      slab[this.#end++] = value >>> 8
-      slab[this.#end++] = value
-    }
+    this.#reserve(MAX_HEAD_BYTES)
+    this.#end = writeNumber(this.#slab, this.#end, value)
   }
 
   #text(text: string): void {
-    if (text.length > this.#limit) throw tooLarge(text.length, this.#limit)
-    const most = text.length * 3
-    this.#reserve(most + 5)
-    if (text.length > LOOP_TEXT || !this.#ascii(text)) this.#utf8(text, most)
-  }
-
-  /** Writes a short ASCII string. Returns false and writes nothing if the string is not ASCII. */
-  #ascii(text: string): boolean {
-    const slab = this.#slab
-    const { length } = text
-    let at = this.#end
-    if (length < 32) slab[at++] = 0xa0 | length
-    else {
-      slab[at++] = 0xd9
-      slab[at++] = length
+    this.#reserve(SHORT_TEXT_BYTES)
+    const end = writeShortText(this.#slab, this.#end, text)
+    if (end !== 0) {
+      this.#end = end
+      return
     }
-    for (let i = 0; i < length; i++) {
-      const code = text.charCodeAt(i)
-      if (code > 0x7f) return false
-      slab[at++] = code
-    }
-    this.#end = at
-    return true
-  }
-
-  /** The header is sized for `most`, the worst-case byte length. */
-  #utf8(text: string, most: number): void {
-    const slab = this.#slab
-    const at = this.#end
-    if (most < 0x100) {
-      slab[at] = 0xd9
-      const bytes = slab.write(text, at + 2)
-      slab[at + 1] = bytes
-      this.#end = at + 2 + bytes
-    } else if (most < 0x10000) {
-      slab[at] = 0xda
-      const bytes = slab.write(text, at + 3)
-      slab.writeUInt16BE(bytes, at + 1)
-      this.#end = at + 3 + bytes
-    } else {
-      slab[at] = 0xdb
-      const bytes = slab.write(text, at + 5)
-      slab.writeUInt32BE(bytes, at + 1)
-      this.#end = at + 5 + bytes
-    }
+    const size = Buffer.byteLength(text)
+    if (size > this.#limit) throw tooLarge(size, this.#limit)
+    this.#reserve(MAX_HEAD_BYTES + size)
+    this.#end = writeText(this.#slab, this.#end, text, size)
   }
 
   #other(value: unknown): void {
-    const { bytes, start, end }: Encoded = encodeInPlace(value)
-    const size = end - start
-    if (size > this.#limit) throw tooLarge(size, this.#limit)
-    this.encoded(bytes.subarray(start, end))
+    const bytes = value instanceof Encoded ? value.bytes : encodeInPlace(value)
+    if (bytes.byteLength > this.#limit) throw tooLarge(bytes.byteLength, this.#limit)
+    this.encoded(bytes)
   }
 
   #reserve(bytes: number): void {

@@ -1,22 +1,29 @@
 import type { FrameStream } from './frame-stream.ts'
 import type { FrameWriter } from './frame-writer.ts'
 import { CALL, type CallKind, isCount, RESULT, type StreamArgument } from './protocol.ts'
-import { ValueGraph } from '../codec/encode-graph.ts'
+import { encodeInPlace, MAX_SHARED_BYTES } from '../codec/codec.ts'
+import { isPlain } from '../codec/transferable.ts'
+import { Encoded } from '../codec/value-writer.ts'
 
 // Fast path for the most common lane frames: calls and results with primitive values. It needs no intermediate arrays
-// or objects. Other frames go through msgpackr and the parsers in protocol.ts, with the same meaning.
+// or objects. Other frames go through the codec and the parsers in protocol.ts, with the same meaning.
 
 /** First byte of a CALL with six fields, and of a traced CALL with eight. */
 const PLAIN = 0x96
 const TRACED = 0x98
 const VALUE = [0xa5, ...Buffer.from('value')]
 
-/** Queues a CALL and returns its size. @throws LimitExceeded above `limit`; nothing is sent */
+/**
+ * Queues a CALL and returns its size.
+ *
+ * @param args from {@link encodeAhead}
+ * @throws LimitExceeded above `limit`; nothing is sent
+ */
 export function sendCall(
   frames: FrameStream,
   id: number,
   functionId: string,
-  args: readonly unknown[] | ValueGraph,
+  args: unknown,
   timeoutMs: number,
   kind: CallKind,
   streams?: readonly StreamArgument[],
@@ -69,17 +76,29 @@ export function sendFrame(frames: FrameStream, frame: readonly unknown[], limit:
   return frames.end(limit)
 }
 
-/** Arguments that include objects are encoded as one array, so that msgpackr writes shared key sets once. */
-function writeArgs(writer: FrameWriter, args: readonly unknown[] | ValueGraph): void {
-  if (args instanceof ValueGraph) {
-    writer.value(args)
-    return
-  }
-  for (let i = 0; i < args.length; i++)
-    if (typeof args[i] === 'object' && args[i] !== null) {
-      writer.value(args)
-      return
-    }
+/**
+ * Encodes a transferable value ahead of its frame, so that a large one is encoded only once. Write the result before
+ * encoding anything else, unless it {@link isLarge}. Small primitives are returned as they are.
+ */
+export function encodeAhead(value: unknown): unknown {
+  return isSmallPrimitive(value) || isPrimitiveList(value) ? value : new Encoded(encodeInPlace(value))
+}
+
+/** Whether a result of {@link encodeAhead} is too large for the lane. It then has memory of its own. */
+export function isLarge(value: unknown): boolean {
+  return value instanceof Encoded && value.bytes.byteLength > MAX_SHARED_BYTES
+}
+
+function isSmallPrimitive(value: unknown): boolean {
+  return (typeof value !== 'string' || value.length <= MAX_SHARED_BYTES) && isPlain(value)
+}
+
+function isPrimitiveList(value: unknown): value is readonly unknown[] {
+  return Array.isArray(value) && value.length < 16 && value.every(isSmallPrimitive)
+}
+
+function writeArgs(writer: FrameWriter, args: unknown): void {
+  if (!Array.isArray(args)) return writer.value(args)
   writer.array(args.length)
   for (let i = 0; i < args.length; i++) writer.value(args[i])
 }

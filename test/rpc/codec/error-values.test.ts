@@ -5,7 +5,7 @@ import { registerError } from '../../../node/errors/error-classes.ts'
 import { ProtocolError, RemoteActorError } from '../../../node/errors/errors.ts'
 import { decode, encode } from '../../../rpc/codec/codec.ts'
 import { decodeFailure, encodeFailure, MAX_ERROR_DEPTH, MAX_ERROR_PARTS } from '../../../rpc/codec/error-codec.ts'
-import { ERROR_EXTENSION } from '../../../rpc/codec/error-extension.ts'
+import { EXTENSION } from '../../../rpc/codec/msgpack.ts'
 import { transferable } from '../../../rpc/codec/transferable.ts'
 import { type InProcessActor, type InProcessMesh, meshInProcess } from '../../support/mesh-in-process.ts'
 import { within } from '../../support/within.ts'
@@ -121,14 +121,14 @@ describe('bounds', () => {
 
   test('a hostile nesting of errors is a ProtocolError', () => {
     const levels = 200_000
-    const bytes = Buffer.alloc(levels * 3, Buffer.from([0xd4, ERROR_EXTENSION, 0]))
+    const bytes = Buffer.alloc(levels * 3, Buffer.from([0xd4, EXTENSION.error, 0]))
     expect(() => decode(bytes)).toThrow(ProtocolError)
   })
 
   test.each([undefined, null, 1, 'text', [], { error: 1 }, { error: { classes: [] } }])(
     'the encoding %j is a ProtocolError',
     (inner) => {
-      const bytes = Buffer.concat([Buffer.from([0xd4, ERROR_EXTENSION, 0]), encode(inner)])
+      const bytes = Buffer.concat([Buffer.from([0xd4, EXTENSION.error, 0]), encode(inner)])
       expect(() => decode(bytes)).toThrow(ProtocolError)
     },
   )

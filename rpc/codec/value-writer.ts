@@ -1,0 +1,194 @@
+import { types } from 'node:util'
+import { isError } from '../../node/errors/is-error.ts'
+import { isPlainText, toGraph, TYPED_ARRAYS, ValueGraph } from './encode-graph.ts'
+import { encodeErrorValue } from './error-codec.ts'
+import { ErrorValue } from './error-value.ts'
+import { KeySets } from './key-sets.ts'
+import { EXTENSION, FIRST_RECORD, Packr } from './msgpack.ts'
+import {
+  MAX_HEAD_BYTES,
+  SHORT_TEXT_BYTES,
+  writeArrayHead,
+  writeMapHead,
+  writeNumber,
+  writeShortText,
+  writeSized,
+  writeText,
+} from './write-primitives.ts'
+
+const FIRST_BYTES = 8 * 1024
+/** In the typed array extension, these follow the indices of {@link TYPED_ARRAYS}. */
+const ARRAY_BUFFER = 16
+const DATA_VIEW = 17
+/** Key sets whose ids take one byte. The ids of the others take two. */
+const SHORT_IDS = 32
+
+/** Encodes the rare values: bigints, regular expressions and distant dates. */
+const packr = new Packr({ moreTypes: true, useToJSON: false })
+
+/** A value that is already encoded. Writers copy its bytes. */
+export class Encoded {
+  readonly bytes: Uint8Array
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
+  }
+}
+
+/** Writes trees in msgpackr's format, in which an object is a *record*: the id of its key set, then its values. */
+export class ValueWriter {
+  #bytes = Buffer.allocUnsafeSlow(FIRST_BYTES)
+  #capacity = FIRST_BYTES
+  #end = 0
+  readonly #keySets = new KeySets()
+
+  /** Returns a view of the writer's buffer, which the next call overwrites. */
+  write(value: unknown): Buffer {
+    this.#end = 0
+    this.#value(value)
+    this.#keySets.clear()
+    return this.#bytes.subarray(0, this.#end)
+  }
+
+  #value(value: unknown): void {
+    // This also covers every number and header.
+    this.#reserve(SHORT_TEXT_BYTES)
+    if (typeof value === 'string') this.#text(value)
+    else if (typeof value === 'number') this.#end = writeNumber(this.#bytes, this.#end, value)
+    else if (typeof value === 'boolean') this.#bytes[this.#end++] = value ? 0xc3 : 0xc2
+    else if (value === null) this.#bytes[this.#end++] = 0xc0
+    else if (value === undefined) this.#tag(EXTENSION.undefined)
+    else if (typeof value !== 'object') this.#copy(packr.pack(value))
+    else if (Array.isArray(value)) this.#array(value)
+    else if (value.constructor === Object) this.#record(value)
+    else this.#instance(value)
+  }
+
+  #text(text: string): void {
+    const end = writeShortText(this.#bytes, this.#end, text)
+    if (end === 0) this.#otherText(text)
+    else this.#end = end
+  }
+
+  #otherText(text: string): void {
+    if (!isPlainText(text)) return this.#value(toGraph(text, 'a string', 0))
+    const size = Buffer.byteLength(text)
+    this.#reserve(MAX_HEAD_BYTES + size)
+    this.#end = writeText(this.#bytes, this.#end, text, size)
+  }
+
+  #array(items: readonly unknown[]): void {
+    const { length } = items
+    this.#end = writeArrayHead(this.#bytes, this.#end, length)
+    for (let i = 0; i < length; i++) this.#value(items[i])
+  }
+
+  #record(object: object): void {
+    const keys = Object.keys(object)
+    const id = this.#keySets.find(keys)
+    if (id === undefined) this.#defineKeySet(keys)
+    else this.#keySetId(id)
+    for (let i = 0; i < keys.length; i++) this.#value((object as Record<string, unknown>)[keys[i]!])
+  }
+
+  #defineKeySet(keys: readonly string[]): void {
+    const id = this.#keySets.add(keys)
+    this.#bytes[this.#end++] = id < SHORT_IDS ? 0xd4 : 0xd5
+    this.#bytes[this.#end++] = EXTENSION.record
+    this.#keySetId(id)
+    this.#array(keys)
+  }
+
+  #keySetId(id: number): void {
+    if (id < SHORT_IDS) this.#bytes[this.#end++] = FIRST_RECORD + id
+    else {
+      this.#bytes[this.#end++] = FIRST_RECORD + SHORT_IDS + (id % SHORT_IDS)
+      this.#bytes[this.#end++] = Math.floor(id / SHORT_IDS) - 1
+    }
+  }
+
+  #instance(object: object): void {
+    if (ArrayBuffer.isView(object)) this.#view(object)
+    else if (object instanceof Encoded) {
+      this.#copy(object.bytes)
+      // The copied bytes may have redefined ids.
+      this.#keySets.clear()
+    } else if (object instanceof Date) this.#date(object)
+    else if (object instanceof RegExp) this.#copy(packr.pack(object))
+    else if (object instanceof Map) this.#map(object)
+    else if (object instanceof Set) this.#tagged(EXTENSION.set, [...object])
+    else if (object instanceof ValueGraph) this.#tagged(EXTENSION.graph, object.nodes)
+    else if (object instanceof ErrorValue) this.#tagged(EXTENSION.error, object.thrown)
+    else if (isError(object)) this.#tagged(EXTENSION.error, encodeErrorValue(object))
+    else if (types.isArrayBuffer(object)) this.#typedArray(ARRAY_BUFFER, new Uint8Array(object))
+    else this.#record(object)
+  }
+
+  /** Writes a msgpack timestamp: 30 bits of nanoseconds unless they are zero, then the seconds. */
+  #date(date: Date): void {
+    const time = date.getTime()
+    if (!(time >= 0 && time < 2 ** 32 * 1_000)) return this.#copy(packr.pack(date))
+    const seconds = Math.floor(time / 1_000)
+    const ms = time - seconds * 1_000
+    this.#bytes[this.#end++] = ms === 0 ? 0xd6 : 0xd7
+    this.#bytes[this.#end++] = EXTENSION.date
+    if (ms !== 0) this.#end = this.#bytes.writeUInt32BE(ms * 4_000_000, this.#end)
+    this.#end = this.#bytes.writeUInt32BE(seconds, this.#end)
+  }
+
+  #map(map: ReadonlyMap<unknown, unknown>): void {
+    this.#end = writeMapHead(this.#bytes, this.#end, map.size)
+    for (const [key, item] of map) {
+      this.#value(key)
+      this.#value(item)
+    }
+  }
+
+  #view(view: ArrayBufferView): void {
+    if (Buffer.isBuffer(view)) {
+      this.#end = writeSized(this.#bytes, this.#end, 0xc4, view.byteLength)
+      this.#copy(view)
+      return
+    }
+    // The tag also names the base class of a subclass, or of a view from another realm.
+    const name: unknown = Reflect.get(view, Symbol.toStringTag)
+    this.#typedArray(VIEW_TYPES.get(name) ?? DATA_VIEW, new Uint8Array(view.buffer, view.byteOffset, view.byteLength))
+  }
+
+  #typedArray(type: number, content: Uint8Array): void {
+    this.#end = writeSized(this.#bytes, this.#end, 0xc7, content.byteLength + 1)
+    this.#bytes[this.#end++] = EXTENSION.typedArray
+    this.#bytes[this.#end++] = type
+    this.#copy(content)
+  }
+
+  #tagged(extension: number, content: unknown): void {
+    this.#tag(extension)
+    this.#value(content)
+  }
+
+  #tag(extension: number): void {
+    this.#bytes[this.#end++] = 0xd4
+    this.#bytes[this.#end++] = extension
+    this.#bytes[this.#end++] = 0
+  }
+
+  #copy(content: Uint8Array): void {
+    this.#reserve(content.byteLength)
+    this.#bytes.set(content, this.#end)
+    this.#end += content.byteLength
+  }
+
+  #reserve(size: number): void {
+    if (this.#end + size > this.#capacity) this.#grow(size)
+  }
+
+  #grow(size: number): void {
+    this.#capacity = 2 * this.#capacity + size
+    const bytes = Buffer.allocUnsafeSlow(this.#capacity)
+    this.#bytes.copy(bytes, 0, 0, this.#end)
+    this.#bytes = bytes
+  }
+}
+
+const VIEW_TYPES: ReadonlyMap<unknown, number> = new Map(TYPED_ARRAYS.map(({ name }, type) => [name, type]))
