@@ -105,6 +105,10 @@ function dispatch(turn: Turn, input: Exclude<Input, { type: 'start' }>): void {
     case 'childExited':
       onChildExited(turn, input.peerId)
       return
+    case 'paused':
+      turn.state.liveness.paused = new Set(input.peerIds)
+      for (const peerId of input.peerIds) turn.state.liveness.suspicions.delete(peerId)
+      return
     case 'banned':
       onBanned(turn, input.peerIds)
       return

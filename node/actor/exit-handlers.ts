@@ -2,6 +2,8 @@ import { inspect } from 'node:util'
 import { CancelScope, currentScope } from '../scopes/cancel-scope.ts'
 import { InvalidArgument, LimitExceeded } from '../errors/errors.ts'
 import { areaLog } from './log.ts'
+import { runningTime } from '../scopes/clock.ts'
+import { HoldableTimer, startRealTimer } from '../scopes/holds.ts'
 
 /** Maximum `onExit` handlers per actor. */
 export const MAX_EXIT_HANDLERS = 1_000
@@ -45,23 +47,24 @@ export class ExitHandlers {
     if (handlers.length === 0) return
     // The actor's scope is already cancelled, and handlers may need to make calls.
     const scope = CancelScope.beside(currentScope())
-    scope.deadline = performance.now() + ms
+    scope.deadline = runningTime() + ms
     const over = Promise.withResolvers<void>()
-    const timer = setTimeout(() => {
+    const cutOff = (): void => {
       areaLog('actor').warn(`onExit handlers did not finish within ${Math.round(ms)} ms and were cut off`)
       scope.cancel(`the onExit handlers timed out after ${ms} ms`)
       over.resolve()
-    }, ms)
+    }
+    const timer = new HoldableTimer(scope, ms, cutOff, startRealTimer)
     const late = Promise.withResolvers<void>()
-    const share = setTimeout(late.resolve, ms * SEQUENTIAL_SHARE)
+    const share = new HoldableTimer(scope, ms * SEQUENTIAL_SHARE, late.resolve, startRealTimer)
     const released: Promise<void>[] = []
     for (const handler of handlers) {
       released.push(this.#release(scope, handler))
       await Promise.race([released.at(-1), late.promise])
     }
     await Promise.race([Promise.all(released), over.promise])
-    clearTimeout(share)
-    clearTimeout(timer)
+    share.stop()
+    timer.stop()
     scope.close()
   }
 

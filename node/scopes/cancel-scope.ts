@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CancelCallback, CancelListener } from './cancel-listener.ts'
 import { Cancelled } from '../errors/errors.ts'
 import { tracing } from './tracing.ts'
+import { afterHolds } from './holds.ts'
 
 const ambient = new AsyncLocalStorage<CancelScope | undefined>()
 let processScope: CancelScope | undefined
@@ -60,6 +61,14 @@ export class CancelScope extends CancelListener {
     return top ?? this
   }
 
+  /** This scope and those that it {@link belongsTo}, innermost first. */
+  lineage(): CancelScope[] {
+    const scopes: CancelScope[] = [this]
+    for (let above = this.#parent ?? this.#beside; above !== undefined; above = above.#parent ?? above.#beside)
+      scopes.push(above)
+    return scopes
+  }
+
   /** Whether this scope descends from `other`, also through scopes made by {@link beside}. */
   belongsTo(other: CancelScope): boolean {
     let scope: CancelScope | undefined = this.#parent ?? this.#beside
@@ -93,9 +102,9 @@ export class CancelScope extends CancelListener {
 
   /** The nearest deadline of this scope and those above it, on the clock of its process, or `Infinity`. */
   get deadline(): number {
-    let nearest = this.#deadline
+    let nearest = afterHolds(this, this.#deadline)
     for (let above = this.#parent; above !== undefined; above = above.#parent)
-      if (above.#deadline < nearest) nearest = above.#deadline
+      if (above.#deadline < nearest) nearest = Math.min(nearest, afterHolds(above, above.#deadline))
     return nearest
   }
 

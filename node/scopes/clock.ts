@@ -13,9 +13,37 @@ export interface Clock {
 
 let clock: Clock | undefined
 
-/** Returns `performance.now()`, or the time of the installed fake clock. */
+let skippedMs = 0
+let skippedUntil = 0
+
+/** The key of the global symbol through which a debugger calls {@link skipTime} in a paused thread. */
+export const SKIP_TIME = 'greenroom.skipTime'
+
+/** Milliseconds on a clock that all threads share. */
+export function processTime(): number {
+  return Number(process.hrtime.bigint()) / 1e6
+}
+
+/** Takes a debugger's pause, from a {@link processTime} until now, off the clock. Overlaps count once. */
+export function skipTime(since: number): void {
+  const until = processTime()
+  skippedMs += until - Math.max(since, skippedUntil)
+  skippedUntil = until
+}
+
+/** Milliseconds for which a debugger has paused this thread. */
+export function skippedTime(): number {
+  return skippedMs
+}
+
+/** `performance.now()` without a debugger's pauses. */
+export function runningTime(): number {
+  return performance.now() - skippedMs
+}
+
+/** Returns {@link runningTime}, or the time of the installed fake clock. */
 export function now(): number {
-  return clock === undefined ? performance.now() : clock.now()
+  return clock === undefined ? runningTime() : clock.now()
 }
 
 export function startTimer(ms: number, due: () => void): NodeJS.Timeout | ClockTimer {

@@ -4,6 +4,7 @@ import { isCancellationError, noteInterrupted } from './cancellation-errors.ts'
 import { now, startTimer, stopTimer } from './clock.ts'
 import { DeadlineExceeded, InvalidArgument } from '../errors/errors.ts'
 import { beginWait, endWait } from './waits.ts'
+import { HoldableTimer } from './holds.ts'
 
 /** The longest delay that Node's timers support: about 24.8 days. */
 export const MAX_TIMEOUT_MS = 2 ** 31 - 1
@@ -108,7 +109,7 @@ export async function shield<T>(ms: number, body: () => T | Promise<T>): Promise
   const outer = currentScope()
   const scope = CancelScope.beside(outer)
   let unlink: (() => void) | undefined
-  const timer = startTimer(ms, () => {
+  const timer = new HoldableTimer(scope, ms, () => {
     unlink = outer.onCancel((reason) => scope.cancel(reason))
   })
   try {
@@ -154,7 +155,7 @@ async function withDeadline<T>(ms: number, body: () => T | Promise<T>): Promise<
   return await cancelScope(async () => {
     const scope = currentScope()
     scope.deadline = now() + ms
-    const timer = startTimer(ms, () => scope.cancel(`its ${ms} ms were over`))
+    const timer = new HoldableTimer(scope, ms, () => scope.cancel(`its ${ms} ms were over`))
     try {
       return await body()
     } finally {

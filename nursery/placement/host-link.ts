@@ -29,6 +29,7 @@ import {
   type PlacementEvent,
 } from './spawn-protocol.ts'
 import type { ParentRequest } from '../process/boot-message.ts'
+import { debugHooks } from '../../rpc/debug-hooks.ts'
 
 /** A host counts as dead after this many consecutive refused dials. */
 export const HOST_REFUSALS = 3
@@ -205,6 +206,7 @@ export class HostLink {
     const blockedMs = now - this.#checkedAt - times.beatMs
     if (blockedMs >= BLOCKED_MS) this.#receivedAt = Math.min(now, this.#receivedAt + blockedMs)
     this.#checkedAt = now
+    if (debugHooks?.isPaused(host.id) === true) this.#receivedAt = now
     const silentMs = now - this.#receivedAt
     if (silentMs > times.lostAfterMs)
       this.#lose(

@@ -26,6 +26,8 @@ import {
   TOLD,
   type PlacementEvent,
 } from './spawn-protocol.ts'
+import { runningTime } from '../../node/scopes/clock.ts'
+import { debugHooks } from '../../rpc/debug-hooks.ts'
 
 /** Maximum lifecycle events sent, and kept for replay, per hosted actor. The exit is always sent. */
 export const MAX_TOLD = 64
@@ -55,7 +57,7 @@ export class HostedActor {
   readonly #process: ActorProcess
   readonly #events: PlacementEvent[] = []
   readonly #heartbeatTimer: NodeJS.Timeout
-  readonly #since = performance.now()
+  readonly #since = runningTime()
   #carrier: Carrier | undefined
   #output: HostedOutput | undefined
   #stream: FrameStream | undefined
@@ -176,7 +178,7 @@ export class HostedActor {
   }
 
   get #elapsed(): number {
-    return Math.round(performance.now() - this.#since)
+    return Math.round(runningTime() - this.#since)
   }
 
   #start(events: CarrierEvents): Carrier {
@@ -258,6 +260,7 @@ export class HostedActor {
   #heartbeat(): void {
     const { beatMs, lostAfterMs, owner } = this.#options.order
     const now = this.#elapsed
+    if (debugHooks?.isPaused(this.owner) === true) this.#answered = now
     if (now - this.#answered > lostAfterMs)
       this.giveUp(`its owner ${owner.name} did not answer for ${lostAfterMs} ms (${SILENCE_CAUSES})`)
     else this.#send([BEAT, now])

@@ -75,6 +75,8 @@ const log = areaLog('nursery')
 export class ActorProcess implements Describable, Observable {
   readonly name: string
   readonly startMethod: StartMethod
+  /** The remote owner of a hosted actor. */
+  readonly owner: Target | undefined
   /** Resolves when the child is ready for calls. @throws BootFailed if it fails to start */
   readonly ready: Promise<Target>
   /** Resolves as soon as the child has an uncaught error or is lost, before it exits. Otherwise stays pending. */
@@ -117,6 +119,7 @@ export class ActorProcess implements Describable, Observable {
     events: ProcessEvents,
   ) {
     this.name = boot.name
+    this.owner = boot.owner
     this.startMethod = startMethod
     this.stopMs = 1.25 * graceMs
     this.#events = events
@@ -148,6 +151,10 @@ export class ActorProcess implements Describable, Observable {
       this.#failBoot(`${what}${describeError(cause)}`, { cause })
       this.#carrier.kill('SIGKILL')
     }
+  }
+
+  get carrier(): Carrier {
+    return this.#carrier
   }
 
   get pid(): number | undefined {

@@ -18,9 +18,11 @@ let inherited: number[] = []
  * Each ancestor holds one end of an idle socket pair, and all its descendants inherit the other end. The kernel closes
  * the ancestor's end however it dies. A process therefore learns that it is orphaned even if the processes in between
  * are dead or blocked.
+ *
+ * The last entry is the debug pipe, which only this child gets.
  */
-export function guardSocketsForChild(): ('pipe' | number)[] {
-  return ['pipe', ...inherited]
+export function guardSocketsForChild(): ('pipe' | 'overlapped' | number)[] {
+  return ['pipe', ...inherited, 'overlapped']
 }
 
 /**
@@ -35,7 +37,14 @@ export function startOrphanGuard(count: number, limits: ActorLimits, onOrphaned:
   const signals = hasSignals ? LIMIT_SIGNALS : { memoryMb: 'SIGKILL', cpuSeconds: 'SIGKILL' }
   const worker = new Worker(WATCHER, {
     eval: true,
-    workerData: { fds: inherited, graceMs: ORPHAN_GRACE_MS, limits, signals, checkMs: LIMIT_CHECK_MS },
+    workerData: {
+      fds: inherited,
+      debugFd: FIRST_GUARD_FD + count,
+      graceMs: ORPHAN_GRACE_MS,
+      limits,
+      signals,
+      checkMs: LIMIT_CHECK_MS,
+    },
     execArgv: [],
     // Keeps the preloads in NODE_OPTIONS out of this thread.
     env: {},
@@ -50,7 +59,7 @@ export function startOrphanGuard(count: number, limits: ActorLimits, onOrphaned:
 
 const WATCHER = `
 const { Socket } = require('node:net')
-const { parentPort, workerData } = require('node:worker_threads')
+const { parentPort, Worker, workerData } = require('node:worker_threads')
 const { memoryMb, cpuSeconds } = workerData.limits
 const usedSeconds = () => {
   const { user, system } = process.cpuUsage()
@@ -73,4 +82,22 @@ for (const fd of workerData.fds) {
   })
   socket.resume()
 }
+// Each line from the parent starts a debug agent. The answer is the agent's first message.
+const pipe = new Socket({ fd: workerData.debugFd, readable: true, writable: true })
+const startAgent = ({ id, code, options }) => {
+  const answer = (outcome) => pipe.write(JSON.stringify({ id, ...outcome }) + '\\n')
+  const fail = (error) => answer({ error: error.message })
+  try {
+    new Worker(code, options).once('message', (agent) => answer({ agent })).on('error', fail)
+  } catch (error) {
+    fail(error)
+  }
+}
+let rest = ''
+pipe.on('error', () => {})
+pipe.setEncoding('utf8').on('data', (text) => {
+  const lines = (rest + text).split('\\n')
+  rest = lines.pop()
+  for (const line of lines) startAgent(JSON.parse(line))
+})
 `

@@ -2,6 +2,7 @@ import type { Cancelled } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { Carrier, Shutdown } from './carrier.ts'
 import { type StepName, whyCancelled } from '../events/report.ts'
+import { HoldableTimer, isHeld, startRealTimer } from '../../node/scopes/holds.ts'
 
 const log = areaLog('nursery')
 
@@ -14,7 +15,7 @@ export class ShutdownEscalation implements Shutdown {
   readonly #carrier: Carrier
   readonly #onStep: (step: StepName, why: string) => void
   #graceMs: number
-  #timer: NodeJS.Timeout | undefined
+  #timer: HoldableTimer | undefined
   #phase: 'no' | 'grace' | 'force' = 'no'
 
   constructor(name: string, carrier: Carrier, graceMs: number, onStep: (step: StepName, why: string) => void) {
@@ -26,7 +27,10 @@ export class ShutdownEscalation implements Shutdown {
 
   end(reason: Cancelled, isUp: boolean): void {
     if (!isUp || this.#graceMs === 0) {
-      this.kill(whyCancelled(reason))
+      // A child that is stopped in a debugger is killed when it continues.
+      const kill = (): void => this.kill(whyCancelled(reason))
+      if (isHeld(this.#carrier)) this.#timer = new HoldableTimer(this.#carrier, 0, kill, startRealTimer)
+      else kill()
       return
     }
     this.#onStep('cancel', whyCancelled(reason))
@@ -53,13 +57,13 @@ export class ShutdownEscalation implements Shutdown {
     if (graceMs >= this.#graceMs) return
     this.#graceMs = graceMs
     if (this.#phase !== 'grace') return
-    clearTimeout(this.#timer)
+    this.#timer?.stop()
     this.#phase = 'no'
     this.startGracePeriod()
   }
 
   stop(): void {
-    clearTimeout(this.#timer)
+    this.#timer?.stop()
   }
 
   #stepAfter(ms: number, signal: 'SIGTERM' | 'SIGKILL', why: string, next?: () => void): void {
@@ -70,7 +74,7 @@ export class ShutdownEscalation implements Shutdown {
       next?.()
     }
     // setImmediate lets a parent whose event loop was blocked see pending exits before it sends a signal.
-    this.#timer = setTimeout(() => setImmediate(step), ms)
+    this.#timer = new HoldableTimer(this.#carrier, ms, () => void setImmediate(step), startRealTimer)
   }
 
   #force(signal: 'SIGTERM' | 'SIGKILL', why: string): void {

@@ -2,6 +2,9 @@ import { Worker } from 'node:worker_threads'
 import { areaLog } from '../../node/actor/log.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import { skippedTime } from '../../node/scopes/clock.ts'
+import { heldMs, SHUTDOWN } from '../../node/scopes/holds.ts'
+import { debugHooks } from '../../rpc/debug-hooks.ts'
 
 /** Milliseconds that a root has to stop after a signal, unless a longer grace period is configured. */
 export const SIGNAL_GRACE_MS = 1_800
@@ -24,16 +27,18 @@ export function startStopDeadline(runtime: ActorRuntime | undefined, onExpired: 
   const graceEnd = runtime === undefined ? (): number => start : trackGracePeriods(runtime, start)
   const watchdog = startWatchdog()
   let earliest = start + SIGNAL_GRACE_MS
-  let deadline = 0
+  const stoppedMs = (): number => heldMs(SHUTDOWN) + skippedTime()
+  const stoppedBefore = stoppedMs()
   const check = (): void => {
-    const now = performance.now()
+    const now = performance.now() - (stoppedMs() - stoppedBefore)
     const end = graceEnd() + ROOT_CLEANUP_MS
     // When the children finish early, the root still gets its usual time after them.
     earliest = Math.max(earliest, Math.min(end, now + SIGNAL_GRACE_MS))
     const next = Math.max(earliest, end)
     if (now >= next) return onExpired()
-    if (next !== deadline) watchdog.postMessage(Math.min(MAX_TIMEOUT_MS, next - now + DEAF_ROOT_MS))
-    deadline = next
+    // A debugger may pause this thread for any length of time.
+    const blockedMs = debugHooks?.isAttached === true ? MAX_TIMEOUT_MS : next - now + DEAF_ROOT_MS
+    watchdog.postMessage(Math.min(MAX_TIMEOUT_MS, blockedMs))
     setTimeout(check, Math.min(CHECK_MS, next - now))
   }
   check()

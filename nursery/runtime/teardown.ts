@@ -1,5 +1,6 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
+import { HoldableTimer, SHUTDOWN, startRealTimer } from '../../node/scopes/holds.ts'
 
 /** Milliseconds that a stopping root waits for calls in progress, and that any actor waits for one teardown step. */
 export const STOP_TIMEOUT_MS = 1_000
@@ -27,10 +28,10 @@ export class Teardown {
 /** Waits for `work` for at most `ms` milliseconds. A timeout neither throws nor cancels the work. */
 export async function atMost(ms: number, work: unknown): Promise<void> {
   const over = Promise.withResolvers<void>()
-  const timer = setTimeout(over.resolve, Math.min(ms, MAX_TIMEOUT_MS))
+  const timer = new HoldableTimer(SHUTDOWN, Math.min(ms, MAX_TIMEOUT_MS), over.resolve, startRealTimer)
   try {
     await Promise.race([work, over.promise])
   } finally {
-    clearTimeout(timer)
+    timer.stop()
   }
 }

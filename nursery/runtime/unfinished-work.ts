@@ -2,6 +2,7 @@ import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { namedWaits } from '../../node/scopes/waits.ts'
 import type { ActorRuntime, LiveNursery } from './actor-runtime.ts'
+import { isHeld, SHUTDOWN } from '../../node/scopes/holds.ts'
 
 /** Milliseconds after a cancel until a warning names the code that is still running. */
 export const SLOW_STOP_MS = 3_000
@@ -54,7 +55,7 @@ export function warnIfCancelIgnored(
     timer = setInterval(
       () => {
         const running = work()
-        if (running.length === 0) return
+        if (running.length === 0 || isHeld(SHUTDOWN)) return
         clearInterval(timer)
         areaLog('nursery').warn(
           `${waiter} was cancelled (by ${by}: ${why}) and still waits for ${listWork(running)}. Pass currentSignal() to whatever that code awaits, so that it can stop`,

@@ -23,6 +23,7 @@ import type { CallServed, CallCounter, CallOutcome, BatchTime, Stats } from '../
 import { StreamArrivals } from '../streams/stream-arrivals.ts'
 import { LatestCalls } from './time-slice.ts'
 import type { Wire } from '../wire/wire.ts'
+import { debugHooks } from '../debug-hooks.ts'
 
 /** Open lanes per peer; the oldest is closed first. A peer needs more than one only while it reconnects. */
 export const MAX_LANES_PER_PEER = 8
@@ -137,6 +138,10 @@ export class Callee {
     this.#silent = reason
   }
 
+  isSameTree(peer: string): boolean {
+    return [...(this.#lanes.get(peer) ?? [])].some((lane) => lane.sameTree)
+  }
+
   /** The calls that run here. */
   activeCalls(): CallServed[] {
     const invoked = [...this.#invoked].flatMap(([{ functionId, began }, peer]) =>
@@ -221,7 +226,7 @@ export class Callee {
   #admit(functionId: string, kind: CallKind, peer: string): ExposedFunction {
     const exposed = this.#exposed(functionId) ?? this.#options.builtins.find(functionId, peer)
     if (exposed === undefined) throw this.#notExposedError(functionId)
-    if ((kind === 'stream') === (exposed.kind === 'stream')) return exposed
+    if ((kind === 'stream') === (exposed.kind === 'stream')) return debugHooks?.wrap(exposed) ?? exposed
     this.#options.stats.callsRefused += 1
     if (kind === 'stream')
       throw new InvalidArgument(`${exposed.id} is not an async function*: call it as a function, not as a stream`)

@@ -1,7 +1,7 @@
 import { Cancelled, describeError, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import { isTrace, type TraceSpan, tracing } from '../../node/scopes/tracing.ts'
 import { withArguments } from '../streams/argument-streams.ts'
-import { isBuiltin } from '../functions/builtins.ts'
+import { isBuiltin, isDebugBuiltin } from '../functions/builtins.ts'
 import { servedSpan } from '../tracing/call-span.ts'
 import type { ExposedFunction } from '../functions/exposed.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
@@ -31,6 +31,7 @@ import { TimeSlice } from './time-slice.ts'
 import type { CallServed } from '../stats/stats.ts'
 import { Fifo } from '../queues/fifo.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 
 /** Concurrent calls per peer. A peer of this version queues calls itself before it reaches this. */
 export const MAX_TASKS_PER_PEER = 8_192
@@ -89,6 +90,10 @@ export class ServedLane {
   /** Resolves when the peer stops sending. After {@link close}, this means that it has read the replies. */
   get ended(): Promise<void> {
     return this.#frames.ended
+  }
+
+  get sameTree(): boolean {
+    return this.#peerAuth.sameTree
   }
 
   *activeCalls(): Generator<CallServed> {
@@ -153,7 +158,9 @@ export class ServedLane {
   #begin(id: number, functionId: string, timeoutMs: number, kind: CallKind, trace: unknown): Task {
     if (this.#tasks.has(id)) throw new ProtocolError(`request id ${id} is in use`)
     if (this.#traffic !== undefined) this.#traffic.calls += 1
-    const { scope } = this.#dispatcher
+    let { scope } = this.#dispatcher
+    // The debugger also works in an actor that is shutting down.
+    if (scope.cancelled && isDebugBuiltin(functionId)) scope = CancelScope.beside(scope)
     const span = tracing === undefined && trace === undefined ? undefined : this.#spanOf(functionId, kind, trace)
     const task =
       span === undefined

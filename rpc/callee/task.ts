@@ -1,29 +1,30 @@
 import { type CallRef, CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { now } from '../../node/scopes/clock.ts'
 import { type ActorRef, Cancelled, DeadlineExceeded } from '../../node/errors/errors.ts'
 import type { TraceSpan } from '../../node/scopes/tracing.ts'
 import type { CallCounter, BatchTime } from '../stats/stats.ts'
+import { HoldableTimer } from '../../node/scopes/holds.ts'
 
 /** An incoming call, and the cancel scope that it runs in. */
 export class Task extends CancelScope {
   readonly id: number
   readonly functionId: string
   /** The caller's peer id. */
-  readonly #peer: string
+  readonly peer: string
   /** `counter` and `began` are unset for built-ins. */
   counter: CallCounter | undefined
   began: BatchTime | undefined
-  #timer: NodeJS.Timeout | ClockTimer | undefined
+  #timer: HoldableTimer | undefined
 
   constructor(parent: CancelScope, id: number, functionId: string, peer: string) {
     super(parent)
     this.id = id
     this.functionId = functionId
-    this.#peer = peer
+    this.peer = peer
   }
 
   override get call(): CallRef {
-    return { id: `${this.#peer.slice(-8)}-${this.id}`, functionId: this.functionId }
+    return { id: `${this.peer.slice(-8)}-${this.id}`, functionId: this.functionId }
   }
 
   /** Overridden when tracing is on. */
@@ -37,11 +38,11 @@ export class Task extends CancelScope {
     this.deadline = now() + ms
     const why = `the caller's deadline of ${ms} ms is over`
     const late = (): void => this.cancel(new Cancelled(self.name, why, { cause: new DeadlineExceeded(ms) }))
-    this.#timer = startTimer(ms, late)
+    this.#timer = new HoldableTimer(this, ms, late)
   }
 
   override close(): void {
-    if (this.#timer !== undefined) stopTimer(this.#timer)
+    this.#timer?.stop()
     super.close()
   }
 }

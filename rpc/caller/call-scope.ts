@@ -1,9 +1,10 @@
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError, noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { now } from '../../node/scopes/clock.ts'
 import { Cancelled, DeadlineExceeded } from '../../node/errors/errors.ts'
 import type { CallLimits } from './pending-call.ts'
 import type { ExplainingScope } from './remote-stream.ts'
+import { HoldableTimer } from '../../node/scopes/holds.ts'
 
 /**
  * The scope of a multi-step call, such as a stream or a retry. The caller's scope, the portal, the signal or the
@@ -58,8 +59,8 @@ export class CallScope extends CancelScope implements ExplainingScope {
   #armTimeout(timeout: number): void {
     this.deadline = now() + timeout
     const late = (): void => this.#end(`its ${timeout} ms were over`, new DeadlineExceeded(timeout, this.#doing))
-    const timer = startTimer(timeout, late)
-    this.#unlink.push(() => stopTimer(timer))
+    const timer = new HoldableTimer(this, timeout, late)
+    this.#unlink.push(() => timer.stop())
   }
 
   #end(why: string, error: unknown): void {

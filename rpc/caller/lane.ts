@@ -214,6 +214,10 @@ export class Lane implements CallLane {
     this.#queue.remove(call)
   }
 
+  pendingCalls(): PendingCall[] {
+    return [...this.#inFlight.all(), ...this.#queue.members()]
+  }
+
   /** Lists the sent and queued calls. */
   *activeCalls(): Generator<CallMade> {
     for (const calls of [this.#inFlight.all(), this.#queue.members()])

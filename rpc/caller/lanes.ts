@@ -10,6 +10,7 @@ import type { ExitReports } from './exit-reports.ts'
 import { LANE_PROTOCOL } from '../wire/protocol.ts'
 import type { CallMade, Stats } from '../stats/stats.ts'
 import type { Wire } from '../wire/wire.ts'
+import type { PendingCall } from './pending-call.ts'
 
 export interface LanesOptions {
   readonly treeAuth: TreeAuth
@@ -52,6 +53,12 @@ export class Lanes {
   /** The calls that have no outcome yet. */
   activeCalls(): CallMade[] {
     return [...this.#lanes.values(), ...this.#former].flatMap((lane) => [...lane.activeCalls()])
+  }
+
+  callsTo(id: string): PendingCall[] {
+    return [...this.#lanes.values(), ...this.#former].flatMap((lane) =>
+      lane.peer.id === id ? lane.pendingCalls() : [],
+    )
   }
 
   /**

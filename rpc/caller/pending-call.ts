@@ -1,7 +1,7 @@
 import { CancelListener } from '../../node/scopes/cancel-listener.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError, noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { now } from '../../node/scopes/clock.ts'
 import { ActorDied, type ActorRef, Cancelled, DeadlineExceeded, RemoteActorError } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
@@ -10,6 +10,7 @@ import { atCallSite, isPerCallError } from '../codec/call-site.ts'
 import type { CallKind, StreamArgument } from '../wire/protocol.ts'
 import type { CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
 import type { ValueGraph } from '../codec/encode-graph.ts'
+import { afterHolds, HoldableTimer, isHeld } from '../../node/scopes/holds.ts'
 
 /** Milliseconds that a cancelled call waits for the remote task to end. */
 export const CANCEL_ACK_MS = 1_000
@@ -88,6 +89,10 @@ export class PendingCall extends CancelListener implements RunningCall {
     return this.#began
   }
 
+  get scope(): CancelScope | undefined {
+    return this.#scope
+  }
+
   get settled(): boolean {
     return this.#settled
   }
@@ -95,7 +100,7 @@ export class PendingCall extends CancelListener implements RunningCall {
   /** The earliest deadline, on this process's clock, or `Infinity`. */
   get deadline(): number {
     const above = this.#scope === undefined ? Number.POSITIVE_INFINITY : this.#scope.deadline
-    return this.#limiter === undefined ? above : Math.min(above, this.#limiter.deadline)
+    return this.#limiter === undefined ? above : Math.min(above, afterHolds(this, this.#limiter.deadline))
   }
 
   /** Describes the call in error messages. */
@@ -155,7 +160,11 @@ export class PendingCall extends CancelListener implements RunningCall {
       this.#fail(reason)
     } else if (this.#outOfTime) this.#fail(reason)
     else {
-      this.#timer = new LoopTimer(ackMs, () => this.#fail(reason))
+      this.#timer = new LoopTimer(
+        ackMs,
+        () => this.#fail(reason),
+        () => isHeld(this),
+      )
       this.#lane?.sendCancel(this, reason)
     }
   }
@@ -247,7 +256,7 @@ class CallLimiter {
   readonly deadline: number
   readonly #signal: AbortSignal | undefined
   #call: PendingCall | undefined
-  #timer: NodeJS.Timeout | ClockTimer | undefined
+  #timer: HoldableTimer | undefined
   #reason: Cancelled | undefined
   #error: unknown
 
@@ -261,13 +270,13 @@ class CallLimiter {
     if (signal?.aborted === true) return this.#onAbort()
     signal?.addEventListener('abort', this.#onAbort, { once: true })
     if (timeout === undefined) return
-    this.#timer = startTimer(timeout, () =>
+    this.#timer = new HoldableTimer(call, timeout, () =>
       this.#cancel(`its ${timeout} ms were over`, new DeadlineExceeded(timeout, call.doing)),
     )
   }
 
   disarm(): void {
-    stopTimer(this.#timer)
+    this.#timer?.stop()
     this.#signal?.removeEventListener('abort', this.#onAbort)
   }
 

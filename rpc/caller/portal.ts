@@ -29,6 +29,7 @@ import { transferableArguments } from './request.ts'
 import { retrying } from './retry.ts'
 import { isStream } from '../streams/stream-sources.ts'
 import { TracedCall } from './traced-call.ts'
+import { debugHooks } from '../debug-hooks.ts'
 
 /** Milliseconds within which an actor acknowledges that it was cancelled. */
 export const CANCEL_ACTOR_ACK_MS = 1_000
@@ -277,6 +278,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
       call.join(this.#calls)
       scope.link(call)
       if (this.#limits !== undefined) call.applyLimits(this.#limits)
+      debugHooks?.onCall(lane.peer.id, functionId, scope, call)
       lane.send(call)
       return call.outcome
     } catch (error) {
@@ -324,7 +326,9 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 
   #open(functionId: string): CallScope {
     this.#calls.throwIfCancelled()
-    return new CallScope(currentScope(), this.#calls, this.#options, this.#calling(functionId))
+    const scope = new CallScope(currentScope(), this.#calls, this.#options, this.#calling(functionId))
+    debugHooks?.onCall(this.id, functionId, scope, scope)
+    return scope
   }
 
   #calling(functionId: string): string {

@@ -40,6 +40,10 @@ export function isBuiltin(functionId: string): boolean {
   return functionId.startsWith(PREFIX)
 }
 
+export function isDebugBuiltin(functionId: string): boolean {
+  return functionId.startsWith(`${PREFIX}debug`)
+}
+
 /**
  * The inspection and control functions that every actor serves regardless of its allow-list. They are called like any
  * function and under the same limits, but are left out of the served-call statistics.

@@ -65,6 +65,8 @@ export type Input =
   | { readonly type: 'childExited'; readonly peerId: string }
   /** Replaces the set of banned peers. */
   | { readonly type: 'banned'; readonly peerIds: readonly string[] }
+  /** Replaces the set of actors that a debugger has paused. */
+  | { readonly type: 'paused'; readonly peerIds: readonly string[] }
   /** This actor wants a name; `id` is new. */
   | { readonly type: 'claim'; readonly id: number; readonly name: string }
   /** Releases claims; all of them if `ids` is omitted. */

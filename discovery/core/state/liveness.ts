@@ -74,6 +74,8 @@ export interface Liveness {
   readonly suspicions: Map<string, Suspicion>
   /** Roots with a late death notice, to be verified by a dial. */
   readonly toVerify: Set<string>
+  /** Actors that a debugger has paused. They are neither probed nor suspected for their silence. */
+  paused: ReadonlySet<string>
   /** By root: the last gossiped accusation that came from the other side of a partition. */
   readonly notified: Map<string, { readonly rev: number; readonly at: number }>
   /** By sequence number. */
@@ -95,6 +97,7 @@ export function createLiveness(): Liveness {
     rings: new Rings(),
     suspicions: new Map(),
     toVerify: new Set(),
+    paused: new Set(),
     notified: new Map(),
     probes: new Map(),
     indirectProbes: new Map(),

@@ -109,7 +109,7 @@ function probeNext(turn: Turn): void {
   // Do not catch up on probes missed during a pause.
   liveness.nextProbeAt = Math.max(liveness.nextProbeAt + step, now + step / 2)
   const target = targets[liveness.round++ % targets.length]
-  if (target === undefined) return
+  if (target === undefined || liveness.paused.has(target)) return
   const linked = state.links.has(target)
   // Until a dial has failed, a missing link may only mean that the two have not connected yet.
   if (!linked && (state.dials.get(target)?.failures ?? 0) === 0) return
@@ -147,7 +147,7 @@ function onProbeTimeout(turn: Turn, seq: number, probe: PendingProbe): void {
   const { state, now } = turn
   const { probes } = state.liveness
   const record = state.registry.get(probe.target)
-  if (record === undefined) {
+  if (record === undefined || state.liveness.paused.has(probe.target)) {
     probes.delete(seq)
   } else if (probe.phase === 'direct') {
     probe.phase = 'indirect'
