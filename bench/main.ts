@@ -1,4 +1,5 @@
 // Benchmarks greenroom against its floors (minimal baselines), interleaved in one run. See `npm run bench -- --help`.
+import { measureNetwork } from './network/network.ts'
 import { type Options, readOptions } from './options.ts'
 import { profilePair } from './runner/profile.ts'
 import { runRounds } from './runner/rounds.ts'
@@ -8,7 +9,8 @@ import { describeMachine, head, printed, type Row, rowsOf } from './runner/table
 const options = readOptions(process.argv.slice(2))
 if (options !== undefined) await main(options)
 
-async function main({ measures: chosen, pairs: names, rounds, windowMs, json, profile }: Options): Promise<void> {
+async function main(options: Options): Promise<void> {
+  const { measures: chosen, pairs: names, rounds, windowMs, json, profile } = options
   const reasons = new Map(chosen.map((measure) => [measure, measure.whyNot?.()]))
   const measures = chosen.filter((measure) => reasons.get(measure) === undefined)
   // Profiles should name source modules, so children skip the boot bundle.
@@ -19,8 +21,10 @@ async function main({ measures: chosen, pairs: names, rounds, windowMs, json, pr
     return
   }
   const machine = describeMachine()
-  if (!json) {
-    console.log(machine)
+  if (!json) console.log(machine)
+  const network = await measureNetwork(options, json ? () => {} : console.log)
+  if (!json && chosen.length > 0) {
+    console.log('\nSAME MACHINE, except for the rows that name hosts')
     console.log(`medians of ${rounds} rounds of ${windowMs} ms, ± half the distance between the quartiles`)
     console.log(`ratio: greenroom over the libp2p floor, median over the rounds\n\n${head()}`)
   }
@@ -33,5 +37,5 @@ async function main({ measures: chosen, pairs: names, rounds, windowMs, json, pr
     all.push(...rows)
     if (!json) for (const row of rows) console.log(printed(row))
   }
-  if (json) console.log(JSON.stringify({ machine, rounds, windowMs, rows: all }, undefined, 2))
+  if (json) console.log(JSON.stringify({ machine, rounds, windowMs, network, rows: all }, undefined, 2))
 }

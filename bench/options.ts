@@ -1,9 +1,13 @@
 import { parseArgs } from 'node:util'
 import type { Measure } from './runner/measure.ts'
 import { chooseMeasures } from './measures.ts'
+import { type Column, COLUMNS, type LinkPlan, LINKS, systemOf } from './network/plan.ts'
 import { type PairName, PAIRS } from './runner/pair.ts'
 
 export interface Options {
+  /** The links and columns of the table between two hosts. */
+  readonly links: readonly LinkPlan[]
+  readonly columns: readonly Column[]
   readonly measures: readonly Measure[]
   readonly pairs: readonly PairName[]
   /** Rounds that count; each pair has one turn in each. */
@@ -14,10 +18,13 @@ export interface Options {
   readonly profile: boolean
 }
 
-const USAGE = `npm run bench                                   the whole table
+const PAIR_NAMES = [...Object.keys(PAIRS), 'grpc']
+
+const USAGE = `npm run bench                                   both tables
+npm run bench -- --only=network                 two hosts: ${LINKS.map(({ id }) => id).join(', ')}
 npm run bench -- --only=calls,stream            some measures: calls (calls-1, calls-64, calls-256), stream, bulk,
                                                 beside, cold, spawn, discovery, hosts, allocation, step
-npm run bench -- --pairs=greenroom,libp2p       some columns: ${Object.keys(PAIRS).join(', ')}
+npm run bench -- --pairs=greenroom,libp2p       some columns: ${PAIR_NAMES.join(', ')}
 npm run bench -- --rounds=9 --window=1000       more rounds (default 5), longer windows (default 400 ms)
 npm run bench -- --json                         as JSON, with the number of every round
 npm run bench -- --profile=calls-64             CPU profiles of both ends while one measure runs (--pairs=libp2p for
@@ -46,9 +53,15 @@ export function readOptions(args: readonly string[]): Options | undefined {
     return undefined
   }
   const { profile, json } = values
+  const only = (profile ?? values.only)?.split(',')
+  const pairs = (values.pairs ?? (profile === undefined ? undefined : 'greenroom'))?.split(',')
+  const isLink = (name: string): boolean => name === 'network' || LINKS.some(({ id }) => id === name)
   return {
-    measures: chooseMeasures((profile ?? values.only)?.split(',')),
-    pairs: choosePairs((values.pairs ?? (profile === undefined ? undefined : 'greenroom'))?.split(',')),
+    links: LINKS.filter(({ id }) => only?.some((name) => name === id || name === 'network') ?? true),
+    columns: COLUMNS.filter((column) => pairs?.includes(systemOf(column)) ?? true),
+    // The two hosts have no profiler.
+    measures: chooseMeasures(profile === undefined ? only?.filter((name) => !isLink(name)) : only),
+    pairs: choosePairs(pairs),
     rounds: wholeNumber('--rounds', values.rounds),
     windowMs: wholeNumber('--window', values.window),
     json,
@@ -58,8 +71,9 @@ export function readOptions(args: readonly string[]): Options | undefined {
 
 function choosePairs(names: readonly string[] | undefined): PairName[] {
   const all = Object.keys(PAIRS) as PairName[]
-  const unknown = names?.filter((name) => !Object.hasOwn(PAIRS, name)) ?? []
-  if (unknown.length > 0) throw new Error(`there is no pair named ${unknown.join(', ')}: choose from ${all.join(', ')}`)
+  const unknown = names?.filter((name) => !PAIR_NAMES.includes(name)) ?? []
+  if (unknown.length > 0)
+    throw new Error(`there is no pair named ${unknown.join(', ')}: choose from ${PAIR_NAMES.join(', ')}`)
   return all.filter((name) => names?.includes(name) ?? true)
 }
 

@@ -15,7 +15,7 @@ import { Portal } from './caller/portal.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from './wire/protocol.ts'
 import { type ActiveCalls, type CountedStream, Stats, type StreamOf } from './stats/stats.ts'
 import { WireOwners } from './wire/wire-owners.ts'
-import { libp2pWire, type Wire } from './wire/wire.ts'
+import { libp2pWire } from './wire/wire.ts'
 
 export interface RpcOptions {
   readonly host: CallingHost
@@ -107,15 +107,14 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   const callee = new Callee({ ...options, treeAuth, violations, stats, relays, builtins, isAlive })
   for (const namespace of options.namespaces) callee.allow(namespace)
   const caller: Caller = new Caller(options.host, options.self, callee, treeAuth, owners, stats)
-  const wire = (stream: Stream, peer: string): Wire => libp2pWire(stream, owners.of(peer))
   // Register the protocols even when not serving, because registration also sets the outbound stream limit.
   const serves = options.serves !== false
   const refuse = (stream: Stream): void => stream.abort(new Error('this peer does not serve calls'))
   await options.host.handle(LANE_PROTOCOL, (stream, peer) =>
-    serves ? callee.acceptLane(wire(stream, peer), peer) : refuse(stream),
+    serves ? callee.acceptLane(libp2pWire(stream, owners.of(peer)), peer) : refuse(stream),
   )
-  await options.host.handle(STREAM_PROTOCOL, (stream, peer) =>
-    serves ? callee.acceptStream(wire(stream, peer), peer) : refuse(stream),
+  await options.host.handle(STREAM_PROTOCOL, (stream, peer, connection) =>
+    serves ? callee.acceptStream(libp2pWire(stream, owners.of(peer, connection)), peer) : refuse(stream),
   )
   return {
     portal: (target, result) => new Portal(caller, target, result),

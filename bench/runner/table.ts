@@ -60,7 +60,7 @@ export function printed({ name, unit, cells, ratio, targets }: Row): string {
   return line([name, unit, ...numbers, ratio === undefined ? '' : ratio.toFixed(2), verdicts.join(', ')])
 }
 
-function cell(summary: Summary | undefined): string {
+export function cell(summary: Summary | undefined): string {
   if (summary === undefined) return ''
   const { median: value, spread } = summary
   const digits = value >= 100 ? 0 : value >= 10 ? 1 : 2

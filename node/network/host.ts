@@ -231,7 +231,7 @@ function wrap(
           const peer = connection.remotePeer.toString()
           // A connection may have passed the gater just before its peer was blocked.
           if (blocked.has(peer)) connection.abort(new Error('the peer was dropped'))
-          else handler(stream, peer)
+          else handler(stream, peer, connection)
         },
         { maxInboundStreams: MAX_STREAMS_PER_PEER + OTHER_STREAMS, maxOutboundStreams: MAX_STREAMS_PER_PEER },
       ),

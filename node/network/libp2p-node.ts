@@ -36,9 +36,9 @@ export const MAX_CONNECTIONS = 4_096
  * failures need more.
  */
 export const MAX_CONNECTIONS_PER_PEER = 8
-/** Maximum bytes in flight per stream. Must fit the read buffer, whose overflow resets a paused stream. */
-export const MAX_STREAM_WINDOW = 1024 * 1024
-const MAX_READ_BUFFER = 4 * 1024 * 1024
+/** Yamux grows a stream's window up to this. It must fit the read buffer, whose overflow resets a paused stream. */
+export const MAX_STREAM_WINDOW = 16 * 1024 * 1024
+const MAX_READ_BUFFER = 2 * MAX_STREAM_WINDOW
 const DAY_MS = 24 * 60 * 60 * 1_000
 
 /** Reports peers that open streams too fast. */

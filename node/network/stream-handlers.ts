@@ -1,10 +1,10 @@
-import type { Stream } from '@libp2p/interface'
+import type { Connection, Stream } from '@libp2p/interface'
 
 /** Streams of an expected protocol that wait for its handler; more are refused. */
 export const MAX_STREAMS_EXPECTED = 16
 
 /** Takes an inbound stream; has to attach its listeners before it awaits anything. */
-export type StreamHandler = (stream: Stream, peer: string) => void
+export type StreamHandler = (stream: Stream, peer: string, connection: Connection) => void
 
 /** Routes inbound streams by protocol, and queues them while an expected protocol has no handler yet. */
 export class StreamHandlers {
@@ -20,17 +20,17 @@ export class StreamHandlers {
     const expected = this.#expected.get(protocol)
     if (expected === undefined) return await this.#register(protocol, handler)
     expected.handler = handler
-    for (const { stream, peer } of expected.waiting.splice(0)) handler(stream, peer)
+    for (const arrival of expected.waiting.splice(0)) handler(...arrival)
   }
 
   /** Accepts streams of a protocol that will be handled later. */
   async expect(protocol: string): Promise<void> {
     const expected: ExpectedProtocol = { handler: undefined, waiting: [] }
     this.#expected.set(protocol, expected)
-    await this.#register(protocol, (stream, peer) => {
+    await this.#register(protocol, (stream, peer, connection) => {
       const { handler, waiting } = expected
-      if (handler !== undefined) handler(stream, peer)
-      else if (waiting.length < MAX_STREAMS_EXPECTED) waiting.push({ stream, peer })
+      if (handler !== undefined) handler(stream, peer, connection)
+      else if (waiting.length < MAX_STREAMS_EXPECTED) waiting.push([stream, peer, connection])
       else stream.abort(new Error(`${MAX_STREAMS_EXPECTED} streams are already waiting for a handler of ${protocol}`))
     })
   }
@@ -38,5 +38,5 @@ export class StreamHandlers {
 
 interface ExpectedProtocol {
   handler: StreamHandler | undefined
-  readonly waiting: { readonly stream: Stream; readonly peer: string }[]
+  readonly waiting: Parameters<StreamHandler>[]
 }

@@ -301,7 +301,7 @@ export class Caller {
       try {
         connection = await this.#host.reach(target.id, target.addresses, scope?.signal)
         const stream = await openStream(connection, protocol, () => this.#host.liveness.isAlive(target.id), scope)
-        return libp2pWire(stream, this.#owners.of(target.id))
+        return libp2pWire(stream, this.#owners.of(target.id, connection))
       } catch (cause) {
         scope?.throwIfCancelled()
         // The connection was closing. Another may be open, or can be dialled.

@@ -1,6 +1,9 @@
 import { ProtocolError } from '../../node/errors/errors.ts'
 import { AssemblyBudget, type Reserve } from './assembly-budget.ts'
 import { decodeFailure, type EncodedFailure } from '../codec/error-codec.ts'
+import { MAX_WINDOW_BYTES, ReceiveWindow } from '../flow/receive-window.ts'
+import type { Link } from '../flow/link.ts'
+import { SendGate } from '../flow/send-gate.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
 import { ItemReceiver } from './item-receiver.ts'
 import { ItemSender } from './item-sender.ts'
@@ -12,8 +15,11 @@ import {
   ITEM,
   ITEMS,
   PART_DATA,
+  PART_RESULT,
   parseStreamFrame,
   PIECE,
+  PING,
+  PONG,
   STARTED,
   type StreamFrame,
 } from '../wire/protocol.ts'
@@ -43,6 +49,9 @@ export class Channel implements CountedStream {
   readonly #events: ChannelEvents
   readonly #stats: Stats | undefined
   readonly since = performance.now()
+  readonly #link: Link | undefined
+  readonly #gate: SendGate
+  readonly #window: ReceiveWindow
   readonly #sender: ItemSender
   readonly #receiver: ItemReceiver
   #of: StreamOf | undefined
@@ -70,16 +79,15 @@ export class Channel implements CountedStream {
       },
       'turn',
     )
-    this.#sender = new ItemSender(this.#frames, () => this.#assertOpen(), wire.traffic)
-    this.#receiver = new ItemReceiver({
-      grant: (items, bytes) => {
-        this.#frames.send([CREDIT, items, bytes])
-        // Flush now. A turn can read up to 2 MiB from the socket, and the sender would stall until it ended.
-        this.#frames.flush()
-      },
-      fail: (error) => this.abort(error),
-      reserve,
+    this.#link = wire.link
+    this.#gate = new SendGate(this.#frames, wire, () => this.#sender.resume())
+    this.#sender = new ItemSender(this.#frames, this.#gate, () => this.#assertOpen())
+    this.#window = new ReceiveWindow(wire.link, (items, bytes) => {
+      // The transport renews its window only when half of it is used.
+      if (this.#window.hasGrown) wire.widen?.(2 * MAX_WINDOW_BYTES)
+      this.#sendNow([CREDIT, items, bytes])
     })
+    this.#receiver = new ItemReceiver(this.#window, reserve)
   }
 
   /** Records the stream's call, for inspection. */
@@ -118,7 +126,8 @@ export class Channel implements CountedStream {
 
   /** Sends the opener's first frame, which identifies the call and part. */
   hello(id: number, part = PART_DATA): void {
-    this.#frames.send(part === PART_DATA ? [HELLO, id] : [HELLO, id, part])
+    this.#frames.send([HELLO, id, part, this.#link !== undefined])
+    if (part === PART_RESULT) this.#window.expectLargeValue()
   }
 
   started(value: unknown): void {
@@ -186,6 +195,12 @@ export class Channel implements CountedStream {
     })
   }
 
+  /** A turn can read up to 2 MiB from the socket, and the peer would stall if the frame waited for its end. */
+  #sendNow(frame: unknown): void {
+    this.#frames.send(frame)
+    this.#frames.flush()
+  }
+
   #assertOpen(): void {
     if (this.#failure !== undefined) throw this.#failure
     if (this.#closed) throw new ProtocolError('the other side has left the stream')
@@ -203,7 +218,15 @@ export class Channel implements CountedStream {
         this.#receiver.onPiece(frame.piece, frame.total, bytes)
         return
       case CREDIT:
-        this.#sender.addCredits(frame.items, frame.bytes)
+        this.#sender.addCredits(frame.items, frame.bytes, this.#link?.negotiated === true)
+        return
+      case PING:
+        if (this.#link === undefined) throw new ProtocolError('received a PING that was not negotiated')
+        this.#link.onPing(frame.targetMs)
+        this.#sendNow([PONG])
+        return
+      case PONG:
+        if (this.#link?.onPong(this.#gate) !== true) throw new ProtocolError('received a PONG without a PING')
         return
       case END:
         this.#receiver.onEnd(frame.count, frame.failed)
@@ -224,6 +247,7 @@ export class Channel implements CountedStream {
         if (this.#helloReceived || this.#events.onHello === undefined)
           throw new ProtocolError('received an unexpected HELLO')
         this.#helloReceived = true
+        if (frame.adapts) this.#link?.accept(this.#gate)
         this.#events.onHello(frame.id, frame.part)
     }
   }
@@ -234,7 +258,10 @@ export class Channel implements CountedStream {
   }
 
   #closeWhenDone(): void {
-    if (this.#endSent && this.#receiver.ended) this.#frames.close()
+    if (!this.#endSent || !this.#receiver.ended) return
+    // The last bytes count as in flight until their PONG, which comes before the peer closes its side.
+    if (this.#link?.awaitsPong(this.#gate) === true) this.#frames.closeWriting()
+    else this.#frames.close()
   }
 
   #onClose(error: Error | undefined): void {
@@ -245,6 +272,7 @@ export class Channel implements CountedStream {
       this.#receiver.fail(this.#failure)
     }
     this.#sender.close()
+    this.#link?.leave(this.#gate)
     this.#events.onClose?.(this.#failure)
   }
 }

@@ -3,7 +3,7 @@ import { noteBuffer } from '../../node/system/early-gc.ts'
 import { ProtocolError } from '../../node/errors/errors.ts'
 import type { Reserve } from './assembly-budget.ts'
 import { decode } from '../codec/codec.ts'
-import { WINDOW_BYTES, WINDOW_ITEMS } from './item-sender.ts'
+import { type ReceiveWindow, WINDOW_ITEMS } from '../flow/receive-window.ts'
 import { ITEM, MAX_PIECE_BYTES, MAX_VALUE_BYTES, PIECE_BYTES, parseStreamFrame } from '../wire/protocol.ts'
 import { streamWaitQueue } from '../queues/wait-queue.ts'
 
@@ -19,23 +19,15 @@ interface Assembly {
   release: (() => void) | undefined
 }
 
-/** The part of a channel that its receiver uses. */
-export interface ReceiverOwner {
-  grant(items: number, bytes: number): void
-  /** Memory for a large item. */
-  reserve: Reserve
-  /** The peer broke the protocol. */
-  fail(error: Error): void
-}
-
 /**
  * The receiving half of a channel. It queues up to a window of items and grants credits as they are consumed.
  *
- * A large item arrives in pieces. Credits beyond its first window are granted only once a reader waits for it and the
+ * A large item arrives in pieces. Credits beyond the current window are granted only once a reader waits for it and the
  * peer's budget covers it, so unread items hold none of the budget.
  */
 export class ItemReceiver {
-  readonly #owner: ReceiverOwner
+  readonly #reserve: Reserve
+  readonly #window: ReceiveWindow
   readonly #readers = streamWaitQueue('reads wait on one stream')
   #values: unknown[] = []
   /** Byte credits returned for each item. The last item of a batch returns those of the whole frame. */
@@ -43,8 +35,6 @@ export class ItemReceiver {
   #head = 0
   #queuedBytes = 0
   #received = 0
-  #takenItems = 0
-  #takenBytes = 0
   #assembly: Assembly | undefined
   /** Frees the budget of the queued large item. There is at most one. */
   #release: (() => void) | undefined
@@ -52,8 +42,10 @@ export class ItemReceiver {
   #endedBecause: Error | undefined
   #awaitsFailure = false
 
-  constructor(owner: ReceiverOwner) {
-    this.#owner = owner
+  /** @param reserve memory for large items */
+  constructor(window: ReceiveWindow, reserve: Reserve) {
+    this.#window = window
+    this.#reserve = reserve
   }
 
   /** Items so far. */
@@ -81,6 +73,11 @@ export class ItemReceiver {
     if (this.#head === this.#values.length) {
       this.#values = []
       this.#costs = []
+      this.#head = 0
+    } else if (this.#head >= WINDOW_ITEMS && this.#head * 2 >= this.#values.length) {
+      // A slow consumer's queue never empties.
+      this.#values = this.#values.slice(this.#head)
+      this.#costs = this.#costs.slice(this.#head)
       this.#head = 0
     } else this.#values[at] = undefined
     this.#taken(cost)
@@ -128,7 +125,8 @@ export class ItemReceiver {
       assembly.pieces.push(piece)
       assembly.cost += bytes
       assembly.received += piece.byteLength
-      if (this.#readers.length > 0) this.#demand()
+      if (assembly.received === assembly.total) this.#completeInWindow(assembly)
+      else if (this.#readers.length > 0) this.#demand()
       return
     }
     assembly.whole.set(piece, assembly.received)
@@ -145,6 +143,7 @@ export class ItemReceiver {
     if (this.#assembly !== undefined) throw new ProtocolError('the stream ended inside an item')
     this.#ended = true
     this.#awaitsFailure = awaitsFailure
+    this.#closeWindow()
     this.#readers.wakeAll()
   }
 
@@ -152,6 +151,7 @@ export class ItemReceiver {
   fail(error: Error): void {
     this.#endedBecause ??= error
     this.#forgetAssembly()
+    this.#closeWindow()
     this.#readers.wakeAll()
   }
 
@@ -161,6 +161,8 @@ export class ItemReceiver {
     this.#costs = []
     this.#head = 0
     this.#forgetAssembly()
+    this.#queuedBytes = 0
+    this.#closeWindow()
     this.#release?.()
   }
 
@@ -184,8 +186,7 @@ export class ItemReceiver {
 
   #admit(items: number, bytes: number): void {
     const pieces = this.#assembly === undefined ? 0 : 1
-    const under = this.#values.length - this.#head + pieces + this.#takenItems
-    if (this.#ended || under + items > WINDOW_ITEMS || this.#queuedBytes + this.#takenBytes > WINDOW_BYTES)
+    if (this.#ended || !this.#window.covers(this.queued + pieces + items, this.#queuedBytes))
       throw new ProtocolError('an item was sent without credit')
     if (items > 0 && pieces > 0) throw new ProtocolError('an item came inside another one')
     this.#received += items
@@ -193,22 +194,21 @@ export class ItemReceiver {
   }
 
   #taken(bytes: number): void {
-    // A large item is assembled only when the queue is empty, so it is always taken first.
+    // Memory is reserved only when the queue is empty, so that item is always taken first.
     this.#release?.()
     this.#queuedBytes -= bytes
     this.#giveBack(1, bytes)
     if (this.#readers.length > 0) this.#demand()
   }
 
-  /** Batches credits until half of the window's items or a quarter of its bytes are consumed. */
   #giveBack(items: number, bytes: number): void {
-    this.#takenItems += items
-    this.#takenBytes += bytes
-    if (this.#ended || (this.#takenItems < WINDOW_ITEMS / 2 && this.#takenBytes < WINDOW_BYTES / 4)) return
-    const [takenItems, takenBytes] = [this.#takenItems, this.#takenBytes]
-    this.#takenItems = 0
-    this.#takenBytes = 0
-    this.#owner.grant(takenItems, takenBytes)
+    const assembly = this.#assembly
+    if (this.#ended || this.#endedBecause !== undefined) this.#closeWindow()
+    else this.#window.take(items, bytes, assembly?.whole === undefined ? 0 : assembly.total - assembly.received)
+  }
+
+  #closeWindow(): void {
+    this.#window.close(this.queued, this.#queuedBytes)
   }
 
   /** Reserves memory for the partly received item, because a reader waits for it. */
@@ -217,7 +217,7 @@ export class ItemReceiver {
     const queued = this.#values.length - this.#head
     if (assembly === undefined || assembly.release !== undefined || queued > 0) return
     let granted = false
-    const release = this.#owner.reserve(assembly.total, () => {
+    const release = this.#reserve(assembly.total, () => {
       granted = true
       // After a synchronous grant, assemble below, once `release` is stored.
       if (assembly.release !== undefined) this.#assemble(assembly)
@@ -228,44 +228,62 @@ export class ItemReceiver {
 
   #assemble(assembly: Assembly): void {
     if (this.#assembly !== assembly) return
-    noteBuffer(assembly.total)
-    const whole = new Uint8Array(assembly.total)
-    let at = 0
-    for (const piece of assembly.pieces) {
-      whole.set(piece, at)
-      at += piece.byteLength
-      release(piece)
-    }
-    assembly.whole = whole
+    assembly.whole = joinPieces(assembly)
     assembly.pieces = []
     this.#queuedBytes -= assembly.cost
     this.#giveBack(0, assembly.cost)
-    try {
-      this.#complete(assembly)
-    } catch (error) {
-      this.#owner.fail(error as Error)
-    }
   }
 
   #complete(assembly: Assembly): void {
     if (assembly.received < assembly.total || assembly.whole === undefined) return
-    // Decoding copies a value's bytes twice.
-    noteBuffer(2 * assembly.total)
-    const frame = parseStreamFrame(decode(assembly.whole))
-    release(assembly.whole)
-    if (frame.type !== ITEM) throw new ProtocolError('the reassembled pieces are not an ITEM frame')
+    const value = decodeItem(assembly.whole)
     this.#assembly = undefined
     this.#release = () => {
       this.#release = undefined
       assembly.release?.()
     }
-    this.#values.push(frame.value)
+    this.#values.push(value)
     this.#costs.push(0)
     this.#readers.wake()
   }
 
-  #forgetAssembly(): void {
-    this.#assembly?.release?.()
+  /** Queues a large item that arrived before memory was reserved for it. It keeps its credit, like a small item. */
+  #completeInWindow(assembly: Assembly): void {
+    this.#values.push(decodeItem(joinPieces(assembly)))
+    this.#costs.push(assembly.cost)
     this.#assembly = undefined
+    assembly.release?.()
+    this.#readers.wake()
   }
+
+  #forgetAssembly(): void {
+    const assembly = this.#assembly
+    if (assembly === undefined) return
+    this.#assembly = undefined
+    if (assembly.whole === undefined) this.#queuedBytes -= assembly.cost
+    assembly.release?.()
+  }
+}
+
+/** Moves the pieces so far into a buffer for the whole item. */
+function joinPieces({ total, pieces }: Assembly): Uint8Array {
+  noteBuffer(total)
+  const whole = new Uint8Array(total)
+  let at = 0
+  for (const piece of pieces) {
+    whole.set(piece, at)
+    at += piece.byteLength
+    release(piece)
+  }
+  return whole
+}
+
+/** Decodes a reassembled item and frees its bytes. */
+function decodeItem(whole: Uint8Array): unknown {
+  // Decoding copies a value's bytes twice.
+  noteBuffer(2 * whole.byteLength)
+  const frame = parseStreamFrame(decode(whole))
+  release(whole)
+  if (frame.type !== ITEM) throw new ProtocolError('the reassembled pieces are not an ITEM frame')
+  return frame.value
 }

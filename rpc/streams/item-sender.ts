@@ -8,22 +8,9 @@ import type { FrameStream } from '../wire/frame-stream.ts'
 import { ITEM, ITEMS, MAX_PIECE_BYTES, MAX_VALUE_BYTES, PIECE, PIECE_BYTES } from '../wire/protocol.ts'
 import { isPlain, transferable } from '../codec/transferable.ts'
 import { streamWaitQueue } from '../queues/wait-queue.ts'
-import type { PeerTraffic } from '../wire/wire.ts'
+import { WINDOW_BYTES, WINDOW_ITEMS, MAX_WINDOW_BYTES, MAX_WINDOW_ITEMS } from '../flow/receive-window.ts'
+import type { SendGate } from '../flow/send-gate.ts'
 
-/** Items that a sender may have in flight. */
-export const WINDOW_ITEMS = 1_024
-/**
- * Bytes that a sender may have in flight; one frame may overdraw this. Calls on the same connection queue behind these
- * bytes, so a larger window hurts calls more than it helps streams.
- */
-export const WINDOW_BYTES = 128 * 1024
-/**
- * The reduced window while calls share the connection. It must exceed the receiver's threshold for granting credits, or
- * the stream would stall.
- */
-export const SHARED_WINDOW_BYTES = 64 * 1024
-/** Bytes sent after the last call before the full window is restored. */
-export const CALM_BYTES = 4 * 1024 * 1024
 /** Bytes sent before yielding to the event loop, so that calls and cancels can be sent in between. */
 export const SEND_BYTES = 64 * 1024
 /** Small items per frame, and the longest string that counts as small. */
@@ -39,7 +26,7 @@ const MAX_BATCH_TEXT = 256
 export class ItemSender {
   readonly #frames: FrameStream
   readonly #assertOpen: () => void
-  readonly #traffic: Readonly<PeerTraffic>
+  readonly #gate: SendGate
   readonly #waiters = streamWaitQueue('sends wait on one stream')
   readonly #flushLater = (): void => this.#flush()
   #creditItems = WINDOW_ITEMS
@@ -48,23 +35,20 @@ export class ItemSender {
   #batchBytes = 0
   #sent = 0
   #finished = false
+  #onFinished: (() => void) | undefined
   #unpaced = 0
-  #callsSeen: number
-  #bytesSinceCall = CALM_BYTES
+  /** Whether a waiting send was woken and has not run yet. Others stay behind it. */
+  #woken = false
   #turn: Promise<void> | undefined
   /** The transfer of a large item. Other sends wait for it. */
   #pieces: Promise<void> | undefined
   #pieceCredit: PromiseWithResolvers<void> | undefined
 
-  /**
-   * @param assertOpen throws if the stream is closed
-   * @param traffic the peer's call counter, used to shrink the window
-   */
-  constructor(frames: FrameStream, assertOpen: () => void, traffic: Readonly<PeerTraffic> = { calls: 0 }) {
+  /** @param assertOpen throws if the stream is closed */
+  constructor(frames: FrameStream, gate: SendGate, assertOpen: () => void) {
     this.#frames = frames
+    this.#gate = gate
     this.#assertOpen = assertOpen
-    this.#traffic = traffic
-    this.#callsSeen = traffic.calls
   }
 
   /** Items so far. */
@@ -98,26 +82,44 @@ export class ItemSender {
     return this.#isFree() ? this.#transmit(body) : this.#sendLater(() => this.#transmit(body))
   }
 
-  /** Refuses further items, and calls back once the accepted ones are written. */
+  /** Refuses further items, and calls back once those that have credit are written. */
   finish(then: () => void): void {
     this.#finished = true
-    this.#flush()
-    if (this.#pieces === undefined) then()
-    else this.#pieces.then(then, () => {})
+    this.#onFinished = then
+    this.resume()
   }
 
   /** @throws ProtocolError if the credits would exceed the window */
-  addCredits(items: number, bytes: number): void {
-    if (this.#creditItems + items > WINDOW_ITEMS || this.#creditBytes + bytes > WINDOW_BYTES)
+  addCredits(items: number, bytes: number, mayGrow: boolean): void {
+    if (
+      this.#creditItems + items > (mayGrow ? MAX_WINDOW_ITEMS : WINDOW_ITEMS) ||
+      this.#creditBytes + bytes > (mayGrow ? MAX_WINDOW_BYTES : WINDOW_BYTES)
+    )
       throw new ProtocolError('more credits were granted than the window has')
     this.#creditItems += items
     this.#creditBytes += bytes
-    if (this.#pieces === undefined) this.#waiters.wake()
-    else this.#pieceCredit?.resolve()
+    this.resume()
+  }
+
+  /** Wakes the next waiting send if it can proceed. One at a time, so that sends leave in the order they came. */
+  resume(): void {
+    if (this.#woken) return
+    if (this.#pieces !== undefined) this.#pieceCredit?.resolve()
+    else if (this.#waiters.length > 0 && this.#hasCredits()) {
+      this.#woken = true
+      this.#waiters.wake()
+    } else if (this.#onFinished !== undefined) {
+      const then = this.#onFinished
+      this.#onFinished = undefined
+      this.#flush()
+      this.#waiters.wakeAll()
+      then()
+    }
   }
 
   /** Wakes all waiting sends, which then see that the stream is closed. */
   close(): void {
+    this.#onFinished = undefined
     this.#batch = []
     this.#waiters.wakeAll()
     this.#pieceCredit?.resolve()
@@ -129,34 +131,38 @@ export class ItemSender {
   }
 
   #hasCredits(): boolean {
-    return this.#pieces === undefined && this.#creditItems > 0 && this.#creditBytes > this.#batchBytes + this.#reserve()
-  }
-
-  /** Byte credits held back while calls share the connection. */
-  #reserve(): number {
-    const { calls } = this.#traffic
-    if (calls !== this.#callsSeen) {
-      this.#callsSeen = calls
-      this.#bytesSinceCall = 0
-    }
-    return this.#bytesSinceCall < CALM_BYTES ? WINDOW_BYTES - SHARED_WINDOW_BYTES : 0
+    if (this.#pieces !== undefined || this.#creditItems <= 0) return false
+    const bytes = this.#creditBytes - this.#batchBytes
+    // A full link must not fail the sends that were made before the end.
+    return this.#finished ? bytes > 0 : this.#gate.isOpen(bytes)
   }
 
   #isFree(): boolean {
-    return this.#waiters.length === 0 && this.#hasCredits()
+    return this.#waiters.length === 0 && !this.#woken && this.#hasCredits()
   }
 
   async #sendLater(transmit: () => Promise<void> | undefined): Promise<void> {
     // The receiver cannot return credits for batched items until they are sent.
     this.#flush()
-    do {
-      await this.#waiters.wait()
-      this.#assertSendable()
-    } while (!this.#hasCredits())
-    const room = transmit()
-    // One woken sender wakes the next while there are credits left, so sends leave in the order they came.
-    if (this.#hasCredits()) this.#waiters.wake()
+    const turn = this.#waiters.wait()
+    // The batch may have cost less than its estimate.
+    this.resume()
+    await turn
+    if (this.#woken) this.#assertOpen()
+    else this.#assertSendable()
+    this.#woken = false
+    let room: Promise<void> | undefined
+    try {
+      room = transmit()
+    } finally {
+      this.resume()
+    }
     await room
+  }
+
+  #spend(bytes: number): void {
+    this.#creditBytes -= bytes
+    this.#gate.sent(bytes)
   }
 
   #collect(value: unknown): Promise<void> | undefined {
@@ -174,7 +180,7 @@ export class ItemSender {
     const batch = this.#batch
     this.#batch = []
     this.#batchBytes = 0
-    this.#creditBytes -= this.#frames.sendEncoded(encode([ITEMS, batch]))
+    this.#spend(this.#frames.sendEncoded(encode([ITEMS, batch])))
     this.#frames.flush()
   }
 
@@ -185,13 +191,13 @@ export class ItemSender {
     if (body.byteLength > MAX_PIECE_BYTES) {
       this.#pieces = this.#sendPieces(body).finally(() => {
         this.#pieces = undefined
-        this.#waiters.wake()
+        this.resume()
       })
       this.#pieces.catch(() => {})
       return untilCancelled(currentScope(), this.#pieces)
     }
     const bytes = this.#frames.sendEncoded(body)
-    this.#creditBytes -= bytes
+    this.#spend(bytes)
     return this.#pace(bytes)
   }
 
@@ -200,7 +206,7 @@ export class ItemSender {
     this.#sent += 1
     this.#creditItems -= 1
     const cost = this.#frames.sendParts(bytesHead(ITEM, bytes.byteLength, Buffer.isBuffer(bytes)), bytes)
-    this.#creditBytes -= cost
+    this.#spend(cost)
     return this.#pace(cost)
   }
 
@@ -216,8 +222,10 @@ export class ItemSender {
 
   /** Continues even if the sender is cancelled, because a partial item would break the stream. */
   async #sendPieces(body: Uint8Array): Promise<void> {
+    this.#gate.endTurn()
     for (let at = 0; at < body.byteLength; at += PIECE_BYTES) {
-      while (this.#creditBytes <= this.#reserve()) {
+      while (!this.#gate.isOpen(this.#creditBytes)) {
+        this.#assertOpen()
         this.#pieceCredit = Promise.withResolvers<void>()
         await this.#pieceCredit.promise
         this.#assertOpen()
@@ -227,7 +235,7 @@ export class ItemSender {
         at === 0 || piece.byteLength < MIN_PLAIN_BYTES
           ? this.#frames.send(at === 0 ? [PIECE, piece, body.byteLength] : [PIECE, piece])
           : this.#frames.sendParts(bytesHead(PIECE, piece.byteLength), piece)
-      this.#creditBytes -= bytes
+      this.#spend(bytes)
       await this.#pace(bytes)
       for (let room = this.#frames.drained(); room !== undefined; room = this.#frames.drained()) await room
       this.#assertOpen()
@@ -237,7 +245,6 @@ export class ItemSender {
 
   #pace(bytes: number): Promise<void> | undefined {
     this.#unpaced += bytes
-    this.#bytesSinceCall += bytes
     if (this.#unpaced < SEND_BYTES) return this.#room()
     this.#unpaced = 0
     this.#frames.flush()

@@ -28,6 +28,8 @@ export const STARTED = 5
 export const PIECE = 6
 export const BROKEN = 7
 export const ITEMS = 8
+export const PING = 9
+export const PONG = 10
 
 /**
  * The second field of HELLO says what a stream carries: the call's items, arguments or a result too large for the lane,
@@ -96,7 +98,9 @@ export type LaneReply =
   | { readonly type: typeof REFUSAL; readonly id: number; readonly why: string }
 
 export type StreamFrame =
-  | { readonly type: typeof HELLO; readonly id: number; readonly part: number }
+  | { readonly type: typeof HELLO; readonly id: number; readonly part: number; readonly adapts: boolean }
+  | { readonly type: typeof PING; readonly targetMs: number }
+  | { readonly type: typeof PONG }
   | { readonly type: typeof ITEM; readonly value: unknown }
   | { readonly type: typeof CREDIT; readonly items: number; readonly bytes: number }
   | { readonly type: typeof END; readonly count: number; readonly failed: boolean }
@@ -149,14 +153,20 @@ export function parseReply(frame: unknown): LaneReply {
 
 /** @throws ProtocolError if the frame is not a valid stream frame */
 export function parseStreamFrame(frame: unknown): StreamFrame {
-  const [type, a, b] = fields(frame)
+  const [type, a, b, c] = fields(frame)
   switch (type) {
     case ITEM:
     case STARTED:
       return { type, value: a }
     case HELLO:
-      if (isCount(a) && (b === undefined || isCount(b))) return { type, id: a, part: b ?? PART_DATA }
+      if (isCount(a) && (b === undefined || isCount(b)))
+        return { type, id: a, part: b ?? PART_DATA, adapts: c === true }
       break
+    case PING:
+      if (isCount(a)) return { type, targetMs: a }
+      break
+    case PONG:
+      return { type }
     case END:
       if (isCount(a)) return { type, count: a, failed: b === true }
       break

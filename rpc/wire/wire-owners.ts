@@ -1,3 +1,7 @@
+import type { Connection } from '@libp2p/interface'
+import { isRelayed } from '../../node/network/connections/multiaddrs.ts'
+import { Link } from '../flow/link.ts'
+import { WindowBudget } from '../flow/window-budget.ts'
 import type { ProtocolError } from '../../node/errors/errors.ts'
 import type { Violations } from './violations.ts'
 import type { Stats } from '../stats/stats.ts'
@@ -12,6 +16,8 @@ export class WireOwners {
   readonly #stats: Stats
   readonly #isAlive: (peer: string) => boolean
   readonly #traffic = new Map<string, PeerTraffic>()
+  readonly #links = new WeakMap<Connection, Link | undefined>()
+  readonly #budget = new WindowBudget()
 
   constructor(violations: Violations, stats: Stats, isAlive: (peer: string) => boolean = () => false) {
     this.#isAlive = isAlive
@@ -19,13 +25,25 @@ export class WireOwners {
     this.#stats = stats
   }
 
-  of(peer: string): WireOwner {
+  /** @param connection the wire's connection; only call streams need it */
+  of(peer: string, connection?: Connection): WireOwner {
     return {
       blame: (error: ProtocolError) => this.#violations.report(peer, error),
       stats: this.#stats,
       traffic: this.#trafficOf(peer),
+      link: connection && this.#linkOf(connection),
       isPeerAlive: () => this.#isAlive(peer),
     }
+  }
+
+  #linkOf(connection: Connection): Link | undefined {
+    if (!this.#links.has(connection)) {
+      const address = String(connection.remoteAddr)
+      // Loopback TCP counts too, because it may be one end of a tunnel.
+      const mayBeFar = address.includes('/tcp/') || isRelayed(address)
+      this.#links.set(connection, mayBeFar ? new Link(this.#budget) : undefined)
+    }
+    return this.#links.get(connection)
   }
 
   #trafficOf(peer: string): PeerTraffic {

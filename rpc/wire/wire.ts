@@ -2,12 +2,14 @@ import type { Stream } from '@libp2p/interface'
 import type { ProtocolError } from '../../node/errors/errors.ts'
 import type { Stats } from '../stats/stats.ts'
 import { onBytes, sendParts } from '../../node/network/libp2p-internals/fast-path/on-bytes.ts'
+import { widenStreamWindow } from '../../node/network/libp2p-internals/stream-window.ts'
+import type { Link } from '../flow/link.ts'
 import { noteBuffer } from '../../node/system/early-gc.ts'
 import { type Stallable, unwatchStall, watchStall } from './frame-timeout.ts'
 
 /** Counters shared by all wires to one peer. */
 export interface PeerTraffic {
-  /** Calls so far, in both directions. Streams shrink their window while this grows. */
+  /** Calls so far, in both directions. Streams keep less in flight while this grows. */
   calls: number
 }
 
@@ -31,12 +33,16 @@ export interface Wire {
   readonly blame?: ((error: ProtocolError) => void) | undefined
   readonly stats?: Stats | undefined
   readonly traffic?: PeerTraffic | undefined
+  /** The flow control of the wire's connection. Connections that cannot leave the machine have none. */
+  readonly link?: Link | undefined
+  /** Raises the transport's own receive window to this many bytes. */
+  readonly widen?: (bytes: number) => void
   /** Whether the peer is known to be alive; no timeout ends the wire then. */
   readonly isPeerAlive?: (() => boolean) | undefined
 }
 
 /** The counters and callbacks that a wire reports to. */
-export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic' | 'isPeerAlive'>
+export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic' | 'link' | 'isPeerAlive'>
 
 /**
  * Wraps a libp2p stream as a wire.
@@ -44,7 +50,7 @@ export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic' | 'isPeerAlive'
  * Listeners are attached synchronously. The stream's async iterator is unusable: its queue is unbounded, and it never
  * ends if data and FIN have already arrived.
  */
-export function libp2pWire(stream: Stream, { blame, stats, traffic, isPeerAlive }: WireOwner = {}): Wire {
+export function libp2pWire(stream: Stream, { blame, stats, traffic, link, isPeerAlive }: WireOwner = {}): Wire {
   let closed = false
   const ended = Promise.withResolvers<void>()
   const wire: Wire = {
@@ -74,6 +80,8 @@ export function libp2pWire(stream: Stream, { blame, stats, traffic, isPeerAlive 
     blame,
     stats,
     traffic,
+    link,
+    widen: (bytes) => widenStreamWindow(stream, bytes),
     isPeerAlive,
   }
   // Times out a peer that leaves its side open after this side has flushed and closed.

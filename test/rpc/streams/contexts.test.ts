@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { MAX_STREAMS_PER_PEER } from '../../../node/network/libp2p-node.ts'
 import { cancelScope } from '../../../node/scopes/timeouts.ts'
-import { WINDOW_ITEMS } from '../../../rpc/streams/item-sender.ts'
+import { WINDOW_ITEMS } from '../../../rpc/flow/receive-window.ts'
 import { eventually } from '../../support/eventually.ts'
 import type { InProcessActor, InProcessMesh } from '../../support/mesh-in-process.ts'
 import { meshInProcess } from '../../support/mesh-in-process.ts'

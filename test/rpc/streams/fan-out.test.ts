@@ -5,7 +5,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { Cancelled, InvalidArgument, Lagged, LimitExceeded } from '../../../node/errors/errors.ts'
 import { cancelScope, moveOnAfter } from '../../../node/scopes/timeouts.ts'
-import { WINDOW_ITEMS } from '../../../rpc/streams/item-sender.ts'
+import { WINDOW_ITEMS } from '../../../rpc/flow/receive-window.ts'
 import {
   FAN_OUT_BUFFER,
   type FanOutOptions,

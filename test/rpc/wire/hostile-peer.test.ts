@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import type { Host } from '../../../node/network/host.ts'
 import { MAX_LANES_PER_PEER } from '../../../rpc/callee/callee.ts'
 import { MAX_TASKS_PER_PEER } from '../../../rpc/callee/served-lane.ts'
-import { WINDOW_ITEMS } from '../../../rpc/streams/item-sender.ts'
+import { WINDOW_ITEMS } from '../../../rpc/flow/receive-window.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { encodeFailure } from '../../../rpc/codec/error-codec.ts'
 import { MAX_FRAME_BYTES } from '../../../rpc/wire/frame-reader.ts'

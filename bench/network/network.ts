@@ -1,0 +1,73 @@
+// The headline table: greenroom, a TLS socket and grpc-js between two hosts.
+import { spawnSync } from 'node:child_process'
+import { whyNoNetwork } from '../../test/hosts/support/network.ts'
+import { installTools } from '../../test/support/installed.ts'
+import type { Reading } from '../driver.ts'
+import type { Options } from '../options.ts'
+import type { Column, Work } from './plan.ts'
+import { head, type NetworkRow, printed, rowOf } from './table.ts'
+import { TwoHosts } from './two-hosts.ts'
+
+const GRPC = '@grpc/grpc-js@1.14.7'
+
+export function whyNoTwoHosts(): string | undefined {
+  return whyNoNetwork() ?? (spawnSync('nft', ['--version']).status === 0 ? undefined : 'nftables is not installed')
+}
+
+/** Measures the chosen links, and prints each row when it is ready. */
+export async function measureNetwork(options: Options, print: (line: string) => void): Promise<NetworkRow[]> {
+  if (options.links.length === 0 || options.columns.length === 0) return []
+  const reason = whyNoTwoHosts()
+  if (reason !== undefined) {
+    console.error(`the table between two hosts is skipped: ${reason}`)
+    return []
+  }
+  const tools = options.columns.includes('grpc') ? await installGrpc() : undefined
+  const columns = options.columns.filter((column) => column !== 'grpc' || tools !== undefined)
+  const rounds = Math.ceil(options.rounds / 2)
+  print(`\nTWO HOSTS, over TCP: medians of ${rounds} rounds. CPU and memory are sums over both ends`)
+  print('child, root: greenroom, to an actor and to its root. /root, /tls, /grpc: the child over that column')
+  const all: NetworkRow[] = []
+  for (const link of options.links) {
+    await using hosts = new TwoHosts(link)
+    await hosts.start(columns, tools)
+    print(`\n${head(link)}`)
+    for (const [work, plans] of Map.groupBy(link.rows, (plan) => plan.work)) {
+      const readings = await takeTurns(hosts, columns, work, rounds, options.windowMs)
+      const rows = plans.map((plan) => rowOf(link, plan, readings))
+      for (const row of rows) print(printed(row))
+      all.push(...rows)
+    }
+  }
+  return all
+}
+
+async function installGrpc(): Promise<string | undefined> {
+  try {
+    return await installTools(GRPC)
+  } catch (error) {
+    console.error(`the grpc column is skipped: ${(error as Error).message}`)
+    return undefined
+  }
+}
+
+/** Columns take turns in rotating order. Round 0 warms up, except for the two slow workloads. */
+async function takeTurns(
+  hosts: TwoHosts,
+  columns: readonly Column[],
+  work: Work,
+  rounds: number,
+  windowMs: number,
+): Promise<Map<Column, Reading[]>> {
+  const readings = new Map<Column, Reading[]>(columns.map((column) => [column, []]))
+  // A percentile needs one long round rather than several short ones.
+  const last = work === 'beside' ? 1 : rounds
+  for (let round = work === 'value' || work === 'beside' ? 1 : 0; round <= last; round++) {
+    for (const turn of columns.keys()) {
+      const column = columns[(round + turn) % columns.length]!
+      const reading = await hosts.measure(column, work, windowMs)
+      if (round > 0) readings.get(column)!.push(reading)
+    }
+  }
+  return readings
+}

@@ -1,0 +1,31 @@
+import type { Stream } from '@libp2p/interface'
+import { warnMissing } from './warn-missing.ts'
+
+/** Private fields of `@libp2p/yamux`'s stream. */
+interface WindowFields {
+  recvWindow?: number
+  maxStreamWindowSize?: number
+  sendWindowUpdate?(): void
+}
+
+/**
+ * Raises a stream's yamux window at once, where yamux would take a round trip for each doubling. The stream must never
+ * be paused, because the window may exceed its read buffer.
+ */
+export function widenStreamWindow(stream: Stream, bytes: number): void {
+  const fields = stream as WindowFields
+  const { recvWindow, maxStreamWindowSize } = fields
+  if (recvWindow === undefined || maxStreamWindowSize === undefined || fields.sendWindowUpdate === undefined) {
+    warnMissing('stream.recvWindow', 'streams over long distances start slowly')
+    return
+  }
+  if (recvWindow >= bytes || stream.status !== 'open') return
+  fields.recvWindow = bytes
+  fields.maxStreamWindowSize = bytes
+  try {
+    fields.sendWindowUpdate()
+  } catch (error) {
+    // The connection is closing.
+    stream.abort(error as Error)
+  }
+}

@@ -1,0 +1,73 @@
+import type { FrameStream } from '../wire/frame-stream.ts'
+import { PING } from '../wire/protocol.ts'
+import type { PeerTraffic, Wire } from '../wire/wire.ts'
+import type { Link, LinkUser } from './link.ts'
+import { WINDOW_BYTES } from './receive-window.ts'
+
+/**
+ * The part of a fixed window that is used while calls share the connection. It must exceed the receiver's threshold for
+ * granting credits, or the stream would stall.
+ */
+export const SHARED_WINDOW_BYTES = 64 * 1024
+/** Bytes sent after the last call before a stream counts as alone again. */
+export const CALM_BYTES = 4 * 1024 * 1024
+/** Bytes that a stream sends before it asks the link for room again, so that small items rarely wait behind bulk. */
+const TURN_BYTES = 16 * 1024
+
+/** Holds one stream's data back, so that calls on the same connection do not queue behind too much of it. */
+export class SendGate implements LinkUser {
+  readonly #frames: FrameStream
+  readonly #link: Link | undefined
+  readonly #traffic: Readonly<PeerTraffic>
+  readonly #onOpen: () => void
+  #callsSeen: number
+  #bytesSinceCall = CALM_BYTES
+  #turnBytes = TURN_BYTES
+
+  constructor(frames: FrameStream, { link, traffic = { calls: 0 } }: Wire, onOpen: () => void) {
+    this.#frames = frames
+    this.#link = link
+    this.#traffic = traffic
+    this.#onOpen = onOpen
+    this.#callsSeen = traffic.calls
+  }
+
+  /** Whether a stream with this much credit may send. If the link is what holds it back, `onOpen` will be called. */
+  isOpen(creditBytes: number): boolean {
+    const link = this.#link
+    if (link?.negotiated !== true) return creditBytes > (this.besideCalls() ? WINDOW_BYTES - SHARED_WINDOW_BYTES : 0)
+    if (creditBytes <= 0 || this.#frames.closed) return false
+    if (this.#turnBytes <= 0 && link.admit(this)) this.#turnBytes = TURN_BYTES
+    return this.#turnBytes > 0
+  }
+
+  /** Makes the next send ask the link for room. */
+  endTurn(): void {
+    this.#turnBytes = 0
+  }
+
+  sent(bytes: number): void {
+    this.#bytesSinceCall += bytes
+    this.#turnBytes -= bytes
+    if (!this.#frames.closed) this.#link?.sent(this, bytes)
+  }
+
+  besideCalls(): boolean {
+    const { calls } = this.#traffic
+    if (calls !== this.#callsSeen) {
+      this.#callsSeen = calls
+      this.#bytesSinceCall = 0
+    }
+    return this.#bytesSinceCall < CALM_BYTES
+  }
+
+  ping(targetMs: number): void {
+    this.#frames.sendControl([PING, Math.ceil(targetMs)])
+    this.#frames.flush()
+  }
+
+  onRoom(): void {
+    this.#turnBytes = TURN_BYTES
+    this.#onOpen()
+  }
+}
