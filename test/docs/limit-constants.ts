@@ -193,16 +193,15 @@ export { MAX_VALUE_DEPTH } from '../../rpc/codec/transferable.ts'
 export { MAX_BUILTIN_CALLS } from '../../rpc/functions/builtins.ts'
 export { MAX_WAITERS } from '../../rpc/queues/wait-queue.ts'
 export { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
+export { LINK_PROBE_MS } from '../../rpc/flow/link.ts'
+export { MIN_IN_FLIGHT_BYTES, MAX_IN_FLIGHT_BYTES } from '../../rpc/flow/link-estimate.ts'
+export { WINDOW_ITEMS, WINDOW_BYTES, MAX_WINDOW_ITEMS, MAX_WINDOW_BYTES } from '../../rpc/flow/receive-window.ts'
+export { SHARED_WINDOW_BYTES, CALM_BYTES } from '../../rpc/flow/send-gate.ts'
+export { WINDOW_BUDGET_BYTES } from '../../rpc/flow/window-budget.ts'
 export { MAX_ASSEMBLING_BYTES } from '../../rpc/streams/assembly-budget.ts'
 export { MAX_RELAY_TARGETS, MAX_RELAYS_PER_PEER, MAX_CONNECTING } from '../../rpc/callee/broadcast-relay.ts'
 export { MAX_SUBSCRIBERS } from '../../rpc/streams/fan-out.ts'
-export {
-  WINDOW_ITEMS,
-  WINDOW_BYTES,
-  SHARED_WINDOW_BYTES,
-  CALM_BYTES,
-  SEND_BYTES,
-} from '../../rpc/streams/item-sender.ts'
+export { SEND_BYTES } from '../../rpc/streams/item-sender.ts'
 export { ARRIVAL_TIMEOUT_MS, MAX_UNCLAIMED_STREAMS } from '../../rpc/streams/stream-arrivals.ts'
 export { MAX_FRAME_BYTES } from '../../rpc/wire/frame-reader.ts'
 export { MAX_QUEUED_BYTES } from '../../rpc/wire/frame-stream.ts'
