@@ -27,6 +27,8 @@ const USES_NETWORKS =
 /** Large packages that only `greenroom watch` loads. */
 const OF_WATCH = [/^react(\/|$)/, 'ink']
 
+const OF_DEBUGGER = ['ws', 'js-tokens']
+
 /** Gossip code, which only roots load. */
 const OF_GOSSIP = /[\\/](@libp2p[\\/](gossipsub|identify)[\\/]|(gossip-services|gossip-peers)\.[jt]s$)/
 
@@ -51,14 +53,15 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   const testing = join(sources, 'testing', sep)
   // Only the files that index.ts imports statically join the library's chunk.
   const patterns = join(sources, 'patterns', sep)
-  const apart = [telemetry, testing, patterns]
+  const debug = join(sources, 'nursery', 'debug', sep)
+  const apart = [debug, telemetry, testing, patterns]
   const ofCommand = (id: string): boolean => id.startsWith(command) || COMMAND_PACKAGES.test(id)
   const bundle = await rolldown({
     input: Object.fromEntries([...modules, COMMAND].map((name) => [name, join(from, name + extension)])),
     platform: 'node',
     plugins: [libraryScript(), packageList(sources)],
     // Rarely used packages are loaded from node_modules.
-    external: [...OF_NETWORKS, '@libp2p/memory', ...OF_TELEMETRY, ...OF_WATCH],
+    external: [...OF_NETWORKS, '@libp2p/memory', ...OF_TELEMETRY, ...OF_WATCH, ...OF_DEBUGGER],
     logLevel: 'silent',
   })
   try {

@@ -118,7 +118,7 @@ async function completionsFor(program: Command, words: readonly string[]): Promi
   if (option === 'mesh' || (command === 'context add' && argument === 'mesh')) return await meshNames()
   if (option === 'context' || (command.startsWith('context ') && command !== 'context add' && argument === 'name'))
     return contextNames()
-  if (option === 'allow-spawn') return null
+  if (option === 'allow-spawn' || option === 'output') return null
   if (option !== undefined) return named(declared.options.find(({ long }) => long === `--${option}`)?.argChoices)
   if (last.startsWith('-'))
     return declared

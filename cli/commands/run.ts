@@ -10,12 +10,16 @@ import { EXIT } from '../exit-code.ts'
 const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR2'] as const
 
 /** Runs a program with `GREENROOM_MESH` set. Returns its exit code, or 128 plus the signal that killed it. */
-export async function runProgram(file: string, args: readonly string[], options: MeshChoice): Promise<number> {
+export async function runProgram(
+  file: string,
+  args: readonly string[],
+  options: MeshChoice & { readonly debug?: boolean },
+): Promise<number> {
   const path = programAt(file)
   const mesh = chooseMesh(options)
   const child = spawn(process.execPath, [...nodeOptions(), path, ...args], {
     stdio: 'inherit',
-    env: { ...process.env, GREENROOM_MESH: mesh },
+    env: { ...process.env, GREENROOM_MESH: mesh, ...(options.debug === true && { GREENROOM_DEBUG: 'on' }) },
   })
   // A terminal signals both processes. The program treats two signals in quick succession as one.
   const passOn = (signal: NodeJS.Signals): void => {

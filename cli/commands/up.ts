@@ -31,6 +31,7 @@ export interface UpOptions extends MeshChoice {
   readonly tag?: string[]
   /** The directory of modules that members may start here, or true for the working directory. */
   readonly allowSpawn?: string | true
+  readonly allowDebug?: boolean
   /** Limits on hosted actors, in total and per requester. */
   readonly maxActors?: number
   readonly maxActorsPerPeer?: number
@@ -102,6 +103,7 @@ async function upHere(mesh: string, founded: boolean, options: UpOptions): Promi
     modules: [benchService],
     ...(options.metrics === undefined ? {} : { metrics: options.metrics }),
     ...(options.tag === undefined ? {} : { tags: options.tag }),
+    allowDebug: options.allowDebug === true,
     ...(options.allowSpawn === undefined ? {} : { allowSpawn: hosting(options) }),
     profile: options.profile,
   })

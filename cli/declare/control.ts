@@ -43,6 +43,7 @@ export function declareControl(declaration: Declaration): void {
     ])
     .argument('<file>', 'a program that calls run() or joinMesh(); it need not name the mesh')
     .argument('[args...]', "passed to the program unchanged; put greenroom's options before the file")
+    .option('--debug', "opens a prompt here at the errors and breakpoints of the program's actors")
     .passThroughOptions()
     .action(
       act(

@@ -45,6 +45,7 @@ export function declareMembership(declaration: Declaration): void {
       'maximum number of hosted actors per requesting actor; default 32, or --max-actors if lower',
       readCount,
     )
+    .option('--allow-debug', 'lets mesh members debug this peer and its actors, and so run any code here')
     .option('--detach', 'runs in the background once started')
     .action(act(async (options) => await (await import('../commands/up.ts')).up(options)))
   declaration

@@ -82,6 +82,7 @@ const ACTS = {
   cancel: 'cancels',
   kill: 'kills',
   call: 'calls',
+  debug: 'debugs',
   logLevel: 'sets the log level of',
 } as const
 const ELECTORATE = {

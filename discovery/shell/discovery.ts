@@ -87,6 +87,8 @@ export interface Discovery {
   hasRoute(peerId: string): boolean
   /** Replaces the set of banned peers, and removes them and their descendants. */
   ban(peerIds: readonly string[]): void
+  /** Replaces the set of actors whose silence is explained by a debugger. */
+  setPaused(peerIds: readonly string[]): void
   /** Emits an event from outside the core. */
   report(event: Observation): void
   /** Addresses of roots that may not be known yet. */

@@ -203,6 +203,10 @@ class Shell implements Discovery {
     this.#feed({ type: 'lookupFailed', peerId })
   }
 
+  setPaused(peerIds: readonly string[]): void {
+    this.#feed({ type: 'paused', peerIds })
+  }
+
   ban(peerIds: readonly string[]): void {
     const banned = new Set(peerIds)
     // Collect descendants before the ban hides their records.

@@ -12,7 +12,7 @@ export const SWITCH_WORDS: Readonly<Record<'on' | 'off', readonly string[]>> = {
 }
 const warned = new Set<string>()
 
-/** A variable that is `on` or `off`, or a synonym. Switches only tune speed, so another word warns once and is ignored. */
+/** A variable that is `on` or `off`, or a synonym. A program runs without it, so another word warns once and is ignored. */
 export function readEnvSwitch(name: string): 'on' | 'off' | undefined {
   const given = readEnv(name)
   if (given === undefined) return undefined

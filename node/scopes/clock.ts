@@ -25,10 +25,14 @@ export function processTime(): number {
 }
 
 /** Takes a debugger's pause, from a {@link processTime} until now, off the clock. Overlaps count once. */
-export function skipTime(since: number): void {
+function skipTime(since: number): void {
   const until = processTime()
   skippedMs += until - Math.max(since, skippedUntil)
   skippedUntil = until
+}
+
+export function exposeSkipTime(): void {
+  Object.defineProperty(globalThis, Symbol.for(SKIP_TIME), { value: skipTime, configurable: true })
 }
 
 /** Milliseconds for which a debugger has paused this thread. */

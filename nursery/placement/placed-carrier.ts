@@ -274,6 +274,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
       startMethod: boot.startMethod,
       warmActors: boot.warmActors,
       trace: boot.trace,
+      debug: boot.debug,
       ...placementTimes(profiles[runtime.options.profile]),
     }
     const bytes = encode(order).byteLength

@@ -51,6 +51,7 @@ export function checkOrder(wire: unknown): SpawnOrder {
     stacks: stackPolicyType(stacks, 'stacks'),
     startMethod: startMethodType(startMethod, 'startMethod'),
     warmActors: warmActorsType(warmActors, 'warmActors'),
+    ...(order.debug === true && { debug: true }),
     trace: order.trace === undefined ? undefined : text('trace', order.trace),
     beatMs,
     lostAfterMs: ms('lostAfterMs', order.lostAfterMs, 2 * beatMs, MAX_LOST_AFTER_MS),

@@ -65,6 +65,8 @@ export interface SpawnOrder {
   readonly warmActors: number
   /** Trace context of the spawn. */
   readonly trace: string | undefined
+  /** Whether the owner will attach its terminal to the actor. */
+  readonly debug?: boolean | undefined
   readonly beatMs: number
   readonly lostAfterMs: number
 }

@@ -54,6 +54,9 @@ export interface BootMessage {
   /** The declared electorate of the mesh. */
   readonly quorum: readonly string[] | number | undefined
   readonly stacks: StackPolicy
+  /** Whether the owner will attach the program's terminal. Calls wait for that. */
+  readonly debug?: boolean | undefined
+  readonly allowDebug?: boolean | undefined
   readonly startMethod: StartMethod
   readonly warmActors: number
   readonly limits: ActorLimits

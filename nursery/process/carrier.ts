@@ -2,6 +2,7 @@ import type { ChildMessage, ParentMessage } from './boot-message.ts'
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import type { StepName } from '../events/report.ts'
 import type { SocketSender } from './socket-sender.ts'
+import type { Duplex } from 'node:stream'
 
 /** Callbacks to a carrier's owner. */
 export interface CarrierEvents {
@@ -20,6 +21,10 @@ export interface CarrierEvents {
 export interface Carrier {
   /** For a thread, this process's pid. Missing if the process has not started. */
   readonly pid: number | undefined
+  /** Set for a thread. */
+  readonly threadId?: number
+  /** Set for a local process: a pipe to its guard thread, which starts a debug agent on request. */
+  readonly debugPipe?: Duplex | undefined
   readonly gone: boolean
   /** The host peer of an actor started with `on`. */
   readonly host?: ActorRef | undefined

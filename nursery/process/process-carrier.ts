@@ -84,6 +84,8 @@ function carrierOf(
   })
   return {
     pid: child.pid,
+    // A failed spawn has no stdio.
+    debugPipe: child.stdio?.at(-1) as Socket | undefined,
     noun: 'process',
     get gone() {
       return child.exitCode !== null || child.signalCode !== null

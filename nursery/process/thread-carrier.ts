@@ -45,6 +45,7 @@ export function startThread({ name, stdio, limits }: CarrierOptions, first: Carr
   })
   return {
     pid: process.pid,
+    threadId: worker.threadId,
     noun: 'thread',
     get gone() {
       return gone

@@ -113,6 +113,16 @@ export interface MeshOptions extends MetadataOptions {
    * limits.
    */
   readonly allowSpawn?: boolean | HostingOptions
+  /**
+   * Opens a debugger prompt in this program's terminal when an exposed function of this tree fails, or reaches
+   * `breakpoint()` or `debugger`. Actors start and run more slowly. Default `GREENROOM_DEBUG`, or else false.
+   */
+  readonly debug?: boolean
+  /**
+   * Lets every member of the mesh debug this root and its descendants on this machine, and so run any code as this user;
+   * default false. The tree itself and this user on this machine may always do so.
+   */
+  readonly allowDebug?: boolean
 }
 
 export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
@@ -135,5 +145,7 @@ export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
   stacks: stackPolicyType,
   metrics: option.string(),
   preload: option.checkedBy(checkPreload),
+  debug: option.flag,
+  allowDebug: option.flag,
   allowSpawn: option.checkedBy(hostingSettings),
 }

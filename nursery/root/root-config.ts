@@ -13,6 +13,7 @@ import { type HostingOptions, hostingSettings } from '../placement/hosting-optio
 import { WARM_ACTORS } from '../process/warm-pool.ts'
 import type { NetworkSettings, RuntimeOptions } from '../runtime/runtime-options.ts'
 import type { MeshOptions } from './mesh-options.ts'
+import { readEnvSwitch } from '../../node/input/environment.ts'
 
 /** The settings of a root: checked, with defaults and environment variables filled in. See {@link MeshOptions}. */
 export interface RootConfig extends JoinTarget {
@@ -28,6 +29,7 @@ export interface RootConfig extends JoinTarget {
     | 'warmActors'
     | 'preload'
     | 'quorum'
+    | 'allowDebug'
   >
   /** Without `listen`, the libp2p node picks free local addresses. */
   readonly network: NetworkSettings & { readonly listen: readonly string[] | undefined }
@@ -39,6 +41,7 @@ export interface RootConfig extends JoinTarget {
   readonly voteFile: Parameters<typeof openVoteFile>[0] | undefined
   readonly relay: RelayConfig | undefined
   readonly mdns: boolean
+  readonly debug: boolean
   readonly metrics: EndpointAddress | undefined
   readonly hosting: Required<HostingOptions> | undefined
 }
@@ -97,6 +100,7 @@ export async function loadRootConfig(options: MeshOptions, isHostPeer = false): 
       warmActors,
       preload: [...preload],
       quorum,
+      allowDebug: options.allowDebug,
     },
     ...resolveNetwork(options),
     keepsIdentity: identity === 'kept',
@@ -107,6 +111,7 @@ export async function loadRootConfig(options: MeshOptions, isHostPeer = false): 
     },
     voteFile: mesh !== undefined && mayVote(quorum, name) ? { mesh, name, stateDir: arbiter.stateDir } : undefined,
     mdns,
+    debug: options.debug ?? readEnvSwitch('GREENROOM_DEBUG') === 'on',
     metrics: options.metrics === undefined ? undefined : readEndpointAddress(options.metrics),
     hosting: hostingSettings(options.allowSpawn),
   }

@@ -12,6 +12,9 @@ import type { Boot, Calls, LocalActor } from './boot-stages.ts'
 import type { CancelRequests } from './cancel-requests.ts'
 import { atMost, STOP_TIMEOUT_MS, type Teardown } from './teardown.ts'
 import { listWork, unfinishedCalls } from './unfinished-work.ts'
+import { runningTime } from '../../node/scopes/clock.ts'
+import { heldMs, SHUTDOWN } from '../../node/scopes/holds.ts'
+import { debugHooks } from '../../rpc/debug-hooks.ts'
 
 /** Milliseconds of the grace period that are reserved for `onExit` handlers, but at most a quarter of it. */
 const RELEASE_MS = 200
@@ -116,19 +119,20 @@ async function stopRuntime(
   { nurseries, cancels, exits, teardown }: StopState,
 ): Promise<void> {
   const { options, scope, discovery, rpc } = runtime
-  const begun = performance.now()
+  const begun = runningTime() - heldMs(SHUTDOWN)
   scope.cancel(why)
   await cancels.audited
   discovery.leave()
   // Shutdown escalation bounds this wait.
   await Promise.all(nurseries.values())
+  await debugHooks?.untilResumed()
   // Calls finish first, because they may use resources that the exit handlers release.
   const { graceMs = STOP_TIMEOUT_MS } = options
   const releaseMs = Math.min(RELEASE_MS, graceMs / 4)
   await atMost(graceMs - releaseMs, rpc.idle())
   const cut = unfinishedCalls(runtime)
   if (cut.length > 0) areaLog('nursery').warn(`the grace period of ${graceMs} ms is over; cut off: ${listWork(cut)}`)
-  const leftMs = (options.graceMs ?? Infinity) - (performance.now() - begun)
+  const leftMs = (options.graceMs ?? Infinity) - (runningTime() - heldMs(SHUTDOWN) - begun)
   await exits.run(Math.max(releaseMs, Math.min(EXIT_HANDLERS_MS, leftMs)))
   // Clean-up code may have left new nurseries open. Their children get the usual time.
   for (const late of nurseries.keys()) late.scope.cancel(scope.reason)

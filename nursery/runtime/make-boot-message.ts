@@ -6,7 +6,9 @@ import type { BootMessage } from '../process/boot-message.ts'
 /** The settings of one child. The rest of its boot message comes from the parent. */
 export type BootRequest = Pick<BootMessage, 'name' | 'modules' | 'metadata' | 'logLevel' | 'graceMs' | 'limits'> & {
   readonly statespace: Record<string, unknown>
-} & Partial<Pick<BootMessage, 'treeKey' | 'stacks' | 'startMethod' | 'warmActors' | 'owner' | 'trace' | 'answer'>>
+} & Partial<
+    Pick<BootMessage, 'treeKey' | 'stacks' | 'startMethod' | 'warmActors' | 'owner' | 'trace' | 'debug' | 'answer'>
+  >
 
 export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): BootMessage {
   const { self, host, root, relay, options: own, discovery } = runtime
@@ -37,6 +39,8 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): Bo
     warmActors: request.warmActors ?? own.warmActors,
     limits,
     preload: own.preload ?? [],
+    debug: request.debug,
+    allowDebug: own.allowDebug,
     trace: request.trace,
     answer: request.answer,
   }

@@ -50,6 +50,8 @@ export interface RuntimeOptions {
   readonly metadata: Metadata
   readonly profile: ProfileName
   readonly stacks: StackPolicy
+  /** Whether every member may debug this actor. */
+  readonly allowDebug?: boolean | undefined
   /** The default start method of children. */
   readonly startMethod: StartMethod
   /** Whether several actors run in this process, distinguished by their scopes. */

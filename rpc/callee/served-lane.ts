@@ -92,8 +92,9 @@ export class ServedLane {
     return this.#frames.ended
   }
 
+  /** Leaves out placed actors, so that a host gains no rights over their owner. */
   get sameTree(): boolean {
-    return this.#peerAuth.sameTree
+    return this.#peerAuth.sameTree && !this.#peerAuth.hasPeerKey
   }
 
   *activeCalls(): Generator<CallServed> {

@@ -49,7 +49,7 @@ export class TreeAuth {
   /** Creates the authentication state for a new lane. The peer starts out unverified. */
   forPeer(peer: string): PeerAuth {
     const key = this.#peerKeys.get(peer) ?? this.#treeKey
-    return new PeerAuth(proof(key, this.#self, peer), proof(key, peer, this.#self), this.#policy)
+    return new PeerAuth(proof(key, this.#self, peer), proof(key, peer, this.#self), this.#policy, key !== this.#treeKey)
   }
 }
 
@@ -61,11 +61,14 @@ function proof(key: Uint8Array, from: string, to: string): Uint8Array {
 export class PeerAuth {
   /** This actor's proof, to send to the peer. */
   readonly proof: Uint8Array
+  /** Whether the peer was placed on another host, which therefore knows its key. */
+  readonly hasPeerKey: boolean
   readonly #expected: Uint8Array
   readonly #policy: StackPolicy
   #sameTree = false
 
-  constructor(proof: Uint8Array, expected: Uint8Array, policy: StackPolicy) {
+  constructor(proof: Uint8Array, expected: Uint8Array, policy: StackPolicy, hasPeerKey = false) {
+    this.hasPeerKey = hasPeerKey
     this.proof = proof
     this.#expected = expected
     this.#policy = policy
