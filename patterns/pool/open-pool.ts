@@ -1,0 +1,24 @@
+import { checkBody } from '../../node/scopes/timeouts.ts'
+import type { Pool, PoolOptions } from './pool-types.ts'
+
+/**
+ * Starts a pool of worker actors, runs `body` with it and returns the body's value. A worker that dies is replaced.
+ *
+ * When the body returns, the pool closes its unfinished maps and streams, waits for other tasks and stops the workers.
+ * If the body throws or is cancelled, all tasks are cancelled. No worker outlives the call.
+ *
+ * @throws BootFailed if no worker starts
+ * @throws GreenroomError `NO_WORKER` if no host matches `on` within `waitMs`
+ * @throws InvalidArgument naming the invalid option
+ * @example
+ * ```ts
+ * await openPool({ modules: [images], size: 8 }, async (pool) => {
+ *   for await (const thumb of pool.map(resize, files)) save(thumb)
+ * })
+ * ```
+ */
+export async function openPool<T>(options: PoolOptions, body: (pool: Pool) => T | Promise<T>): Promise<T> {
+  checkBody('openPool', body)
+  const { runPool } = await import('./run-pool.ts')
+  return await runPool(options, body)
+}

@@ -1,0 +1,137 @@
+import { availableParallelism } from 'node:os'
+import { targetOf } from '../../discovery/records/actor-info.ts'
+import type { ActorRecord } from '../../discovery/records/record.ts'
+import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { readVitals } from '../../nursery/observe/read-vitals.ts'
+import { rankHosts } from '../../nursery/placement/host-choice.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { PoolSettings } from './pool-settings.ts'
+import type { Worker } from './worker.ts'
+
+/** Milliseconds before a host is tried again after a failed start. It doubles with each failure in a row. */
+export const POOL_BACKOFF_MS = 250
+export const POOL_BACKOFF_MAX_MS = 30_000
+
+/** A place for workers: a host peer, or this actor's own machine. */
+export class PoolHost {
+  /** `undefined` for this actor's machine. */
+  readonly id: string | undefined
+  /** Those that are starting or ready. */
+  readonly workers = new Set<Worker>()
+  /** Its share of the workers: its cores if they set the pool's size, otherwise 1. */
+  weight = 1
+  /** Whether the answer about its cores is outstanding. */
+  isAsked = false
+  /** Failed starts in a row. */
+  failures = 0
+  #pause: ReturnType<typeof startTimer> | undefined
+
+  constructor(id: string | undefined) {
+    this.id = id
+  }
+
+  get isStarting(): boolean {
+    return this.workers.values().some(({ state }) => state === 'starting')
+  }
+
+  /** After a failure, a host starts one worker at a time until one succeeds. */
+  get acceptsWorker(): boolean {
+    return this.#pause === undefined && (this.failures === 0 || !this.isStarting)
+  }
+
+  backOff(onResume: () => void): void {
+    this.#pause ??= startTimer(Math.min(POOL_BACKOFF_MAX_MS, POOL_BACKOFF_MS * 2 ** this.failures++), () => {
+      this.#pause = undefined
+      onResume()
+    })
+  }
+
+  close(): void {
+    stopTimer(this.#pause)
+  }
+}
+
+/** Tracks the hosts that match a pool's `on`, until the scope is cancelled. */
+export class PoolHosts {
+  /** Hosts with fewer actors come first. */
+  all: readonly PoolHost[] = []
+  readonly #runtime: ActorRuntime
+  readonly #settings: PoolSettings
+  readonly #scope: CancelScope
+  readonly #onChange: () => void
+
+  constructor(runtime: ActorRuntime, settings: PoolSettings, scope: CancelScope, onChange: () => void) {
+    this.#runtime = runtime
+    this.#settings = settings
+    this.#scope = scope
+    this.#onChange = onChange
+    scope.onCancel(() => {
+      for (const host of this.all) host.close()
+    })
+    if (settings.on === undefined) {
+      const here = new PoolHost(undefined)
+      here.weight = availableParallelism()
+      this.all = [here]
+      return
+    }
+    this.#refresh()
+    const unlisten = runtime.discovery.onEvent((event) => {
+      if (event.type !== 'up' && event.type !== 'updated' && event.type !== 'down') return
+      if (event.record.parent !== undefined) return
+      this.#refresh()
+      onChange()
+    })
+    scope.onCancel(unlisten)
+  }
+
+  /** The host that should get the next worker. */
+  emptiest(): PoolHost | undefined {
+    const fill = ({ workers, weight }: PoolHost): number => workers.size / weight
+    const open = this.all.filter((host) => host.acceptsWorker)
+    // A host that fails does not push the others beyond their cores, unless `min` asks for that.
+    const isCapped = this.#settings.max === undefined && this.#count() >= (this.#settings.min ?? 0)
+    return open.filter((host) => !isCapped || fill(host) < 1).sort((a, b) => fill(a) - fill(b))[0]
+  }
+
+  /** A host that should hand one worker over to `target`, so that both have their share. */
+  donorFor(target: PoolHost): PoolHost | undefined {
+    const fillAfter = ({ workers, weight }: PoolHost): number => (workers.size - 1) / weight
+    const [fullest] = this.all.toSorted((a, b) => fillAfter(b) - fillAfter(a))
+    return fullest !== undefined && fillAfter(fullest) > target.workers.size / target.weight ? fullest : undefined
+  }
+
+  #count(): number {
+    return this.all.reduce((sum, { workers }) => sum + workers.size, 0)
+  }
+
+  #refresh(): void {
+    const { registry } = this.#runtime.discovery.state
+    const children = Map.groupBy(registry.actors(), ({ parent }) => parent)
+    const before = this.all
+    this.all = rankHosts(registry, this.#settings.on!, (id) => children.get(id)?.length ?? 0, undefined)
+      .filter(({ status }) => status === 'up')
+      .map((record) => before.find(({ id }) => id === record.peerId) ?? this.#add(record))
+    for (const host of before) {
+      if (this.all.includes(host)) continue
+      host.close()
+      for (const worker of host.workers) worker.retire()
+    }
+  }
+
+  #add(record: ActorRecord): PoolHost {
+    const host = new PoolHost(record.peerId)
+    if (this.#settings.max === undefined) void this.#askCores(host, record)
+    return host
+  }
+
+  async #askCores(host: PoolHost, record: ActorRecord): Promise<void> {
+    host.isAsked = true
+    const asking = this.#scope.run(async () => await readVitals(this.#runtime.rpc.portal(targetOf(record)), { brief: true }))
+    const vitals = await untilCancelled(this.#scope, asking).catch(() => undefined)
+    // A host of the first release does not report its cores.
+    host.weight = Math.max(1, vitals?.cores ?? availableParallelism())
+    host.isAsked = false
+    this.#onChange()
+  }
+}

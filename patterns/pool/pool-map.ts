@@ -1,0 +1,83 @@
+import { GreenroomError, InvalidArgument, TaskFailed } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { CALL_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
+import { ConcurrentMap } from '../operators/concurrent-map.ts'
+import { checkSource, type Source } from '../operators/open-source.ts'
+import { PoolTask } from './pool-task.ts'
+import type { PoolMapOptions, PoolStream, PoolTaskOptions } from './pool-types.ts'
+import type { Scheduler } from './scheduler.ts'
+
+/** The default of `readAhead`, unless the pool is very large. */
+export const POOL_READ_AHEAD = 1_024
+
+const MAP_OPTIONS: OptionTypes<PoolMapOptions> = {
+  ordered: option.boolean,
+  readAhead: option.integer(1, 1_000_000),
+  onProgress: (value, path) => {
+    if (typeof value !== 'function') throw new InvalidArgument(`${path} must be a function, got ${showGiven(value)}`)
+    return value as PoolMapOptions['onProgress']
+  },
+  ...CALL_OPTIONS,
+}
+
+/** Implements `pool.map` and `pool.mapSettled`. @param defaults the options of `pool.with` */
+export function poolMap<Item>(
+  verb: 'pool.map' | 'pool.mapSettled',
+  scheduler: Scheduler,
+  defaults: PoolTaskOptions,
+  fn: AnyFunction,
+  inputs: Source<unknown>,
+  given: PoolMapOptions = {},
+): PoolStream<Item> {
+  const { id, kind } = exposedFunction(fn)
+  if (kind === 'stream') throw new InvalidArgument(`${verb} needs one result for each input, but ${id} is a stream: use pool.run`)
+  checkSource(verb, inputs)
+  const { ordered = true, readAhead, onProgress, signal, ...options } = { ...defaults, ...readOptions(verb, given, MAP_OPTIONS) }
+  const isSettled = verb === 'pool.mapSettled'
+  const total = countOf(inputs)
+  let done = 0
+  let failed = 0
+
+  const apply = (input: unknown, index: number): Promise<unknown> =>
+    scheduler.submit(new PoolTask(id, [input], options)).then(
+      (value) => {
+        onProgress?.({ done: ++done, failed, total })
+        return isSettled ? { status: 'fulfilled', value, index, input } : value
+      },
+      (reason: unknown) => {
+        // Neither of these is the input's fault.
+        if (currentScope().cancelled || (reason instanceof GreenroomError && reason.code === 'NO_WORKER')) throw reason
+        onProgress?.({ done: ++done, failed: ++failed, total })
+        if (!isSettled) throw new TaskFailed(id, index, reason)
+        return { status: 'rejected', reason, index, input }
+      },
+    )
+
+  const onStart = (fail: (error: unknown) => void): (() => void) => {
+    scheduler.assertOpen()
+    signal?.throwIfAborted()
+    const onAbort = (): void => fail(signal?.reason)
+    signal?.addEventListener('abort', onAbort)
+    const unlink = scheduler.streams.onCancel(fail)
+    return () => {
+      unlink()
+      signal?.removeEventListener('abort', onAbort)
+    }
+  }
+
+  return new ConcurrentMap(inputs, apply as (input: unknown, index: number) => Promise<Item>, {
+    concurrency: () => scheduler.capacityFor(id),
+    readAhead: () => readAhead ?? Math.max(POOL_READ_AHEAD, 4 * scheduler.workers.slots),
+    ordered,
+    onStart,
+  })
+}
+
+function countOf(inputs: Source<unknown>): number | undefined {
+  const { length, size = length } = inputs as { length?: unknown; size?: unknown }
+  // A string yields code points, which its length does not count.
+  return typeof inputs === 'object' && Symbol.iterator in inputs && typeof size === 'number' ? size : undefined
+}

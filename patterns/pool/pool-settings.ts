@@ -1,0 +1,53 @@
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { checkActorName } from '../../node/input/actor-name.ts'
+import * as option from '../../node/input/option-types.ts'
+import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
+import { ACTOR_OPTIONS, type ActorOptions, actorSpec, nurserySettings } from '../../nursery/nursery-options.ts'
+import type { HostSelection } from '../../nursery/process/actor-spec.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { PoolOptions, PoolSize } from './pool-types.ts'
+
+/** The most workers of a pool, and the most tasks that one of them runs at a time. */
+export const MAX_POOL_SIZE = 1_024
+/** The default of `size.idleMs`. */
+export const POOL_IDLE_MS = 30_000
+/** The default of `waitMs`. */
+export const POOL_WAIT_MS = 30_000
+
+/** Checked pool options with their defaults. */
+export interface PoolSettings {
+  readonly name: string
+  /** `undefined` in `min` or `max` stands for the number of cores, which changes as hosts come and go. */
+  readonly min: number | undefined
+  readonly max: number | undefined
+  readonly idleMs: number
+  readonly concurrency: number
+  readonly waitMs: number
+  /** Milliseconds that a cancelled task has to end before its worker is killed. */
+  readonly graceMs: number
+  readonly on: HostSelection | undefined
+  readonly actor: ActorOptions
+}
+
+const count = option.integer(1, MAX_POOL_SIZE)
+const bounds = option.nested<PoolSize>({ min: option.integer(0, MAX_POOL_SIZE), max: count, idleMs: option.milliseconds(0) })
+const { restart: _restart, ...WORKER_OPTIONS } = ACTOR_OPTIONS
+const POOL_OPTIONS: OptionTypes<Partial<PoolOptions>> = {
+  name: option.checkedBy(checkActorName),
+  size: (value, path) => (typeof value === 'object' ? bounds(value, path) : count(value, path)),
+  concurrency: count,
+  waitMs: option.milliseconds(0),
+  ...WORKER_OPTIONS,
+}
+
+/** @throws InvalidArgument naming the invalid option */
+export function poolSettings(given: Partial<PoolOptions>, { options: own }: ActorRuntime): PoolSettings {
+  const { name = 'pool', size, concurrency = 1, waitMs = POOL_WAIT_MS, ...actor } = readOptions('openPool', given, POOL_OPTIONS)
+  if (actor.modules === undefined || actor.modules.length === 0)
+    throw new InvalidArgument('openPool needs the modules that its workers serve, such as { modules: [images] }')
+  const { min, max, idleMs = POOL_IDLE_MS } = typeof size === 'object' ? { ...size, min: size.min ?? 0 } : { min: size, max: size }
+  if (min !== undefined && max !== undefined && min > max)
+    throw new InvalidArgument(`size.min must not be above size.max, got ${min} and ${max}`)
+  const { graceMs, on } = actorSpec(name, actor, nurserySettings({}, own.depth, own.graceMs), own.startMethod)
+  return { name, min, max, idleMs, concurrency, waitMs, graceMs, on, actor }
+}

@@ -1,0 +1,74 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { Cancelled } from '../../node/errors/errors.ts'
+import { CancelListener } from '../../node/scopes/cancel-listener.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { currentTracing } from '../../node/scopes/tracing.ts'
+import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
+import { isStream } from '../../rpc/streams/stream-sources.ts'
+import type { PoolTaskOptions } from './pool-types.ts'
+
+/** The queue or the call that has a task now. */
+export interface TaskHolder {
+  onTaskCancelled(task: PoolTask): void
+}
+
+/** One task, from its submission to its outcome. */
+export class PoolTask extends CancelListener {
+  readonly functionId: string
+  readonly args: readonly unknown[]
+  readonly options: PoolTaskOptions
+  /** Set for an `async function*`. It receives the stream, and the task ends when the producer does. */
+  readonly onStream: ((stream: RemoteStream<unknown>) => void) | undefined
+  /** A task with a streaming result or argument cannot be batched or sent again. */
+  readonly hasStreams: boolean
+  /** Restores the submitter's trace, since the task is sent later from other code. */
+  readonly inTrace = currentTracing() === undefined ? undefined : AsyncLocalStorage.snapshot()
+  readonly outcome = Promise.withResolvers<unknown>()
+  holder: TaskHolder | undefined
+  /** Why the task was cancelled, and the error that its caller gets for that. */
+  cancelled: { readonly reason: Cancelled; readonly error: unknown } | undefined
+  /** How often it met a dead worker after it may have started, and before. */
+  lostRuns = 0
+  lostSends = 0
+  /** Its neighbours in the queue. */
+  previous: PoolTask | undefined
+  next: PoolTask | undefined
+
+  constructor(functionId: string, args: readonly unknown[], options: PoolTaskOptions, onStream?: PoolTask['onStream']) {
+    super()
+    this.functionId = functionId
+    this.args = args
+    this.options = options
+    this.onStream = onStream
+    this.hasStreams = onStream !== undefined || args.some(isStream)
+  }
+
+  /** Follows the current scope and the signal, until {@link stopListening}. */
+  listen(): void {
+    const { signal } = this.options
+    signal?.addEventListener('abort', this)
+    currentScope().link(this)
+    if (signal?.aborted === true) this.handleEvent()
+  }
+
+  stopListening(): void {
+    this.holder = undefined
+    this.unlink()
+    this.options.signal?.removeEventListener('abort', this)
+  }
+
+  cancel(reason: Cancelled, error: unknown = reason): void {
+    if (this.cancelled !== undefined) return
+    this.cancelled = { reason, error }
+    this.holder?.onTaskCancelled(this)
+  }
+
+  /** The signal's listener. */
+  handleEvent(): void {
+    this.cancel(new Cancelled('the caller', 'its signal was aborted'), this.options.signal?.reason)
+  }
+
+  protected override onCancelled(reason: Cancelled): void {
+    this.cancel(reason)
+  }
+}

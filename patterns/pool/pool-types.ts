@@ -1,0 +1,125 @@
+import type { ActorRef } from '../../node/errors/errors.ts'
+import type { ActorOptions } from '../../nursery/nursery-options.ts'
+import type { AnyFunction } from '../../rpc/functions/exposed.ts'
+import type { Source } from '../operators/open-source.ts'
+
+/** The bounds of a pool that grows while tasks wait and shrinks when workers are idle. */
+export interface PoolSize {
+  /** Workers that stay when idle, 0 to 1,024. Default 0. */
+  readonly min?: number
+  /** 1 to 1,024. Default: the number of cores, or `min` if that is more. */
+  readonly max?: number
+  /** Milliseconds without a task after which a worker above `min` stops. Default 30,000. */
+  readonly idleMs?: number
+}
+
+/** Options for `openPool`. Those of `startActor` apply to each worker. */
+export interface PoolOptions extends Omit<ActorOptions, 'restart'> {
+  readonly modules: NonNullable<ActorOptions['modules']>
+  /** The name of the pool and of its workers. Default `pool`. */
+  readonly name?: string
+  /** The number of workers, 1 to 1,024. Default: the cores of this machine or, with `on`, of all matching hosts. */
+  readonly size?: number | PoolSize
+  /**
+   * Tasks that one worker runs at a time, 1 to 1,024. Default 1. Raise it for tasks that mostly wait, or to hide a
+   * network's round trips. Tasks in one worker delay each other while they compute, and fail together if it dies.
+   */
+  readonly concurrency?: number
+  /** Milliseconds to wait for a host while the pool has no worker. Default 30,000. */
+  readonly waitMs?: number
+}
+
+/** Options for the tasks of a pool. */
+export interface PoolTaskOptions {
+  /** Aborting the signal cancels the tasks, which reject with its reason. */
+  readonly signal?: AbortSignal
+  /**
+   * Milliseconds that each task may run before it is cancelled and fails with `DeadlineExceeded`. Time in the queue does
+   * not count. Default: no timeout.
+   */
+  readonly timeout?: number
+  /**
+   * Declares that tasks are safe to run more than once. A task whose worker dies then runs up to 3 times in total. Errors
+   * and timeouts are not retried. Not allowed for streams or streaming arguments.
+   */
+  readonly retry?: 'idempotent'
+}
+
+/** How far a `pool.map` has come. */
+export interface PoolProgress {
+  /** Tasks that have ended, including those that failed. */
+  readonly done: number
+  readonly failed: number
+  /** The number of inputs, if they have a `length` or a `size`. */
+  readonly total: number | undefined
+}
+
+/** Options for `pool.map` and `pool.mapSettled`. */
+export interface PoolMapOptions extends PoolTaskOptions {
+  /** Whether results keep the order of the inputs. Default true. */
+  readonly ordered?: boolean
+  /**
+   * The most inputs that may be read and not yet delivered, 1 to 1,000,000. Default 1,024, or four times the tasks that
+   * the pool can run at once if that is more. The map reads only as many as keep the workers busy.
+   */
+  readonly readAhead?: number
+  /** Called whenever a task ends. An error that it throws ends the map. */
+  readonly onProgress?: (progress: PoolProgress) => void
+}
+
+/** An item of `pool.mapSettled`. `index` is the position of `input` among the inputs, from 0. */
+export type PoolOutcome<Input, Result> = { readonly index: number; readonly input: Input } & (
+  | { readonly status: 'fulfilled'; readonly value: Result }
+  | { readonly status: 'rejected'; readonly reason: unknown }
+)
+
+/** Values from a pool. Leaving the loop, or disposal, cancels the work and waits for it to end. */
+export type PoolStream<T> = AsyncIterableIterator<T, undefined> & AsyncDisposable
+
+/** The return type of `pool.run(fn)`: a stream for an `async function*`, otherwise a promise of the value. */
+export type PoolResult<F extends AnyFunction> = [ReturnType<F>] extends [never]
+  ? Promise<never>
+  : ReturnType<F> extends AsyncIterable<infer T>
+    ? PoolStream<T>
+    : Promise<Awaited<ReturnType<F>>>
+
+/** Runs exposed functions on a set of workers. */
+export interface Pool {
+  /** The workers that accept tasks now. `host` is set for those that were started with `on`. */
+  readonly workers: readonly (ActorRef & { readonly host: ActorRef | undefined })[]
+  /**
+   * Runs a function on the next free worker, as `portal.run` does on one actor. The arguments are copied when the task
+   * is sent, so do not change them before it ends. A stream occupies its worker until it ends.
+   *
+   * @throws RemoteActorError if the function threw; `cause` is its error
+   * @throws ActorDied if the worker died during the task
+   * @throws GreenroomError `NO_WORKER` if no worker can be started
+   * @throws LimitExceeded if 2,000,000 tasks are waiting already
+   */
+  run<F extends AnyFunction>(fn: F, ...args: Parameters<F>): PoolResult<F>
+  /**
+   * Runs `fn(input)` for each input and yields the results. It starts at the first read and reads the inputs lazily.
+   *
+   * @throws TaskFailed at the first failure, after cancelling the other tasks; it has the input's `index` and a `cause`
+   * @example
+   * ```ts
+   * for await (const thumb of pool.map(resize, files, { retry: 'idempotent' })) save(thumb)
+   * ```
+   */
+  map<Input, Result>(fn: (input: Input) => Result, inputs: Source<Input>, options?: PoolMapOptions): PoolStream<Awaited<Result>>
+  /** Like {@link map}, but yields each task's value or error and carries on. */
+  mapSettled<Input, Result>(
+    fn: (input: Input) => Result,
+    inputs: Source<Input>,
+    options?: PoolMapOptions,
+  ): PoolStream<PoolOutcome<Input, Awaited<Result>>>
+  /**
+   * Returns a view of this pool that applies a signal, timeout or retry policy to each task.
+   *
+   * @example
+   * ```ts
+   * await pool.with({ timeout: 5_000 }).run(resize, file)
+   * ```
+   */
+  with(options: PoolTaskOptions): Pool
+}

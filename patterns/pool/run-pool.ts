@@ -1,0 +1,52 @@
+import { readOptions } from '../../node/input/read-options.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { openNursery } from '../../nursery/nursery.ts'
+import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { CALL_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
+import { poolMap } from './pool-map.ts'
+import { poolSettings } from './pool-settings.ts'
+import { PoolTask } from './pool-task.ts'
+import type { Pool, PoolOptions, PoolResult, PoolTaskOptions } from './pool-types.ts'
+import { Scheduler } from './scheduler.ts'
+import { TaskStream } from './task-stream.ts'
+
+/** Implements `openPool`. */
+export async function runPool<T>(options: PoolOptions, body: (pool: Pool) => T | Promise<T>): Promise<T> {
+  const runtime = currentRuntime()
+  const settings = poolSettings(options, runtime)
+  // The nursery ties the pool to its actor, whatever scope the caller is in.
+  return await openNursery(async function pool() {
+    const scope = new CancelScope(currentScope())
+    const scheduler = new Scheduler(runtime, settings, scope)
+    const unregister = runtime.patterns.add(() => scheduler.figures)
+    try {
+      await scheduler.workers.open()
+      const value = await body(poolView(scheduler, {}))
+      await scheduler.drain()
+      return value
+    } finally {
+      scope.cancel('its pool has ended')
+      await scheduler.drain()
+      await scheduler.workers.closed()
+      scope.close()
+      unregister()
+    }
+  })
+}
+
+function poolView(scheduler: Scheduler, options: PoolTaskOptions): Pool {
+  return {
+    get workers() {
+      return scheduler.workers.ready.map(({ portal: { name, id }, host }) => ({ name, id, host }))
+    },
+    run<F extends AnyFunction>(fn: F, ...args: Parameters<F>) {
+      const { id, kind } = exposedFunction(fn)
+      const result = kind === 'stream' ? new TaskStream(scheduler, id, args, options) : scheduler.submit(new PoolTask(id, args, options))
+      return result as PoolResult<F>
+    },
+    map: (fn, inputs, given) => poolMap('pool.map', scheduler, options, fn, inputs, given),
+    mapSettled: (fn, inputs, given) => poolMap('pool.mapSettled', scheduler, options, fn, inputs, given),
+    with: (more) => poolView(scheduler, { ...options, ...readOptions('pool.with', more, CALL_OPTIONS) }),
+  }
+}

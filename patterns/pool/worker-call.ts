@@ -1,0 +1,152 @@
+import { ActorDied, Cancelled, DeadlineExceeded, RemoteActorError } from '../../node/errors/errors.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import type { BatchEntry, BatchReply } from '../../nursery/child/serve-batches.ts'
+import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import { builtinId } from '../../rpc/functions/builtins.ts'
+import type { PoolTask, TaskHolder } from './pool-task.ts'
+import type { Worker } from './worker.ts'
+
+/** Milliseconds after which the tasks of a batch that have not started go back to the queue. */
+export const POOL_RECALL_MS = 10
+
+/** Receives each task of a call exactly once. */
+export interface TaskSink {
+  succeed(task: PoolTask, value: unknown): void
+  fail(task: PoolTask, error: unknown): void
+  /** The task never started. */
+  requeue(task: PoolTask): void
+  lose(task: PoolTask, death: ActorDied): void
+}
+
+/** One call to a worker, which carries one task or a batch. It enforces their timeouts and cancels. */
+export class WorkerCall implements TaskHolder {
+  readonly #worker: Worker
+  readonly #tasks: PoolTask[]
+  readonly #batch: BatchEntry[] | undefined
+  readonly #sink: TaskSink
+  readonly #graceMs: number
+  readonly #scope: CancelScope
+  /** The index of the first task without an outcome. */
+  #current = 0
+  #recallTimer: NodeJS.Timeout | undefined
+  #timeout: ReturnType<typeof startTimer> | undefined
+  #killTimer: LoopTimer | undefined
+  #isTimedOut = false
+  #isAnswered = false
+
+  constructor(worker: Worker, tasks: PoolTask[], batch: BatchEntry[] | undefined, sink: TaskSink, graceMs: number) {
+    this.#worker = worker
+    this.#tasks = tasks
+    this.#batch = batch
+    this.#sink = sink
+    this.#graceMs = graceMs
+    this.#scope = CancelScope.beside(worker.scope)
+    // A cancelled call must not give up before the kill, or the worker would count as free.
+    this.#scope.ackMs = graceMs + CANCEL_ACK_MS
+    for (const task of tasks) task.holder = this
+  }
+
+  /** Resolves when the sink has every task, with those that may have run. Never rejects. */
+  async run(): Promise<readonly PoolTask[]> {
+    const send = (): Promise<BatchReply> => this.#scope.run(() => this.#send())
+    let reply: BatchReply | { readonly error: unknown }
+    try {
+      reply = await (this.#tasks[0]!.inTrace?.(send) ?? send())
+    } catch (error) {
+      reply = { error }
+    }
+    this.#isAnswered = true
+    this.#recall()
+    stopTimer(this.#timeout)
+    const task = this.#tasks[this.#current]
+    if (task !== undefined) {
+      if ('error' in reply) await this.#fail(task, reply.error)
+      else if (reply.length === 1) this.#succeed(task, reply[0])
+      else this.#sink.requeue(task)
+    }
+    this.#killTimer?.stop()
+    return this.#tasks
+  }
+
+  /** Cancels all of its tasks. */
+  cancel(reason: Cancelled): void {
+    for (const task of this.#tasks.slice(this.#current)) task.cancel(reason)
+  }
+
+  onTaskCancelled(task: PoolTask): void {
+    this.#recall()
+    if (task.holder !== this) return
+    const { reason } = task.cancelled!
+    this.#scope.cancel(reason)
+    const why = `${task.functionId} did not end within ${this.#graceMs} ms of its cancel (${reason.why})`
+    this.#killTimer = new LoopTimer(this.#graceMs, () => this.#worker.kill(why))
+  }
+
+  async #send(): Promise<BatchReply> {
+    const { portal, journal } = this.#worker
+    if (this.#batch !== undefined) {
+      journal!.reset()
+      this.#recallTimer = setTimeout(() => this.#recall(), POOL_RECALL_MS)
+      return (await portal.call(builtinId('batch'), this.#batch)) as BatchReply
+    }
+    const { functionId, args, onStream } = this.#tasks[0]!
+    this.#armTimeout()
+    if (onStream === undefined) return [await portal.call(functionId, ...args)]
+    const stream = portal.stream(functionId, ...args)
+    onStream(stream)
+    return [await stream.finished()]
+  }
+
+  /** Reduces a batch to the one task that may be running: delivers the results before it and requeues the rest. */
+  #recall(): void {
+    if (this.#batch === undefined) return
+    clearTimeout(this.#recallTimer)
+    for (const result of this.#worker.journal!.stopAndRead()) {
+      const task = this.#tasks[this.#current++]!
+      try {
+        this.#succeed(task, decode(result))
+      } catch (error) {
+        this.#sink.fail(task, error)
+      }
+    }
+    while (this.#tasks.length > this.#current + 1) this.#sink.requeue(this.#tasks.pop()!)
+    this.#armTimeout()
+  }
+
+  #armTimeout(): void {
+    const task = this.#tasks[this.#current]
+    const ms = task?.options.timeout
+    if (task === undefined || ms === undefined || this.#isAnswered) return
+    const expire = (): void => {
+      if (this.#isAnswered || task.cancelled !== undefined) return
+      this.#isTimedOut = true
+      const late = new DeadlineExceeded(ms, `running ${task.functionId} in ${this.#worker.portal.name}`)
+      task.cancel(new Cancelled('the caller', `its ${ms} ms were over`), late)
+    }
+    // If this process was busy, the result may have arrived in time. Let the sockets be read first.
+    this.#timeout ??= startTimer(ms, () => setImmediate(expire))
+  }
+
+  #succeed(task: PoolTask, value: unknown): void {
+    if (this.#isTimedOut) this.#sink.fail(task, task.cancelled!.error)
+    else this.#sink.succeed(task, value)
+  }
+
+  async #fail(task: PoolTask, error: unknown): Promise<void> {
+    const death = await this.#deathBehind(error)
+    if (death === undefined) return this.#sink.fail(task, error === task.cancelled?.reason ? task.cancelled?.error : error)
+    this.#worker.lose(death)
+    this.#sink.lose(task, death)
+  }
+
+  /** A worker that somebody stops cancels its tasks. A ping tells that from a task that threw `Cancelled` itself. */
+  async #deathBehind(error: unknown): Promise<ActorDied | undefined> {
+    const { portal } = this.#worker
+    if (error instanceof ActorDied && error.actor.id === portal.id) return error
+    if (!(error instanceof RemoteActorError && error.cause instanceof Cancelled)) return undefined
+    return (await this.#worker.answers()) ? undefined : new ActorDied(portal, `it was ${error.cause.message}`, { cause: error })
+  }
+}

@@ -1,0 +1,234 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { ActorDied, describeError, GreenroomError } from '../../node/errors/errors.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { noHost } from '../../nursery/placement/host-choice.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { type PoolHost, PoolHosts } from './pool-hosts.ts'
+import { MAX_POOL_SIZE, type PoolSettings } from './pool-settings.ts'
+import { Worker } from './worker.ts'
+
+/** What the workers need from the scheduler. */
+export interface Demand {
+  /** Tasks that are queued or running. */
+  readonly unfinished: number
+  /** A worker may have become free. */
+  wake(): void
+  /** No worker can be started. */
+  failQueued(error: Error): void
+}
+
+/** Keeps the right number of workers, spread over the matching hosts, until the scope is cancelled. */
+export class WorkerSet {
+  /** Workers that died or were killed. */
+  replaced = 0
+  readonly #runtime: ActorRuntime
+  readonly #settings: PoolSettings
+  readonly #scope: CancelScope
+  readonly #demand: Demand
+  readonly #hosts: PoolHosts
+  /** Every worker that has not exited, oldest first. */
+  readonly #all = new Set<Worker>()
+  readonly #log = areaLog('nursery')
+  readonly #adjust = (): void => this.#scope.run(() => this.#reconcile())
+  #max = 0
+  /** Workers that are starting or ready. */
+  #live = 0
+  #opening: PromiseWithResolvers<void> | undefined
+  #bootError: unknown
+  #idleTimer: ReturnType<typeof startTimer> | undefined
+  #waitTimer: ReturnType<typeof startTimer> | undefined
+  #hasWaited = false
+
+  constructor(runtime: ActorRuntime, settings: PoolSettings, scope: CancelScope, demand: Demand) {
+    this.#runtime = runtime
+    this.#settings = settings
+    this.#scope = scope
+    this.#demand = demand
+    this.#hosts = new PoolHosts(runtime, settings, scope, this.#adjust)
+    scope.onCancel((reason) => {
+      stopTimer(this.#idleTimer)
+      stopTimer(this.#waitTimer)
+      this.#opening?.reject(reason)
+    })
+  }
+
+  get ready(): Worker[] {
+    return [...this.#all].filter(({ state }) => state === 'ready')
+  }
+
+  /** How many calls the pool runs at once at its full size. */
+  get slots(): number {
+    return this.#max * this.#settings.concurrency
+  }
+
+  /** Starts the first workers. @throws if none of them starts */
+  async open(): Promise<void> {
+    this.#scope.throwIfCancelled()
+    const { promise } = (this.#opening = Promise.withResolvers<void>())
+    this.#adjust()
+    await promise
+  }
+
+  /** Resolves when every worker has exited. Cancel the scope first. */
+  async closed(): Promise<void> {
+    await Promise.all([...this.#all].map(({ ended }) => ended))
+  }
+
+  /** The least loaded worker with room for a call. Older ones are preferred, so that surplus workers stay idle. */
+  free(): Worker | undefined {
+    let best: Worker | undefined
+    for (const worker of this.#all) {
+      if (worker.state !== 'ready' || worker.isSuspect) continue
+      if (worker.load === 0) return worker
+      if (worker.load < (best?.load ?? this.#settings.concurrency)) best = worker
+    }
+    return best
+  }
+
+  /** Called when tasks wait and no worker is free. */
+  grow(): void {
+    if (this.#live < this.#max) this.#adjust()
+  }
+
+  /** Called when a call has ended. */
+  release(worker: Worker): void {
+    worker.endCall()
+    if (this.#idleTimer === undefined && this.#live > this.#min) this.#adjust()
+  }
+
+  get #min(): number {
+    return this.#settings.min ?? this.#max
+  }
+
+  #reconcile(): void {
+    if (this.#scope.cancelled) return
+    const hosts = this.#hosts.all
+    const cores = hosts.reduce((sum, { weight }) => sum + weight, 0)
+    this.#max = this.#settings.max ?? Math.min(MAX_POOL_SIZE, Math.max(1, cores, this.#settings.min ?? 0))
+    this.#live = hosts.reduce((sum, { workers }) => sum + workers.size, 0)
+    const needed = Math.ceil(this.#demand.unfinished / this.#settings.concurrency)
+    const wanted = Math.max(this.#min, Math.min(this.#max, needed))
+    this.#retireIdle(wanted)
+    let host: PoolHost | undefined
+    while ((host = this.#hosts.emptiest()) !== undefined && this.#live < wanted) this.#start(host)
+    if (host !== undefined && !hosts.some(({ isStarting }) => isStarting)) {
+      const donor = this.#hosts.donorFor(host)
+      if (donor !== undefined) this.#start(host, donor)
+    }
+    this.#checkAvailability(wanted)
+  }
+
+  /** @param donor the host that gives up a worker once this one is ready */
+  #start(host: PoolHost, donor?: PoolHost): void {
+    const worker = new Worker(this.#runtime, this.#settings, this.#scope, host.id, {
+      onReady: () => {
+        host.failures = 0
+        this.#bootError = undefined
+        const [spare] = [...(donor?.workers ?? [])].sort((a, b) => a.load - b.load)
+        if (spare !== undefined) this.#retire(spare)
+        this.#adjust()
+        this.#demand.wake()
+      },
+      onBootFailed: (error) => {
+        // If the pool fails to open here, it throws the error instead.
+        if (host.failures === 0 && (this.#opening === undefined || host.id !== undefined)) this.#warn(describeError(error))
+        this.#bootError = error
+        host.workers.delete(worker)
+        host.backOff(this.#adjust)
+        this.#adjust()
+      },
+      onLost: (death) => this.#onLost(host, worker, death),
+    })
+    host.workers.add(worker)
+    this.#live++
+    this.#all.add(worker)
+    void worker.ended.then(() => this.#all.delete(worker))
+  }
+
+  #onLost(host: PoolHost, worker: Worker, death: ActorDied): void {
+    this.replaced++
+    this.#scope.run(() => this.#warn(`replacing a worker: ${death.message}`))
+    // A worker that dies without any task would otherwise restart in a tight loop.
+    if (host.workers.delete(worker) && !worker.wasUsed) host.backOff(this.#adjust)
+    // The whole host may be gone, and a retried task must not use up its attempts there.
+    if (host.id !== undefined) for (const other of host.workers) void this.#verify(other)
+    this.#adjust()
+  }
+
+  async #verify(worker: Worker): Promise<void> {
+    if (worker.state !== 'ready' || worker.isSuspect) return
+    worker.isSuspect = true
+    if (!(await worker.answers())) worker.lose(new ActorDied(worker.portal, 'it does not answer', { lost: true }))
+    worker.isSuspect = false
+    this.#demand.wake()
+  }
+
+  #retire(worker: Worker): void {
+    for (const { workers } of this.#hosts.all) if (workers.delete(worker)) this.#live--
+    worker.retire()
+  }
+
+  #retireIdle(wanted: number): void {
+    stopTimer(this.#idleTimer)
+    this.#idleTimer = undefined
+    const idle = this.ready.filter(({ load }) => load === 0).sort((a, b) => a.idleSince - b.idleSince)
+    for (const worker of idle) {
+      if (this.#live <= this.#min || this.#min === this.#max) return
+      const leftMs = worker.idleSince + this.#settings.idleMs - now()
+      if (leftMs > 0) {
+        this.#idleTimer = startTimer(leftMs, this.#adjust)
+        return
+      }
+      if (this.#live > wanted) this.#retire(worker)
+    }
+  }
+
+  /** Finishes the opening, or fails what waits for a pool without workers. */
+  #checkAvailability(wanted: number): void {
+    const { on, waitMs } = this.#settings
+    const isStarting = this.#hosts.all.some((host) => host.isStarting || host.isAsked)
+    if (wanted === 0 || this.ready.length > 0) {
+      this.#stopWaiting()
+      if (isStarting) return
+      this.#opening?.resolve()
+      this.#opening = undefined
+      return
+    }
+    if (this.#opening === undefined && this.#demand.unfinished === 0) return this.#stopWaiting()
+    // Once the pool is open, a host may be rebooting, so a failed start there is not final.
+    const hasFailed = this.#bootError !== undefined && (this.#opening !== undefined || on === undefined)
+    const isTrying = this.#hosts.all.some((host) => host.isStarting && (host.failures === 0 || on === undefined))
+    if ((hasFailed || this.#hasWaited) && !isTrying) return this.#giveUp()
+    if (this.#waitTimer !== undefined) return
+    if (this.#hosts.all.length === 0) this.#warn(`waiting up to ${waitMs} ms, because ${this.#whyNoWorker()}`)
+    this.#waitTimer = startTimer(waitMs, () => {
+      this.#hasWaited = true
+      this.#adjust()
+    })
+  }
+
+  #giveUp(): void {
+    const cause = this.#bootError
+    const message = `pool '${this.#settings.name}' has no worker: ${this.#whyNoWorker()}`
+    const error = new GreenroomError('NO_WORKER', message, cause === undefined ? {} : { cause })
+    this.#stopWaiting()
+    this.#opening?.reject(cause ?? error)
+    this.#demand.failQueued(error)
+  }
+
+  #stopWaiting(): void {
+    stopTimer(this.#waitTimer)
+    this.#waitTimer = undefined
+    this.#hasWaited = false
+  }
+
+  #whyNoWorker(): string {
+    if (this.#hosts.all.length === 0) return noHost(this.#runtime.discovery.state.registry, this.#settings.on!)
+    return this.#bootError === undefined ? 'its workers end right after their start' : describeError(this.#bootError)
+  }
+
+  #warn(message: string): void {
+    this.#log.warn(`pool '${this.#settings.name}': ${message}`)
+  }
+}

@@ -1,0 +1,146 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { ActorDied, type ActorRef, BootFailed, describeError } from '../../node/errors/errors.ts'
+import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { now } from '../../node/scopes/clock.ts'
+import { type Nursery, openNursery } from '../../nursery/nursery.ts'
+import type { ActorProcess } from '../../nursery/process/actor-process.ts'
+import { JournalReader } from '../../nursery/process/batch-journal.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
+import { builtinId } from '../../rpc/functions/builtins.ts'
+import type { PoolSettings } from './pool-settings.ts'
+
+/** Callbacks to a worker's owner. After `onBootFailed` or `onLost` there are no more. */
+export interface WorkerEvents {
+  onReady(): void
+  onBootFailed(error: unknown): void
+  onLost(death: ActorDied): void
+}
+
+/** One worker actor. It has a nursery of its own, so that its death cancels nothing else. */
+export class Worker {
+  /** Cancelled when the actor is to stop. */
+  readonly scope: CancelScope
+  /** Resolves when the actor has exited and its calls have ended. Never rejects. */
+  readonly ended: Promise<void>
+  /** A `retiring` worker finishes its calls and then stops. */
+  state: 'starting' | 'ready' | 'retiring' | 'stopped' = 'starting'
+  /** Set while the worker has to prove that it is alive before it gets more tasks. */
+  isSuspect = false
+  /** Calls in flight. */
+  load = 0
+  wasUsed = false
+  idleSince = 0
+  /** Set if the worker takes batches. */
+  journal: JournalReader | undefined
+  readonly #runtime: ActorRuntime
+  readonly #settings: PoolSettings
+  readonly #events: WorkerEvents
+  readonly #drained = Promise.withResolvers<void>()
+  #portal: Portal | undefined
+  #process: ActorProcess | undefined
+
+  /** @param hostId the host peer to start on, or `undefined` for a child of this actor */
+  constructor(runtime: ActorRuntime, settings: PoolSettings, parent: CancelScope, hostId: string | undefined, events: WorkerEvents) {
+    this.#runtime = runtime
+    this.#settings = settings
+    this.#events = events
+    this.scope = new CancelScope(parent)
+    this.scope.onCancel(() => {
+      this.state = 'stopped'
+      if (this.load === 0) this.#drained.resolve()
+    })
+    this.ended = this.scope.run(async () => await this.#run(hostId))
+  }
+
+  /** Available once the worker is ready. */
+  get portal(): Portal {
+    return this.#portal!
+  }
+
+  get host(): ActorRef | undefined {
+    return this.#process?.host
+  }
+
+  beginCall(): void {
+    this.load++
+    this.wasUsed = true
+  }
+
+  endCall(): void {
+    if (--this.load > 0) return
+    this.idleSince = now()
+    if (this.state === 'retiring') this.retire()
+    else if (this.state === 'stopped') this.#drained.resolve()
+  }
+
+  retire(): void {
+    this.state = 'retiring'
+    if (this.load === 0) this.scope.cancel('its pool no longer needs it')
+  }
+
+  /** Stops using a worker that has died or cannot be reached. */
+  lose(death: ActorDied): void {
+    if (this.state === 'stopped') return
+    const wasStarting = this.state === 'starting'
+    this.scope.cancel(`its pool replaces it (${death.message})`)
+    if (wasStarting) this.#events.onBootFailed(new BootFailed(this.#settings.name, death.message, { cause: death }))
+    else this.#events.onLost(death)
+  }
+
+  kill(why: string): void {
+    if (this.state === 'stopped') return
+    void this.#process!.destroy('its pool', why)
+    this.lose(new ActorDied(this.portal, `it was killed by its pool: ${why}`))
+  }
+
+  /** Whether the actor still serves calls. */
+  async answers(): Promise<boolean> {
+    try {
+      await untilCancelled(this.scope, this.scope.run(async () => await this.portal.ping()))
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  async #run(hostId: string | undefined): Promise<void> {
+    try {
+      await openNursery(async (nursery) => await this.#start(nursery, hostId))
+    } catch (error) {
+      if (this.state === 'starting') {
+        this.scope.cancel('it did not start')
+        this.#events.onBootFailed(error)
+      }
+    }
+    await this.#drained.promise
+    this.journal?.close()
+    this.scope.close()
+  }
+
+  async #start(nursery: Nursery, hostId: string | undefined): Promise<void> {
+    const { name, actor, concurrency } = this.#settings
+    const portal = await nursery.startActor(name, hostId === undefined ? actor : { ...actor, on: { id: hostId } })
+    const process = this.#runtime.children.find(portal.id)
+    if (process === undefined) throw new BootFailed(name, 'it ended right after its start')
+    this.#portal = portal
+    this.#process = process
+    void process.crashed.then((death) => this.lose(death))
+    void process.exited.then(({ death }) => this.lose(death ?? new ActorDied(portal, 'it was cancelled')))
+    // Connect now, so that no task's timeout includes the handshake.
+    await portal.ping()
+    if (hostId === undefined && concurrency === 1 && this.#runtime.options.sharesProcess !== true) await this.#openJournal()
+    if (this.state !== 'starting') return
+    this.state = 'ready'
+    this.idleSince = now()
+    this.#events.onReady()
+  }
+
+  async #openJournal(): Promise<void> {
+    try {
+      this.journal = await JournalReader.create(async (path) => await this.portal.call(builtinId('openJournal'), path))
+    } catch (error) {
+      areaLog('nursery').debug(`a worker of ${this.#settings.name} takes no batches: ${describeError(error)}`)
+    }
+  }
+}
