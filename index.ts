@@ -54,6 +54,7 @@ export {
   NotExposed,
   ProtocolError,
   RemoteActorError,
+  TaskFailed,
   TooManyRestarts,
   type ActorRef,
 } from './node/errors/errors.ts'
@@ -124,6 +125,18 @@ export { batch, type BatchOptions } from './patterns/operators/batch.ts'
 export { mapConcurrent, type MapConcurrentOptions } from './patterns/operators/map-concurrent.ts'
 export { merge } from './patterns/operators/merge.ts'
 export { share, type SharedStream } from './patterns/operators/share.ts'
+export { openPool } from './patterns/pool/open-pool.ts'
+export type {
+  Pool,
+  PoolMapOptions,
+  PoolOptions,
+  PoolOutcome,
+  PoolProgress,
+  PoolResult,
+  PoolSize,
+  PoolStream,
+  PoolTaskOptions,
+} from './patterns/pool/pool-types.ts'
 export type { Context, ContextStream } from './rpc/streams/context.ts'
 export { expose, type AnyFunction, type ExposedModule, type FunctionKind } from './rpc/functions/exposed.ts'
 export type { StackPolicy } from './rpc/wire/tree-auth.ts'

@@ -8,6 +8,8 @@ import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { privateMesh } from '../nursery/runtime/runtime-options.ts'
 import { startRuntime } from '../nursery/runtime/start-runtime.ts'
 import { serveBuiltins } from '../nursery/observe/builtins.ts'
+import { openHosting } from '../nursery/placement/hosting.ts'
+import { type HostingOptions, hostingSettings } from '../nursery/placement/hosting-options.ts'
 import { ignoreUnhandledCancellations } from '../nursery/root/unhandled-cancellations.ts'
 import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
 import { TREE_KEY_BYTES } from '../rpc/wire/tree-auth.ts'
@@ -29,11 +31,14 @@ export interface TestActorOptions extends MetadataOptions {
   /** Modules from `expose` that other actors may call; default none. */
   readonly modules?: readonly ExposedModule[]
   readonly statespace?: Record<string, unknown>
+  /** Makes the actor a host for the `on` option of pools and actors, as for `run`. Default false. */
+  readonly allowSpawn?: boolean | HostingOptions
 }
 
 const TEST_ACTOR_OPTIONS: OptionTypes<TestActorOptions> = {
   modules: option.checkedBy<readonly ExposedModule[]>(checkModules),
   statespace: option.record,
+  allowSpawn: option.checkedBy(hostingSettings),
   ...METADATA_OPTIONS,
 }
 
@@ -116,7 +121,12 @@ class InProcessMesh implements TestMesh {
 
   async #start(name: string, options: TestActorOptions): Promise<LiveActor> {
     checkActorName(name)
-    const { modules = [], statespace = {}, ...labels } = readOptions('startActor', options, TEST_ACTOR_OPTIONS)
+    const {
+      modules = [],
+      statespace = {},
+      allowSpawn,
+      ...labels
+    } = readOptions('startActor', options, TEST_ACTOR_OPTIONS)
     const copy = copyValue(statespace, 'statespace')
     const metadata = checkMetadata(labels)
     if (this.#actors.length + this.#starting > MAX_TEST_ACTORS)
@@ -147,6 +157,8 @@ class InProcessMesh implements TestMesh {
           carriers: this.#carriers,
         })
         serveBuiltins(runtime)
+        const hosting = hostingSettings(allowSpawn)
+        if (hosting !== undefined) await runtime.scope.run(async () => await openHosting(runtime, hosting))
         this.#carriers.add(runtime)
         const caller = this.#test?.runtime.rpc ?? runtime.rpc
         const actor = new LiveActor(runtime, caller, async (ended) => await this.#forget(ended))

@@ -164,6 +164,17 @@ export class TooManyRestarts extends GreenroomError {
   }
 }
 
+/** A task of `pool.map` failed, which ended the map. `cause` is the task's error. Code `TASK_FAILED`. */
+export class TaskFailed extends GreenroomError {
+  /** The position of the task's input, from 0. */
+  readonly index: number
+
+  constructor(functionId: string, index: number, cause: unknown) {
+    super('TASK_FAILED', `${functionId} failed for the input at index ${index}: ${describeError(cause)}`, { cause })
+    this.index = index
+  }
+}
+
 /** A peer violated the wire protocol. Only the exchange with that peer is affected. Code `PROTOCOL`. */
 export class ProtocolError extends GreenroomError {
   constructor(message: string, options?: ErrorOptions) {

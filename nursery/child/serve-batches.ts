@@ -27,7 +27,12 @@ export function batchBuiltins({ options, rpc }: ActorRuntime): Pick<BuiltinTable
       const scope = currentScope()
       journal.beginBatch()
       for (const [id, args] of entries as BatchEntry[]) {
-        const result = await rpc.perform(peer, id, 'value', args instanceof Uint8Array ? (decode(args) as unknown[]) : args)
+        const result = await rpc.perform(
+          peer,
+          id,
+          'value',
+          args instanceof Uint8Array ? (decode(args) as unknown[]) : args,
+        )
         if (!journal.append(encode(transferable(result, `the result of ${id}`)))) return [result]
         if (journal.isStopped() || scope.cancelled) break
       }

@@ -18,6 +18,8 @@ export interface ActorVitals extends ActorReading {
   readonly host: string
   readonly platform: string
   readonly arch: string
+  /** CPU cores that the process may use. Actors of the first release do not report it. */
+  readonly cores?: number
   /** When the process started. */
   readonly processStartedAt: number
   readonly versions: {

@@ -12,6 +12,7 @@ import { type FunctionKind, MAX_FUNCTION_ID } from '../../rpc/functions/exposed.
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS, treeTimeoutType } from '../events/actor-tree.ts'
 import { requesterOf, EVENT_FLUSH_MS, readReason, showRequester } from '../runtime/requester.ts'
+import { batchBuiltins } from '../child/serve-batches.ts'
 import { describeActor } from './describe-tree.ts'
 import {
   isWanted,
@@ -63,6 +64,7 @@ export function serveBuiltins(runtime: ActorRuntime): void {
     look: (_peer, options) => takeSnapshot(discovery, (options ?? {}) as SnapshotOptions),
     bans: () => runtime.options.files?.ledger.banned.map(bannedMemberOf) ?? [],
     observe: (_peer, request) => observe(runtime, readRequest(request), news?.recent() ?? []),
+    ...batchBuiltins(runtime),
     setLogLevel: (peer, level, forMs, as) => {
       checkLogLevel(level as LogLevel)
       checkLevelMs(forMs as number | undefined)

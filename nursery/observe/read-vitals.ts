@@ -1,4 +1,4 @@
-import { hostname } from 'node:os'
+import { availableParallelism, hostname } from 'node:os'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
@@ -74,6 +74,7 @@ export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, b
     host: hostname(),
     platform: process.platform,
     arch: process.arch,
+    cores: availableParallelism(),
     startedAt: runtime.startedAt,
     processStartedAt: Math.round(Date.now() - process.uptime() * 1_000),
     versions: { greenroom: GREENROOM_VERSION, node: process.versions.node, program: actor.version ?? null },

@@ -127,7 +127,9 @@ export class PoolHosts {
 
   async #askCores(host: PoolHost, record: ActorRecord): Promise<void> {
     host.isAsked = true
-    const asking = this.#scope.run(async () => await readVitals(this.#runtime.rpc.portal(targetOf(record)), { brief: true }))
+    const asking = this.#scope.run(
+      async () => await readVitals(this.#runtime.rpc.portal(targetOf(record)), { brief: true }),
+    )
     const vitals = await untilCancelled(this.#scope, asking).catch(() => undefined)
     // A host of the first release does not report its cores.
     host.weight = Math.max(1, vitals?.cores ?? availableParallelism())

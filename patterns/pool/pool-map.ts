@@ -33,9 +33,16 @@ export function poolMap<Item>(
   given: PoolMapOptions = {},
 ): PoolStream<Item> {
   const { id, kind } = exposedFunction(fn)
-  if (kind === 'stream') throw new InvalidArgument(`${verb} needs one result for each input, but ${id} is a stream: use pool.run`)
+  if (kind === 'stream')
+    throw new InvalidArgument(`${verb} needs one result for each input, but ${id} is a stream: use pool.run`)
   checkSource(verb, inputs)
-  const { ordered = true, readAhead, onProgress, signal, ...options } = { ...defaults, ...readOptions(verb, given, MAP_OPTIONS) }
+  const {
+    ordered = true,
+    readAhead,
+    onProgress,
+    signal,
+    ...options
+  } = { ...defaults, ...readOptions(verb, given, MAP_OPTIONS) }
   const isSettled = verb === 'pool.mapSettled'
   const total = countOf(inputs)
   let done = 0

@@ -30,7 +30,11 @@ export interface PoolSettings {
 }
 
 const count = option.integer(1, MAX_POOL_SIZE)
-const bounds = option.nested<PoolSize>({ min: option.integer(0, MAX_POOL_SIZE), max: count, idleMs: option.milliseconds(0) })
+const bounds = option.nested<PoolSize>({
+  min: option.integer(0, MAX_POOL_SIZE),
+  max: count,
+  idleMs: option.milliseconds(0),
+})
 const { restart: _restart, ...WORKER_OPTIONS } = ACTOR_OPTIONS
 const POOL_OPTIONS: OptionTypes<Partial<PoolOptions>> = {
   name: option.checkedBy(checkActorName),
@@ -42,10 +46,20 @@ const POOL_OPTIONS: OptionTypes<Partial<PoolOptions>> = {
 
 /** @throws InvalidArgument naming the invalid option */
 export function poolSettings(given: Partial<PoolOptions>, { options: own }: ActorRuntime): PoolSettings {
-  const { name = 'pool', size, concurrency = 1, waitMs = POOL_WAIT_MS, ...actor } = readOptions('openPool', given, POOL_OPTIONS)
+  const {
+    name = 'pool',
+    size,
+    concurrency = 1,
+    waitMs = POOL_WAIT_MS,
+    ...actor
+  } = readOptions('openPool', given, POOL_OPTIONS)
   if (actor.modules === undefined || actor.modules.length === 0)
     throw new InvalidArgument('openPool needs the modules that its workers serve, such as { modules: [images] }')
-  const { min, max, idleMs = POOL_IDLE_MS } = typeof size === 'object' ? { ...size, min: size.min ?? 0 } : { min: size, max: size }
+  const {
+    min,
+    max,
+    idleMs = POOL_IDLE_MS,
+  } = typeof size === 'object' ? { ...size, min: size.min ?? 0 } : { min: size, max: size }
   if (min !== undefined && max !== undefined && min > max)
     throw new InvalidArgument(`size.min must not be above size.max, got ${min} and ${max}`)
   const { graceMs, on } = actorSpec(name, actor, nurserySettings({}, own.depth, own.graceMs), own.startMethod)

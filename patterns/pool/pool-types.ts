@@ -106,7 +106,11 @@ export interface Pool {
    * for await (const thumb of pool.map(resize, files, { retry: 'idempotent' })) save(thumb)
    * ```
    */
-  map<Input, Result>(fn: (input: Input) => Result, inputs: Source<Input>, options?: PoolMapOptions): PoolStream<Awaited<Result>>
+  map<Input, Result>(
+    fn: (input: Input) => Result,
+    inputs: Source<Input>,
+    options?: PoolMapOptions,
+  ): PoolStream<Awaited<Result>>
   /** Like {@link map}, but yields each task's value or error and carries on. */
   mapSettled<Input, Result>(
     fn: (input: Input) => Result,

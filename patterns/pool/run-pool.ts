@@ -42,7 +42,10 @@ function poolView(scheduler: Scheduler, options: PoolTaskOptions): Pool {
     },
     run<F extends AnyFunction>(fn: F, ...args: Parameters<F>) {
       const { id, kind } = exposedFunction(fn)
-      const result = kind === 'stream' ? new TaskStream(scheduler, id, args, options) : scheduler.submit(new PoolTask(id, args, options))
+      const result =
+        kind === 'stream'
+          ? new TaskStream(scheduler, id, args, options)
+          : scheduler.submit(new PoolTask(id, args, options))
       return result as PoolResult<F>
     },
     map: (fn, inputs, given) => poolMap('pool.map', scheduler, options, fn, inputs, given),

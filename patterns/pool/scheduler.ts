@@ -49,7 +49,15 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     const { ready, replaced } = this.workers
     const queued = this.#queue.size
     const running = this.unfinished - queued
-    return { kind: 'pool', name: this.#settings.name, workers: ready.length, running, queued, replaced, ...this.#counts }
+    return {
+      kind: 'pool',
+      name: this.#settings.name,
+      workers: ready.length,
+      running,
+      queued,
+      replaced,
+      ...this.#counts,
+    }
   }
 
   /** How many tasks of a function keep the workers busy: one call each in flight, and one waiting. */

@@ -137,7 +137,8 @@ export class WorkerCall implements TaskHolder {
 
   async #fail(task: PoolTask, error: unknown): Promise<void> {
     const death = await this.#deathBehind(error)
-    if (death === undefined) return this.#sink.fail(task, error === task.cancelled?.reason ? task.cancelled?.error : error)
+    if (death === undefined)
+      return this.#sink.fail(task, error === task.cancelled?.reason ? task.cancelled?.error : error)
     this.#worker.lose(death)
     this.#sink.lose(task, death)
   }
@@ -147,6 +148,8 @@ export class WorkerCall implements TaskHolder {
     const { portal } = this.#worker
     if (error instanceof ActorDied && error.actor.id === portal.id) return error
     if (!(error instanceof RemoteActorError && error.cause instanceof Cancelled)) return undefined
-    return (await this.#worker.answers()) ? undefined : new ActorDied(portal, `it was ${error.cause.message}`, { cause: error })
+    return (await this.#worker.answers())
+      ? undefined
+      : new ActorDied(portal, `it was ${error.cause.message}`, { cause: error })
   }
 }

@@ -132,7 +132,8 @@ export class WorkerSet {
       },
       onBootFailed: (error) => {
         // If the pool fails to open here, it throws the error instead.
-        if (host.failures === 0 && (this.#opening === undefined || host.id !== undefined)) this.#warn(describeError(error))
+        if (host.failures === 0 && (this.#opening === undefined || host.id !== undefined))
+          this.#warn(describeError(error))
         this.#bootError = error
         host.workers.delete(worker)
         host.backOff(this.#adjust)

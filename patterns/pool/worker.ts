@@ -41,7 +41,13 @@ export class Worker {
   #process: ActorProcess | undefined
 
   /** @param hostId the host peer to start on, or `undefined` for a child of this actor */
-  constructor(runtime: ActorRuntime, settings: PoolSettings, parent: CancelScope, hostId: string | undefined, events: WorkerEvents) {
+  constructor(
+    runtime: ActorRuntime,
+    settings: PoolSettings,
+    parent: CancelScope,
+    hostId: string | undefined,
+    events: WorkerEvents,
+  ) {
     this.#runtime = runtime
     this.#settings = settings
     this.#events = events
@@ -97,7 +103,10 @@ export class Worker {
   /** Whether the actor still serves calls. */
   async answers(): Promise<boolean> {
     try {
-      await untilCancelled(this.scope, this.scope.run(async () => await this.portal.ping()))
+      await untilCancelled(
+        this.scope,
+        this.scope.run(async () => await this.portal.ping()),
+      )
       return true
     } catch {
       return false
@@ -129,7 +138,8 @@ export class Worker {
     void process.exited.then(({ death }) => this.lose(death ?? new ActorDied(portal, 'it was cancelled')))
     // Connect now, so that no task's timeout includes the handshake.
     await portal.ping()
-    if (hostId === undefined && concurrency === 1 && this.#runtime.options.sharesProcess !== true) await this.#openJournal()
+    if (hostId === undefined && concurrency === 1 && this.#runtime.options.sharesProcess !== true)
+      await this.#openJournal()
     if (this.state !== 'starting') return
     this.state = 'ready'
     this.idleSince = now()

@@ -15,6 +15,8 @@ const BUILTINS = {
   look: 'value',
   bans: 'value',
   observe: 'stream',
+  openJournal: 'value',
+  batch: 'value',
   setLogLevel: 'value',
   endChild: 'value',
   kill: 'value',

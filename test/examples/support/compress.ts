@@ -15,7 +15,10 @@ export async function compressFolder(stage: Stage): Promise<void> {
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const [from, to] = [join(folder, 'in'), join(folder, 'out')]
   mkdirSync(join(from, 'Zoë B'), { recursive: true })
-  const files = Array.from({ length: FILES }, (_, i) => ({ name: `Zoë B/${1_000 + i}.txt`, text: randomBytes(i * 50).toString('hex') }))
+  const files = Array.from({ length: FILES }, (_, i) => ({
+    name: `Zoë B/${1_000 + i}.txt`,
+    text: randomBytes(i * 50).toString('hex'),
+  }))
   for (const { name, text } of files) writeFileSync(join(from, name), text)
 
   await using kept = await stage.start('compress', ['host'], 0)

@@ -1,7 +1,16 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { ActorDied, DeadlineExceeded, InvalidArgument, openPool, type Pool, type PoolOptions, readVitals, run } from '../../../index.ts'
+import {
+  ActorDied,
+  DeadlineExceeded,
+  InvalidArgument,
+  openPool,
+  type Pool,
+  type PoolOptions,
+  readVitals,
+  run,
+} from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
@@ -33,11 +42,17 @@ function jobs(special: Record<number, Partial<Job>>): Job[] {
 }
 
 function runs(): number[] {
-  return readFileSync(join(folder.path, 'runs'), 'utf8').trim().split('\n').map(Number).toSorted((a, b) => a - b)
+  return readFileSync(join(folder.path, 'runs'), 'utf8')
+    .trim()
+    .split('\n')
+    .map(Number)
+    .toSorted((a, b) => a - b)
 }
 
 async function outcomes(pool: Pool, inputs: Job[]): Promise<unknown[]> {
-  return await Array.fromAsync(pool.mapSettled(work, inputs), (one) => (one.status === 'fulfilled' ? one.value : one.reason))
+  return await Array.fromAsync(pool.mapSettled(work, inputs), (one) =>
+    one.status === 'fulfilled' ? one.value : one.reason,
+  )
 }
 
 test('short tasks finish, once each, while a task of their batch blocks its worker', async () => {
@@ -62,19 +77,27 @@ test('a task that kills its worker fails alone, and runs three times only if it 
   })
 })
 
-test.each(['process', 'thread'] as const)('a task that blocks past its timeout costs only its %s', async (startMethod) => {
-  await withBatchingPool({ size: 1, startMethod, shutdownMs: 50 }, async (pool) => {
-    const before = pool.workers
-    const limited = pool.with({ timeout: deadline(300), retry: 'idempotent' })
-    expect(await outcomes(limited, jobs({ 5: { act: 'block' } }))).toEqual(ALL.with(5, expect.any(DeadlineExceeded)))
-    expect(pool.workers).not.toEqual(before)
-  })
-  expect(runs()).toEqual(ALL)
-})
+test.each(['process', 'thread'] as const)(
+  'a task that blocks past its timeout costs only its %s',
+  async (startMethod) => {
+    await withBatchingPool({ size: 1, startMethod, shutdownMs: 50 }, async (pool) => {
+      const before = pool.workers
+      const limited = pool.with({ timeout: deadline(300), retry: 'idempotent' })
+      expect(await outcomes(limited, jobs({ 5: { act: 'block' } }))).toEqual(ALL.with(5, expect.any(DeadlineExceeded)))
+      expect(pool.workers).not.toEqual(before)
+    })
+    expect(runs()).toEqual(ALL)
+  },
+)
 
 test('tasks of one batch share no errors and no objects', async () => {
   await withBatchingPool({ size: 1 }, async (pool) => {
-    const inputs = jobs({ 5: { act: 'throw' }, 25: { act: 'unsendable' }, 50: { until: Symbol() as never }, 75: { act: 'large' } })
+    const inputs = jobs({
+      5: { act: 'throw' },
+      25: { act: 'unsendable' },
+      50: { until: Symbol() as never },
+      75: { act: 'large' },
+    })
     expect(await outcomes(pool, inputs)).toEqual(
       Object.assign([...ALL], {
         5: expect.objectContaining({ cause: expect.any(RangeError) }),

@@ -2,8 +2,20 @@ import { availableParallelism } from 'node:os'
 import { PassThrough, Readable } from 'node:stream'
 import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test } from 'vitest'
 import {
-  ActorDied, BootFailed, Cancelled, cancelScope, DeadlineExceeded, findActors, openPool, type Pool, type PoolOptions,
-  type PoolProgress, readVitals, RemoteActorError, sleep, TaskFailed,
+  ActorDied,
+  BootFailed,
+  Cancelled,
+  cancelScope,
+  DeadlineExceeded,
+  findActors,
+  openPool,
+  type Pool,
+  type PoolOptions,
+  type PoolProgress,
+  readVitals,
+  RemoteActorError,
+  sleep,
+  TaskFailed,
 } from '../../../index.ts'
 import { fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -44,7 +56,17 @@ describe('openPool', () => {
       await expect(pool.run(obey, 'throw')).rejects.toThrow(RemoteActorError)
       await expect(pool.run(obey, 'cancelled')).rejects.toThrow(RemoteActorError)
       expect((await readVitals()).patterns).toEqual([
-        { kind: 'pool', name: 'cores', workers: availableParallelism(), running: 0, queued: 0, succeeded: 1, failed: 2, retried: 0, replaced: 0 },
+        {
+          kind: 'pool',
+          name: 'cores',
+          workers: availableParallelism(),
+          running: 0,
+          queued: 0,
+          succeeded: 1,
+          failed: 2,
+          retried: 0,
+          replaced: 0,
+        },
       ])
       return pool
     })
@@ -92,7 +114,10 @@ describe('openPool', () => {
   test('fails when its workers cannot start', async () => {
     const modules = [{ ...tasks, url: new URL('./missing.ts', import.meta.url).href }]
     await expect(withPool({ modules, size: 2 }, () => {})).rejects.toThrow(BootFailed)
-    const lazy = withPool({ modules, size: { max: 1 } }, async (pool) => await Array.fromAsync(pool.mapSettled(echo, [1])))
+    const lazy = withPool(
+      { modules, size: { max: 1 } },
+      async (pool) => await Array.fromAsync(pool.mapSettled(echo, [1])),
+    )
     await expect(lazy).rejects.toMatchObject({ code: 'NO_WORKER', cause: expect.any(BootFailed) })
   })
 
@@ -198,7 +223,11 @@ describe('pool.map', () => {
     await withPool({ size: 2 }, async (pool) => {
       const error = await failureOf(Array.fromAsync(pool.map(obey, ['hold', 1, 'throw'] as const)))
       expect(error).toBeInstanceOf(TaskFailed)
-      expect(error).toMatchObject({ index: 2, message: expect.stringMatching(/index 2.*bad input/), cause: expect.any(RemoteActorError) })
+      expect(error).toMatchObject({
+        index: 2,
+        message: expect.stringMatching(/index 2.*bad input/),
+        cause: expect.any(RemoteActorError),
+      })
       expect(seen.ended).toEqual(['hold'])
       expect(await Array.fromAsync(pool.mapSettled(obey, ['throw', 7] as const))).toEqual([
         { status: 'rejected', index: 0, input: 'throw', reason: expect.any(RemoteActorError) },
@@ -236,7 +265,11 @@ describe('pool.map', () => {
 })
 
 describe('a pool on hosts', () => {
-  const hostsOf = (pool: Pool): string => pool.workers.map(({ host }) => host!.name).toSorted().join()
+  const hostsOf = (pool: Pool): string =>
+    pool.workers
+      .map(({ host }) => host!.name)
+      .toSorted()
+      .join()
 
   test('moves a worker to a host that joins, and retries the tasks of a host that leaves', async () => {
     const first = await mesh.startActor('first', { allowSpawn: true, tags: ['gpu'] })
@@ -246,7 +279,7 @@ describe('a pool on hosts', () => {
       await eventually('each host has a worker', () => hostsOf(pool) === 'first,second')
       const results = Array.fromAsync(pool.map(hold, ['a', 'a'], { retry: 'idempotent' }))
       await untilStarted(2)
-      await first.stop()
+      await first.leave()
       await untilStarted(3)
       seen.released.add('a')
       expect(new Set(await results)).toEqual(new Set(pool.workers.map(({ id }) => id)))
