@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { checkMetadata, METADATA_OPTIONS, type MetadataOptions } from '../discovery/records/metadata.ts'
+import type { ActorRecord } from '../discovery/records/record.ts'
 import { checkActorName } from '../node/input/actor-name.ts'
 import { outsideScopes } from '../node/scopes/cancel-scope.ts'
 import { GreenroomError, InvalidArgument, LimitExceeded } from '../node/errors/errors.ts'
@@ -8,6 +9,7 @@ import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
 import { privateMesh } from '../nursery/runtime/runtime-options.ts'
 import { startRuntime } from '../nursery/runtime/start-runtime.ts'
 import { serveBuiltins } from '../nursery/observe/builtins.ts'
+import { HOSTS_GROUP } from '../nursery/placement/host-choice.ts'
 import { openHosting } from '../nursery/placement/hosting.ts'
 import { type HostingOptions, hostingSettings } from '../nursery/placement/hosting-options.ts'
 import { ignoreUnhandledCancellations } from '../nursery/root/unhandled-cancellations.ts'
@@ -167,7 +169,11 @@ class InProcessMesh implements TestMesh {
         runtime.scope.onCancel((reason) =>
           queueMicrotask(() => void runtime.stop(reason).then(() => this.#remove(actor))),
         )
-        await this.#untilAllKnow(`that '${name}' is there`, (known) => known(actor.id))
+        await this.#untilAllKnow(`that '${name}' is there`, (known) =>
+          hosting === undefined
+            ? known(actor.id) !== undefined
+            : known(actor.id)?.meta.groups?.includes(HOSTS_GROUP) === true,
+        )
         return actor
       })
     } finally {
@@ -182,14 +188,14 @@ class InProcessMesh implements TestMesh {
 
   async #forget(ended: LiveActor): Promise<void> {
     this.#remove(ended)
-    await this.#untilAllKnow(`that '${ended.name}' is gone`, (known) => !known(ended.id))
+    await this.#untilAllKnow(`that '${ended.name}' is gone`, (known) => known(ended.id) === undefined)
   }
 
-  async #untilAllKnow(what: string, holds: (known: (id: string) => boolean) => boolean): Promise<void> {
+  async #untilAllKnow(what: string, holds: (known: (id: string) => ActorRecord | undefined) => boolean): Promise<void> {
     const unaware = (): string[] =>
       this.#actors
         .filter(({ runtime }) => !runtime.scope.cancelled)
-        .filter(({ runtime }) => !holds((id) => runtime.discovery.state.registry.get(id) !== undefined))
+        .filter(({ runtime }) => !holds((id) => runtime.discovery.state.registry.get(id)))
         .map(({ name }) => name)
     await eventually(
       `the mesh knows ${what}`,

@@ -1,6 +1,6 @@
 import { ActorDied, Cancelled, DeadlineExceeded, RemoteActorError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { HoldableTimer, isHeld } from '../../node/scopes/holds.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { BatchEntry, BatchReply } from '../../nursery/child/serve-batches.ts'
 import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
@@ -32,7 +32,7 @@ export class WorkerCall implements TaskHolder {
   /** The index of the first task without an outcome. */
   #current = 0
   #recallTimer: NodeJS.Timeout | undefined
-  #timeout: ReturnType<typeof startTimer> | undefined
+  #timeout: HoldableTimer | undefined
   #killTimer: LoopTimer | undefined
   #isTimedOut = false
   #isAnswered = false
@@ -60,7 +60,7 @@ export class WorkerCall implements TaskHolder {
     }
     this.#isAnswered = true
     this.#recall()
-    stopTimer(this.#timeout)
+    this.#timeout?.stop()
     const task = this.#tasks[this.#current]
     if (task !== undefined) {
       if ('error' in reply) await this.#fail(task, reply.error)
@@ -82,7 +82,11 @@ export class WorkerCall implements TaskHolder {
     const { reason } = task.cancelled!
     this.#scope.cancel(reason)
     const why = `${task.functionId} did not end within ${this.#graceMs} ms of its cancel (${reason.why})`
-    this.#killTimer = new LoopTimer(this.#graceMs, () => this.#worker.kill(why))
+    this.#killTimer = new LoopTimer(
+      this.#graceMs,
+      () => this.#worker.kill(why),
+      () => isHeld(this.#scope),
+    )
   }
 
   async #send(): Promise<BatchReply> {
@@ -127,7 +131,7 @@ export class WorkerCall implements TaskHolder {
       task.cancel(new Cancelled('the caller', `its ${ms} ms were over`), late)
     }
     // If this process was busy, the result may have arrived in time. Let the sockets be read first.
-    this.#timeout ??= startTimer(ms, () => setImmediate(expire))
+    this.#timeout ??= new HoldableTimer(this.#scope, ms, () => setImmediate(expire))
   }
 
   #succeed(task: PoolTask, value: unknown): void {

@@ -111,7 +111,8 @@ export class WorkerSet {
     const wanted = Math.max(this.#min, Math.min(this.#max, needed))
     this.#retireIdle(wanted)
     let host: PoolHost | undefined
-    while ((host = this.#hosts.emptiest()) !== undefined && this.#live < wanted) this.#start(host)
+    // When the wait is over, only the starts in progress can still save the waiting tasks.
+    while (!this.#hasWaited && (host = this.#hosts.emptiest()) !== undefined && this.#live < wanted) this.#start(host)
     if (host !== undefined && !hosts.some(({ isStarting }) => isStarting)) {
       const donor = this.#hosts.donorFor(host)
       if (donor !== undefined) this.#start(host, donor)
@@ -125,6 +126,7 @@ export class WorkerSet {
       onReady: () => {
         host.failures = 0
         this.#bootError = undefined
+        this.#stopWaiting()
         const [spare] = [...(donor?.workers ?? [])].sort((a, b) => a.load - b.load)
         if (spare !== undefined) this.#retire(spare)
         this.#adjust()
@@ -199,8 +201,7 @@ export class WorkerSet {
     if (this.#opening === undefined && this.#demand.unfinished === 0) return this.#stopWaiting()
     // Once the pool is open, a host may be rebooting, so a failed start there is not final.
     const hasFailed = this.#bootError !== undefined && (this.#opening !== undefined || on === undefined)
-    const isTrying = this.#hosts.all.some((host) => host.isStarting && (host.failures === 0 || on === undefined))
-    if ((hasFailed || this.#hasWaited) && !isTrying) return this.#giveUp()
+    if ((hasFailed || this.#hasWaited) && !isStarting) return this.#giveUp()
     if (this.#waitTimer !== undefined) return
     if (this.#hosts.all.length === 0) this.#warn(`waiting up to ${waitMs} ms, because ${this.#whyNoWorker()}`)
     this.#waitTimer = startTimer(waitMs, () => {

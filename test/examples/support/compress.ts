@@ -27,7 +27,7 @@ export async function compressFolder(stage: Stage): Promise<void> {
   await using job = await stage.start('compress', [from, to, '--on', 'host'], 2)
   await job.waitForLine(/hosts: 2$/, LIMIT_MS)
   stage.lose(lost, 1)
-  expect(await job.waitForExit(LIMIT_MS), job.stderr.join('\n')).toEqual({ code: 0, signal: null })
+  expect(await job.waitForExit(LIMIT_MS)).toEqual({ code: 0, signal: null })
   expect(job.stdout.at(-2)).toMatch(/^\[#{30}\] 600\/600 files, workers: \d+, hosts: 1$/)
 
   for (const { name, text } of files) expect(gunzipSync(readFileSync(join(to, `${name}.gz`))).toString()).toBe(text)

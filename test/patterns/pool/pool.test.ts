@@ -106,13 +106,13 @@ describe('openPool', () => {
       await untilStarted(2)
       seen.released.add('a')
       expect(new Set(await Promise.all(held)).size).toBe(2)
-      await eventually('the workers have stopped', async () => (await findActors('pool')).length === 0)
+      await eventually('the workers have stopped', () => findActors('pool').length === 0)
       expect(await pool.run(echo, 1)).toBe(1)
     })
   })
 
   test('fails when its workers cannot start', async () => {
-    const modules = [{ ...tasks, url: new URL('./missing.ts', import.meta.url).href }]
+    const modules = [{ ...tasks, namespace: 'missing', url: new URL('./missing.ts', import.meta.url).href }]
     await expect(withPool({ modules, size: 2 }, () => {})).rejects.toThrow(BootFailed)
     const lazy = withPool(
       { modules, size: { max: 1 } },
@@ -149,13 +149,13 @@ describe('pool.run', () => {
       using clock = fakeClock()
       const before = pool.workers
       const abort = new AbortController()
-      const first = failureOf(pool.with({ timeout: 60_000 }).run(hold, 'first'))
+      const first = failureOf(pool.with({ timeout: 200 }).run(hold, 'first'))
       const aborted = failureOf(pool.with({ signal: abort.signal }).run(hold, 'aborted'))
-      const queued = pool.with({ timeout: 1_000 }).run(echo, 'queued')
+      const queued = pool.with({ timeout: 100 }).run(echo, 'queued')
       await untilStarted(1)
       abort.abort('no longer needed')
       expect(await aborted).toBe('no longer needed')
-      await clock.advance(60_000)
+      await clock.advance(200)
       expect(await first).toBeInstanceOf(DeadlineExceeded)
       expect(await queued).toBe('queued')
       expect(seen.started).toEqual(['first'])
@@ -168,7 +168,7 @@ describe('pool.run', () => {
       const once = failureOf(pool.run(hold, 'once'))
       const again = pool.with({ retry: 'idempotent' }).run(hold, 'again')
       await untilStarted(2)
-      const [worker] = await findActors('pool')
+      const [worker] = findActors('pool')
       await worker!.cancelActor()
       expect(await once).toBeInstanceOf(ActorDied)
       seen.released.add('again')
