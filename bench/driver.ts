@@ -24,6 +24,7 @@ export type Command =
   | { readonly type: 'lifetime'; readonly what: Lifetime }
   | { readonly type: 'discovery'; readonly what: MeshEvent }
   | { readonly type: 'hosts'; readonly what: HostsEvent; readonly windowMs: number }
+  | { readonly type: 'pool'; readonly what: 'tiny' | 'long' | 'million'; readonly windowMs: number }
   | { readonly type: 'step'; readonly windowMs: number }
   | { readonly type: 'profile'; readonly command: Command; readonly caller: string; readonly callee: string }
 
@@ -78,6 +79,8 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       throw new Error('this pair is not a mesh')
     case 'hosts':
       throw new Error('this pair is on one host')
+    case 'pool':
+      throw new Error('this pair has no pool')
     case 'step':
       return { us: coreStep(command.windowMs) }
     case 'profile':

@@ -1,4 +1,5 @@
 import { HOSTS_MEASURES } from './hosts/hosts-measures.ts'
+import { POOL_MEASURES } from './pool/pool-measures.ts'
 import type { Measure, RowPlan, Target } from './runner/measure.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
 
@@ -126,6 +127,7 @@ export const MEASURES: readonly Measure[] = [
   meshEvent('arbiter', ['a new arbiter after a kill is known to a root', '  known to the last of 15'], {
     worst: 1_200,
   }),
+  ...POOL_MEASURES,
   ...HOSTS_MEASURES,
   {
     id: 'allocation',

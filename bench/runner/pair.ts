@@ -9,6 +9,7 @@ export const PAIRS = {
   stock: { file: '../greenroom.ts', env: { GREENROOM_FAST_PATH: 'off' } },
   mesh: { file: '../mesh/mesh.ts', env: {} },
   hosts: { file: '../hosts/hosts.ts', env: {} },
+  pool: { file: '../pool/pool.ts', env: {} },
   libp2p: { file: '../floors/libp2p.ts', env: {} },
   tcp: { file: '../floors/tcp.ts', env: {} },
   tls: { file: '../floors/tls.ts', env: {} },

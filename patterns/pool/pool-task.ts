@@ -23,6 +23,7 @@ export class PoolTask extends CancelListener {
   readonly hasStreams: boolean
   /** Restores the submitter's trace, since the task is sent later from other code. */
   readonly inTrace = currentTracing() === undefined ? undefined : AsyncLocalStorage.snapshot()
+  readonly scope = currentScope()
   readonly outcome = Promise.withResolvers<unknown>()
   holder: TaskHolder | undefined
   /** Why the task was cancelled, and the error that its caller gets for that. */
@@ -47,7 +48,7 @@ export class PoolTask extends CancelListener {
   listen(): void {
     const { signal } = this.options
     signal?.addEventListener('abort', this)
-    currentScope().link(this)
+    this.scope.link(this)
     if (signal?.aborted === true) this.handleEvent()
   }
 

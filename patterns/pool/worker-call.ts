@@ -43,7 +43,7 @@ export class WorkerCall implements TaskHolder {
     this.#batch = batch
     this.#sink = sink
     this.#graceMs = graceMs
-    this.#scope = CancelScope.beside(worker.scope)
+    this.#scope = CancelScope.beside(tasks[0]!.scope)
     // A cancelled call must not give up before the kill, or the worker would count as free.
     this.#scope.ackMs = graceMs + CANCEL_ACK_MS
     for (const task of tasks) task.holder = this

@@ -44,7 +44,7 @@ test.each([{ ids: STEADY }, { ids: SPAWNING }, { ids: LIVES }, { ids: MESH }, ..
       plans.map(({ id, targets }) => ({
         id,
         columns: pairs
-          .map((pair) => (pair === 'mesh' || pair === 'hosts' ? 'greenroom' : pair))
+          .map((pair) => (pair === 'mesh' || pair === 'pool' || pair === 'hosts' ? 'greenroom' : pair))
           .filter((pair) => pair !== 'stock')
           .toSorted(),
         targets: targets?.length ?? 0,
@@ -60,6 +60,7 @@ test.each([{ ids: STEADY }, { ids: SPAWNING }, { ids: LIVES }, { ids: MESH }, ..
     const numbers = rows.flatMap(({ id, ratio, cells }) => [
       ...(['beside-over-idle', 'step'].includes(id) ||
       LIVES.includes(id) ||
+      id.startsWith('pool-') ||
       id.startsWith('discovery-') ||
       id.startsWith('hosts-')
         ? []

@@ -1,0 +1,41 @@
+import type { Measure, RowPlan, Target } from '../runner/measure.ts'
+
+export const POOL_MEASURES: readonly Measure[] = [
+  measure('tiny', [
+    ['ours', 'tiny tasks in a pool', 'tasks/s'],
+    ['piscina', '  tiny tasks in piscina', 'tasks/s'],
+    ['ratio', '    the pool over that', '×', { of: 'value', atLeast: 1.5 }],
+    ['pipelined', '  in piscina with 64 tasks a worker', 'tasks/s'],
+    ['pipelinedRatio', '    the pool over that (64)', '×', { of: 'value', atLeast: 1.5 }],
+  ]),
+  measure('long', [
+    ['ours', 'tasks of 50 ms in a pool', 'tasks/s'],
+    ['piscina', '  tasks of 50 ms in piscina', 'tasks/s'],
+    ['ratio', '    the pool over that (50 ms)', '×', { of: 'value', atLeast: 0.95 }],
+  ]),
+  measure('million', [
+    ['ours', 'pool.map over a million inputs', 'tasks/s'],
+    ['growth', '  memory at 99% of them over that at 10%', '×', { of: 'value', atMost: 1.05 }],
+  ]),
+]
+
+function measure(
+  what: 'tiny' | 'long' | 'million',
+  rows: [metric: string, name: string, unit: string, ...Target[]][],
+): Measure {
+  const id = `pool-${what}`
+  return {
+    id,
+    pairs: ['pool'],
+    command: (windowMs) => ({ type: 'pool', what, windowMs }),
+    rows: rows.map(([metric, name, unit, ...targets]): RowPlan => ({
+      id: `${id}-${metric}`,
+      name,
+      unit,
+      metric,
+      targets,
+      ours: 'pool',
+      base: 'none',
+    })),
+  }
+}
