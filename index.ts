@@ -85,6 +85,15 @@ export type {
 export type { PatternFigures, PoolFigures, ServiceFigures, TopicFigures } from './telemetry/pattern-figures.ts'
 export type { ActorVitals, ConnectionVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
 export { describeTree, type TreeOptions } from './nursery/observe/describe-tree.ts'
+export type { HistoryEntry } from './node/history/history-entry.ts'
+export { explainActor, readHistory, recordHistory, verifyHistory } from './nursery/history/history.ts'
+export type {
+  Explanation,
+  HistoryGap,
+  HistoryOptions,
+  HistorySourceOptions,
+  HistoryVerification,
+} from './nursery/history/history-types.ts'
 export { hostPeerOf, runHostPeer, type HostPeer } from './nursery/root/host-peer.ts'
 export { invite, type InviteOptions } from './nursery/joining/invite.ts'
 export { joinMesh, type JoinedMesh } from './nursery/root/join-mesh.ts'

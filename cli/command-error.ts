@@ -23,6 +23,7 @@ const EXIT_CODES: Readonly<Record<string, ExitCode>> = {
   INVALID_ARGUMENT: EXIT.usage,
   NOT_EXPOSED: EXIT.noActor,
   UNKNOWN_MEMBER: EXIT.noActor,
+  NOT_IN_HISTORY: EXIT.noActor,
   REMOTE_ACTOR_ERROR: EXIT.callFailed,
   DEADLINE_EXCEEDED: EXIT.timeOver,
   MESH_UNREACHABLE: EXIT.unreachable,

@@ -32,9 +32,13 @@ export class MainTasks {
     let outcome: { error: unknown; counts: boolean } | undefined
     try {
       await main
+      process.history?.done()
     } catch (error) {
       outcome = { error, counts: !this.#isOwnRequest(id, error) && !this.#group.isCancellationError(error) }
-      if (outcome.counts) this.#group.fail(error)
+      if (outcome.counts) {
+        process.history?.failed(error)
+        this.#group.fail(error)
+      }
     } finally {
       this.#running.delete(main)
     }

@@ -10,6 +10,7 @@ import {
   TooManyRestarts,
 } from '../node/errors/errors.ts'
 import { type Failure, failureTree } from './failure-tree.ts'
+import { asCause, because } from '../node/history/causes.ts'
 
 /** Maximum promises that one nursery waits for. A task uses one, an actor three (process, record and main task). */
 export const MAX_CHILDREN = 30_000
@@ -70,7 +71,9 @@ export class TaskGroup {
     const part = this.#failures.findIndex((failure) => this.#isPartOf(failure.error, error))
     if (part >= 0) this.#failures[part] = { error, by }
     else this.#failures.push({ error, by })
-    this.#scope.cancel(new Cancelled(this.#actor, `its nursery failed (${describeError(error)})`))
+    this.#scope.cancel(
+      because(new Cancelled(this.#actor, `its nursery failed (${describeError(error)})`), asCause(error)),
+    )
   }
 
   /** Whether `error` is `other`, or the cause of `other` if that is a TooManyRestarts. */

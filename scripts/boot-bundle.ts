@@ -54,7 +54,8 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   // Only the files that index.ts imports statically join the library's chunk.
   const patterns = join(sources, 'patterns', sep)
   const debug = join(sources, 'nursery', 'debug', sep)
-  const apart = [debug, telemetry, testing, patterns]
+  const history = join(sources, 'nursery', 'history', sep)
+  const apart = [history, debug, telemetry, testing, patterns]
   const ofCommand = (id: string): boolean => id.startsWith(command) || COMMAND_PACKAGES.test(id)
   const bundle = await rolldown({
     input: Object.fromEntries([...modules, COMMAND].map((name) => [name, join(from, name + extension)])),

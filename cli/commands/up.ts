@@ -35,6 +35,7 @@ export interface UpOptions extends MeshChoice {
   /** Limits on hosted actors, in total and per requester. */
   readonly maxActors?: number
   readonly maxActorsPerPeer?: number
+  readonly history?: boolean
   readonly detach?: boolean
   readonly json?: boolean
 }
@@ -106,6 +107,7 @@ async function upHere(mesh: string, founded: boolean, options: UpOptions): Promi
     allowDebug: options.allowDebug === true,
     ...(options.allowSpawn === undefined ? {} : { allowSpawn: hosting(options) }),
     profile: options.profile,
+    history: options.history ?? true,
   })
 }
 

@@ -1,7 +1,8 @@
 import { Option } from 'commander'
 import { EVENT_TYPES, LEVELS, TOP_ORDERS } from '../input/choices.ts'
-import { readConditions, readCount, readPort, readRecent, readTimeout } from '../input/read-option.ts'
+import { readConditions, readCount, readPort, readRecent, readTimeout, readWords } from '../input/read-option.ts'
 import type { Declaration } from './declaration.ts'
+import { readSince } from '../input/read-since.ts'
 
 const TIMEOUT = ['--timeout <time>', 'how long to wait for replies, such as 500ms or 5s', readTimeout] as const
 
@@ -79,6 +80,34 @@ export function declareInspect(declaration: Declaration): void {
     .action(
       act(async (actors: string[], options) => await (await import('../commands/events.ts')).events(actors, options)),
     )
+  look('history', "prints the stored history of all hosts, or this machine's if the mesh is not running", [
+    'greenroom history --since 1h',
+    'greenroom history --type ended,act --actor gretchen --json',
+    'greenroom history --verify',
+  ])
+    .option('--since <time>', 'a time ago, such as 30m, or a date, such as 2026-03-01T14:30', readSince)
+    .option('-a, --actor <actor...>', 'actor names, ids or id suffixes; default all')
+    .option(
+      '-t, --type <type...>',
+      "entry types, such as spawned, ended, error, act, or names of a program's own entries",
+      readWords,
+    )
+    .option('-f, --follow', 'keeps printing new entries until Ctrl-C')
+    .addOption(
+      new Option(
+        '--verify',
+        'checks hashes, signatures and copies instead; exits with 1 if anything was changed',
+      ).conflicts(['since', 'actor', 'type', 'follow']),
+    )
+    .option(...TIMEOUT)
+    .action(act(async (options) => await (await import('../commands/history.ts')).history(options)))
+  look('why', 'explains from the history why an actor ended, back to the first error, signal or act', [
+    'greenroom why gretchen',
+    'greenroom why GBRWcoNn --json',
+  ])
+    .argument('<actor>', 'actor name, id or id suffix; of several, the last that ended')
+    .option(...TIMEOUT)
+    .action(act(async (actor: string, options) => await (await import('../commands/why.ts')).why(actor, options)))
   declaration
     .screenOf('watch', 'shows a live, interactive dashboard of the mesh', [
       'greenroom watch --demo',

@@ -46,6 +46,7 @@ export function declareMembership(declaration: Declaration): void {
       readCount,
     )
     .option('--allow-debug', 'lets mesh members debug this peer and its actors, and so run any code here')
+    .option('--no-history', 'records no history, and keeps no copies for other hosts')
     .option('--detach', 'runs in the background once started')
     .action(act(async (options) => await (await import('../commands/up.ts')).up(options)))
   declaration

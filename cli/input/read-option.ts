@@ -51,6 +51,17 @@ export function readConditions(text: string, before: Condition[] = []): Conditio
   }
 }
 
+/** Words that are separated by commas. They add up when the option is given several times. */
+export function readWords(text: string, before: string[] = []): string[] {
+  return [
+    ...before,
+    ...unquote(text)
+      .split(',')
+      .map((word) => word.trim())
+      .filter((word) => word !== ''),
+  ]
+}
+
 /** NaN unless the text is decimal digits. */
 function wholeNumber(text: string): number {
   return Number(/^\d+$/.exec(unquote(text))?.[0])

@@ -30,6 +30,17 @@ export async function withMesh(
   body: (meshView: MeshView, output: Output) => Promise<number | void>,
   connect: (mesh: string) => Promise<MeshView> = openMeshView,
 ): Promise<number> {
+  return await withMeshName(options, async (mesh, output) => {
+    await using meshView = await within(options.timeout, async () => await connect(mesh))
+    return await body(meshView, output)
+  })
+}
+
+/** Like {@link withMesh}, for a subcommand that also works while the mesh is not running. */
+export async function withMeshName(
+  options: MeshCommandOptions,
+  body: (mesh: string, output: Output) => Promise<number | void>,
+): Promise<number> {
   const output = openOutput(options.json === true)
   const mesh = chooseMesh(options)
   if (options.follow === true) watchForClosedPipe()
@@ -41,8 +52,7 @@ export async function withMesh(
       scope.cancel(`${signal} was received`)
     })
     try {
-      await using meshView = await within(options.timeout, async () => await connect(mesh))
-      const result = await body(meshView, output)
+      const result = await body(mesh, output)
       if (code === 0) code = result ?? 0
     } finally {
       release()

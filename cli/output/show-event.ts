@@ -84,6 +84,7 @@ const ACTS = {
   call: 'calls',
   debug: 'debugs',
   logLevel: 'sets the log level of',
+  fault: 'injects a fault into',
 } as const
 const ELECTORATE = {
   differs: 'another electorate is declared by',

@@ -2,6 +2,7 @@ import { describeError, ProtocolError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { readMessage, type Message } from '../core/state/messages.ts'
 import type { ActorRecord, SignedRecord } from '../records/record.ts'
+import { observeClock } from './message-clock.ts'
 
 /** Sustained rate limit per peer. Excess messages are dropped. */
 export const MESSAGES_PER_SECOND = 1_000
@@ -81,6 +82,7 @@ export class Inbox {
     if (this.#closed) return 'left out'
     const sender = this.#senderOf(from)
     if (!this.#isWithinRate(from, via, sender)) return 'left out'
+    observeClock(value)
     const reading = readMessage(value, (signed) => this.#options.open(signed, from, via))
     // Messages without records skip the queue, so that a probe's ack never waits behind a page.
     if (!carriesFacts(value)) return this.#read({ from, via, bytes, reading, done: ignore }, Infinity) ?? 'left out'

@@ -5,6 +5,7 @@ import { decode, encode } from '../../rpc/codec/codec.ts'
 import { encodeMessage, type Message } from '../core/state/messages.ts'
 import type { Inbox, Verdict } from './inbox.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
+import { withClock } from './message-clock.ts'
 
 /** Gossipsub forwards only accepted messages, and penalises only rejected ones. */
 const verdicts = { taken: 'accept', refused: 'reject', 'left out': 'ignore' } as Record<Verdict, never>
@@ -56,7 +57,7 @@ export class MeshGossip {
   }
 
   publish(message: Message): void {
-    const bytes = encode(encodeMessage(message))
+    const bytes = encode(withClock(encodeMessage(message)))
     this.#traffic.gossipSent += 1
     this.#traffic.gossipSentBytes += bytes.length
     this.#gossip.publish(this.#topic, bytes).catch((error: unknown) => {

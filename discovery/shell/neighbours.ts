@@ -6,6 +6,7 @@ import { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { negotiate } from '../../rpc/caller/open-stream.ts'
 import { libp2pWire } from '../../rpc/wire/wire.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
+import { withClock } from './message-clock.ts'
 
 /** Carries the version: a peer that speaks another one is refused by libp2p's protocol negotiation. */
 export const DISCOVERY_PROTOCOL = '/greenroom/discovery/1'
@@ -109,7 +110,7 @@ export class Neighbours {
     for (const stream of streams instanceof Set && streams.size > 1 ? [...streams].toReversed() : streams) {
       if (stream.closed) continue
       try {
-        this.#traffic.neighbourSentBytes += stream.send(message)
+        this.#traffic.neighbourSentBytes += stream.send(withClock(message))
         this.#traffic.neighbourSent += 1
       } catch (error) {
         // The neighbour is not reading. Aborting causes a redial.

@@ -12,7 +12,7 @@ export interface Actant extends ActorRef {
 }
 
 /** An operator action, such as `greenroom kill`. */
-export type Act = 'cancel' | 'kill' | 'call' | 'logLevel' | 'debug'
+export type Act = 'cancel' | 'kill' | 'call' | 'logLevel' | 'fault' | 'debug'
 
 /** The fields of an {@link ActorEvent} that depend on its type. */
 export type ActorFact =
@@ -51,6 +51,8 @@ export type ActorFact =
       readonly target: ActorRef
       readonly what?: string
       readonly why?: string
+      /** How long an injected fault lasts, in milliseconds. */
+      readonly forMs?: number
     }
 
 /** A lifecycle event or operator action in an actor, as plain data. */

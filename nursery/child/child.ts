@@ -28,6 +28,7 @@ import { measureActor } from '../observe/measure-actor.ts'
 import { noteStopSignal } from '../process/stop-signal.ts'
 import { applyEnvironment } from '../process/environment.ts'
 import { resolveTypeScriptImports } from '../process/typescript-imports.ts'
+import { asCause, because } from '../../node/history/causes.ts'
 
 /**
  * The entry file of a child process or thread. It imports no user code until the parent has sent the list of modules
@@ -58,7 +59,7 @@ const parent = openParentChannel({
     else if (message.type === 'prepare') void prepare(message)
     else if (message.type === 'environment') applyEnvironment(message)
     else if (message.type === 'access') admit(message)
-    else if (message.type === 'cancel') void end(new Cancelled(message.by, message.why))
+    else if (message.type === 'cancel') void end(new Cancelled(message.by, message.why), message.cause)
     else if (message.type === 'obeySignal') void obeySigterm()
     else if (message.type === 'graceOver') stopDeferringSigterm()
     else void requests?.handle(message)
@@ -167,13 +168,18 @@ function admit(message: AccessMessage): void {
   runtime?.applyAccess(message)
 }
 
-/** Stops the actor on request. Its tasks are cancelled, clean up and reply, and then the process exits. */
-async function end(reason: Cancelled): Promise<void> {
+/**
+ * Stops the actor on request. Its tasks are cancelled, clean up and reply, and then the process exits.
+ *
+ * @param entry the id of the history entry in which the parent recorded the request
+ */
+async function end(reason: Cancelled, entry?: string): Promise<void> {
   if (ending) return
   ending = true
+  if (entry !== undefined) runtime?.history?.recordedAs(reason, entry)
   requests?.flush()
   // Callers must see an orphan die like its parent, rather than receive a cancellation.
-  if (reason.why === ORPHANED) runtime?.rpc.silence(reason)
+  if (reason.why === ORPHANED) runtime?.rpc.silence(because(reason, runtime.options.parent?.id))
   await parent.send({ type: 'cancelled', by: reason.by, why: reason.why })
   await runtime?.stop(reason)
   if (!crashed) await parent.exit(0)
@@ -213,7 +219,7 @@ async function crash(error: unknown): Promise<void> {
   if (isAnyCancellationError(error) || isCancellationError(error, runtime?.scope.reason)) return
   if (crashed) return areaLog('nursery').error('another uncaught error while the actor was stopping', error)
   crashed = true
-  const reason = new Cancelled(self.name, `it had an uncaught error (${describeError(error)})`)
+  const reason = because(new Cancelled(self.name, `it had an uncaught error (${describeError(error)})`), asCause(error))
   const wasEnding = ending
   ending = true
   await parent.send({ type: 'crashed', failure: encodeFailure(error, self, stacks) })

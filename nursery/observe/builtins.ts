@@ -26,6 +26,7 @@ import {
 } from '../events/observed.ts'
 import { readVitalsOf, VITALS_OPTIONS } from './read-vitals.ts'
 import { readAuditCopy, sendAuditCopies } from '../runtime/audit-copies.ts'
+import { historyBuiltins } from '../history/history-builtins.ts'
 
 /** Timeout for descendants to return their history. */
 const RECALL_TIMEOUT_MS = 1_000
@@ -88,9 +89,10 @@ export function serveBuiltins(runtime: ActorRuntime): void {
           `${actor.name} is part of a service that owns process ${process.pid}: cancel it, or kill that process on ${hostname()}`,
         )
       const act = note('kill', requesterOf(discovery, peer, as), { why: readReason(why) })
-      await sendAuditCopies(rpc, discovery, act)
+      await Promise.all([sendAuditCopies(rpc, discovery, act), runtime.history?.flush()])
       setTimeout(() => process.kill(process.pid, 'SIGKILL'), EVENT_FLUSH_MS)
     },
+    ...historyBuiltins(runtime),
     witness: (peer, act) => events.keep(readAuditCopy(peer, act)),
     call: (peer, functionId, as, ...args) => perform(peer, functionId, 'value', as, args),
     stream: (peer, functionId, as, ...args) => perform(peer, functionId, 'stream', as, args),

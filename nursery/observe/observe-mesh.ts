@@ -62,7 +62,7 @@ export async function observeMesh(options: ObserveOptions = {}): Promise<MeshObs
   return await outsideScopes(async () => await observeFromOutside(options, name))
 }
 
-function runtimeHere(): ActorRuntime | undefined {
+export function runtimeHere(): ActorRuntime | undefined {
   try {
     return currentRuntime()
   } catch {

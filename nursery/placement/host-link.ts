@@ -94,7 +94,7 @@ export class HostLink {
   #receivedAt = 0
   #checkedAt = 0
   #lastEvent = 0
-  #end: readonly [type: typeof END, by: string, why: string, isNormal: boolean] | undefined
+  #end: readonly [type: typeof END, by: string, why: string, isNormal: boolean, cause?: string] | undefined
   #watch: NodeJS.Timeout | undefined
   #wake: (() => void) | undefined
   #probing = false
@@ -106,9 +106,9 @@ export class HostLink {
   }
 
   /** Asks the host to end the actor, now or as soon as it is reached again. */
-  end(by: string, why: string, isNormal: boolean): void {
+  end(by: string, why: string, isNormal: boolean, cause?: string): void {
     if (this.#end !== undefined || this.#state === 'over') return
-    this.#end = [END, by, why, isNormal]
+    this.#end = cause === undefined ? [END, by, why, isNormal] : [END, by, why, isNormal, cause]
     if (this.#state === 'dialling') this.#dialling.abort(new Error('the placement was abandoned'))
     else this.#send(this.#end)
   }

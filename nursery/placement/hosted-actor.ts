@@ -28,6 +28,7 @@ import {
 } from './spawn-protocol.ts'
 import { runningTime } from '../../node/scopes/clock.ts'
 import { debugHooks } from '../../rpc/debug-hooks.ts'
+import { because } from '../../node/history/causes.ts'
 
 /** Maximum lifecycle events sent, and kept for replay, per hosted actor. The exit is always sent. */
 export const MAX_TOLD = 64
@@ -128,7 +129,7 @@ export class HostedActor {
         return
       case END:
         void this.#process.end(
-          new Cancelled(frame.by, frame.why),
+          because(new Cancelled(frame.by, frame.why), frame.cause),
           frame.isNormal ? undefined : this.#options.order.graceMs,
         )
         return
@@ -156,15 +157,19 @@ export class HostedActor {
     this.#ownerWasThere ||= isThere
   }
 
-  /** Stops the actor on the host's own initiative, within `maxGraceMs`. A later call may shorten that. */
-  giveUp(why: string, maxGraceMs = LOST_GRACE_MS): void {
+  /**
+   * Stops the actor on the host's own initiative, within `maxGraceMs`. A later call may shorten that.
+   *
+   * @param cause for the history; by default the loss of the owner
+   */
+  giveUp(why: string, maxGraceMs = LOST_GRACE_MS, cause: string | object = this.owner): void {
     if (this.#exited) return
     const { runtime, order } = this.#options
     if (!this.#events.some(({ type }) => type === 'givenUp')) {
       log.warn(`stopping '${order.name}', hosted for ${order.owner.name}: ${why}`)
       this.#emit({ type: 'givenUp', why })
     }
-    void this.#process.end(new Cancelled(runtime.actor.name, why), Math.min(order.graceMs, maxGraceMs))
+    void this.#process.end(because(new Cancelled(runtime.actor.name, why), cause), Math.min(order.graceMs, maxGraceMs))
   }
 
   /** Stops waiting for the owner and releases the placement. */

@@ -85,7 +85,7 @@ class Hosting {
       unlisten()
       for (const hosted of this.#placements.values()) {
         if (this.#running.has(hosted))
-          hosted.giveUp(`its host is leaving (${reason.by}: ${reason.why})`, HOST_STOP_GRACE_MS)
+          hosted.giveUp(`its host is leaving (${reason.by}: ${reason.why})`, HOST_STOP_GRACE_MS, reason)
         else hosted.forget()
       }
     })

@@ -101,8 +101,8 @@ export class PlacedCarrier implements Carrier, Shutdown {
     throw new Error('an actor on another host cannot change its owner')
   }
 
-  end({ by, why }: Cancelled): void {
-    this.#end(by, why, !this.#isHurried)
+  end({ by, why }: Cancelled, _isUp: boolean, cause?: string): void {
+    this.#end(by, why, !this.#isHurried, cause)
   }
 
   startGracePeriod(): void {}
@@ -116,9 +116,9 @@ export class PlacedCarrier implements Carrier, Shutdown {
     clearTimeout(this.#late)
   }
 
-  #end(by: string, why: string, isNormal = false): void {
+  #end(by: string, why: string, isNormal = false, cause?: string): void {
     this.#reason ??= { by, why }
-    this.#link?.end(by, why, isNormal)
+    this.#link?.end(by, why, isNormal, cause)
   }
 
   /** Tries hosts in rank order until the actor starts. A host may refuse, or be lost during the start. */

@@ -8,6 +8,7 @@ import { type ChildMessage, isParentRequest, type ParentRequest } from '../proce
 import type { ActorLimits } from '../process/limits.ts'
 import type { StepName } from '../events/report.ts'
 import type { StartMethod } from '../events/start-method.ts'
+import { readCause } from '../../node/history/causes.ts'
 
 /** A peer refuses this protocol if it has another version or does not host actors. */
 export const SPAWN_PROTOCOL = '/greenroom/spawn/1'
@@ -91,7 +92,13 @@ export type OwnerFrame =
   | { readonly type: typeof SPAWN; readonly placement: string; readonly order: unknown }
   /** Resumes after a lost connection. `heard` is the number of the last event received. */
   | { readonly type: typeof RESUME; readonly placement: string; readonly heard: number }
-  | { readonly type: typeof END; readonly by: string; readonly why: string; readonly isNormal: boolean }
+  | {
+      readonly type: typeof END
+      readonly by: string
+      readonly why: string
+      readonly isNormal: boolean
+      readonly cause?: string | undefined
+    }
   | { readonly type: typeof BEAT_BACK; readonly beat: number }
   | { readonly type: typeof PASS; readonly message: ParentRequest }
 
@@ -108,14 +115,14 @@ export type RelayedReply = Extract<ChildMessage, { type: 'described' | 'recalled
 
 /** @throws ProtocolError if the frame is malformed */
 export function parseOwnerFrame(frame: unknown): OwnerFrame {
-  const [type, a, b, c] = fields(frame)
+  const [type, a, b, c, d] = fields(frame)
   switch (type) {
     case SPAWN:
       return { type, placement: placementId(a), order: b }
     case RESUME:
       return { type, placement: placementId(a), heard: count(b) }
     case END:
-      return { type, by: text(a), why: text(b), isNormal: c === true }
+      return { type, by: text(a), why: text(b), isNormal: c === true, cause: readCause(d) }
     case BEAT_BACK:
       return { type, beat: count(a) }
     case PASS:

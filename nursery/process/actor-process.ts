@@ -3,6 +3,7 @@ import {
   type ActorRef,
   BootFailed,
   Cancelled,
+  describeDeath,
   describeError,
   GreenroomError,
   InvalidArgument,
@@ -24,6 +25,8 @@ import { LatestWins } from './latest-wins.ts'
 import type { StepName } from '../events/report.ts'
 import { hasStopSignal, SAME_SIGNAL_MS } from './stop-signal.ts'
 import { compilerAdvice } from './typescript-imports.ts'
+import { historyWriters } from '../../node/history/history-writer.ts'
+import { ProcessHistory } from '../history/process-history.ts'
 
 /** Default boot timeout. It is generous because many children may boot at once on few cores. */
 export const BOOT_TIMEOUT_MS = 60_000
@@ -85,6 +88,8 @@ export class ActorProcess implements Describable, Observable {
   readonly exited: Promise<ActorExit>
   /** The longest time from cancel to SIGKILL. */
   readonly stopMs: number
+  /** Set if the owner keeps a history. */
+  readonly history: ProcessHistory | undefined
   readonly #carrier: Carrier
   readonly #ready = Promise.withResolvers<Target>()
   readonly #crashed = Promise.withResolvers<ActorDied>()
@@ -123,7 +128,12 @@ export class ActorProcess implements Describable, Observable {
     this.startMethod = startMethod
     this.stopMs = 1.25 * graceMs
     this.#events = events
-    const onStep = (step: StepName, why: string): void => events.onStep(step, why)
+    const writer = historyWriters.current
+    this.history = writer && new ProcessHistory(writer, () => ({ name: this.name, id: this.#peerId ?? this.id }))
+    const onStep = (step: StepName, why: string): void => {
+      if (step !== 'cancel') this.history?.forced(step, why)
+      events.onStep(step, why)
+    }
     this.ready = this.#ready.promise
     this.crashed = this.#crashed.promise
     this.exited = this.#exited.promise
@@ -179,7 +189,7 @@ export class ActorProcess implements Describable, Observable {
     if (this.#death !== undefined) return this.exited
     if (!this.#isCancelled) {
       if (this.#target === undefined) this.#ready.reject(reason)
-      this.#shutdown.end(reason, this.#target !== undefined)
+      this.#shutdown.end(reason, this.#target !== undefined, this.history?.cancelled(reason))
     }
     this.#isCancelled = true
     return this.exited
@@ -262,6 +272,7 @@ export class ActorProcess implements Describable, Observable {
       case 'ready':
         this.#bootTimer.stop()
         this.#target = message.target
+        this.history?.spawned(this.pid, this.host)
         this.#ready.resolve(message.target)
         return
       case 'bootFailed': {
@@ -303,7 +314,11 @@ export class ActorProcess implements Describable, Observable {
         return
       case 'cancelled':
         log.debug(`${this.name} ends: cancelled by ${message.by}: ${message.why}`)
-        if (!this.#isCancelled) this.#events.onAskedToEnd(new Cancelled(message.by, message.why))
+        if (!this.#isCancelled) {
+          const reason = new Cancelled(message.by, message.why)
+          this.history?.askedToEnd(reason)
+          this.#events.onAskedToEnd(reason)
+        }
         this.#isCancelled = true
         this.#shutdown.startGracePeriod()
     }
@@ -336,6 +351,7 @@ export class ActorProcess implements Describable, Observable {
 
   /** The remote host is unreachable or has abandoned the actor, and stops it without the owner's request. */
   #lose(how: string, cause: unknown): void {
+    this.history?.lost(how, this.host)
     this.#failBoot(how, { cause })
     if (this.#death !== undefined) return
     this.#death = new ActorDied(this.#ref(), how, { cause, lost: true })
@@ -348,7 +364,9 @@ export class ActorProcess implements Describable, Observable {
 
   #failBoot(how: string, options?: ErrorOptions & { module?: string | undefined }): void {
     this.#bootTimer.stop()
-    this.#ready.reject(new BootFailed(this.name, how, options))
+    const error = new BootFailed(this.name, how, options)
+    if (this.#target === undefined) this.history?.failed(error)
+    this.#ready.reject(error)
   }
 
   #onExit(how: string, code: number | null): void {
@@ -358,6 +376,9 @@ export class ActorProcess implements Describable, Observable {
     for (const { reject } of this.#requests.values()) reject(new GreenroomError('ACTOR_DIED', 'it has ended'))
     this.#requests.clear()
     const death = this.#death
+    if (death !== undefined) this.history?.ended('failed', describeDeath(death, this.name))
+    else if (this.#isCancelled) this.history?.ended('cancelled')
+    else this.history?.ended(code === 0 ? 'done' : 'failed', how)
     const crash = death === undefined ? '' : ` (${describeError(death.cause)})`
     this.#failBoot(`${how} before it was ready${crash}`, death === undefined ? {} : { cause: death.cause })
     if (death !== undefined) {

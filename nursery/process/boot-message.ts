@@ -62,6 +62,8 @@ export interface BootMessage {
   readonly limits: ActorLimits
   /** Modules to import before booting. */
   readonly preload: readonly string[]
+  /** The folder of the host's history, if the root keeps one. */
+  readonly history?: string | undefined
   /** Trace context of the spawn. */
   readonly trace: string | undefined
   /** The answer to a warm process's first discovery request, sent ahead to save a round trip. */
@@ -88,7 +90,8 @@ export type ParentMessage =
   | PrepareMessage
   | EnvironmentMessage
   | AccessMessage
-  | { readonly type: 'cancel'; readonly by: string; readonly why: string }
+  /** `cause` is the id of the parent's history entry for this cancel. */
+  | { readonly type: 'cancel'; readonly by: string; readonly why: string; readonly cause?: string | undefined }
   /** Answers `signalled` if the parent is not stopping: the child cleans up, then exits by the signal. */
   | { readonly type: 'obeySignal' }
   /** The grace period is over: the child stops deferring SIGTERM. */

@@ -49,7 +49,7 @@ export interface Shutdown {
    *
    * @param isUp false while the actor boots; it is then killed at once, as with a grace period of 0
    */
-  end(reason: Cancelled, isUp: boolean): void
+  end(reason: Cancelled, isUp: boolean, cause?: string): void
   /** Starts the grace period of an actor that is already shutting down. Signals follow when it expires. */
   startGracePeriod(): void
   kill(why: string): void

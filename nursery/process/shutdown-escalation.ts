@@ -25,7 +25,7 @@ export class ShutdownEscalation implements Shutdown {
     this.#onStep = onStep
   }
 
-  end(reason: Cancelled, isUp: boolean): void {
+  end(reason: Cancelled, isUp: boolean, cause?: string): void {
     if (!isUp || this.#graceMs === 0) {
       // A child that is stopped in a debugger is killed when it continues.
       const kill = (): void => this.kill(whyCancelled(reason))
@@ -34,7 +34,7 @@ export class ShutdownEscalation implements Shutdown {
       return
     }
     this.#onStep('cancel', whyCancelled(reason))
-    this.#carrier.send({ type: 'cancel', by: reason.by, why: reason.why })
+    this.#carrier.send({ type: 'cancel', by: reason.by, why: reason.why, cause })
     this.startGracePeriod()
   }
 

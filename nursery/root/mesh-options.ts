@@ -114,6 +114,11 @@ export interface MeshOptions extends MetadataOptions {
    */
   readonly allowSpawn?: boolean | HostingOptions
   /**
+   * Records the starts, ends and their causes in this tree on disk, for `greenroom history` and `greenroom why`; default
+   * false. The root also keeps copies for other hosts.
+   */
+  readonly history?: boolean
+  /**
    * Opens a debugger prompt in this program's terminal when an exposed function of this tree fails, or reaches
    * `breakpoint()` or `debugger`. Actors start and run more slowly. Default `GREENROOM_DEBUG`, or else false.
    */
@@ -148,4 +153,5 @@ export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
   debug: option.flag,
   allowDebug: option.flag,
   allowSpawn: option.checkedBy(hostingSettings),
+  history: option.flag,
 }

@@ -41,6 +41,7 @@ export interface RootConfig extends JoinTarget {
   readonly voteFile: Parameters<typeof openVoteFile>[0] | undefined
   readonly relay: RelayConfig | undefined
   readonly mdns: boolean
+  readonly history: boolean
   readonly debug: boolean
   readonly metrics: EndpointAddress | undefined
   readonly hosting: Required<HostingOptions> | undefined
@@ -112,6 +113,7 @@ export async function loadRootConfig(options: MeshOptions, isHostPeer = false): 
     voteFile: mesh !== undefined && mayVote(quorum, name) ? { mesh, name, stateDir: arbiter.stateDir } : undefined,
     mdns,
     debug: options.debug ?? readEnvSwitch('GREENROOM_DEBUG') === 'on',
+    history: options.history ?? false,
     metrics: options.metrics === undefined ? undefined : readEndpointAddress(options.metrics),
     hosting: hostingSettings(options.allowSpawn),
   }

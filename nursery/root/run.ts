@@ -12,6 +12,7 @@ import { loadRootConfig } from './root-config.ts'
 import { startRoot } from './start-root.ts'
 import { ignoreUnhandledCancellations } from './unhandled-cancellations.ts'
 import { MAIN_FUNCTION, unfinishedWork, warnIfCancelIgnored } from '../runtime/unfinished-work.ts'
+import { asCause, because } from '../../node/history/causes.ts'
 
 export interface RunOptions extends MeshOptions {
   /** Cancels the whole actor; `run` then rejects with its reason. */
@@ -24,7 +25,7 @@ export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: o
  * Makes this process a root actor, runs a function in it, and then stops the actor and its descendants.
  *
  * Cancelling an enclosing scope cancels it. Without a mesh name the mesh is private: it has a fresh secret, stays on
- * this machine and stores nothing.
+ * this machine and stores nothing unless `history` is on.
  *
  * SIGINT, SIGTERM and SIGHUP cancel the root scope. After clean-up the process exits with 130, 143 or 129. Clean-up may
  * take 1,800 ms, or as long as `graceMs` and `shutdownMs` allow. A second SIGINT or SIGTERM forces the exit. SIGUSR2
@@ -78,7 +79,8 @@ export async function runChecked<T>(main: () => T | Promise<T>, options: RunOpti
       unlink()
     }
   } finally {
-    await runtime?.stop('main() has ended')
+    const cause = thrown === undefined ? undefined : asCause(thrown)
+    await runtime?.stop(because(new Cancelled(runtime.actor.name, 'main() has ended'), cause))
     unlisten()
     disown()
     await signals.release(thrown)

@@ -15,6 +15,7 @@ import type { Children } from '../process/children.ts'
 import type { Observation } from '../events/observation.ts'
 import type { NurseryRecorder } from '../events/report.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
+import type { HistoryWriter } from '../../node/history/history-writer.ts'
 
 /** An open nursery. */
 export interface LiveNursery {
@@ -45,6 +46,8 @@ export interface ActorRuntime {
   readonly events: ActorEvents
   /** Events and logs of this actor and its descendants, for observers. */
   readonly observation: Observation
+  /** Undefined while history is off. */
+  readonly history: HistoryWriter | undefined
   readonly meter: ProcessMeter
   /** The figures of this actor's pools, services and topics. */
   readonly patterns: PatternRegistry

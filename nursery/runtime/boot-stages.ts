@@ -24,6 +24,8 @@ import type { Extension } from './extension.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 import type { Teardown } from './teardown.ts'
 import { findTracing, watchElections } from './telemetry.ts'
+import { HistoryWriter, historyWriters } from '../../node/history/history-writer.ts'
+import { recordActorEvents, recordDiscoveryEvents } from '../history/record-events.ts'
 
 /** The context that all stages share. `start-runtime.ts` runs them in order. */
 export interface Boot {
@@ -37,7 +39,7 @@ export interface Boot {
 /** The parts of an actor that need no other actor. */
 export interface LocalActor extends Pick<
   ActorRuntime,
-  'host' | 'actor' | 'self' | 'root' | 'events' | 'observation' | 'meter'
+  'host' | 'actor' | 'self' | 'root' | 'events' | 'observation' | 'meter' | 'history'
 > {
   readonly stats: Stats
   readonly metadata: OwnMetadata
@@ -63,7 +65,8 @@ export async function startNetwork({ options, extensions, teardown }: Boot): Pro
 }
 
 /** Creates the object that `currentActor()` returns, with its logs, events and counters. */
-export function createActor({ options, extensions, scope, teardown }: Boot, host: Host): LocalActor {
+export function createActor(boot: Boot, host: Host): LocalActor {
+  const { options, extensions, scope, teardown } = boot
   const { name, identity } = options
   const statespace = { ...options.statespace }
   const exits = new ExitHandlers()
@@ -108,12 +111,30 @@ export function createActor({ options, extensions, scope, teardown }: Boot, host
   teardown.add(becomeActor(actor, scope))
   const events = new ActorEvents(self)
   const observation = new Observation(events, nameLogs(name, self.id, scope))
+  const history = startHistory(boot, self, events)
   const meter = new ProcessMeter(options.isThread === true)
   teardown.add(() => meter.close())
 
   const root = options.root ?? self.id
   const setAddresses = (now: readonly string[]): void => void (addresses = now)
-  return { host, actor, self, root, events, observation, meter, stats, metadata, exits, setAddresses }
+  return { host, actor, self, root, events, observation, history, meter, stats, metadata, exits, setAddresses }
+}
+
+/** Starts to record the actor's history, if its root keeps one. */
+function startHistory(
+  { options, extensions, scope, teardown }: Boot,
+  self: Target,
+  events: ActorEvents,
+): HistoryWriter | undefined {
+  const directory = options.history ?? extensions.find(({ history }) => history !== undefined)?.history
+  if (directory === undefined) return undefined
+  const writer = new HistoryWriter(directory, self, scope)
+  teardown.add(historyWriters.set(writer, scope))
+  teardown.add(recordActorEvents(writer, events))
+  // This records that the actor is stopping.
+  scope.onCancel((reason) => writer.causeOf(reason))
+  if (options.parent === undefined) writer.record({ type: 'started', subject: self, data: { pid: process.pid } })
+  return writer
 }
 
 export async function serveCalls({ options, scope, teardown }: Boot, local: LocalActor): Promise<Calls> {
@@ -155,7 +176,7 @@ export async function loadModules({ options }: Boot, { self }: LocalActor, calls
 /** Starts discovery. From here on, other actors can find and call this one. */
 export async function announceActor(
   { options, scope, teardown }: Boot,
-  { host, self, root, metadata }: LocalActor,
+  { host, self, root, metadata, history }: LocalActor,
   { rpc, cancels }: Calls,
   namespaces: readonly string[],
   early: EarlyStream | undefined,
@@ -183,6 +204,7 @@ export async function announceActor(
     join: options.join,
     onCreated: (created) => {
       if (options.isWarmUp !== true) teardown.add(watchElections(created))
+      if (history !== undefined) teardown.add(recordDiscoveryEvents(history, created, options.parent === undefined))
     },
   })
   teardown.add(() => discovery.close())

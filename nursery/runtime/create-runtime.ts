@@ -62,6 +62,7 @@ export function createRuntime(
     events,
     observation,
     meter,
+    history: local.history,
     patterns: new PatternRegistry(),
     children: new Children(observation),
     startedAt: stats.since,
@@ -137,6 +138,7 @@ async function stopRuntime(
   // Clean-up code may have left new nurseries open. Their children get the usual time.
   for (const late of nurseries.keys()) late.scope.cancel(scope.reason)
   await atMost(2 * graceMs, Promise.all(nurseries.values()))
+  await runtime.history?.flush()
   // A busy parent needs time to read the last replies. Its shutdown escalation bounds this wait.
   await atMost(graceMs, rpc.close(options.graceMs))
   await teardown.run()

@@ -17,6 +17,8 @@ export interface Extension {
   relayForChildren?(): string | undefined
   /** Properties of the public actor. */
   readonly actor?: Partial<Pick<Actor, 'metricsUrl'>>
+  /** The folder of the history that the root and its descendants write to. */
+  readonly history?: string
   /** Runs when calls and discovery are up, before the root waits for its first sync with the mesh. */
   beforeJoin?(runtime: ActorRuntime): Promise<void> | void
   /** Runs when the root has joined, before the program continues. */

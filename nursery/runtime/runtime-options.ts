@@ -81,6 +81,8 @@ export interface RuntimeOptions {
   readonly join?: readonly PeerHint[] | undefined
   /** URLs of modules that this actor imported before it started. Its children import them too. */
   readonly preload?: readonly string[] | undefined
+  /** The folder of the history that a child writes to, if any. */
+  readonly history?: string | undefined
   /** The parent of the actor's `join` span; default the caller's trace. */
   readonly trace?: string | undefined
   /** Whether this is the throwaway actor of a warm-up, which is not traced. */

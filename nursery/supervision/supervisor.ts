@@ -13,6 +13,7 @@ import {
   type RestartStrategy,
   shouldRestart,
 } from './restart-policy.ts'
+import { asCause, because } from '../../node/history/causes.ts'
 
 /** How a child ended. */
 export interface ChildExit {
@@ -190,7 +191,8 @@ export class Supervisor {
       slot.child.recorder.restart(why, delayMs)
       const known = this.#slots.filter(({ state }) => state !== 'new')
       const group = affected(settings.strategy, known, slot)
-      await this.#stopForRestart(group.stop, new Cancelled(actor, `it is restarted with ${slot.child.name}`), delayMs)
+      const reason = new Cancelled(actor, `it is restarted with ${slot.child.name}`)
+      await this.#stopForRestart(group.stop, because(reason, causeOfExit(slot.child, how)), delayMs)
       await this.#pause(delayMs, slot.child.givenUp)
       failed = await this.#startInOrder(group.start)
     }
@@ -240,14 +242,13 @@ export class Supervisor {
     this.#gaveUp = true
     const { maxRestarts, withinMs } = this.#options.settings
     this.#finish(slot, exit)
-    this.#options.onGiveUp(
-      new TooManyRestarts(
-        slot.child.name,
-        maxRestarts,
-        withinMs,
-        exit.kind === 'abnormal' ? { cause: exit.error } : {},
-      ),
+    const error = new TooManyRestarts(
+      slot.child.name,
+      maxRestarts,
+      withinMs,
+      exit.kind === 'abnormal' ? { cause: exit.error } : {},
     )
+    this.#options.onGiveUp(because(error, causeOfExit(slot.child, exit)))
   }
 
   #finish(slot: Slot, exit: ChildExit): void {
@@ -258,6 +259,11 @@ export class Supervisor {
     slot.child.finished(exit)
     slot.done.resolve()
   }
+}
+
+/** The child's error, or else its peer id. A task has none. */
+function causeOfExit({ recorder }: Supervised, { kind, error }: ChildExit): string | object | undefined {
+  return kind === 'abnormal' ? asCause(error) : recorder.read().id || undefined
 }
 
 function whyRestarted({ name, recorder: { cancelReason: asked } }: Supervised, { kind, error }: ChildExit): string {

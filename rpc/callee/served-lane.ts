@@ -32,6 +32,7 @@ import type { CallServed } from '../stats/stats.ts'
 import { Fifo } from '../queues/fifo.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { because } from '../../node/history/causes.ts'
 
 /** Concurrent calls per peer. A peer of this version queues calls itself before it reaches this. */
 export const MAX_TASKS_PER_PEER = 8_192
@@ -74,7 +75,7 @@ export class ServedLane {
       onViolation: (error) => frames.sendControl([REFUSAL, 0, describeError(error).slice(0, MAX_REASON_CHARS)]),
       onClose: () => {
         onClose(this)
-        const gone = new Cancelled(peer.slice(-8), 'the caller is gone')
+        const gone = because(new Cancelled(peer.slice(-8), 'the caller is gone'), peer)
         for (const task of this.#tasks.values()) task.cancel(gone)
       },
     })
@@ -131,7 +132,7 @@ export class ServedLane {
         return
       }
       case CANCEL:
-        this.#tasks.get(request.id)?.cancel(new Cancelled(request.by, request.why))
+        this.#tasks.get(request.id)?.cancel(because(new Cancelled(request.by, request.why), request.cause))
         return
       case CANCEL_ACTOR:
         this.#frames.send([RESULT, request.id, undefined])

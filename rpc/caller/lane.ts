@@ -35,6 +35,7 @@ import { sendRequest, transferableArguments } from './request.ts'
 import type { CallMade, Stats } from '../stats/stats.ts'
 import { RequestInTrace } from './traced-call.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
+import { causeToSend } from '../../node/history/history-writer.ts'
 
 /**
  * Streams being opened at a time; more are queued. This is a quarter of `MAX_UNCLAIMED_STREAMS`, because each round
@@ -206,8 +207,10 @@ export class Lane implements CallLane {
     return call
   }
 
-  sendCancel({ id }: PendingCall, { by, why }: Cancelled): void {
-    this.#frames?.sendControl([CANCEL, id, by.slice(0, MAX_REASON_CHARS), why.slice(0, MAX_REASON_CHARS)])
+  sendCancel({ id }: PendingCall, reason: Cancelled): void {
+    const frame = [CANCEL, id, reason.by.slice(0, MAX_REASON_CHARS), reason.why.slice(0, MAX_REASON_CHARS)]
+    const cause = causeToSend(reason)
+    this.#frames?.sendControl(cause === undefined ? frame : [...frame, cause])
   }
 
   withdraw(call: PendingCall): void {

@@ -21,6 +21,10 @@ const BUILTINS = {
   endChild: 'value',
   kill: 'value',
   witness: 'value',
+  historyList: 'value',
+  historyRead: 'value',
+  historyBytes: 'value',
+  historyCopy: 'value',
   call: 'value',
   stream: 'stream',
 } as const satisfies Record<string, FunctionKind>

@@ -1,6 +1,7 @@
 import { ProtocolError } from '../../node/errors/errors.ts'
 import type { EncodedFailure } from '../codec/error-codec.ts'
 import type { FunctionKind } from '../functions/exposed.ts'
+import { readCause } from '../../node/history/causes.ts'
 
 /** Carries the version: a peer that speaks another one is refused by libp2p's protocol negotiation. */
 export const LANE_PROTOCOL = '/greenroom/lane/1'
@@ -79,7 +80,13 @@ export interface FunctionDescription {
 
 export type LaneRequest =
   | ({ readonly type: typeof CALL } & CallRequest)
-  | { readonly type: typeof CANCEL; readonly id: number; readonly by: string; readonly why: string }
+  | {
+      readonly type: typeof CANCEL
+      readonly id: number
+      readonly by: string
+      readonly why: string
+      readonly cause?: string | undefined
+    }
   | { readonly type: typeof CANCEL_ACTOR; readonly id: number; readonly by: string; readonly why: string }
   | { readonly type: typeof DESCRIBE | typeof STATS; readonly id: number }
   | { readonly type: typeof KINSHIP; readonly id: number; readonly proof: unknown }
@@ -127,6 +134,7 @@ export function parseRequest(frame: unknown): LaneRequest {
       return { type, id, functionId: a, args: b, timeoutMs: c, kind, streams, trace: f }
     }
     case CANCEL:
+      return { type, id, by: readText(a), why: readText(b), cause: readCause(c) }
     case CANCEL_ACTOR:
       return { type, id, by: readText(a), why: readText(b) }
     case DESCRIBE:

@@ -1,0 +1,49 @@
+import { type HistorySourceOptions, readHistory, verifyHistory } from '../../index.ts'
+import { EXIT } from '../exit-code.ts'
+import { type MeshCommandOptions, withMeshName } from '../mesh/with-mesh.ts'
+import type { Output } from '../output/output.ts'
+import { showEntry, showHistoryGap } from '../output/show-entry.ts'
+import { shortId, visible } from '../output/text.ts'
+
+export interface HistoryCommandOptions extends MeshCommandOptions {
+  /** Milliseconds since the epoch. */
+  readonly since?: number
+  readonly actor?: readonly string[]
+  readonly type?: readonly string[]
+  readonly verify?: boolean
+}
+
+const HOW_TO_RECORD = "'greenroom up' records history, and so do programs with the option history: true"
+
+/** Prints or verifies the merged history of a mesh. Returns the exit code. */
+export async function history(options: HistoryCommandOptions): Promise<number> {
+  const { since, actor: actors, type: types, follow, timeout: timeoutMs } = options
+  return await withMeshName(options, async (mesh, output) => {
+    if (options.verify === true) return await verify({ mesh, timeoutMs }, output)
+    let isEmpty = true
+    for await (const item of readHistory({ mesh, timeoutMs, since, actors, types, follow })) {
+      isEmpty &&= 'missing' in item
+      if (output.json) await output.item(item)
+      else if ('missing' in item) output.note(`missing: ${showHistoryGap(item)}`)
+      else await output.line(showEntry(item))
+    }
+    const isFiltered = (since ?? actors ?? types) !== undefined
+    if (isEmpty && !output.json)
+      output.note(isFiltered ? `no entry of mesh '${mesh}' matches` : `mesh '${mesh}' has no entries: ${HOW_TO_RECORD}`)
+    return EXIT.done
+  })
+}
+
+async function verify(source: HistorySourceOptions, output: Output): Promise<number> {
+  const result = await verifyHistory(source)
+  if (output.json) await output.document(result)
+  else {
+    for (const gap of result.gaps) output.note(`missing: ${showHistoryGap(gap)}`)
+    for (const { id, host, entries, copies } of result.logs)
+      await output.line(`${visible(host)} (log ${shortId(id)}): intact entries ${entries}, copies ${copies}`)
+    for (const problem of result.problems) await output.line(`problem: ${showHistoryGap(problem)}`)
+    if (result.logs.length === 0) output.note(`mesh '${source.mesh}' has no sealed entries: ${HOW_TO_RECORD}`)
+    else if (result.ok) await output.line('no change was found')
+  }
+  return result.ok ? EXIT.done : EXIT.failed
+}

@@ -1,0 +1,49 @@
+import { describeError } from '../../node/errors/errors.ts'
+import { asCause } from '../../node/history/causes.ts'
+import type { HistoryWriter } from '../../node/history/history-writer.ts'
+import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import type { Extension } from '../runtime/extension.ts'
+import { historyServers } from './history-builtins.ts'
+import { HistoryKeeper } from './history-keeper.ts'
+import { serveHistory } from './serve-history.ts'
+import { historyDirectory, makeDirectory } from './store/history-files.ts'
+
+/** Makes a root and its descendants record their history. The root seals, copies and serves its host's log. */
+export async function history(mesh: string | undefined): Promise<Extension> {
+  const directory = historyDirectory(mesh)
+  // The first entry warns if the folder cannot be written.
+  await makeDirectory(directory).catch(() => {})
+  return {
+    history: directory,
+    beforeJoin(runtime) {
+      const writer = runtime.history!
+      const keeper = new HistoryKeeper(runtime, writer)
+      const ownLog = async (): Promise<string> => (await keeper.key()).peerId
+      historyServers.set(runtime, serveHistory(directory, ownLog))
+      writer.flush = () => keeper.flush()
+      runtime.atEnd(() => keeper.close())
+      runtime.atEnd(recordEnd(runtime, writer))
+    },
+  }
+}
+
+/** A root has no parent to record its end. Returns the function to call at an orderly one. */
+function recordEnd({ self: subject, scope }: ActorRuntime, writer: HistoryWriter): () => void {
+  let uncaught: object | undefined
+  const onUncaught = (error: unknown): void => {
+    uncaught = asCause(error)
+    // The process survives if the program handles the error.
+    setImmediate(() => (uncaught = undefined))
+  }
+  const onExit = (code: number): void => {
+    const why = uncaught ? `${describeError(uncaught)} (uncaught)` : `its process exited with code ${code}`
+    const what = code === 0 ? 'done' : 'failed'
+    writer.record({ type: 'ended', subject, what, why, cause: writer.causeOf(uncaught ?? scope.reason) })
+  }
+  // Neither listener changes what the process does.
+  process.on('uncaughtExceptionMonitor', onUncaught).on('exit', onExit)
+  return () => {
+    process.off('uncaughtExceptionMonitor', onUncaught).off('exit', onExit)
+    writer.record({ type: 'ended', subject, what: 'stopped', cause: writer.causeOf(scope.reason) })
+  }
+}

@@ -1,0 +1,79 @@
+import { GreenroomError } from '../../../node/errors/errors.ts'
+import type { HistoryEntry } from '../../../node/history/history-entry.ts'
+import { showGiven } from '../../../node/input/read-options.ts'
+import type { Explanation, HistorySourceOptions } from '../history-types.ts'
+import { isNamed } from '../store/entry-filter.ts'
+import { CauseChain, isEnding, livesIn } from './cause-chain.ts'
+import { EntryLookup } from './entry-lookup.ts'
+import { MeshStores, type Survey } from './mesh-stores.ts'
+
+/** Implements `explainActor`. */
+export async function explain(given: string, options: HistorySourceOptions): Promise<Explanation> {
+  const stores = new MeshStores(options)
+  try {
+    return await explainIn(await stores.survey({}), given)
+  } finally {
+    await stores.close()
+  }
+}
+
+async function explainIn(survey: Survey, given: string): Promise<Explanation> {
+  const lookup = new EntryLookup(survey)
+  const chain = new CauseChain(lookup)
+  const entries = await lookup.about(given)
+  const live = survey.members.filter((member) => isNamed(member, given))
+  // A supervised actor has a new peer id after each restart, and one that never started has none.
+  const lives = [...Map.groupBy(entries, ({ subject, id }) => subject?.id || id).values()].flatMap(livesIn)
+  let end = lives
+    .flatMap((life) => endOf(life) ?? [])
+    .sort((a, b) => (a.id < b.id ? -1 : 1))
+    .at(-1)
+  let actor = end?.subject ?? live[0] ?? entries.at(-1)?.subject
+  if (actor === undefined) throw notFound(given, lookup)
+
+  // A later run may have vanished without an entry of its own. An older end must not pass for its end.
+  const start = entries.findLast(({ type }) => type === 'spawned' || type === 'started')
+  const isGone = start?.subject !== undefined && !live.some(({ id }) => id === start.subject?.id)
+  if (isGone && start.id > (end?.id ?? '') && endOf(lives.find((life) => life.includes(start))!) === undefined) {
+    const above = await endAbove(chain, start)
+    // The mesh does not list the actors of private programs, so a restarted one may well be running.
+    const isRestart = entries.some(({ type, actor: by }) => type === 'restarting' && by.id === start.actor.id)
+    if (above !== undefined || !isRestart) [actor, end] = [start.subject, above]
+  }
+  if (end !== undefined) await chain.follow(end)
+  const { name, id } = actor
+  const cause = chain.entries.at(-1)
+  const state = end !== undefined ? 'ended' : live.some((member) => member.id === id) ? 'running' : 'unknown'
+  const complete = cause === undefined ? state === 'running' : cause.cause === undefined && cause.type !== 'down'
+  return { actor: { name, id }, state, chain: chain.entries, cause, complete, gaps: lookup.gaps }
+}
+
+/** The entry that best describes the end of one life, if it has ended. */
+function endOf(life: readonly HistoryEntry[]): HistoryEntry | undefined {
+  const ends = life.filter(({ type }) => type === 'ended')
+  // A root that was declared dead during a partition comes up again.
+  const sinceUp = life.slice(life.findLastIndex(({ type }) => type === 'up') + 1)
+  return (
+    // A host sees only a cancel where the owner knows the outcome.
+    ends.findLast(({ what }) => what !== 'cancelled') ??
+    ends.at(-1) ??
+    life.findLast(isEnding) ??
+    sinceUp.find(({ type }) => type === 'down')
+  )
+}
+
+/** An actor ends with the processes above it, even if nobody is left to record that. */
+async function endAbove(chain: CauseChain, start: HistoryEntry): Promise<HistoryEntry | undefined> {
+  const [, ...above] = await chain.lineage(start.subject!.id)
+  return above
+    .map((entries) => endOf(livesIn(entries.filter(({ id }) => id > start.id))[0]!))
+    .find((end) => end !== undefined)
+}
+
+function notFound(given: string, { gaps }: EntryLookup): GreenroomError {
+  const missing = gaps.map(({ host, why }) => `\n${host === '' ? '' : `${host}: `}${why}`).join('')
+  return new GreenroomError(
+    'NOT_IN_HISTORY',
+    `the history has no actor ${showGiven(given)}: check the name and the mesh, and that its program has the option history: true${missing}`,
+  )
+}

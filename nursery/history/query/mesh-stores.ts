@@ -1,0 +1,108 @@
+import { secretHere } from '../../../discovery/admission/stored-mesh.ts'
+import type { MemberSnapshot } from '../../../discovery/lookup/snapshot.ts'
+import { describeError, GreenroomError, showActor } from '../../../node/errors/errors.ts'
+import { readEnv } from '../../../node/input/environment.ts'
+import { currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { failAfter } from '../../../node/scopes/timeouts.ts'
+import { MAX_ASKED_AT_ONCE } from '../../observe/connected-observer.ts'
+import { mapConcurrently } from '../../observe/map-concurrently.ts'
+import type { MeshObserver } from '../../observe/mesh-observer.ts'
+import { observeMesh, runtimeHere } from '../../observe/observe-mesh.ts'
+import { listWork } from '../../runtime/unfinished-work.ts'
+import { keepsNoHistory } from '../history-builtins.ts'
+import type { HistoryGap, HistorySourceOptions } from '../history-types.ts'
+import type { EntryFilter } from '../store/entry-filter.ts'
+import { historyDirectory } from '../store/history-files.ts'
+import type { HistorySource, Listing } from '../store/history-source.ts'
+import { LocalSource } from '../store/local-source.ts'
+import { remoteSource } from './remote-source.ts'
+
+/** Default milliseconds to wait for one answer of a host. */
+export const HISTORY_TIMEOUT_MS = 10_000
+const DEFAULT_MESH = 'default'
+
+export interface Store {
+  readonly source: HistorySource
+  readonly listing: Listing
+}
+
+/** The stores that could be reached at one moment. */
+export interface Survey {
+  readonly stores: readonly Store[]
+  readonly gaps: readonly HistoryGap[]
+  readonly members: readonly MemberSnapshot[]
+}
+
+/** Finds the stores of a mesh: this machine's files, and those of every root that answers. Close it after use. */
+export class MeshStores {
+  /** Undefined for the current actor's mesh. */
+  readonly #mesh: string | undefined
+  readonly #timeoutMs: number
+  readonly #local: readonly HistorySource[]
+  #observer: MeshObserver | undefined
+
+  constructor({ mesh, timeoutMs = HISTORY_TIMEOUT_MS }: HistorySourceOptions) {
+    const own = runtimeHere()?.options
+    const name = mesh ?? own?.mesh ?? (readEnv('GREENROOM_MESH') || DEFAULT_MESH)
+    const isPrivate = name === own?.mesh && own.files === undefined
+    const stored = isPrivate ? [undefined] : name === DEFAULT_MESH ? [name, undefined] : [name]
+    this.#mesh = name === own?.mesh ? undefined : name
+    this.#timeoutMs = timeoutMs
+    this.#local = stored.map((one) => new LocalSource(historyDirectory(one)))
+  }
+
+  /** @param filter selects the unsealed entries, which come with the listings */
+  async survey(filter: EntryFilter): Promise<Survey> {
+    const gaps: HistoryGap[] = []
+    const off: string[] = []
+    const list = async (source: HistorySource, host: string): Promise<Store[]> => {
+      try {
+        return [{ source, listing: await source.list(filter) }]
+      } catch (error) {
+        currentScope().throwIfCancelled()
+        if (keepsNoHistory(error)) off.push(host)
+        else gaps.push(unreadable(host, error))
+        return []
+      }
+    }
+    const members = await this.#members(gaps)
+    const local = await Promise.all(this.#local.map((source) => list(source, 'this machine')))
+    const roots = members.filter(({ parent }) => parent === null)
+    const remote = await mapConcurrently(roots, MAX_ASKED_AT_ONCE, (root) =>
+      list(remoteSource(this.#observer!.portal(root), this.#timeoutMs), showActor(root)),
+    )
+    if (off.length > 0) gaps.push({ missing: 'off', host: '', why: `history is off in ${listWork(off.sort())}` })
+    // The roots of one machine share a store.
+    const byHost = Map.groupBy([...local, ...remote].flat(), ({ listing }) =>
+      listing.own === undefined ? listing : `${listing.own} ${listing.host}`,
+    )
+    return { stores: [...byHost.values()].map(([first]) => first!), gaps, members }
+  }
+
+  async close(): Promise<void> {
+    const observer = this.#observer
+    this.#observer = undefined
+    await observer?.leave()
+  }
+
+  async #members(gaps: HistoryGap[]): Promise<MemberSnapshot[]> {
+    const mesh = this.#mesh
+    try {
+      if (this.#observer === undefined && mesh !== undefined && (await secretHere(mesh)) === undefined) return []
+      return await failAfter(this.#timeoutMs, async () => {
+        this.#observer ??= await observeMesh(mesh === undefined ? {} : { mesh })
+        return await this.#observer.members()
+      })
+    } catch (error) {
+      currentScope().throwIfCancelled()
+      await this.close()
+      const why = error instanceof GreenroomError ? error.message : describeError(error)
+      gaps.push({ missing: 'unreachable', host: '', why: `only this machine's files were read: ${why}` })
+      return []
+    }
+  }
+}
+
+export function unreadable(host: string, error: unknown): HistoryGap {
+  return { missing: 'unreachable', host, why: `its history cannot be read: ${describeError(error)}` }
+}
