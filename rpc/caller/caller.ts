@@ -24,7 +24,7 @@ import type { Lane } from './lane.ts'
 import { actorEndedError, Lanes } from './lanes.ts'
 import { ExitReports } from './exit-reports.ts'
 import { openStream } from './open-stream.ts'
-import { awaitOutcome } from './pending-call.ts'
+import { awaitOutcome, type PendingCall } from './pending-call.ts'
 import { Semaphore } from '../queues/semaphore.ts'
 import { type FunctionDescription, LANE_PROTOCOL, STREAM_PROTOCOL } from '../wire/protocol.ts'
 import type { CallMade, Stats } from '../stats/stats.ts'
@@ -32,6 +32,7 @@ import type { Target } from './target.ts'
 import { PreopenedWires } from './preopened-wires.ts'
 import type { WireOwners } from '../wire/wire-owners.ts'
 import { libp2pWire, memoryWires, type Wire } from '../wire/wire.ts'
+import { debugHooks } from '../debug-hooks.ts'
 
 /** Attempts to open a stream when connections close during negotiation. */
 const MAX_OPENING_ATTEMPTS = 3
@@ -149,15 +150,17 @@ export class Caller {
       target.restartState?.willEnd(id)
       late.reject(new ActorTooSlow({ name, id }, ms))
     }
+    const isPaused = (): boolean => debugHooks?.isPaused(target.id) === true
     // An actor that spins never accepts the lane, and has to end all the same.
-    const isAway = (): boolean => target.restartState?.pending() !== undefined || !this.#host.hasRoute(target.id)
+    const isAway = (): boolean =>
+      isPaused() || target.restartState?.pending() !== undefined || !this.#host.hasRoute(target.id)
     const opening = new LoopTimer(CANCEL_OPENING_MS, () => void giveUp(target, CANCEL_OPENING_MS), isAway)
     const lane = await Promise.race([this.#openLaneTo(target, scope), late.promise]).finally(() => opening.stop())
     const { name, id } = target
     this.#noteCancel(id)
     const { outcome } = lane.cancelActor(new Cancelled(this.self.name, why))
     // The timer outlives a cancelled caller, because the actor must still be stopped.
-    const timer = new LoopTimer(ackMs, () => void giveUp({ name, id }, ackMs))
+    const timer = new LoopTimer(ackMs, () => void giveUp({ name, id }, ackMs), isPaused)
     const acknowledged = Promise.race([outcome, late.promise]).finally(() => timer.stop())
     await untilCancelled(scope, acknowledged)
     target.restartState?.willEnd(id)
@@ -230,6 +233,10 @@ export class Caller {
   /** The calls that have no outcome yet. */
   activeCalls(): CallMade[] {
     return this.#lanes.activeCalls()
+  }
+
+  callsTo(id: string): PendingCall[] {
+    return this.#lanes.callsTo(id)
   }
 
   close(): void {
