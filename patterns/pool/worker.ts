@@ -81,6 +81,7 @@ export class Worker {
   }
 
   retire(): void {
+    if (this.state === 'stopped') return
     this.state = 'retiring'
     if (this.load === 0) this.scope.cancel('its pool no longer needs it')
   }

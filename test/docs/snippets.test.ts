@@ -13,6 +13,7 @@ const GUIDES = [
   'embedding',
   'lifetimes',
   'observing',
+  'pools',
   'streams',
   'supervision',
   'telemetry',

@@ -11,6 +11,7 @@ import { watchProcesses } from '../support/process-watcher.ts'
 import { type Program, startProgram } from '../support/program.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { chat, countWords, queueJobs, type Stage, visitGreeters } from './support/company.ts'
+import { compressFolder } from './support/compress.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 /** Milliseconds that a program may take: enough for a machine that is busy with something else. */
@@ -263,6 +264,7 @@ describe('the examples across hosts, on one machine,', () => {
   }
 
   test('count words in three programs', async () => await countWords(stage))
+  test('compress a folder correctly when a host is killed', async () => await compressFolder(stage))
   test('chat', async () => await chat(stage))
   test('go on with one instance of a service when the other is killed', async () => await visitGreeters(stage))
   test('lose no job with the arbiter that hands them out', async () => await queueJobs(stage))

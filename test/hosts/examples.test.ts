@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { chat, countWords, queueJobs, type Stage, visitGreeters } from '../examples/support/company.ts'
+import { compressFolder } from '../examples/support/compress.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { type Machines, startMachines } from './support/machines.ts'
@@ -37,6 +38,7 @@ describe.skipIf(reason !== undefined)(
 
     test.each([
       ['count words on three hosts', countWords],
+      ['compress a folder correctly when the link of one host goes down', compressFolder],
       ['chat between two hosts', chat],
       ['go on with one host of a service when the link of the other goes down', visitGreeters],
       ['lose no job when the link of the arbiter that hands them out goes down', queueJobs],

@@ -55,7 +55,7 @@ async function outcomes(pool: Pool, inputs: Job[]): Promise<unknown[]> {
   )
 }
 
-test('short tasks finish, once each, while a task of their batch blocks its worker', async () => {
+test('short tasks finish, once each, while a task of their batch blocks its worker', { tags: 'quick' }, async () => {
   await withBatchingPool({ size: 2, startMethod: 'warm' }, async (pool) => {
     const until = join(folder.path, 'go')
     const results = jobs({ 5: { act: 'block', until } }).map((job) => pool.run(work, job))
@@ -66,16 +66,20 @@ test('short tasks finish, once each, while a task of their batch blocks its work
   expect(runs()).toEqual(ALL)
 })
 
-test('a task that kills its worker fails alone, and runs three times only if it is idempotent', async () => {
-  await withBatchingPool({ size: 1 }, async (pool) => {
-    const inputs = jobs({ 5: { act: 'die' } })
-    expect(await outcomes(pool, inputs)).toEqual(ALL.with(5, expect.any(ActorDied)))
-    expect(runs()).toEqual(ALL)
-    await expect(pool.with({ retry: 'idempotent' }).run(work, { ...inputs[5]!, n: 100 })).rejects.toThrow(/SIGKILL/)
-    expect(runs()).toEqual([...ALL, 100, 100, 100])
-    expect((await readVitals()).patterns).toMatchObject([{ failed: 2, retried: 2, replaced: 4 }])
-  })
-})
+test(
+  'a task that kills its worker fails alone, and runs three times only if it is idempotent',
+  { tags: 'quick' },
+  async () => {
+    await withBatchingPool({ size: 1 }, async (pool) => {
+      const inputs = jobs({ 5: { act: 'die' } })
+      expect(await outcomes(pool, inputs)).toEqual(ALL.with(5, expect.any(ActorDied)))
+      expect(runs()).toEqual(ALL)
+      await expect(pool.with({ retry: 'idempotent' }).run(work, { ...inputs[5]!, n: 100 })).rejects.toThrow(/SIGKILL/)
+      expect(runs()).toEqual([...ALL, 100, 100, 100])
+      expect((await readVitals()).patterns).toMatchObject([{ failed: 2, retried: 2, replaced: 4 }])
+    })
+  },
+)
 
 test.each(['process', 'thread'] as const)(
   'a task that blocks past its timeout costs only its %s',
