@@ -87,6 +87,24 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     await client.stop()
   }, 120_000)
 
+  test('keeps a program in the mesh while `greenroom up` is down', async ({ skip }) => {
+    using machines = firewalledHosts(skip)
+    const [one, two] = machines.hosts as [Host, Host]
+    const up = await startUp(machines, one, '--announce', `${one.address}:${PORT}`)
+    const program = await startRoot(machines, one, { name: 'program' })
+    const child = await program.spawn('program', 'child')
+    const client = await startRoot(machines, two, { ...clientOf(one), ...OPEN })
+    await client.call('program', 'pid')
+    await eventually('it is direct', async () => (await routes(client, 'program')).includes('direct'), 25_000)
+    up.kill()
+    await eventually('the host peer is gone', async () => !(await client.call('client', 'knows', `up${one.number}`)))
+    expect(await client.call('client', 'knows', 'program')).toBe(true)
+    expect(await client.call('program', 'pid')).toBe(program.program.pid)
+    await using _ = await startUp(machines, one)
+    await eventually('the child is reachable again', async () => (await client.call('child', 'pid')) === child)
+    for (const root of [client, program]) await root.stop()
+  }, 120_000)
+
   test('relays to and from the first release', async ({ skip }) => {
     const build = await releasedBuild()
     using machines = firewalledHosts(skip)
