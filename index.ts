@@ -82,6 +82,10 @@ export type {
   ServedCall,
   Wait,
 } from './nursery/events/actor-tree.ts'
+export { type Service, service, type ServiceResult } from './patterns/service/service.ts'
+export type { ServiceOptions } from './patterns/service/service-options.ts'
+export type { ServiceStream } from './patterns/service/service-stream.ts'
+export type { DrainOptions, DrainOutcome } from './rpc/caller/drain-options.ts'
 export type { PatternFigures, PoolFigures, ServiceFigures, TopicFigures } from './telemetry/pattern-figures.ts'
 export type { ActorVitals, ConnectionVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
 export { describeTree, type TreeOptions } from './nursery/observe/describe-tree.ts'

@@ -91,6 +91,12 @@ export interface ActorOptions extends MetadataOptions {
    */
   readonly shutdownMs?: number
   /**
+   * Milliseconds, 0 to 2^31-1, in which the actor finishes its calls after leaving its groups. It drains when it or its
+   * parent gets SIGTERM, and when its parent drains or calls `leave()`. A cancel does not drain. Default: it drains only
+   * with its parent, for the parent's time.
+   */
+  readonly drainMs?: number
+  /**
    * How to start the actor. Default: the `startMethod` of `run` or `joinMesh`.
    *
    * - `process`: in a new process.
@@ -152,6 +158,7 @@ const CHILD_OPTIONS: OptionTypes<Omit<OneShotOptions, 'name'>> = {
   stdio: option.oneOf(STDIO),
   statespace: option.record,
   logLevel: option.checkedBy(checkLogLevel),
+  drainMs: option.milliseconds(0),
   shutdownMs: (value, path) => (value === Infinity ? value : option.milliseconds(0)(value, path)),
 }
 export const TASK_OPTIONS: OptionTypes<TaskOptions> = { restart: option.oneOf(RESTARTS) }
@@ -221,6 +228,7 @@ export function actorSpec(
     metadata: checkMetadata(options),
     logLevel: level,
     graceMs: shutdownMs === Number.POSITIVE_INFINITY ? MAX_TIMEOUT_MS : shutdownMs,
+    drainMs: options.drainMs,
     bootTimeoutMs: settings.bootTimeoutMs,
     startMethod,
     stdio,

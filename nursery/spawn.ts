@@ -116,7 +116,7 @@ function eventsOf(runtime: ActorRuntime, recorder: ChildRecorder): ProcessEvents
 }
 
 function requestFrom({ options: own }: ActorRuntime, spec: ActorSpec): BootRequest {
-  const { name, statespace, metadata, logLevel, graceMs, limits } = spec
+  const { name, statespace, metadata, logLevel, graceMs, drainMs, limits } = spec
   return {
     name,
     modules: [],
@@ -124,6 +124,7 @@ function requestFrom({ options: own }: ActorRuntime, spec: ActorSpec): BootReque
     metadata: { ...inherited(own.metadata), ...metadata },
     logLevel,
     graceMs,
+    drainMs,
     limits,
   }
 }

@@ -80,6 +80,8 @@ export interface Rpc {
   roundTrips(peers: readonly ActorRef[], withinMs: number): Promise<Map<string, number>>
   /** Suppresses replies to calls that this cancel ends, so that their callers see the actor's death instead. */
   silence(reason: Cancelled): void
+  /** Refuses all further calls with `DRAINING`, except those of built-ins. */
+  refuseCalls(): void
   /** Waits for the tasks that run here. */
   idle(): Promise<void>
   /** Waits for running tasks, then up to `readMs` for peers to read the replies. Closes every lane. */
@@ -138,6 +140,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     openStreams: () => stats.openStreams().flatMap(openStreamOf),
     roundTrips: async (peers, withinMs) => await caller.roundTrips(peers, withinMs),
     silence: (reason) => callee.silence(reason),
+    refuseCalls: () => callee.refuseCalls(),
     idle: async () => await callee.idle(),
     close: async (readMs) => {
       await callee.close(readMs)

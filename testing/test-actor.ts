@@ -20,7 +20,10 @@ export interface TestActor {
    * ```
    */
   act<T>(body: () => T | Promise<T>): Promise<T>
-  /** Stops the actor gracefully: its tasks are cancelled and clean up. Resolves when all roots have seen it leave. */
+  /**
+   * Stops the actor gracefully: it drains if it has a `drainMs`, and its tasks are cancelled and clean up. Resolves when
+   * all roots have seen it leave.
+   */
   leave(): Promise<void>
   /** Simulates a crash: the actor's connections break without notice. Resolves when all roots have detected it. */
   die(): Promise<void>
@@ -53,6 +56,7 @@ export class LiveActor implements TestActor {
   }
 
   async leave(): Promise<void> {
+    if (this.runtime.drain.isWanted) await this.runtime.drain.run()
     await this.runtime.stop('the test called leave()')
     await this.#onEnd(this)
   }

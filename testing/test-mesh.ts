@@ -35,12 +35,15 @@ export interface TestActorOptions extends MetadataOptions {
   readonly statespace?: Record<string, unknown>
   /** Makes the actor a host for the `on` option of pools and actors, as for `run`. Default false. */
   readonly allowSpawn?: boolean | HostingOptions
+  /** Milliseconds for which `leave()` lets calls in flight finish, as for `joinMesh`; default none. */
+  readonly drainMs?: number
 }
 
 const TEST_ACTOR_OPTIONS: OptionTypes<TestActorOptions> = {
   modules: option.checkedBy<readonly ExposedModule[]>(checkModules),
   statespace: option.record,
   allowSpawn: option.checkedBy(hostingSettings),
+  drainMs: option.milliseconds(0),
   ...METADATA_OPTIONS,
 }
 
@@ -127,6 +130,7 @@ class InProcessMesh implements TestMesh {
       modules = [],
       statespace = {},
       allowSpawn,
+      drainMs,
       ...labels
     } = readOptions('startActor', options, TEST_ACTOR_OPTIONS)
     const copy = copyValue(statespace, 'statespace')
@@ -146,6 +150,7 @@ class InProcessMesh implements TestMesh {
           modules,
           statespace: copy,
           metadata,
+          drainMs,
           treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
           profile: 'loopback',
           stacks: 'tree',

@@ -5,11 +5,11 @@ import { showRef } from '../output/text.ts'
 /** Default milliseconds to wait for the actor's exit. Longer than the shutdown escalation. */
 export const END_MS = 15_000
 
-/** An actor that was ended, as `cancel --json` and `kill --json` print it. */
+/** An actor that was ended, as `cancel`, `drain` and `kill` print it with `--json`. */
 export interface EndReport {
   readonly name: string
   readonly id: string
-  readonly act: 'cancel' | 'kill'
+  readonly act: 'cancel' | 'drain' | 'kill'
   readonly reason: string | null
 }
 
@@ -18,7 +18,7 @@ export interface EndOptions extends MeshCommandOptions {
 }
 
 /** Cancels or kills an actor. The mesh events record the operator. Returns the exit code. */
-export async function end(act: EndReport['act'], given: string, options: EndOptions): Promise<number> {
+export async function end(act: 'cancel' | 'kill', given: string, options: EndOptions): Promise<number> {
   const { reason, timeout = END_MS } = options
   return await withMesh(options, async (meshView, output) => {
     const member = meshView.member(given)

@@ -65,6 +65,16 @@ export function declareControl(declaration: Declaration): void {
     'greenroom cancel worker-3',
     "greenroom cancel GBRWcoNn --reason 'a new version is out'",
   ])
+  declaration
+    .ofMesh('drain', 'stops an actor after it has left its groups and finished its calls in flight', [
+      'greenroom drain shop-2',
+      "greenroom drain berlin --within 2m --reason 'kernel update'",
+    ])
+    .argument('<actor>', 'actor name, id or id suffix')
+    .option('-r, --reason <words>', 'reason, sent to the actor and recorded in the mesh events')
+    .option('--within <time>', "how long the calls may take; default the actor's drainMs, or 30s", readTimeout)
+    .option('--timeout <time>', 'how long to wait for the drain, which goes on afterwards; default 10m', readTimeout)
+    .action(act(async (actor: string, options) => await (await import('../commands/drain.ts')).drain(actor, options)))
   ending('kill', 'kills an actor with SIGKILL; its parent restarts it or fails, as after a crash', [
     'greenroom kill worker-3',
   ])

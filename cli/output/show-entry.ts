@@ -12,6 +12,7 @@ const GONE = new Map([
 ])
 const ACTS = new Map([
   ['cancel', 'cancelled'],
+  ['drain', 'drained'],
   ['kill', 'killed'],
   ['call', 'called'],
   ['logLevel', 'set the log level of'],

@@ -80,6 +80,7 @@ const GONE = {
 const ENDED = { done: 'was done', cancelled: 'was cancelled', failed: 'failed' } as const
 const ACTS = {
   cancel: 'cancels',
+  drain: 'drains',
   kill: 'kills',
   call: 'calls',
   debug: 'debugs',

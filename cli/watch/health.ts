@@ -10,6 +10,7 @@ export function healthOf({ member, silent, vitals }: ActorView): Span {
   if (silent !== undefined) return { text: 'SILENT', tone: 'bad' }
   if (member.status === 'leaving') return { text: 'leaving', tone: 'warn' }
   if (vitals === undefined) return { text: 'unasked', tone: 'dim' }
+  if (vitals.draining === true) return { text: 'drains', tone: 'warn' }
   if ((vitals.eventLoop.delayMs?.p99 ?? 0) >= LATE_LOOP_MS) return { text: 'late', tone: 'warn' }
   if (!vitals.discovery.joined) return { text: 'joining', tone: 'warn' }
   // Only roots send probes.

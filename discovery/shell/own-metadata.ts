@@ -7,6 +7,7 @@ export class OwnMetadata {
   /** Reference count per group. */
   readonly #memberships = new Map<string, number>()
   #value: Metadata
+  #hasLeftAll = false
   #check: (next: Metadata) => void = () => {}
   #changed: () => void = () => {}
 
@@ -56,6 +57,12 @@ export class OwnMetadata {
     }
   }
 
+  /** Leaves all groups for good. Later memberships are not announced. */
+  leaveAll(): void {
+    if (this.#memberships.size > 0) this.#setGroups([])
+    this.#hasLeftAll = true
+  }
+
   #leave(group: string): void {
     const others = (this.#memberships.get(group) ?? 0) - 1
     if (others > 0) {
@@ -67,7 +74,7 @@ export class OwnMetadata {
   }
 
   #setGroups(groups: readonly string[]): void {
-    this.#change({ ...this.#value, groups: groups.toSorted() })
+    if (!this.#hasLeftAll) this.#change({ ...this.#value, groups: groups.toSorted() })
   }
 
   #change(next: Metadata): void {

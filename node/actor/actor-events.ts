@@ -12,7 +12,7 @@ export interface Actant extends ActorRef {
 }
 
 /** An operator action, such as `greenroom kill`. */
-export type Act = 'cancel' | 'kill' | 'call' | 'logLevel' | 'fault' | 'debug'
+export type Act = 'cancel' | 'drain' | 'kill' | 'call' | 'logLevel' | 'fault' | 'debug'
 
 /** The fields of an {@link ActorEvent} that depend on its type. */
 export type ActorFact =

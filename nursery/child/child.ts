@@ -190,7 +190,7 @@ function deferSigterm(): void {
   // This listener runs first, so a `once` handler is still counted.
   if (hasOwnSigtermHandler()) return
   noteStopSignal()
-  void parent.send({ type: 'signalled' })
+  void parent.send({ type: 'signalled', drainMs: runtime?.drain.isWanted === true ? runtime.drain.limitMs : 0 })
 }
 
 /** Dies of SIGTERM now, unless the actor's own code handles that signal. */
@@ -201,6 +201,7 @@ function stopDeferringSigterm(): void {
 
 /** Cleans up and then dies of the signal. Nobody in the mesh asked for this, so callers and supervisors see a death. */
 async function obeySigterm(): Promise<void> {
+  if (runtime?.drain.isWanted === true) await runtime.drain.run()
   if (ending) return
   ending = true
   const reason = new Cancelled('the operating system', 'SIGTERM was received')

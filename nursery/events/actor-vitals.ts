@@ -31,6 +31,8 @@ export interface ActorVitals extends ActorReading {
   /** How it was started; null for a root. */
   readonly startMethod: StartMethod | null
   readonly logLevel: LogLevel
+  /** Whether the actor has begun to drain. Older builds omit the field. */
+  readonly draining?: boolean
   /** At most 256, the oldest first; none in brief vitals. */
   readonly connections: readonly ConnectionVitals[]
   /** Streams of calls that are open, at most 256, or 16 in brief vitals, the oldest first. */

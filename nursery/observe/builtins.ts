@@ -1,12 +1,15 @@
 import { hostname } from 'node:os'
+import { setTimeout as delay } from 'node:timers/promises'
 import { type Act, type Actant, type ActorEvent, eventText } from '../../node/actor/actor-events.ts'
 import { type ActorRef, Cancelled, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { checkLevelMs, checkLogLevel, type LogLevel, setLogLevel } from '../../node/actor/log.ts'
+import { because } from '../../node/history/causes.ts'
 import { bannedMemberOf } from '../../discovery/admission/banned-member.ts'
 import { type DiscoveryEvent, onDiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { takeSnapshot } from '../../discovery/lookup/inspect.ts'
 import { keepRecentEvents } from '../../discovery/lookup/recent-events.ts'
 import type { SnapshotOptions } from '../../discovery/lookup/snapshot.ts'
+import { DRAIN_OPTIONS } from '../../rpc/caller/drain-options.ts'
 import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
 import { type FunctionKind, MAX_FUNCTION_ID } from '../../rpc/functions/exposed.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
@@ -93,6 +96,24 @@ export function serveBuiltins(runtime: ActorRuntime): void {
       setTimeout(() => process.kill(process.pid, 'SIGKILL'), EVENT_FLUSH_MS)
     },
     ...historyBuiltins(runtime),
+    drain: async (peer, ms, why, as) => {
+      const drainMs = ms === undefined ? undefined : DRAIN_OPTIONS.drainMs(ms, 'drainMs')
+      const by = requesterOf(discovery, peer, as)
+      const reason = readReason(why)
+      const act = note('drain', by, { why: reason })
+      const audited = runtime.options.parent === undefined ? sendAuditCopies(rpc, discovery, act) : undefined
+      const [isComplete] = await Promise.all([runtime.drain.run(drainMs), audited, delay(EVENT_FLUSH_MS)])
+      runtime.scope.cancel(because(new Cancelled(showRequester(by), `it was drained: ${reason}`), act))
+      return isComplete
+    },
+    drainTree: async (peer, ms) => {
+      const { parent, owner } = runtime.options
+      if (peer !== parent?.id && peer !== owner?.id)
+        throw new InvalidArgument(`only the parent or owner of ${actor.name} may call drainTree`)
+      return await runtime.drain.prepare(DRAIN_OPTIONS.drainMs(ms, 'drainMs'))
+    },
+    useService: (peer) => runtime.drain.addCaller(peer),
+    memberDraining: async (peer) => await runtime.drain.onMemberDraining?.(peer),
     witness: (peer, act) => events.keep(readAuditCopy(peer, act)),
     call: (peer, functionId, as, ...args) => perform(peer, functionId, 'value', as, args),
     stream: (peer, functionId, as, ...args) => perform(peer, functionId, 'stream', as, args),

@@ -15,6 +15,7 @@ import type { LogLine } from '../../node/actor/log-buffer.ts'
 import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
+import { DRAIN_OPTIONS, type DrainOptions, type DrainOutcome } from '../../rpc/caller/drain-options.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { MAX_REASON } from '../runtime/requester.ts'
@@ -164,6 +165,17 @@ export class ConnectedObserver implements MeshObserver {
       if (!isSilence(error) || member.parent === null) throw error
       await this.#endByParent(member, false, reason)
     }
+  }
+
+  async drain(member: MemberSnapshot, options: DrainOptions = {}): Promise<DrainOutcome> {
+    const checked = readOptions('drain', options, { ...DRAIN_OPTIONS, ...END_OPTIONS })
+    try {
+      await failAfterLoopTime(ACT_TIMEOUT_MS, async () => await this.#ask(member, 'ping'))
+    } catch (cause) {
+      if (!isSilence(cause)) throw cause
+      throw new GreenroomError('NOT_ENDED', `${member.name} does not answer, so it cannot drain: cancel it`, { cause })
+    }
+    return { complete: (await this.#ask(member, 'drain', checked.drainMs, checked.reason, this.self.name)) === true }
   }
 
   async kill(member: MemberSnapshot, options: { readonly reason?: string } = {}): Promise<void> {

@@ -6,6 +6,7 @@ import type { ActorEvent } from '../../node/actor/actor-events.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
 import type { LogLine } from '../../node/actor/log-buffer.ts'
+import type { DrainOptions, DrainOutcome } from '../../rpc/caller/drain-options.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import type { ActorTree } from '../events/actor-tree.ts'
 import type { TreeOptions } from './describe-tree.ts'
@@ -63,6 +64,13 @@ export interface MeshObserver extends AsyncDisposable {
    * @throws GreenroomError `NOT_ENDED` if neither the actor nor its parent answers
    */
   cancel(member: MemberSnapshot, options?: { readonly reason?: string }): Promise<void>
+  /**
+   * Has an actor leave its groups and finish its calls in flight, and then stop as after {@link cancel}.
+   *
+   * @returns once the actor begins to stop
+   * @throws GreenroomError `NOT_ENDED` if the actor does not answer, or runs a build that cannot drain
+   */
+  drain(member: MemberSnapshot, options?: DrainOptions): Promise<DrainOutcome>
   /**
    * Has the actor's parent kill it with SIGKILL. This counts as a death: a supervisor restarts the actor, or its
    * nursery fails. A root kills itself, unless it is embedded in a service that owns the process.

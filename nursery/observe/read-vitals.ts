@@ -80,6 +80,7 @@ export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, b
     versions: { greenroom: GREENROOM_VERSION, node: process.versions.node, program: actor.version ?? null },
     startMethod: startMethodOf(options),
     logLevel: logLevel(),
+    draining: runtime.drain.hasBegun,
     ...meter.read(brief ? BRIEF_METER_LINGER_MS : METER_LINGER_MS),
     memory: {
       rssBytes: memory.rss,

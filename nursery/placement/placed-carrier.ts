@@ -267,6 +267,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
       logLevel: boot.logLevel,
       graceMs: spec.cancelGraceMs ?? boot.graceMs,
       normalGraceMs: boot.graceMs,
+      drainMs: boot.drainMs,
       bootTimeoutMs: spec.bootTimeoutMs,
       limits: boot.limits,
       treeKey: boot.treeKey,

@@ -45,6 +45,7 @@ export function checkOrder(wire: unknown): SpawnOrder {
     logLevel: logLevel as SpawnOrder['logLevel'],
     graceMs: ms('graceMs', order.graceMs, 0, MAX_TIMEOUT_MS),
     normalGraceMs: ms('normalGraceMs', order.normalGraceMs ?? order.graceMs, 0, MAX_TIMEOUT_MS),
+    drainMs: order.drainMs === undefined ? undefined : ms('drainMs', order.drainMs, 0, MAX_TIMEOUT_MS),
     bootTimeoutMs: Math.min(BOOT_TIMEOUT_MS, ms('bootTimeoutMs', order.bootTimeoutMs, 1, MAX_TIMEOUT_MS)),
     limits: checkedLimits,
     treeKey,

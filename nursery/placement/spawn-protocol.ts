@@ -55,6 +55,8 @@ export interface SpawnOrder {
   readonly metadata: Metadata
   readonly logLevel: LogLevel
   readonly graceMs: number
+  /** Milliseconds that calls in flight get in a drain. */
+  readonly drainMs?: number | undefined
   /** The grace period at a normal end, such as that of a finished one-shot; default `graceMs`. */
   readonly normalGraceMs?: number
   readonly bootTimeoutMs: number

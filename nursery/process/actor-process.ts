@@ -88,6 +88,8 @@ export class ActorProcess implements Describable, Observable {
   readonly exited: Promise<ActorExit>
   /** The longest time from cancel to SIGKILL. */
   readonly stopMs: number
+  /** The child's `drainMs` option. */
+  readonly drainMs: number | undefined
   /** Set if the owner keeps a history. */
   readonly history: ProcessHistory | undefined
   readonly #carrier: Carrier
@@ -127,6 +129,7 @@ export class ActorProcess implements Describable, Observable {
     this.owner = boot.owner
     this.startMethod = startMethod
     this.stopMs = 1.25 * graceMs
+    this.drainMs = boot.drainMs
     this.#events = events
     const writer = historyWriters.current
     this.history = writer && new ProcessHistory(writer, () => ({ name: this.name, id: this.#peerId ?? this.id }))
@@ -291,7 +294,7 @@ export class ActorProcess implements Describable, Observable {
         this.#crash(unwrapFailure(decodeFailure(message.failure)))
         return
       case 'signalled':
-        this.#onSignalled()
+        this.#onSignalled(message.drainMs)
         return
       case 'writing':
         // The child is only waiting for its output to be read. Killing it would lose that output.
@@ -325,14 +328,14 @@ export class ActorProcess implements Describable, Observable {
   }
 
   /** The child got SIGTERM. If this process gets it too, the tree stops in its usual order; otherwise the child stops alone. */
-  #onSignalled(): void {
+  #onSignalled(drainMs: number): void {
     if (this.#carrier.gone) return
     if (this.#obeysSignal) return this.#shutdown.kill('it received a second SIGTERM')
     this.#signalTimer ??= new LoopTimer(SAME_SIGNAL_MS, () => {
       if (hasStopSignal() || this.#events.isOwnerStopping?.() === true) return
       this.#obeysSignal = true
       this.#carrier.send({ type: 'obeySignal' })
-      this.#shutdown.startGracePeriod()
+      this.#signalTimer = new LoopTimer(drainMs, () => this.#shutdown.startGracePeriod())
     })
   }
 

@@ -16,6 +16,8 @@ export interface ActorSpec {
   readonly graceMs: number
   /** The grace period after a cancel, if shorter than the one after a normal end. */
   readonly cancelGraceMs?: number
+  /** Milliseconds that calls in flight get in a drain. */
+  readonly drainMs?: number | undefined
   readonly bootTimeoutMs: number
   readonly startMethod: StartMethod
   readonly stdio: ActorStdio

@@ -44,6 +44,8 @@ export interface BootMessage {
   readonly depth: number
   /** Time from the start of shutdown to the parent's SIGTERM. */
   readonly graceMs: number
+  /** Milliseconds that calls in flight get in a drain. */
+  readonly drainMs?: number | undefined
   readonly modules: readonly BootModule[]
   /** Encoded like the arguments of a call. Node's own serialisation would lose URLs, Buffers and the codes of errors. */
   readonly statespace: Uint8Array
@@ -129,8 +131,8 @@ export type ChildMessage =
   /** Sent before the mesh learns the id, so that the parent can announce an exit during boot. */
   | { readonly type: 'identified'; readonly id: string }
   | { readonly type: 'ready'; readonly target: Target }
-  /** The child received SIGTERM and waits for the parent's decision. */
-  | { readonly type: 'signalled' }
+  /** The child received SIGTERM and waits for the parent's decision. It would drain for up to `drainMs`. */
+  | { readonly type: 'signalled'; readonly drainMs: number }
   /** The child has cleaned up, and exits once its output has been read. */
   | { readonly type: 'writing' }
   /** Answers `describe`. */

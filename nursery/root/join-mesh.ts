@@ -8,7 +8,10 @@ import { startRoot } from './start-root.ts'
 /** An actor that is embedded in a service. Disposing of it calls {@link leave}. */
 export interface JoinedMesh extends AsyncDisposable {
   readonly actor: Actor
-  /** Stops the actor. The process keeps running and may join again. Later calls wait for the first one. */
+  /**
+   * Stops the actor, after a drain if it has a `drainMs`. The process keeps running and may join again. Later calls wait
+   * for the first one.
+   */
   leave(): Promise<void>
   /**
    * Resolves with the reason once the actor has left the mesh, after `leave()` or a remote cancel such as `greenroom
@@ -37,6 +40,9 @@ export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
   // A service has no main function whose end would stop the actor. The microtask avoids re-entering `stop` from
   // `leave()`.
   scope.onCancel((reason) => queueMicrotask(() => left.resolve(runtime.stop(reason).then(() => reason))))
-  const leave = async (): Promise<void> => await runtime.stop('the service left the mesh')
+  const leave = async (): Promise<void> => {
+    if (runtime.drain.isWanted) await runtime.drain.run()
+    await runtime.stop('the service left the mesh')
+  }
   return { actor, leave, left: left.promise, [Symbol.asyncDispose]: leave }
 }

@@ -86,6 +86,11 @@ export interface MeshOptions extends MetadataOptions {
   /** The size of each actor's pool for the `warm` start method, 1 to 64; default 2. */
   readonly warmActors?: number
   /**
+   * Milliseconds, 0 to 2^31-1. With it, SIGTERM under `run`, or `leave()`, first leaves the groups and lets the calls in
+   * flight finish for up to this time. The children then do the same. Default: the longest `drainMs` of a child, if any.
+   */
+  readonly drainMs?: number
+  /**
    * Network type. Sets the probe, suspicion and lease timeouts. Default the profile of `greenroom up` if that is already
    * running on this machine, otherwise `loopback`.
    */
@@ -145,6 +150,7 @@ export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
   logLevel: option.checkedBy(checkLogLevel),
   startMethod: startMethodType,
   warmActors: warmActorsType,
+  drainMs: option.milliseconds(0),
   profile: option.oneOf(Object.keys(profiles) as ProfileName[]),
   arbiter: option.nested<ArbiterOptions>(ARBITER_OPTIONS),
   stacks: stackPolicyType,

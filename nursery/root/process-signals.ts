@@ -7,7 +7,7 @@ import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS } from '../events/actor-tree.ts'
 import { describeActor } from '../observe/describe-tree.ts'
 import { showTree } from '../observe/show-tree.ts'
-import { startStopDeadline } from './stop-deadline.ts'
+import { drainUnderWatchdog, startStopDeadline } from './stop-deadline.ts'
 import { noteStopSignal, SAME_SIGNAL_MS } from '../process/stop-signal.ts'
 import { listWork, MAIN_FUNCTION, unfinishedWork } from '../runtime/unfinished-work.ts'
 import { untilWritten } from '../process/written-output.ts'
@@ -36,10 +36,7 @@ export class ProcessSignals {
       this.#received = known
       this.#receivedAt = performance.now()
       noteStopSignal()
-      startStopDeadline(this.#runtime, () =>
-        this.#force(known, `the grace period after ${known} is over (a nursery's graceMs extends it)`),
-      )
-      this.#cancel()
+      void this.#stop(known)
     } else if (known !== 'SIGHUP' && performance.now() - this.#receivedAt > SAME_SIGNAL_MS) {
       this.#force(known === 'SIGINT' ? known : this.#received, `a second signal (${known}) forces the exit`)
     }
@@ -74,6 +71,14 @@ export class ProcessSignals {
     }
     for (const signal of ENDING_SIGNALS) process.off(signal, this.#onEnd)
     process.off('SIGUSR2', this.#onShow)
+  }
+
+  async #stop(signal: EndingSignal): Promise<void> {
+    if (signal === 'SIGTERM' && this.#runtime?.drain.isWanted === true) await drainUnderWatchdog(this.#runtime)
+    startStopDeadline(this.#runtime, () =>
+      this.#force(signal, `the grace period after ${signal} is over (a nursery's graceMs extends it)`),
+    )
+    this.#cancel()
   }
 
   #force(signal: EndingSignal, why: string): never {

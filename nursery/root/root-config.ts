@@ -29,6 +29,7 @@ export interface RootConfig extends JoinTarget {
     | 'warmActors'
     | 'preload'
     | 'quorum'
+    | 'drainMs'
     | 'allowDebug'
   >
   /** Without `listen`, the libp2p node picks free local addresses. */
@@ -101,6 +102,7 @@ export async function loadRootConfig(options: MeshOptions, isHostPeer = false): 
       warmActors,
       preload: [...preload],
       quorum,
+      drainMs: options.drainMs,
       allowDebug: options.allowDebug,
     },
     ...resolveNetwork(options),

@@ -29,7 +29,7 @@ export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: o
  *
  * SIGINT, SIGTERM and SIGHUP cancel the root scope. After clean-up the process exits with 130, 143 or 129. Clean-up may
  * take 1,800 ms, or as long as `graceMs` and `shutdownMs` allow. A second SIGINT or SIGTERM forces the exit. SIGUSR2
- * writes the actor tree to stderr.
+ * writes the actor tree to stderr. With `drainMs`, SIGTERM first lets the calls in flight finish.
  *
  * @returns the function's value, after every child process has exited
  * @throws whatever the function throws
@@ -79,6 +79,8 @@ export async function runChecked<T>(main: () => T | Promise<T>, options: RunOpti
       unlink()
     }
   } finally {
+    // A main function with its own SIGTERM handler may return during the drain.
+    if (runtime?.drain.hasBegun === true) await runtime.drain.run()
     const cause = thrown === undefined ? undefined : asCause(thrown)
     await runtime?.stop(because(new Cancelled(runtime.actor.name, 'main() has ended'), cause))
     unlisten()

@@ -44,6 +44,14 @@ export function startStopDeadline(runtime: ActorRuntime | undefined, onExpired: 
   check()
 }
 
+/** Drains a signalled root. A call that blocks the event loop beyond the drain and the grace period gets it killed. */
+export async function drainUnderWatchdog({ drain }: ActorRuntime): Promise<void> {
+  const watchdog = startWatchdog()
+  if (debugHooks?.isAttached !== true) watchdog.postMessage(Math.min(MAX_TIMEOUT_MS, drain.limitMs + SIGNAL_GRACE_MS))
+  await drain.run()
+  void watchdog.terminate()
+}
+
 /** Work that starts after the signal does not count: a loop that ignores its cancel could extend the deadline for ever. */
 function trackGracePeriods(runtime: ActorRuntime, start: number): () => number {
   const atSignal = new Set([...runtime.nurseries(), ...runtime.children.list()])

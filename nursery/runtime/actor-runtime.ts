@@ -14,6 +14,7 @@ import type { CarrierStarter } from '../process/carriers.ts'
 import type { Children } from '../process/children.ts'
 import type { Observation } from '../events/observation.ts'
 import type { NurseryRecorder } from '../events/report.ts'
+import type { Drain } from './drain.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
 
@@ -42,6 +43,7 @@ export interface ActorRuntime {
   readonly discovery: Discovery
   readonly carriers: CarrierStarter
   readonly children: Children
+  readonly drain: Drain
   /** This actor's own events. */
   readonly events: ActorEvents
   /** Events and logs of this actor and its descendants, for observers. */

@@ -7,7 +7,7 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import { isRef, readObserved } from '../events/observed.ts'
 
-/** Roots that receive a copy of the event when another root is cancelled or killed. */
+/** Roots that receive a copy of the event when another root is cancelled, drained or killed. */
 export const MAX_WITNESSES = 3
 /** Milliseconds that the stopping root waits for them, at most. */
 export const WITNESS_MS = 200
@@ -35,12 +35,12 @@ export async function sendAuditCopies(rpc: Rpc, discovery: Discovery, act: Actor
 /**
  * Validates a received copy and drops unknown fields.
  *
- * @throws InvalidArgument unless it reports that the sender itself was cancelled or killed
+ * @throws InvalidArgument unless it reports that the sender itself was cancelled, drained or killed
  */
 export function readAuditCopy(peer: string, received: unknown): ActorEvent {
   const item = readObserved({ event: received })
   const event = item !== undefined && 'event' in item ? item.event : undefined
-  const isEnd = event?.type === 'act' && (event.act === 'cancel' || event.act === 'kill') && isRef(event.by)
+  const isEnd = event?.type === 'act' && ['cancel', 'drain', 'kill'].includes(event.act) && isRef(event.by)
   if (!isEnd || event.actor.id !== peer || event.target.id !== peer)
     throw new InvalidArgument('a root may only report that it was cancelled or killed itself')
   const { at, seq, act, by, why } = event

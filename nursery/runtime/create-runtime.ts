@@ -10,6 +10,7 @@ import { Children } from '../process/children.ts'
 import type { ActorRuntime, LiveNursery } from './actor-runtime.ts'
 import type { Boot, Calls, LocalActor } from './boot-stages.ts'
 import type { CancelRequests } from './cancel-requests.ts'
+import { Drain } from './drain.ts'
 import { atMost, STOP_TIMEOUT_MS, type Teardown } from './teardown.ts'
 import { listWork, unfinishedCalls } from './unfinished-work.ts'
 import { runningTime } from '../../node/scopes/clock.ts'
@@ -49,6 +50,7 @@ export function createRuntime(
   let { banned } = options
   let stopping: Promise<void> | undefined
   const nurseries = new Map<LiveNursery, Promise<void>>()
+  const children = new Children(observation)
   const runtime: ActorRuntime = {
     options,
     actor,
@@ -64,7 +66,8 @@ export function createRuntime(
     meter,
     history: local.history,
     patterns: new PatternRegistry(),
-    children: new Children(observation),
+    children,
+    drain: new Drain(discovery, children, options.drainMs),
     startedAt: stats.since,
     get relay() {
       return relayForChildren()

@@ -4,7 +4,10 @@ import type { ActorRuntime } from './actor-runtime.ts'
 import type { BootMessage } from '../process/boot-message.ts'
 
 /** The settings of one child. The rest of its boot message comes from the parent. */
-export type BootRequest = Pick<BootMessage, 'name' | 'modules' | 'metadata' | 'logLevel' | 'graceMs' | 'limits'> & {
+export type BootRequest = Pick<
+  BootMessage,
+  'name' | 'modules' | 'metadata' | 'logLevel' | 'graceMs' | 'drainMs' | 'limits'
+> & {
   readonly statespace: Record<string, unknown>
 } & Partial<
     Pick<BootMessage, 'treeKey' | 'stacks' | 'startMethod' | 'warmActors' | 'owner' | 'trace' | 'debug' | 'answer'>
@@ -27,6 +30,7 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): Bo
     relay,
     depth: own.depth + 1,
     graceMs,
+    drainMs: request.drainMs,
     modules,
     // Copied, because a thread would be sent all of the encoder's memory.
     statespace: new Uint8Array(encode(transferable(statespace, 'statespace'))),

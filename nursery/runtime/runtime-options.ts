@@ -73,6 +73,8 @@ export interface RuntimeOptions {
   readonly depth: number
   /** Milliseconds that a stopping child has before its parent sends SIGTERM. Undefined for a root. */
   readonly graceMs?: number | undefined
+  /** Milliseconds that calls in flight get in a drain. */
+  readonly drainMs?: number | undefined
   /** Set for the root of a named mesh. */
   readonly files?: MeshFiles | undefined
   /** The declared electors of the mesh. A root that can be one of them also has `votes`. */

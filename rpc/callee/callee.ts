@@ -1,7 +1,14 @@
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
-import { type ActorRef, type Cancelled, InvalidArgument, LimitExceeded, NotExposed } from '../../node/errors/errors.ts'
+import {
+  type ActorRef,
+  type Cancelled,
+  GreenroomError,
+  InvalidArgument,
+  LimitExceeded,
+  NotExposed,
+} from '../../node/errors/errors.ts'
 import { describeLookalike } from '../../node/input/names.ts'
 import { waitAtMost } from '../queues/wait-at-most.ts'
 import type { BroadcastRelay } from './broadcast-relay.ts'
@@ -58,6 +65,7 @@ export class Callee {
   #lastStats: { readonly at: BatchTime; readonly stats: ActorStats } | undefined
   #idle: PromiseWithResolvers<void> | undefined
   #silent: Cancelled | undefined
+  #isRefusing = false
 
   constructor(options: CalleeOptions) {
     this.#options = options
@@ -140,6 +148,11 @@ export class Callee {
 
   isSameTree(peer: string): boolean {
     return [...(this.#lanes.get(peer) ?? [])].some((lane) => lane.sameTree)
+  }
+
+  /** Refuses all further calls with `DRAINING`, except those of built-ins. */
+  refuseCalls(): void {
+    this.#isRefusing = true
   }
 
   /** The calls that run here. */
@@ -226,11 +239,20 @@ export class Callee {
   #admit(functionId: string, kind: CallKind, peer: string): ExposedFunction {
     const exposed = this.#exposed(functionId) ?? this.#options.builtins.find(functionId, peer)
     if (exposed === undefined) throw this.#notExposedError(functionId)
+    if (this.#isRefusing && !isBuiltin(functionId)) throw this.#drainingError(functionId)
     if ((kind === 'stream') === (exposed.kind === 'stream')) return debugHooks?.wrap(exposed) ?? exposed
     this.#options.stats.callsRefused += 1
     if (kind === 'stream')
       throw new InvalidArgument(`${exposed.id} is not an async function*: call it as a function, not as a stream`)
     throw new InvalidArgument(`${exposed.id} is a stream: call it as one, with portal.run or portal.stream`)
+  }
+
+  #drainingError(functionId: string): GreenroomError {
+    this.#options.stats.callsRefused += 1
+    return new GreenroomError(
+      'DRAINING',
+      `${this.#options.self.name} is draining and did not start ${functionId}: call another actor`,
+    )
   }
 
   #notExposedError(functionId: string): NotExposed {

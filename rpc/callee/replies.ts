@@ -15,6 +15,12 @@ import { isStream } from '../streams/stream-sources.ts'
 import type { Task } from './task.ts'
 import { transferable } from '../codec/transferable.ts'
 
+declare module './task.ts' {
+  interface Task {
+    started: boolean
+  }
+}
+
 /** Sends exactly one reply to each of a peer's calls: on the lane, or on a separate stream if it is too large. */
 export class Replies {
   readonly #frames: FrameStream
@@ -77,7 +83,7 @@ export class Replies {
     // The caller already has its own argument's error and needs only the index.
     const fidelity = SourceRaised.is(raised) ? 'brief' : 'full'
     try {
-      sendFrame(this.#frames, this.#failure(task.id, raised, fidelity), MAX_PIECE_BYTES)
+      sendFrame(this.#frames, this.#failure(task, raised, fidelity), MAX_PIECE_BYTES)
     } catch (cause) {
       void this.#failBesideLane(task, raised, outcome, cause)
       return
@@ -85,9 +91,10 @@ export class Replies {
     this.#end(task, outcome, raised)
   }
 
-  #failure(id: number, raised: unknown, fidelity: Fidelity): unknown[] {
+  #failure({ id, started }: Task, raised: unknown, fidelity: Fidelity): unknown[] {
     const { self } = this.#dispatcher
     const stacks = this.#peerAuth.seesStacks
+    if (!started) return [FAILURE, id, encodeFailure(raised, self, stacks, fidelity), null, true]
     return SourceRaised.is(raised)
       ? [FAILURE, id, encodeFailure(raised.cause, self, stacks, fidelity), raised.index]
       : [FAILURE, id, encodeFailure(raised, self, stacks, fidelity)]
@@ -98,9 +105,9 @@ export class Replies {
     this.#tasks.set(task.id, task)
     try {
       if (task.cancelled || !isTooLargeForLane(cause)) throw cause
-      await this.#offer(task, this.#failure(task.id, raised, 'full'), 'the error')
+      await this.#offer(task, this.#failure(task, raised, 'full'), 'the error')
     } catch {
-      this.#frames.sendControl(this.#failure(task.id, raised, 'brief'))
+      this.#frames.sendControl(this.#failure(task, raised, 'brief'))
     }
     this.#end(task, outcome, raised)
   }

@@ -210,6 +210,7 @@ export class ServedLane {
     try {
       this.#assertStartable(task)
       const { call } = this.#dispatcher.admit(task.functionId, 'value', this.#peer)
+      task.started = true
       value = task.run(call, ...args)
       later = isThenable(value)
       if (later && !(value instanceof Promise)) value = task.run(async () => await value)
@@ -245,9 +246,15 @@ export class ServedLane {
 
   async #performReady(task: Task, request: ReadyRequest): Promise<unknown> {
     const dispatcher = this.#dispatcher
-    if (request.kind === 'relay')
+    if (request.kind === 'relay') {
+      task.started = true
       return await dispatcher.relays.perform(this.#peer, request, task, this.#peerAuth.seesStacks)
-    const admit = ({ functionId, kind }: CallRequest): ExposedFunction => dispatcher.admit(functionId, kind, this.#peer)
+    }
+    const admit = ({ functionId, kind }: CallRequest): ExposedFunction => {
+      const exposed = dispatcher.admit(functionId, kind, this.#peer)
+      task.started = true
+      return exposed
+    }
     if (request.kind !== 'value') return await performStreaming(request, admit, dispatcher.arrivals, this.#peer, task)
     const exposed = admit(request)
     return await task.run(async () => await exposed.call(...request.args))

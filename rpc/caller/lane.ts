@@ -31,6 +31,7 @@ import {
   STATS,
   type StreamArgument,
 } from '../wire/protocol.ts'
+import { noteRefusal } from './refusals.ts'
 import { sendRequest, transferableArguments } from './request.ts'
 import type { CallMade, Stats } from '../stats/stats.ts'
 import { RequestInTrace } from './traced-call.ts'
@@ -329,11 +330,12 @@ export class Lane implements CallLane {
     }
   }
 
-  #onFailure({ id, failure, source }: LaneReply & { readonly type: typeof FAILURE }): void {
+  #onFailure({ id, failure, source, refused }: LaneReply & { readonly type: typeof FAILURE }): void {
     if (this.#inFlight.get(id) === undefined) return
     // Decoded while the call is still pending: a malformed failure closes the lane, which then rejects this call as well.
     const error = decodeFailure(failure)
     if (source !== undefined) noteSource(error, source)
+    if (refused) noteRefusal(error)
     this.#take(id)?.reject(error)
   }
 

@@ -100,6 +100,8 @@ export type LaneReply =
       readonly failure: EncodedFailure
       /** Index of the streaming argument whose error the function rethrew. */
       readonly source: number | undefined
+      /** Whether the function was not started. */
+      readonly refused: boolean
     }
   | { readonly type: typeof KINSHIP_BACK; readonly id: number; readonly proof: unknown }
   | { readonly type: typeof REFUSAL; readonly id: number; readonly why: string }
@@ -149,11 +151,12 @@ export function parseRequest(frame: unknown): LaneRequest {
 
 /** @throws ProtocolError if the frame is not a valid lane reply */
 export function parseReply(frame: unknown): LaneReply {
-  const [type, id, a, b] = fields(frame)
+  const [type, id, a, b, c] = fields(frame)
   if (!isCount(id)) throw new ProtocolError('a lane frame has no request id')
   if (type === RESULT) return { type, id, value: a }
   if (type === LARGE_OUTCOME) return { type, id }
-  if (type === FAILURE) return { type, id, failure: a as EncodedFailure, source: isCount(b) ? b : undefined }
+  if (type === FAILURE)
+    return { type, id, failure: a as EncodedFailure, source: isCount(b) ? b : undefined, refused: c === true }
   if (type === KINSHIP_BACK) return { type, id, proof: a }
   if (type === REFUSAL) return { type, id, why: readText(a) }
   throw new ProtocolError(`lane replies of type ${showType(type)} are unknown to this version`)

@@ -14,7 +14,8 @@ type Entries = readonly HistoryEntry[]
 
 /** Whether an entry says that its subject is ending or has ended. */
 export function isEnding({ type, act, what }: HistoryEntry): boolean {
-  if (type === 'act') return act === 'cancel' || act === 'kill' || (act === 'fault' && what === 'kill')
+  if (type === 'act')
+    return act === 'cancel' || act === 'drain' || act === 'kill' || (act === 'fault' && what === 'kill')
   return type === 'cancel' || type === 'stopping' || type === 'lost' || type === 'ended'
 }
 

@@ -1,0 +1,170 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { areaLog } from '../../node/actor/log.ts'
+import { DeadlineExceeded } from '../../node/errors/errors.ts'
+import { failAfter, MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
+import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { now } from '../../node/scopes/clock.ts'
+import { beginWait, endWait } from '../../node/scopes/waits.ts'
+import { builtinId } from '../../rpc/functions/builtins.ts'
+import type { Rpc } from '../../rpc/rpc.ts'
+import type { Discovery } from '../../discovery/shell/discovery.ts'
+import type { ActorProcess } from '../process/actor-process.ts'
+import type { Children } from '../process/children.ts'
+
+/** Milliseconds of an operator's drain, unless the operator or the actor gives a time. */
+export const DRAIN_MS = 30_000
+/** A drain polls, so that calls do no work for it. */
+const POLL_MS = 10
+
+/**
+ * Lets an actor finish its calls before it stops.
+ *
+ * 1. It leaves its groups and tells the actors that call it through a service. Gossip alone would not say when the last
+ *    of their calls has arrived.
+ * 2. It waits for those callers, and for the calls in flight. It still takes new calls, on which these may depend.
+ * 3. Its children do the same. They come second, because its calls may use them.
+ * 4. It refuses new calls, and waits for those that began in the meantime.
+ */
+export class Drain {
+  /** Set by this actor's services. Stops calling a draining member, and resolves when it has no calls from here. */
+  onMemberDraining: ((peer: string) => Promise<void>) | undefined
+  readonly #discovery: Discovery
+  readonly #rpc: Rpc
+  readonly #children: Children
+  readonly #ownMs: number | undefined
+  /** Peer ids of the actors that call this one through a service. */
+  readonly #callers = new Set<string>()
+  #askedMs: number | undefined
+  /** The part of the time that steps 1 and 2 have left for step 4. */
+  #leftMs = 0
+  #preparing: Promise<boolean> | undefined
+  #running: Promise<boolean> | undefined
+
+  /** @param ownMs the actor's `drainMs` option */
+  constructor(discovery: Discovery, children: Children, ownMs: number | undefined) {
+    this.#discovery = discovery
+    this.#rpc = discovery.rpc
+    this.#children = children
+    this.#ownMs = ownMs
+  }
+
+  get hasBegun(): boolean {
+    return this.#preparing !== undefined
+  }
+
+  /** Whether SIGTERM and `leave()` have to wait for a drain. */
+  get isWanted(): boolean {
+    return !this.#discovery.scope.cancelled && (this.hasBegun || (this.#configuredMs() ?? 0) > 0)
+  }
+
+  /** The longest time that a drain takes: this actor's own, and then that of its slowest child. */
+  get limitMs(): number {
+    const ofChildren = this.#children.list().map((child) => this.#msOf(child))
+    return Math.min(MAX_TIMEOUT_MS, this.#ms() + Math.max(0, ...ofChildren))
+  }
+
+  /** Registers a service caller. Returns false if it is too late for that. */
+  addCaller(peer: string): boolean {
+    if (this.hasBegun) return false
+    const discovery = this.#discovery
+    for (const id of this.#callers)
+      if (discovery.state.registry.get(id) === undefined && !discovery.hasRoute(id)) this.#callers.delete(id)
+    this.#callers.add(peer)
+    return true
+  }
+
+  /**
+   * Takes all four steps, after which the caller must stop the actor. Later calls wait for the first one. A cancel of the
+   * actor ends the drain at once. Never rejects.
+   *
+   * @param askedMs replaces the `drainMs` of this actor and its descendants
+   * @returns whether all calls have finished
+   */
+  run(askedMs?: number): Promise<boolean> {
+    return (this.#running ??= this.prepare(askedMs).then(async (isComplete) => {
+      this.#rpc.refuseCalls()
+      return (await this.#finishCalls(this.#leftMs, [])) && isComplete
+    }))
+  }
+
+  /** Takes steps 1 to 3, which is all that a descendant of a draining actor does. */
+  prepare(askedMs?: number): Promise<boolean> {
+    return (this.#preparing ??= this.#prepare(askedMs))
+  }
+
+  async #prepare(askedMs: number | undefined): Promise<boolean> {
+    this.#askedMs = askedMs
+    const ms = this.#ms()
+    const deadline = now() + ms
+    this.#discovery.metadata.leaveAll()
+    const isComplete = await this.#finishCalls(ms, [...this.#callers])
+    this.#leftMs = Math.max(0, deadline - now())
+    if (!isComplete && !this.#discovery.scope.cancelled) {
+      const running = [...new Set(this.#rpc.activeCalls().served.map(({ functionId }) => functionId))]
+      const what = running.length === 0 ? 'a caller has not answered' : `still running: ${running.join(', ')}`
+      areaLog('nursery').warn(`the drain time of ${ms} ms is over (drainMs extends it); ${what}`)
+    }
+    const ofChildren = await Promise.all(this.#children.list().map(async (child) => await this.#drainChild(child)))
+    return isComplete && !ofChildren.includes(false)
+  }
+
+  async #finishCalls(ms: number, callers: readonly string[]): Promise<boolean> {
+    const begun = performance.now()
+    const isDone = (): boolean => this.#rpc.activeCalls().served.every(({ since }) => since > begun)
+    return await this.#within(ms, 'draining its calls', async () => {
+      // A caller that cannot be reached sends no more calls either.
+      await Promise.allSettled(callers.map(async (id) => await this.#notify(id)))
+      await pollUntil(isDone)
+      return true
+    })
+  }
+
+  async #notify(id: string): Promise<void> {
+    const { name = '', addrs: addresses = [] } = this.#discovery.state.registry.get(id) ?? {}
+    await this.#rpc.portal({ name, id, addresses }).call(builtinId('memberDraining'))
+  }
+
+  async #drainChild(child: ActorProcess): Promise<boolean> {
+    const ms = this.#msOf(child)
+    if (ms === 0) return true
+    return await this.#within(ms, `draining ${child.name}`, async () => {
+      const portal = this.#rpc.portal(await child.ready)
+      return (await portal.call(builtinId('drainTree'), ms)) === true
+    })
+  }
+
+  /** Returns false after a timeout or a cancel. A child that has ended, or is of an older build, has nothing to drain. */
+  async #within(ms: number, what: string, work: () => Promise<boolean>): Promise<boolean> {
+    const { scope } = this.#discovery
+    return await scope.run(async () => {
+      const wait = beginWait(what)
+      try {
+        // A frozen peer would not acknowledge the cancel, so that is not awaited.
+        return await failAfter(ms, async () => await untilCancelled(currentScope(), work()))
+      } catch (error) {
+        return !scope.cancelled && !(error instanceof DeadlineExceeded)
+      } finally {
+        endWait(wait)
+      }
+    })
+  }
+
+  /** An actor without a `drainMs` takes the longest of its children, so that they drain when it is stopped. */
+  #configuredMs(): number | undefined {
+    const ofChildren = this.#children.list().flatMap(({ drainMs }) => drainMs ?? [])
+    return this.#ownMs ?? (Math.max(0, ...ofChildren) || undefined)
+  }
+
+  #ms(): number {
+    return this.#askedMs ?? this.#configuredMs() ?? DRAIN_MS
+  }
+
+  #msOf({ drainMs }: ActorProcess): number {
+    return drainMs === 0 ? 0 : (this.#askedMs ?? drainMs ?? this.#ms())
+  }
+}
+
+/** Waits until a condition holds. A cancel point. */
+export async function pollUntil(isDone: () => boolean): Promise<void> {
+  while (!isDone()) await delay(POLL_MS, undefined, { signal: currentScope().signal })
+}

@@ -1,0 +1,116 @@
+import { hashText, highestScore } from './rendezvous-hash.ts'
+
+/** Errors in a row after which a member is avoided. */
+export const FAILURES_TO_AVOID = 5
+/** Milliseconds for which a failing member is avoided. The time doubles while it keeps failing. */
+export const AVOID_MS = 1_000
+export const MAX_AVOID_MS = 30_000
+/** Latencies count only if they differ by this factor and these milliseconds. Smaller differences are noise. */
+const SLOW_FACTOR = 2
+const SLOW_MS = 1
+/** The weight of a new sample in the moving average. */
+const SAMPLE_WEIGHT = 0.3
+/** An idle slow member gets a call again after this many lost choices, and this many times its latency. */
+const PROBE_AFTER = 50
+
+/** What one caller knows of a member's load and health. Times are by `performance.now()`. */
+export class MemberLoad {
+  readonly hash: number
+  /** This caller's calls and streams there. */
+  running = 0
+  /** A moving average; 0 while unknown. */
+  latencyMs = 0
+  /** 0 unless the member is avoided. */
+  avoidedUntil = 0
+  /** Whether it is avoided because it cannot be reached, rather than for its function's errors. */
+  isUnreachable = false
+  #sampledAt = 0
+  #lostChoices = 0
+  #failures = 0
+  #avoidMs = AVOID_MS
+
+  constructor(id: string) {
+    this.hash = hashText(id)
+  }
+
+  get isAvoided(): boolean {
+    if (this.avoidedUntil !== 0 && performance.now() >= this.avoidedUntil) this.avoidedUntil = 0
+    return this.avoidedUntil !== 0
+  }
+
+  /** Records the duration of a call that ends now. A quick failure must not make the member look fast. */
+  sample(since: number, hasFailed: boolean): void {
+    this.#sampledAt = performance.now()
+    this.#lostChoices = 0
+    const ms = this.#sampledAt - since
+    if (hasFailed && ms < this.latencyMs) return
+    this.latencyMs = this.latencyMs === 0 ? ms : this.latencyMs + SAMPLE_WEIGHT * (ms - this.latencyMs)
+  }
+
+  succeeded(): void {
+    // Calls that were sent before the member was avoided say nothing new.
+    if (this.#failures === 0 || this.isAvoided) return
+    this.#failures = 0
+    this.#avoidMs = AVOID_MS
+  }
+
+  /** Counts an error. Returns whether there have been enough to avoid the member. */
+  failed(): boolean {
+    return ++this.#failures >= FAILURES_TO_AVOID
+  }
+
+  avoid(isUnreachable: boolean): void {
+    if (this.isAvoided) {
+      this.isUnreachable ||= isUnreachable
+      return
+    }
+    this.isUnreachable = isUnreachable
+    this.#failures = FAILURES_TO_AVOID
+    this.avoidedUntil = performance.now() + this.#avoidMs
+    this.#avoidMs = Math.min(MAX_AVOID_MS, 2 * this.#avoidMs)
+  }
+
+  /** Records a choice lost for being slow. In time the latency is forgotten, or a recovery would never be seen. */
+  passOver(): void {
+    if (this.running > 0 || ++this.#lostChoices < PROBE_AFTER) return
+    if (performance.now() - this.#sampledAt >= Math.min(MAX_AVOID_MS, PROBE_AFTER * this.latencyMs)) this.latencyMs = 0
+  }
+}
+
+/** Chooses a member, by key or by load. An avoided member is chosen only if all are avoided. */
+export function choose<T extends MemberLoad>(members: readonly T[], key: string | undefined): T | undefined {
+  if (members.length <= 1) return members[0]
+  // A function's errors do not move a key, because they may come from that key's own input.
+  const isPassed = key === undefined ? isAvoided : isUnreachable
+  const usable = members.some(isPassed) ? members.filter((member) => !isPassed(member)) : members
+  const candidates = usable.length > 0 ? usable : members
+  return key === undefined ? betterOfTwo(candidates) : highestScore(candidates, key)
+}
+
+function isAvoided(member: MemberLoad): boolean {
+  return member.isAvoided
+}
+
+function isUnreachable(member: MemberLoad): boolean {
+  return member.isAvoided && member.isUnreachable
+}
+
+function betterOfTwo<T extends MemberLoad>(members: readonly T[]): T {
+  const count = members.length
+  const first = Math.floor(Math.random() * count)
+  const a = members[first]!
+  const b = members[(first + 1 + Math.floor(Math.random() * (count - 1))) % count]!
+  if (isMuchSlower(a, b)) return byExpectedWait(b, a)
+  if (isMuchSlower(b, a)) return byExpectedWait(a, b)
+  return b.running < a.running ? b : a
+}
+
+function isMuchSlower(a: MemberLoad, b: MemberLoad): boolean {
+  return b.latencyMs > 0 && a.latencyMs > SLOW_FACTOR * b.latencyMs + SLOW_MS
+}
+
+function byExpectedWait<T extends MemberLoad>(fast: T, slow: T): T {
+  if ((slow.running + 1) * slow.latencyMs < (fast.running + 1) * fast.latencyMs) return slow
+  slow.passOver()
+  return fast
+}

@@ -1,0 +1,72 @@
+import { selectionOf, type Where } from '../../discovery/lookup/selection.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { Member } from './member.ts'
+
+/** The members of one group. It reads the registry only after a change. */
+export class MemberList {
+  readonly #runtime: ActorRuntime
+  readonly #group: string
+  /** By peer id and incarnation. Includes former members that still have calls from here. */
+  readonly #known = new Map<string, Member>()
+  readonly #waiters = new Set<() => void>()
+  #current: readonly Member[] | undefined
+  #selected = new WeakMap<Where, readonly Member[]>()
+
+  constructor(runtime: ActorRuntime, group: string) {
+    this.#runtime = runtime
+    this.#group = group
+  }
+
+  /** The members that match and are not draining, oldest first. */
+  select(where?: Where): readonly Member[] {
+    const all = (this.#current ??= this.#read())
+    if (where === undefined) return all
+    let selected = this.#selected.get(where)
+    if (selected === undefined) {
+      const { matches } = selectionOf({ where })
+      this.#selected.set(where, (selected = all.filter(({ record }) => matches(record))))
+    }
+    return selected
+  }
+
+  known(): Member[] {
+    return [...this.#known.values()]
+  }
+
+  /** Call it when the registry has changed, or a member has begun to drain. */
+  changed(): void {
+    this.#current = undefined
+    for (const wake of this.#waiters) wake()
+  }
+
+  /** Waits for the next change, for at most `ms`. @throws Cancelled if the scope is cancelled or the actor has ended */
+  async untilChanged(ms: number, scope: CancelScope): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const timer = startTimer(ms, resolve)
+    const links = [scope.onCancel(reject), this.#runtime.discovery.life.onCancel(reject)]
+    this.#waiters.add(resolve)
+    try {
+      await promise
+    } finally {
+      this.#waiters.delete(resolve)
+      stopTimer(timer)
+      for (const unlink of links) unlink()
+    }
+  }
+
+  #read(): Member[] {
+    const listed = new Set<Member>()
+    for (const record of this.#runtime.discovery.state.registry.members(this.#group)) {
+      const key = `${record.peerId} ${record.inc}`
+      const member = this.#known.get(key) ?? new Member(this.#runtime, record)
+      member.update(record)
+      this.#known.set(key, member)
+      listed.add(member)
+    }
+    for (const [key, member] of this.#known) if (!listed.has(member) && member.running === 0) this.#known.delete(key)
+    this.#selected = new WeakMap()
+    return [...listed].filter(({ isDraining }) => !isDraining)
+  }
+}

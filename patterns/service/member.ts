@@ -1,0 +1,63 @@
+import { targetOf } from '../../discovery/records/actor-info.ts'
+import type { ActorRecord } from '../../discovery/records/record.ts'
+import { NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
+import { builtinId } from '../../rpc/functions/builtins.ts'
+import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
+import { MemberLoad } from './balancer.ts'
+
+/** Milliseconds that calls wait for a member's first answer before they choose again. */
+export const REGISTER_MS = 1_000
+
+/** One incarnation of an actor in a group, as a caller sees it. */
+export class Member extends MemberLoad {
+  record: ActorRecord
+  portal: Portal
+  /** Whether the member will tell this actor before it drains. Only then does it get calls. */
+  isRegistered = false
+  isDraining = false
+  /** Whether a call to it is being timed. Timing one at a time saves reading the clock for the others. */
+  isTimed = false
+  readonly #runtime: ActorRuntime
+  #request: Promise<void> | undefined
+  #wait: Promise<void> | undefined
+
+  constructor(runtime: ActorRuntime, record: ActorRecord) {
+    super(record.peerId)
+    this.#runtime = runtime
+    this.record = record
+    this.portal = runtime.rpc.portal(targetOf(record))
+  }
+
+  update(record: ActorRecord): void {
+    if (record === this.record) return
+    this.record = record
+    this.portal = this.#runtime.rpc.portal(targetOf(record))
+  }
+
+  /**
+   * Registers this actor as a caller. Resolves after {@link REGISTER_MS} at the latest; the request then goes on.
+   *
+   * @throws if the member cannot be reached, or is stopping
+   */
+  register(): Promise<void> {
+    // The request is shared, so it must not end with the scope of one call.
+    this.#request ??= CancelScope.beside(this.#runtime.scope)
+      .run(async () => await this.#register())
+      .finally(() => (this.#request = undefined))
+    return (this.#wait ??= waitAtMost(REGISTER_MS, this.#request).finally(() => (this.#wait = undefined)))
+  }
+
+  async #register(): Promise<void> {
+    try {
+      if ((await this.portal.call(builtinId('useService'))) !== true) this.isDraining = true
+    } catch (error) {
+      // An older build lacks the built-in, and never drains.
+      if (!(error instanceof RemoteActorError && error.cause instanceof NotExposed)) throw error
+    }
+    this.isRegistered = true
+    this.avoidedUntil = 0
+  }
+}

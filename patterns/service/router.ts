@@ -1,0 +1,260 @@
+import { inspect } from 'node:util'
+import {
+  ActorDied,
+  Cancelled,
+  DeadlineExceeded,
+  describeError,
+  GreenroomError,
+  InvalidArgument,
+  LimitExceeded,
+  NotExposed,
+  RemoteActorError,
+} from '../../node/errors/errors.ts'
+import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { now } from '../../node/scopes/clock.ts'
+import { beginWait, endWait } from '../../node/scopes/waits.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { CallScope } from '../../rpc/caller/call-scope.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
+import { wasRefused } from '../../rpc/caller/refusals.ts'
+import { MAX_CALL_ATTEMPTS } from '../../rpc/caller/retry.ts'
+import type { ServiceFigures } from '../../telemetry/pattern-figures.ts'
+import { choose } from './balancer.ts'
+import type { Member } from './member.ts'
+import { MemberList } from './member-list.ts'
+import { MEMBER_WAIT_MS, type ServiceOptions } from './service-options.ts'
+
+/** Calls to one group that may wait for a member. */
+export const MAX_SERVICE_QUEUE = 262_144
+/** Milliseconds before a call tries again the members that have all refused it. */
+const NEXT_ROUND_MS = 250
+
+/** A call or stream that may have to wait for a member, or try several. */
+export interface RoutedCall {
+  readonly options: ServiceOptions
+  readonly scope: CallScope
+  /** Makes the call, and settles when it has ended. */
+  readonly attempt: (portal: Portal) => Promise<unknown>
+  /** A stream's duration says nothing of a member's speed. */
+  readonly isStream: boolean
+  /** False with streaming arguments, which can be read only once. */
+  readonly isRepeatable: boolean
+  /** The members that have failed it, with their errors. */
+  readonly failures: Map<Member, unknown>
+  /** When the wait for a member ends. Set when it begins. */
+  waitsUntil?: number
+}
+
+/** Sends one actor's calls to the members of one group, and learns from their outcomes. */
+export class Router {
+  readonly members: MemberList
+  readonly close: () => void
+  readonly #group: string
+  #sending = 0
+  #queued = 0
+  #succeeded = 0
+  #failed = 0
+  #retried = 0
+
+  constructor(runtime: ActorRuntime, group: string) {
+    this.#group = group
+    this.members = new MemberList(runtime, group)
+    this.close = runtime.patterns.add(() => this.#figures())
+  }
+
+  get isIdle(): boolean {
+    return this.#sending === 0 && this.#figures().running === 0
+  }
+
+  /** Chooses a member that can be called at once. Without one, use {@link send}. */
+  chooseNow({ where, key }: ServiceOptions): Member | undefined {
+    const member = choose(this.members.select(where), key?.toString())
+    return member?.isRegistered === true && !member.isDraining ? member : undefined
+  }
+
+  /** Follows a call to a member from {@link chooseNow}. `resend` continues it after a refusal. */
+  follow(member: Member, outcome: Promise<unknown>, resend: (refusal: unknown) => Promise<unknown>): Promise<unknown> {
+    const since = this.#begin(member, true)
+    return outcome.then(
+      (value) => this.#succeed(member, since, value),
+      (error: unknown) => {
+        this.#fail(member, since, error)
+        if (wasRefused(error)) return resend(error)
+        throw this.#count(error)
+      },
+    )
+  }
+
+  /** Tries members until one has taken the call. */
+  async send(call: RoutedCall): Promise<unknown> {
+    const { options, scope, failures } = call
+    let lost: Error | undefined
+    this.#sending += 1
+    try {
+      for (let runs = 1, isRetry = failures.size > 0; ; isRetry = true) {
+        const member = await this.#reserve(call)
+        member.running -= 1
+        if (isRetry) this.#retried += 1
+        const since = this.#begin(member, !call.isStream && call.isRepeatable)
+        try {
+          return this.#succeed(member, since, await call.attempt(member.portal))
+        } catch (error) {
+          this.#fail(member, since, scope.explain(error))
+          if (!call.isRepeatable) throw error
+          failures.set(member, error)
+          if (wasRefused(error)) continue
+          if (options.retry === undefined || !isLoss(error, member) || runs++ === MAX_CALL_ATTEMPTS) throw error
+          lost = error
+        }
+      }
+    } catch (error) {
+      this.#count(scope.explain(error))
+      // NO_MEMBER or a refusal would say that the call has not run.
+      throw lost === undefined || !(wasRefused(error) || isNoMember(error)) ? error : lost
+    } finally {
+      this.#sending -= 1
+    }
+  }
+
+  /** Returns a registered member with the call counted in its load, so that a burst spreads and a drain waits for it. */
+  async #reserve(call: RoutedCall): Promise<Member> {
+    const { options, scope, failures } = call
+    for (;;) {
+      if (scope.cancelled) await scope.checkpoint()
+      const untried = this.members.select(options.where).filter((member) => !failures.has(member))
+      const member = choose(untried, options.key?.toString())
+      if (member === undefined) {
+        await this.#waitForMember(call)
+        continue
+      }
+      member.running += 1
+      if (!member.isRegistered) await this.#register(member, call)
+      if (member.isRegistered && !member.isDraining) return member
+      member.running -= 1
+      if (member.isDraining) this.members.changed()
+    }
+  }
+
+  async #register(member: Member, { scope, failures }: RoutedCall): Promise<void> {
+    try {
+      await untilCancelled(scope, member.register())
+      // It may only be busy, so it keeps its keys.
+      if (!member.isRegistered) member.avoid(false)
+    } catch (error) {
+      if (scope.cancelled) return this.#blame(member, scope.explain(error))
+      member.avoid(true)
+      failures.set(member, error)
+    }
+  }
+
+  async #waitForMember(call: RoutedCall): Promise<void> {
+    const { options, scope, failures } = call
+    const errors = [...failures.values()]
+    if (errors.length > 0 && errors.every(isLastingRefusal)) throw errors.at(-1)
+    const { waitMs = MEMBER_WAIT_MS } = options
+    const leftMs = (call.waitsUntil ??= now() + waitMs) - now()
+    if (leftMs <= 0) throw this.#noMemberError(options, waitMs, errors.at(-1))
+    if (this.#queued >= MAX_SERVICE_QUEUE)
+      throw new LimitExceeded(
+        'MAX_SERVICE_QUEUE',
+        `${this.#queued} calls wait for a member of '${this.#group}': start one, or await some calls first`,
+      )
+    const wait = beginWait(`waiting for a member of '${this.#group}'`)
+    this.#queued += 1
+    try {
+      await this.members.untilChanged(errors.length > 0 ? Math.min(leftMs, NEXT_ROUND_MS) : leftMs, scope)
+      failures.clear()
+    } finally {
+      this.#queued -= 1
+      endWait(wait)
+    }
+  }
+
+  /** Returns the time if this call is timed, and otherwise 0. */
+  #begin(member: Member, mayBeTimed: boolean): number {
+    member.running += 1
+    if (member.isTimed || !mayBeTimed) return 0
+    member.isTimed = true
+    return performance.now()
+  }
+
+  #end(member: Member, since: number, hasFailed: boolean): void {
+    member.running -= 1
+    if (since === 0) return
+    member.isTimed = false
+    member.sample(since, hasFailed)
+  }
+
+  #succeed(member: Member, since: number, value: unknown): unknown {
+    this.#end(member, since, false)
+    member.succeeded()
+    this.#succeeded += 1
+    return value
+  }
+
+  #fail(member: Member, since: number, error: unknown): void {
+    this.#end(member, since, true)
+    this.#blame(member, error)
+  }
+
+  #blame(member: Member, error: unknown): void {
+    if (error instanceof ActorDied) {
+      member.isRegistered = false
+      member.avoid(true)
+    } else if ((error instanceof RemoteActorError || error instanceof DeadlineExceeded) && member.failed()) {
+      // Bad input fails everywhere. It must not move all load to a few members.
+      const all = this.members.select()
+      if (2 * (all.filter(({ isAvoided }) => isAvoided).length + 1) <= all.length) member.avoid(false)
+    }
+  }
+
+  /** Counts a call's final error, and returns it. */
+  #count(error: unknown): unknown {
+    if (!(error instanceof Cancelled)) this.#failed += 1
+    return error
+  }
+
+  #noMemberError({ where }: ServiceOptions, waitMs: number, cause: unknown): GreenroomError {
+    const group = `'${this.#group}'`
+    const what = `no member of the group ${group} took the call within ${waitMs} ms`
+    if (cause !== undefined) return new GreenroomError('NO_MEMBER', `${what}: ${describeError(cause)}`, { cause })
+    const count = this.members.select().length
+    const why =
+      count === 0
+        ? `start an actor with groups: [${group}], or raise waitMs`
+        : `it has ${count}, but none matches where: ${inspect(where, { breakLength: Infinity })}`
+    return new GreenroomError('NO_MEMBER', `${what}: ${why}`)
+  }
+
+  #figures(): ServiceFigures {
+    const members = this.members.select()
+    return {
+      kind: 'service',
+      name: this.#group,
+      members: members.length,
+      avoided: members.filter(({ isAvoided }) => isAvoided).length,
+      running: this.members.known().reduce((sum, { running }) => sum + running, 0),
+      queued: this.#queued,
+      succeeded: this.#succeeded,
+      failed: this.#failed,
+      retried: this.#retried,
+    }
+  }
+}
+
+/** Whether the member died or was stopped during the call. */
+function isLoss(error: unknown, { record }: Member): error is ActorDied | RemoteActorError {
+  if (error instanceof ActorDied) return true
+  return error instanceof RemoteActorError && error.cause instanceof Cancelled && error.origin.id === record.peerId
+}
+
+/** Whether the member would refuse the call again, because it does not serve the function. */
+function isLastingRefusal(error: unknown): boolean {
+  return (
+    error instanceof RemoteActorError && (error.cause instanceof NotExposed || error.cause instanceof InvalidArgument)
+  )
+}
+
+function isNoMember(error: unknown): boolean {
+  return error instanceof GreenroomError && error.code === 'NO_MEMBER'
+}

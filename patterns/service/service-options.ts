@@ -1,0 +1,29 @@
+import { FIND_OPTIONS, type FindOptions } from '../../discovery/lookup/selection.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { type OptionTypes, showGiven } from '../../node/input/read-options.ts'
+import { CALL_OPTIONS, type CallOptions } from '../../rpc/caller/call-options.ts'
+
+/** Default milliseconds that a call waits for a member. */
+export const MEMBER_WAIT_MS = 10_000
+
+/** Options for `service` and its `with`. `timeout` includes the wait for a member, and `retry` prefers another member. */
+export interface ServiceOptions extends CallOptions, FindOptions {
+  /**
+   * Sends calls with equal keys to the same member, from every caller. Keys are compared as text. This is affinity, not
+   * exclusivity: while members change, two of them may serve one key. Default: the less loaded of two members.
+   */
+  readonly key?: string | number | bigint
+  /** Milliseconds, 0 to 2^31-1, that a call waits while no member can take it. Default 10,000. */
+  readonly waitMs?: number
+}
+
+export const SERVICE_OPTIONS: OptionTypes<ServiceOptions> = {
+  key: (value, path) => {
+    if (typeof value === 'string' || typeof value === 'number' || typeof value === 'bigint') return value
+    throw new InvalidArgument(`${path} must be a string, a number or a bigint, got ${showGiven(value)}`)
+  },
+  ...FIND_OPTIONS,
+  waitMs: option.milliseconds(0),
+  ...CALL_OPTIONS,
+}

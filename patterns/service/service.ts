@@ -1,0 +1,178 @@
+import { checkGroup } from '../../discovery/records/metadata.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { readOptions } from '../../node/input/read-options.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { now } from '../../node/scopes/clock.ts'
+import { type ActorRuntime, currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { CallOptions } from '../../rpc/caller/call-options.ts'
+import { CallScope } from '../../rpc/caller/call-scope.ts'
+import type { RunResult } from '../../rpc/caller/call-types.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
+import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
+import { transferableArguments } from '../../rpc/caller/request.ts'
+import { atCallSite } from '../../rpc/codec/call-site.ts'
+import { decode, encode } from '../../rpc/codec/codec.ts'
+import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
+import { type AnyFunction, checkFunctionId, exposedFunction } from '../../rpc/functions/exposed.ts'
+import { leaveArguments } from '../../rpc/streams/argument-pumps.ts'
+import { isStream } from '../../rpc/streams/stream-sources.ts'
+import type { RoutedCall } from './router.ts'
+import type { Routers } from './routers.ts'
+import { SERVICE_OPTIONS, type ServiceOptions } from './service-options.ts'
+import { ServiceStream } from './service-stream.ts'
+
+/** The return type of `service.run(fn)`: a stream for an `async function*`, otherwise a promise of the value. */
+export type ServiceResult<F extends AnyFunction> =
+  RunResult<F> extends RemoteStream<infer T> ? ServiceStream<T> : RunResult<F>
+
+const routersOfActors = new WeakMap<ActorRuntime, Routers>()
+const NO_OPTIONS: ServiceOptions = {}
+
+/**
+ * Returns a handle that spreads calls over the members of a group. It opens nothing, so it may be made before `run`.
+ * All handles of one group in an actor share what they learn of its members.
+ *
+ * @param group 1 to 128 bytes; actors join it with the `groups` option or `join`
+ * @throws InvalidArgument if the name or an option is invalid
+ * @example
+ * ```ts
+ * const receipt = await service('shop').with({ key: userId }).run(checkout, cart)
+ * ```
+ */
+export function service(group: string, options?: ServiceOptions): Service {
+  checkGroup(group)
+  return new Service(group, options === undefined ? NO_OPTIONS : readOptions('service', options, SERVICE_OPTIONS))
+}
+
+/** Calls any member of a group. Returned by {@link service}. */
+export class Service {
+  readonly group: string
+  readonly #options: ServiceOptions
+
+  constructor(group: string, options: ServiceOptions) {
+    this.group = group
+    this.#options = options
+  }
+
+  get [UNSENDABLE](): string {
+    return 'a Service (send the name of its group, and call service(name) there)'
+  }
+
+  /** Returns a handle with these options in place of its own. @throws InvalidArgument if one is invalid */
+  with(options: ServiceOptions): Service {
+    const checked = readOptions('service.with', options, SERVICE_OPTIONS)
+    return new Service(this.group, this.#options === NO_OPTIONS ? checked : { ...this.#options, ...checked })
+  }
+
+  /**
+   * Calls an exposed function in one member, as `portal.run` does. A call that a member refuses before it starts goes
+   * to another, so do not change the arguments until it has ended.
+   *
+   * @throws GreenroomError `NO_MEMBER` if no member takes the call within `waitMs`; it has then not run
+   * @throws RemoteActorError if the function threw, or no member serves it
+   * @throws ActorDied if the member was lost during the call, which may have run
+   */
+  run<F extends AnyFunction>(fn: F, ...args: Parameters<F>): ServiceResult<F> {
+    const { id, kind } = exposedFunction(fn)
+    if (kind === 'stream') return this.stream(id, ...args) as ServiceResult<F>
+    return (this.#callNow(fn, id, args) ?? this.#callInSteps(id, args)) as ServiceResult<F>
+  }
+
+  /** Calls a function by `namespace#name`, untyped: for callers that do not have the module. */
+  async call(functionId: string, ...args: unknown[]): Promise<unknown> {
+    checkFunctionId(functionId)
+    return await this.#callInSteps(functionId, args)
+  }
+
+  /** Like {@link call}, for an `async function*`. */
+  stream(functionId: string, ...args: unknown[]): ServiceStream<unknown> {
+    checkFunctionId(functionId)
+    if (this.#options.retry !== undefined) throw noRetryError('a stream')
+    const scope = this.#open(functionId)
+    return new ServiceStream(scope, async (attempt) => {
+      const open: Invoke = async (portal, values) => await attempt(portal.stream(functionId, ...values))
+      return await this.#route({ scope, isStream: true, failures: new Map() }, args, open)
+    })
+  }
+
+  /** The hot path: no scope, no copy and no `await`. Returns undefined if the call needs one of them. */
+  #callNow(fn: AnyFunction, functionId: string, args: unknown[]): Promise<unknown> | undefined {
+    const options = this.#options
+    const { retry, signal, timeout } = options
+    if (retry !== undefined || args.some(isStream)) return undefined
+    try {
+      const router = routersOfActors.get(currentRuntime())?.of(this.group)
+      const member = router?.chooseNow(options)
+      if (router === undefined || member === undefined) return undefined
+      const hasLimits = signal !== undefined || timeout !== undefined
+      const portal = hasLimits ? member.portal.with({ signal, timeout } as CallOptions) : member.portal
+      const deadline = timeout === undefined ? undefined : now() + timeout
+      return router.follow(member, portal.run(fn, ...args) as Promise<unknown>, async (refusal) => {
+        const rest = deadline === undefined ? this : this.with({ timeout: Math.max(0, Math.ceil(deadline - now())) })
+        return await rest.#callInSteps(functionId, args, new Map([[member, refusal]]))
+      })
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  async #callInSteps(
+    functionId: string,
+    args: unknown[],
+    failures: RoutedCall['failures'] = new Map(),
+  ): Promise<unknown> {
+    if (this.#options.retry !== undefined && args.some(isStream)) throw noRetryError('a call whose arguments stream')
+    const call: Invoke = async (portal, values) => await portal.call(functionId, ...values)
+    return await this.#route({ scope: this.#open(functionId), isStream: false, failures }, args, call)
+  }
+
+  async #route(
+    call: Pick<RoutedCall, 'scope' | 'isStream' | 'failures'>,
+    args: unknown[],
+    invoke: Invoke,
+  ): Promise<unknown> {
+    const { scope } = call
+    const isRepeatable = !args.some(isStream)
+    let wasSent = false
+    try {
+      const runtime = currentRuntime()
+      // The call may wait, and must send the values that it was given.
+      const values = isRepeatable ? (decode(encode(transferableArguments(args))) as unknown[]) : args
+      const attempt = (portal: Portal): Promise<unknown> => {
+        wasSent = true
+        return scope.run(invoke, portal, values)
+      }
+      const routers = routersOfActors.get(runtime) ?? (await loadRouters(runtime))
+      return await routers.of(this.group).send({ ...call, options: this.#options, isRepeatable, attempt })
+    } catch (error) {
+      if (!isRepeatable && !wasSent) await leaveArguments(args)
+      throw atCallSite(scope.explain(error))
+    } finally {
+      scope.close()
+    }
+  }
+
+  #open(functionId: string): CallScope {
+    return new CallScope(
+      currentScope(),
+      new CancelScope(),
+      this.#options,
+      `calling ${functionId} in the group '${this.group}'`,
+    )
+  }
+}
+
+type Invoke = (portal: Portal, args: unknown[]) => Promise<unknown>
+
+let loading: Promise<{ readonly Routers: typeof Routers }> | undefined
+
+async function loadRouters(runtime: ActorRuntime): Promise<Routers> {
+  const loaded = await (loading ??= import('./routers.ts'))
+  const routers = routersOfActors.get(runtime) ?? new loaded.Routers(runtime)
+  routersOfActors.set(runtime, routers)
+  return routers
+}
+
+function noRetryError(what: string): InvalidArgument {
+  return new InvalidArgument(`${what} cannot be retried: use a service without retry for it`)
+}
