@@ -24,8 +24,9 @@ const held = new Set<string>()
 export async function lockForProcess(path: string): Promise<ProcessLock | number> {
   const text = JSON.stringify({ pid: process.pid, startedAt: ownStartTime() })
   const temporary = join(dirname(path), temporaryName())
-  await writeFile(temporary, text, { flag: 'wx', mode: 0o600 })
   try {
+    // On a full disk this fails after it has created the file.
+    await writeFile(temporary, text, { flag: 'wx', mode: 0o600 })
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       try {
         // Unlike a rename, a link never replaces another process's file.
@@ -43,7 +44,7 @@ export async function lockForProcess(path: string): Promise<ProcessLock | number
     }
     return ownerOf(await read(path))?.pid ?? 0
   } finally {
-    await unlink(temporary)
+    await unlink(temporary).catch(() => {})
   }
 }
 

@@ -4,7 +4,7 @@ import { targetOf } from '../../discovery/records/actor-info.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import { failAfter } from '../../node/scopes/timeouts.ts'
+import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { keepsNoHistory } from './history-builtins.ts'
@@ -35,6 +35,8 @@ interface Peer {
   reply?: CopyReply | undefined
   /** The state of the log that it has in full. */
   version?: string | undefined
+  /** The head of the last batch that it took from this root. */
+  taken?: string
   sending?: Promise<void> | undefined
   retryAt: number
 }
@@ -95,11 +97,13 @@ export class CopySender {
         if (version === peer.version) return
         const after = peer.reply?.head
         // An empty request asks where the copy ends.
-        const batches = after === undefined ? Buffer.alloc(0) : await this.#batchesAfter(after)
+        const batches = after === undefined ? Buffer.alloc(0) : await this.#batchesAfter(after, peer.taken)
         if (after !== undefined && batches.length === 0) peer.version = version
         else {
           peer.reply = await this.#request(peer, after ?? '', batches)
           if (peer.reply.head === undefined || peer.reply.head === after) return
+          const last = splitBatches(batches).at(-1)
+          if (last !== undefined && headOf(last) === peer.reply.head) peer.taken = peer.reply.head
         }
       }
     } catch (error) {
@@ -111,14 +115,16 @@ export class CopySender {
   async #request({ record }: Peer, after: string, batches: Buffer): Promise<CopyReply> {
     const portal = this.#runtime.rpc.portal(targetOf(record))
     const call = (): Promise<unknown> => portal.call(builtinId('historyCopy'), this.#log.id, after, batches)
-    const { keeper, head } = (await failAfter(REQUEST_TIMEOUT_MS, call)) as Record<string, unknown>
+    const { keeper, head } = (await failAfterLoopTime(REQUEST_TIMEOUT_MS, call)) as Record<string, unknown>
     return { keeper: String(keeper), head: typeof head === 'string' ? head : undefined }
   }
 
   /** The next intact batches after a head, or the oldest if the log does not have that head. */
-  async #batchesAfter(head: string): Promise<Buffer> {
+  async #batchesAfter(head: string, taken = ''): Promise<Buffer> {
     const names = await this.#log.names()
-    const start = await this.#find(names, head)
+    // Clones of a machine share a key. Without `taken`, each would resend its whole log after the other's batches.
+    const found = head === '' ? undefined : ((await this.#find(names, head)) ?? (await this.#find(names, taken)))
+    const start = found ?? { index: 0, rest: undefined }
     const chosen: Buffer[] = []
     let bytes = 0
     for (let index = start.index; index < names.length; index++) {
@@ -135,8 +141,8 @@ export class CopySender {
   }
 
   /** Finds the segment with a head, and the batches after it there. */
-  async #find(names: readonly string[], head: string): Promise<{ index: number; rest?: Buffer[] }> {
-    if (head === '') return { index: 0 }
+  async #find(names: readonly string[], head: string): Promise<{ index: number; rest: Buffer[] } | undefined> {
+    if (head === '') return undefined
     const likely = this.#recent.flatMap((name) => [names.indexOf(name), names.indexOf(name) + 1])
     for (const index of new Set([...likely, ...[...names.keys()].reverse()])) {
       const name = names[index]
@@ -147,6 +153,6 @@ export class CopySender {
       this.#recent = [...new Set([name, ...this.#recent])].slice(0, 2 * HISTORY_COPIES)
       return { index, rest: parts.slice(at + 1) }
     }
-    return { index: 0 }
+    return undefined
   }
 }

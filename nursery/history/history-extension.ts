@@ -1,3 +1,5 @@
+import { dirname } from 'node:path'
+import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { asCause } from '../../node/history/causes.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
@@ -6,11 +8,11 @@ import type { Extension } from '../runtime/extension.ts'
 import { historyServers } from './history-builtins.ts'
 import { HistoryKeeper } from './history-keeper.ts'
 import { serveHistory } from './serve-history.ts'
-import { historyDirectory, makeDirectory } from './store/history-files.ts'
+import { historyDirectory, historyIn, makeDirectory } from './store/history-files.ts'
 
 /** Makes a root and its descendants record their history. The root seals, copies and serves its host's log. */
-export async function history(mesh: string | undefined): Promise<Extension> {
-  const directory = historyDirectory(mesh)
+export async function history(files: MeshFiles | undefined): Promise<Extension> {
+  const directory = files === undefined ? historyDirectory(undefined) : historyIn(dirname(files.addresses))
   // The first entry warns if the folder cannot be written.
   await makeDirectory(directory).catch(() => {})
   return {

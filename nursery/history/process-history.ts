@@ -8,7 +8,7 @@ import { whyCancelled } from '../events/report.ts'
 export class ProcessHistory {
   readonly #writer: HistoryWriter
   readonly #child: () => ActorRef
-  /** The entry with which the child's end began, and later its `ended` entry. */
+  /** The latest entry about the child's end, which is the cause of the next. */
   #cause: string | undefined
   #reason: string | undefined
   #result: Pick<HistoryFact, 'what' | 'why' | 'cause'> | undefined
@@ -37,7 +37,8 @@ export class ProcessHistory {
   }
 
   forced(signal: string, why: string): void {
-    this.#record({ type: 'forced', what: signal, why, cause: this.#cause })
+    const id = this.#record({ type: 'forced', what: signal, why, cause: this.#cause })
+    this.#cause &&= id ?? this.#cause
   }
 
   /** The child's host is unreachable or has abandoned it. */

@@ -12,10 +12,11 @@ import { listWork } from '../../runtime/unfinished-work.ts'
 import { keepsNoHistory } from '../history-builtins.ts'
 import type { HistoryGap, HistorySourceOptions } from '../history-types.ts'
 import type { EntryFilter } from '../store/entry-filter.ts'
-import { historyDirectory } from '../store/history-files.ts'
+import { historyDirectory, historyIn } from '../store/history-files.ts'
 import type { HistorySource, Listing } from '../store/history-source.ts'
 import { LocalSource } from '../store/local-source.ts'
 import { remoteSource } from './remote-source.ts'
+import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
 
 /** Default milliseconds to wait for one answer of a host. */
 export const HISTORY_TIMEOUT_MS = 10_000
@@ -45,10 +46,11 @@ export class MeshStores {
     const own = runtimeHere()?.options
     const name = mesh ?? own?.mesh ?? (readEnv('GREENROOM_MESH') || DEFAULT_MESH)
     const isPrivate = name === own?.mesh && own.files === undefined
-    const stored = isPrivate ? [undefined] : name === DEFAULT_MESH ? [name, undefined] : [name]
+    const stored = isPrivate ? [] : [historyDirectory(name), historyIn(meshPaths(name).runtime)]
+    if (isPrivate || name === DEFAULT_MESH) stored.push(historyDirectory(undefined))
     this.#mesh = name === own?.mesh ? undefined : name
     this.#timeoutMs = timeoutMs
-    this.#local = stored.map((one) => new LocalSource(historyDirectory(one)))
+    this.#local = stored.map((directory) => new LocalSource(directory))
   }
 
   /** @param filter selects the unsealed entries, which come with the listings */

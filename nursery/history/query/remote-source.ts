@@ -1,6 +1,6 @@
 import { isPeerId } from '../../../discovery/records/signing.ts'
 import { ProtocolError } from '../../../node/errors/errors.ts'
-import { failAfter } from '../../../node/scopes/timeouts.ts'
+import { failAfterLoopTime } from '../../../node/scopes/fail-after-loop-time.ts'
 import type { Portal } from '../../../rpc/caller/portal.ts'
 import { builtinId } from '../../../rpc/functions/builtins.ts'
 import type { HistoryBuiltins } from '../history-builtins.ts'
@@ -10,7 +10,7 @@ import { isEntry } from '../store/parse-entry.ts'
 /** Reads another host's store through one of its roots, and checks the shape of each answer. */
 export function remoteSource(portal: Portal, timeoutMs: number): HistorySource {
   async function ask<T>(name: keyof HistoryBuiltins, isValid: (answer: T) => boolean, ...args: unknown[]): Promise<T> {
-    const answer = (await failAfter(timeoutMs, () => portal.call(builtinId(name), ...args))) as T
+    const answer = (await failAfterLoopTime(timeoutMs, () => portal.call(builtinId(name), ...args))) as T
     if (!isValid(answer)) throw new ProtocolError(`the answer to ${name} has the wrong shape`)
     return answer
   }

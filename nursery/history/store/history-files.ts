@@ -13,7 +13,12 @@ const MAX_KEY_BYTES = 1_024
 
 /** The folder of a mesh's history. Private meshes share one, whose name no mesh can have. */
 export function historyDirectory(mesh: string | undefined): string {
-  return join(mesh === undefined ? join(meshStateDirectory(), '.private') : meshPaths(mesh).kept, 'history', FORMAT)
+  return historyIn(mesh === undefined ? join(meshStateDirectory(), '.private') : meshPaths(mesh).kept)
+}
+
+/** The history in a mesh's folder. That is its runtime folder if the state directory cannot hold the mesh. */
+export function historyIn(folder: string): string {
+  return join(folder, 'history', FORMAT)
 }
 
 export async function makeDirectory(path: string): Promise<void> {
