@@ -24,6 +24,7 @@ export const LONG_TESTS = [
   'rpc/caller/reconnect',
   'rpc/codec/released-codec',
   'cli/{command,commands/completion,commands/membership}',
+  'nursery/history/{why,hosts,durability}',
   'nursery/placement/placement',
   'nursery/supervision/{supervision,supervision-methods}',
   'nursery/joining/{membership,named-mesh}',
