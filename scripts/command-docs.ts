@@ -59,6 +59,7 @@ const EXAMPLES = [
   'stream lion troupe#count 2',
   'cancel frank --reason upgrade',
   'kill chorus',
+  'drain gretchen',
   'level debug lion --for 5m --json',
   'bench berlin --for 200ms --json',
   'invite --uses 1 --address 192.0.2.1:4001/p2p/12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb',

@@ -1,4 +1,11 @@
 // The constants that docs/limits.md lists.
+export { DRAIN_WAIT_MS } from '../../cli/commands/drain.ts'
+export { DRAIN_MS } from '../../nursery/runtime/drain.ts'
+export { AVOID_MS, FAILURES_TO_AVOID, MAX_AVOID_MS } from '../../patterns/service/balancer.ts'
+export { REGISTER_MS } from '../../patterns/service/member.ts'
+export { MAX_SERVICE_QUEUE } from '../../patterns/service/router.ts'
+export { MAX_SERVICES } from '../../patterns/service/routers.ts'
+export { MEMBER_WAIT_MS } from '../../patterns/service/service-options.ts'
 export { MAX_INPUT_BYTES } from '../../cli/input/read-input.ts'
 export { MAX_CONTEXTS } from '../../cli/mesh/contexts.ts'
 export { MAX_ASKED_A_SECOND_A_HOST, MAX_ASKED_AT_ONCE_A_HOST } from '../../cli/model/mesh-reader.ts'

@@ -14,6 +14,7 @@ const GUIDES = [
   'lifetimes',
   'observing',
   'pools',
+  'services',
   'streams',
   'supervision',
   'telemetry',
