@@ -37,8 +37,6 @@ import { HANDOFF_ACCEPTED } from './handoff/handoff-request.ts'
 
 const LOOPBACK = '/ip4/127.0.0.1/tcp/0'
 const UNIX = '/unix/'
-/** Milliseconds for which local addresses are cached. The lookup is slow, and many actors may start at once. */
-export const NEARBY_MS = 1_000
 
 interface OpenConnection {
   readonly peer: string
@@ -92,9 +90,7 @@ export interface CallingHost {
 
 /** One actor's libp2p node, reduced to what the layers above use. */
 export interface Host extends CallingHost {
-  /**
-   * Addresses for processes on this machine, cached for {@link NEARBY_MS}. Announced ones may work only from outside.
-   */
+  /** Addresses for processes on this machine. Announced ones may work only from outside. */
   nearby(): readonly string[]
   /** Only roots gossip. */
   readonly gossip: GossipSub | undefined
@@ -142,15 +138,10 @@ export async function startHost(given: HostOptions): Promise<Host> {
     const mapped = (): string[] =>
       mapper === undefined || options.announce?.length ? [] : mapper.addresses.map((one) => `${one}/p2p/${host.peerId}`)
     let dialledBack: DialBackClient | undefined
-    let near: { readonly addresses: readonly string[]; readonly until: number } = { addresses: [], until: 0 }
     return {
       ...host,
       addresses: () => announcedAddresses(node, parts.addressManager, [...mapped(), ...(dialledBack?.found ?? [])]),
-      nearby: () => {
-        const now = performance.now()
-        if (now >= near.until) near = { addresses: nearbyAddresses(node, parts), until: now + NEARBY_MS }
-        return near.addresses
-      },
+      nearby: () => nearbyAddresses(node, parts),
       stop: async () => {
         direct.close()
         closing.abort(new Error('the actor is stopping'))

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { ChildMessage, ParentMessage } from '../process/boot-message.ts'
 import type { ThreadData } from '../process/thread-carrier.ts'
-import { untilWritten, usedOutput } from '../process/written-output.ts'
+import { untilWritten } from '../process/written-output.ts'
 
 /** The child's end of the IPC channel, in a process or a thread. */
 export interface ParentChannel {
@@ -28,7 +28,6 @@ function ofProcess(events: ParentEvents): ParentChannel {
   // Hide the channel. Libraries that find `process.send` assume a process manager and send messages to it.
   const send = process.send?.bind(process)
   delete process.send
-  const output = usedOutput()
   process.on('message', (message: ParentMessage, socket) => events.onMessage(message, socket as Socket | undefined))
   process.once('disconnect', () => events.onGone())
   const tell = async (message: ChildMessage): Promise<void> =>
@@ -40,7 +39,7 @@ function ofProcess(events: ParentEvents): ParentChannel {
     isThread: false,
     send: tell,
     exit: async (code) => {
-      const unread = output().filter(({ writableLength }) => writableLength > 0)
+      const unread = [process.stdout, process.stderr].filter(({ writableLength }) => writableLength > 0)
       if (unread.length > 0) await tell({ type: 'writing' })
       await Promise.all(unread.map(untilWritten))
       return process.exit(code)

@@ -7,8 +7,7 @@ export const MAX_OBSERVED_CHARACTERS = 512 * 1024
 /** A bounded queue that never blocks its producer. It drops the oldest items and counts them. */
 export class LossyQueue<T> {
   readonly #sizeOf: (item: T) => number
-  #items: T[] = []
-  #first = 0
+  readonly #items: T[] = []
   #characters = 0
   #missed = 0
   #wake: (() => void) | undefined
@@ -18,13 +17,13 @@ export class LossyQueue<T> {
   }
 
   get isEmpty(): boolean {
-    return this.#first === this.#items.length && this.#missed === 0
+    return this.#items.length === 0 && this.#missed === 0
   }
 
   push(item: T): void {
     this.#items.push(item)
     this.#characters += this.#sizeOf(item)
-    while (this.#items.length - this.#first > MAX_OBSERVED_ITEMS || this.#characters > MAX_OBSERVED_CHARACTERS) {
+    while (this.#items.length > MAX_OBSERVED_ITEMS || this.#characters > MAX_OBSERVED_CHARACTERS) {
       this.#shift()
       this.#missed += 1
     }
@@ -47,8 +46,8 @@ export class LossyQueue<T> {
     this.#missed = 0
     const items: T[] = []
     let characters = 0
-    while (items.length < most && this.#first < this.#items.length) {
-      characters += this.#sizeOf(this.#items[this.#first]!)
+    while (items.length < most && this.#items.length > 0) {
+      characters += this.#sizeOf(this.#items[0]!)
       if (items.length > 0 && characters > mostCharacters) break
       items.push(this.#shift())
     }
@@ -69,16 +68,8 @@ export class LossyQueue<T> {
   }
 
   #shift(): T {
-    const item = this.#items[this.#first]!
-    this.#first += 1
+    const item = this.#items.shift()!
     this.#characters -= this.#sizeOf(item)
-    if (this.#first === this.#items.length) {
-      this.#items = []
-      this.#first = 0
-    } else if (this.#first > MAX_OBSERVED_ITEMS) {
-      this.#items = this.#items.slice(this.#first)
-      this.#first = 0
-    }
     return item
   }
 }

@@ -118,7 +118,6 @@ export class LaneFrameReader {
   args: unknown[] = []
   timeoutMs = 0
   trace: string | undefined
-  #lastFunction: Uint8Array = new Uint8Array()
 
   /** Returns false unless the frame is a RESULT with a simple primitive value. */
   readResult(source: Uint8Array, from: number, to: number): boolean {
@@ -143,7 +142,8 @@ export class LaneFrameReader {
     at = from + 2
     end = to
     const id = read()
-    if (!isCount(id) || !this.#readFunction()) return false
+    const functionId = read()
+    if (!isCount(id) || typeof functionId !== 'string') return false
     const count = bytes[at++]! - 0x90
     if (!(count >= 0 && count < 16)) return false
     const args: unknown[] = []
@@ -160,6 +160,7 @@ export class LaneFrameReader {
     if (head === TRACED && !this.#readTrace()) return false
     if (at !== end) return false
     this.id = id
+    this.functionId = functionId
     this.args = args
     this.timeoutMs = timeoutMs
     return true
@@ -171,25 +172,6 @@ export class LaneFrameReader {
     const trace = read()
     if (typeof trace !== 'string') return false
     this.trace = trace
-    return true
-  }
-
-  /** Consecutive calls often name the same function, so the id is decoded only when its bytes change. */
-  #readFunction(): boolean {
-    const last = this.#lastFunction
-    if (last.length > 0 && at + last.length <= end) {
-      let i = 0
-      while (i < last.length && bytes[at + i] === last[i]) i++
-      if (i === last.length) {
-        at += i
-        return true
-      }
-    }
-    const start = at
-    const name = read()
-    if (typeof name !== 'string') return false
-    this.functionId = name
-    this.#lastFunction = bytes.slice(start, at)
     return true
   }
 }

@@ -2,9 +2,9 @@ import { randomBytes } from 'node:crypto'
 import { type AddressInfo, connect, createServer, Server } from 'node:net'
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
-import { type Host, NEARBY_MS, startHost } from '../../../node/network/host.ts'
+import { type Host, startHost } from '../../../node/network/host.ts'
 import { MAX_CONNECTIONS_PER_PEER } from '../../../node/network/libp2p-node.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
 import { moveOnAfter } from '../../../node/scopes/timeouts.ts'
@@ -199,21 +199,9 @@ describe('where it listens', () => {
     }
   })
 
-  test(`nearby addresses are looked up anew after NEARBY_MS (${NEARBY_MS})`, async () => {
+  test('nearby addresses include the announced ones', async () => {
     await using trio = await hosts(1)
-    const first = trio[0].nearby()
-    expect(first).toEqual(expect.arrayContaining(trio[0].addresses()))
-    const begun = performance.now()
-    const clock = vi.spyOn(performance, 'now')
-    try {
-      clock.mockReturnValue(begun + NEARBY_MS / 2)
-      expect(trio[0].nearby()).toBe(first)
-      clock.mockReturnValue(begun + NEARBY_MS)
-      expect(trio[0].nearby()).not.toBe(first)
-      expect(trio[0].nearby()).toEqual(first)
-    } finally {
-      clock.mockRestore()
-    }
+    expect(trio[0].nearby()).toEqual(expect.arrayContaining(trio[0].addresses()))
   })
 
   test('on the addresses that it is given', async () => {

@@ -157,7 +157,7 @@ describe('what is read here is what msgpackr reads', () => {
 
   const traceOf = ({ trace }: LaneFrameReader): unknown[] => (trace === undefined ? [] : [[], trace])
 
-  test('a function called again and again is read once, and another one after it as itself', () => {
+  test('one reader gives each call its own function', () => {
     const reader = new LaneFrameReader()
     const names = ['film#hi', 'film#hi', 'film#hiho', 'film#h', 'film#hi', 'a#b']
     const got = names.map((name, id) => {

@@ -1,4 +1,4 @@
-import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto'
+import { createCipheriv, createDecipheriv } from 'node:crypto'
 import type { ICryptoInterface } from '@libp2p/noise'
 import { defaultCrypto } from '@libp2p/noise/crypto'
 import type { ByteList, Bytes } from './private-fields.ts'
@@ -28,14 +28,6 @@ export class Parts {
   }
 }
 
-const keys = new WeakMap<Uint8Array, KeyObject>()
-
-function keyObject(key: Uint8Array): KeyObject {
-  let object = keys.get(key)
-  if (object === undefined) keys.set(key, (object = createSecretKey(key)))
-  return object
-}
-
 /**
  * For noise's `crypto` option. It is noise's default, but also accepts {@link Parts}, which it passes to the same OpenSSL
  * cipher without joining them. The bytes on the wire are the same.
@@ -44,7 +36,7 @@ export const fastCrypto: ICryptoInterface = {
   ...defaultCrypto,
   chaCha20Poly1305Encrypt: (plaintext, nonce, ad, key) => {
     if (!(plaintext instanceof Parts)) return defaultCrypto.chaCha20Poly1305Encrypt(plaintext, nonce, ad, key)
-    const cipher = createCipheriv(CIPHER, keyObject(key), nonce, OPTIONS)
+    const cipher = createCipheriv(CIPHER, key, nonce, OPTIONS)
     if (ad.byteLength > 0) cipher.setAAD(ad, { plaintextLength: plaintext.byteLength })
     plaintext.parts = plaintext.parts.map((part) => cipher.update(part))
     cipher.final()
@@ -53,7 +45,7 @@ export const fastCrypto: ICryptoInterface = {
   },
   chaCha20Poly1305Decrypt: (ciphertext, nonce, ad, key, target) => {
     if (!(ciphertext instanceof Parts)) return defaultCrypto.chaCha20Poly1305Decrypt(ciphertext, nonce, ad, key, target)
-    const decipher = createDecipheriv(CIPHER, keyObject(key), nonce, OPTIONS)
+    const decipher = createDecipheriv(CIPHER, key, nonce, OPTIONS)
     decipher.setAuthTag(ciphertext.tag!)
     if (ad.byteLength > 0) decipher.setAAD(ad, { plaintextLength: ciphertext.byteLength })
     ciphertext.parts = ciphertext.parts.map((part) => decipher.update(part))
