@@ -2,6 +2,7 @@ import { coreStep } from './core-step.ts'
 import { answer } from './timing/instruments.ts'
 import {
   ARGUMENT,
+  type Echoer,
   type HostsEvent,
   type Kind,
   type Lifetime,
@@ -12,6 +13,7 @@ import {
 import { ratePerSecond, roundTrips } from './timing/load.ts'
 import { Meter } from './timing/meter.ts'
 import { percentile } from './timing/statistics.ts'
+import { type ValueName, VALUES } from './values.ts'
 
 /** A measurement request to the calling process of a pair. */
 export type Command =
@@ -19,6 +21,7 @@ export type Command =
   | { readonly type: 'pull'; readonly kind: Kind; readonly windowMs: number }
   | { readonly type: 'beside'; readonly windowMs: number }
   | { readonly type: 'allocation'; readonly inFlight: number; readonly windowMs: number }
+  | { readonly type: 'cpu'; readonly value?: ValueName; readonly windowMs: number }
   | { readonly type: 'cold' }
   | { readonly type: 'spawn' }
   | { readonly type: 'lifetime'; readonly what: Lifetime }
@@ -67,6 +70,8 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       return await beside(subject, command.windowMs)
     case 'allocation':
       return await allocation(subject, command.inFlight, command.windowMs)
+    case 'cpu':
+      return await cpuPerEcho(subject, command.value, command.windowMs)
     case 'cold':
       return { ms: await cold(subject) }
     case 'spawn':
@@ -93,6 +98,16 @@ async function calls(subject: Subject, inFlight: number, windowMs: number): Prom
   if (inFlight > 1) return { rate: (await ratePerSecond(inFlight, windowMs, call)).rate }
   const { rate, us } = await roundTrips(windowMs, call)
   return { rate, p50: percentile(us, 50), p99: percentile(us, 99) }
+}
+
+/** Microseconds of CPU time that both processes spend on one echo. */
+async function cpuPerEcho(subject: Subject, name: ValueName | undefined, windowMs: number): Promise<Reading> {
+  const echoer: Echoer = subject.json?.() ?? subject
+  const value = name === undefined ? ARGUMENT : VALUES[name]()
+  const cpu = async (): Promise<number> => (await echoer.ask('cpu')) + (await answer('cpu'))
+  const before = await cpu()
+  const { done } = await ratePerSecond(1, windowMs, () => echoer.echo(value))
+  return { us: ((await cpu()) - before) / done }
 }
 
 async function pull(subject: Subject, kind: Kind, windowMs: number): Promise<Reading> {

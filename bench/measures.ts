@@ -1,3 +1,4 @@
+import { CPU_MEASURES } from './cpu-measures.ts'
 import { HOSTS_MEASURES } from './hosts/hosts-measures.ts'
 import { POOL_MEASURES } from './pool/pool-measures.ts'
 import type { Measure, RowPlan, Target } from './runner/measure.ts'
@@ -149,6 +150,7 @@ export const MEASURES: readonly Measure[] = [
       }),
     ],
   },
+  ...CPU_MEASURES,
 ]
 
 /**

@@ -29,11 +29,15 @@ export interface Subject {
   ask(question: Question): Promise<number>
   /** Milliseconds of the first call of a new process to the other one: dial, handshake, stream, echo. */
   cold?(): Promise<number>
+  /** Echoes values in place of this subject, as JSON. */
+  json?(): Echoer
   /** Runs one lifecycle benchmark. */
   lifetime?(what: Lifetime): Promise<number>
   /** A new process: milliseconds from its spawn to its first result, and its resident MB when it idles. */
   spawn?(): Promise<{ ms: number; mb: number }>
 }
+
+export type Echoer = Pick<Subject, 'echo' | 'ask'>
 
 /** Time for a new process to finish booting before its memory or first call is measured. */
 export const IDLE_MS = 300

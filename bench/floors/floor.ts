@@ -16,7 +16,7 @@ interface Connected {
   readonly calls: Link
   /** The link for streams. Equals `calls` if the transport has only one. */
   readonly data: Link
-  readonly extras?: Pick<Subject, 'cold' | 'spawn' | 'lifetime'>
+  readonly extras?: Pick<Subject, 'cold' | 'spawn' | 'lifetime' | 'json'>
   readonly close: () => Promise<void> | void
 }
 

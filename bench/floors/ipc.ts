@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { IDLE_MS, type Lifetime, MANY } from '../subject.ts'
 import { runFloor } from './floor.ts'
+import { startJsonEcho } from './json-echo.ts'
 import type { Link } from './link.ts'
 
 /** `child_process` IPC with Node's own `advanced` serialization; the frames of one microtask are one message. */
@@ -60,6 +61,12 @@ await runFloor<undefined>(import.meta.filename, {
   listen: async (onLink) => onLink(new IpcLink(process as unknown as ChildProcess)) as undefined,
   connect: async (_, peer) => {
     const link = new IpcLink(peer)
-    return { calls: link, data: link, extras: { spawn: async () => await spawn(), lifetime }, close: () => {} }
+    let json: ReturnType<typeof startJsonEcho> | undefined
+    return {
+      calls: link,
+      data: link,
+      extras: { spawn: async () => await spawn(), lifetime, json: () => (json ??= startJsonEcho()) },
+      close: async () => await json?.close(),
+    }
   },
 })

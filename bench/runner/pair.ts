@@ -7,6 +7,8 @@ import type { Command, Reading, Reply } from '../driver.ts'
 export const PAIRS = {
   greenroom: { file: '../greenroom.ts', env: {} },
   stock: { file: '../greenroom.ts', env: { GREENROOM_FAST_PATH: 'off' } },
+  metrics: { file: '../greenroom.ts', env: { GREENROOM_BENCH_METRICS: '127.0.0.1:0' } },
+  unmetered: { file: '../greenroom.ts', env: {} },
   mesh: { file: '../mesh/mesh.ts', env: {} },
   hosts: { file: '../hosts/hosts.ts', env: {} },
   pool: { file: '../pool/pool.ts', env: {} },

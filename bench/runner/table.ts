@@ -33,8 +33,8 @@ function rowOf(plan: RowPlan, readings: Readings): Row {
       .map(([column, samples]) => [column, { ...summarise(samples), samples }]),
   )
   const mine = cells.greenroom
-  const floor = base === 'none' ? undefined : cells[base]
-  const ratio = mine && floor && median(mine.samples.map((sample, i) => sample / floor.samples[i]!))
+  const floor = base !== 'none' && readings.has(base) ? samplesOf(base) : undefined
+  const ratio = mine && floor && median(mine.samples.map((sample, i) => sample / floor[i]!))
   const judged = targets.flatMap((target) => {
     const value = target.of === 'ratio' ? ratio : target.of === 'worst' ? mine?.max : mine?.median
     return value === undefined ? [] : [{ target: describe(target), met: meets(target, value) }]

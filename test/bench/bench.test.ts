@@ -44,8 +44,10 @@ test.each([{ ids: STEADY }, { ids: SPAWNING }, { ids: LIVES }, { ids: MESH }, ..
       plans.map(({ id, targets }) => ({
         id,
         columns: pairs
-          .map((pair) => (pair === 'mesh' || pair === 'pool' || pair === 'hosts' ? 'greenroom' : pair))
-          .filter((pair) => pair !== 'stock')
+          .map((pair) =>
+            pair === 'mesh' || pair === 'metrics' || pair === 'pool' || pair === 'hosts' ? 'greenroom' : pair,
+          )
+          .filter((pair) => pair !== 'stock' && pair !== 'unmetered')
           .toSorted(),
         targets: targets?.length ?? 0,
       })),
