@@ -71,6 +71,7 @@ export {
   type CancelScopeHandle,
   type ScopeResult,
 } from './node/scopes/timeouts.ts'
+export { breakpoint } from './nursery/debug/breakpoint.ts'
 export { acceptInvitation } from './nursery/joining/accept-invitation.ts'
 export type { ActorStdio } from './nursery/process/actor-output.ts'
 export type {

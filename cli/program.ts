@@ -7,6 +7,7 @@ import { declareMembership } from './declare/membership.ts'
 import { declareInspect } from './declare/inspect.ts'
 import { declareSetup } from './declare/setup.ts'
 import { EXIT_CODES_HELP } from './exit-code.ts'
+import { declareDebug } from './declare/debug.ts'
 
 /**
  * Builds the command. Each subcommand's implementation is imported only when it runs.
@@ -27,6 +28,7 @@ export function greenroomCommand(
     .addHelpText('after', EXIT_CODES_HELP)
   declareInspect(new Declaration(program, 'Inspect a mesh:', act))
   declareControl(new Declaration(program, 'Call and control actors:', act))
+  declareDebug(new Declaration(program, 'Debug actors:', act))
   declareMembership(new Declaration(program, 'Manage membership:', act))
   declareSetup(new Declaration(program, 'Set up your shell:', act))
   return program

@@ -14,6 +14,7 @@ import type { ActorSpec } from './process/actor-spec.ts'
 import type { PlacedCarrier } from './placement/placed-carrier.ts'
 import { type ChildRecorder, whyCancelled } from './events/report.ts'
 import { endWithBoot, spawnSpan } from './runtime/telemetry.ts'
+import { debuggerOf } from './debug/load-debugger.ts'
 
 let placing: { readonly PlacedCarrier: typeof PlacedCarrier } | undefined
 
@@ -115,11 +116,13 @@ function eventsOf(runtime: ActorRuntime, recorder: ChildRecorder): ProcessEvents
   }
 }
 
-function requestFrom({ options: own }: ActorRuntime, spec: ActorSpec): BootRequest {
+function requestFrom(runtime: ActorRuntime, spec: ActorSpec): BootRequest {
+  const own = runtime.options
   const { name, statespace, metadata, logLevel, graceMs, drainMs, limits } = spec
   return {
     name,
     modules: [],
+    debug: debuggerOf(runtime)?.hasTerminal,
     statespace,
     metadata: { ...inherited(own.metadata), ...metadata },
     logLevel,
@@ -166,6 +169,8 @@ export async function untilReady(
     target.id,
     process.exited.then(({ death }) => death),
   )
+  const debugging = debuggerOf(runtime)
+  if (debugging !== undefined) await debugging.enrolChild(target, () => process.endedFor !== undefined)
   return target
 }
 

@@ -16,6 +16,7 @@ import { LANE_PROTOCOL, STREAM_PROTOCOL } from './wire/protocol.ts'
 import { type ActiveCalls, type CountedStream, Stats, type StreamOf } from './stats/stats.ts'
 import { WireOwners } from './wire/wire-owners.ts'
 import { libp2pWire } from './wire/wire.ts'
+import type { PendingCall } from './caller/pending-call.ts'
 
 export interface RpcOptions {
   readonly host: CallingHost
@@ -72,6 +73,10 @@ export interface Rpc {
   onViolation(listener: (peer: string, error: ProtocolError) => void): void
   /** The calls that have not ended, on both sides. */
   activeCalls(): ActiveCalls
+  /** The calls to one actor that have no outcome yet. */
+  callsTo(id: string): PendingCall[]
+  /** Whether a caller has proved that it belongs to this actor's tree. */
+  isSameTree(peer: string): boolean
   /** Reads the counters. `brief` omits the per-function counts. */
   stats(brief: boolean): ActorStats
   /** Streams of calls that are open, the oldest first. */
@@ -136,6 +141,8 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     reportViolation: (peer, error) => violations.report(peer, error),
     onViolation: (listener) => void (violations.onViolation = listener),
     activeCalls: () => ({ made: caller.activeCalls(), served: callee.activeCalls() }),
+    callsTo: (id) => caller.callsTo(id),
+    isSameTree: (peer) => callee.isSameTree(peer),
     stats: (brief) => stats.read(brief),
     openStreams: () => stats.openStreams().flatMap(openStreamOf),
     roundTrips: async (peers, withinMs) => await caller.roundTrips(peers, withinMs),

@@ -29,6 +29,8 @@ import { noteStopSignal } from '../process/stop-signal.ts'
 import { applyEnvironment } from '../process/environment.ts'
 import { resolveTypeScriptImports } from '../process/typescript-imports.ts'
 import { asCause, because } from '../../node/history/causes.ts'
+import { exposeSkipTime } from '../../node/scopes/clock.ts'
+import { loadDebugger } from '../debug/load-debugger.ts'
 
 /**
  * The entry file of a child process or thread. It imports no user code until the parent has sent the list of modules
@@ -67,6 +69,8 @@ const parent = openParentChannel({
   onGone: () => void end(new Cancelled('the parent', ORPHANED)),
 })
 if (!parent.isThread) ownProcess()
+// A debugger that interrupts a stuck actor cannot load code into it.
+exposeSkipTime()
 // A terminal sends SIGINT and SIGHUP to the whole process group, and some tools do so with SIGUSR2. Children leave them
 // to the root, which cancels its tree in order.
 process.on('SIGINT', () => {})
@@ -133,6 +137,7 @@ async function boot(message: BootMessage): Promise<void> {
         return namespaces
       },
     })
+    if (message.debug === true) (await loadDebugger(runtime)).expectTerminal()
     requests = new ParentRequests(runtime, (reply) => void parent.send(reply))
     await measureActor(runtime)
     runtime.scope.onCancel((reason) => void end(reason))

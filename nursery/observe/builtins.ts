@@ -30,6 +30,7 @@ import {
 import { readVitalsOf, VITALS_OPTIONS } from './read-vitals.ts'
 import { readAuditCopy, sendAuditCopies } from '../runtime/audit-copies.ts'
 import { historyBuiltins } from '../history/history-builtins.ts'
+import { debugBuiltins } from '../debug/load-debugger.ts'
 
 /** Timeout for descendants to return their history. */
 const RECALL_TIMEOUT_MS = 1_000
@@ -114,6 +115,7 @@ export function serveBuiltins(runtime: ActorRuntime): void {
     },
     useService: (peer) => runtime.drain.addCaller(peer),
     memberDraining: async (peer) => await runtime.drain.onMemberDraining?.(peer),
+    ...debugBuiltins(runtime),
     witness: (peer, act) => events.keep(readAuditCopy(peer, act)),
     call: (peer, functionId, as, ...args) => perform(peer, functionId, 'value', as, args),
     stream: (peer, functionId, as, ...args) => perform(peer, functionId, 'stream', as, args),

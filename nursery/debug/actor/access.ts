@@ -1,0 +1,28 @@
+import { hostname } from 'node:os'
+import { type Actant, eventText } from '../../../node/actor/actor-events.ts'
+import { type ActorRef, GreenroomError, InvalidArgument } from '../../../node/errors/errors.ts'
+import type { ActorRuntime } from '../../runtime/actor-runtime.ts'
+import { type DebugRequest, PURPOSES } from '../protocol.ts'
+import { isSameUser } from '../same-user.ts'
+
+/**
+ * Decides whether a peer may debug this actor and its local children.
+ *
+ * @throws GreenroomError `DEBUG_REFUSED`
+ */
+export async function authorise({ options, rpc }: ActorRuntime, peer: string, given: unknown): Promise<DebugRequest> {
+  const request = (given ?? {}) as DebugRequest
+  if (!PURPOSES.includes(request.purpose) || !['string', 'undefined'].includes(typeof request.terminal))
+    throw new InvalidArgument(`a debug request needs a purpose: ${PURPOSES.join(', ')}`)
+  if (options.allowDebug === true || rpc.isSameTree(peer)) return request
+  if (await isSameUser(options.mesh, peer, request.proof)) return request
+  throw new GreenroomError(
+    'DEBUG_REFUSED',
+    `debugging runs code on ${hostname()}, so it is refused: run this command there as the actor's user, or start its root with 'greenroom up --allow-debug' or allowDebug: true`,
+  )
+}
+
+/** Records an attach or an expression as an operator's act. */
+export function recordAct({ events }: ActorRuntime, by: Actant, { name, id }: ActorRef, what: string): void {
+  events.emit({ type: 'act', act: 'debug', by, target: { name, id }, what: eventText(what) })
+}

@@ -1,0 +1,157 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { parentPort } from 'node:worker_threads'
+import { GreenroomError } from '../../../node/errors/errors.ts'
+import { relayIn } from '../../../node/network/connections/multiaddrs.ts'
+import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
+import { currentSignal } from '../../../node/scopes/cancel-scope.ts'
+import { type AnyFunction, expose } from '../../../rpc/functions/exposed.ts'
+import { type DebugNode, startDebugNode } from '../debug-node.ts'
+import { PortCalls } from '../port-calls.ts'
+import { type ActorCalls, AGENT_NAMESPACE, type AgentCalls, type AgentConfig, type AgentService } from '../protocol.ts'
+import type { ProgramTerminal } from '../viewer/program-terminal.ts'
+import { captureHeap, captureProfile, captureStack } from './captures.ts'
+import { InspectorSession } from './inspector-session.ts'
+import { type AgentContext, PauseHold } from './pause-hold.ts'
+import { Stops } from './stops.ts'
+import { Viewers } from './viewers.ts'
+
+/** Milliseconds for the last viewer's streams to clean up, and for its last reply to leave. */
+const LINGER_MS = 100
+
+/** The entry of the agent's thread. */
+export async function runAgent(config: AgentConfig): Promise<void> {
+  const secrets = new MeshSecrets(config.secrets)
+  const node = await startDebugNode(config.actor.name, { secret: secrets, listen: 'near', relay: config.relay })
+  new Agent(config, node, secrets).serve()
+}
+
+class Agent {
+  readonly #context: AgentContext
+  readonly #node: DebugNode
+  readonly #actor: PortCalls<ActorCalls> | undefined
+  readonly #viewers = new Viewers(() => void this.#onIdle())
+  readonly #stops: Stops
+  #terminal: ProgramTerminal | undefined
+  #admitted = 0
+
+  constructor(config: AgentConfig, node: DebugNode, secrets: MeshSecrets) {
+    this.#context = { config, rpc: node.rpc }
+    this.#node = node
+    const renewSecrets = async (): Promise<void> => secrets.set((await this.#actor?.call('secrets')) ?? secrets.valid())
+    if (config.byParent === undefined) this.#actor = new PortCalls(parentPort!, this.#callsOfActor(renewSecrets))
+    this.#stops = new Stops(this.#context, this.#actor)
+    void node.host.expiredSecrets.renewBy(renewSecrets)
+  }
+
+  serve(): void {
+    const { host, rpc } = this.#node
+    expose({ url: import.meta.url }, { ...this.#service() }, AGENT_NAMESPACE)
+    rpc.allow(AGENT_NAMESPACE)
+    host.onDisconnect((peer) => this.#viewers.remove(peer))
+    const { byParent } = this.#context.config
+    if (byParent === undefined) return
+    this.#viewers.admit(byParent.viewer)
+    parentPort!.postMessage(this.#node.target())
+  }
+
+  #callsOfActor(renewSecrets: () => Promise<void>): AgentCalls {
+    return {
+      admit: async (viewer) => {
+        this.#admitted += 1
+        this.#viewers.admit(viewer)
+        await renewSecrets()
+        return this.#node.target()
+      },
+      showInTerminal: async (agent) => {
+        const self = this.#node.target()
+        if (agent === undefined) this.#viewers.admit(self.id)
+        await renewSecrets()
+        this.#terminal ??= new (await import('../viewer/program-terminal.ts')).ProgramTerminal()
+        await this.#terminal.attach(this.#node.rpc.portal(agent ?? self))
+        return self.id
+      },
+      locate: (stack) => this.#stops.locate(stack),
+      stopped: (stop) => this.#stops.add(stop),
+      disconnect: (done) => {
+        InspectorSession.closeAll()
+        this.#terminal?.close()
+        Atomics.store(done, 0, 1)
+        Atomics.notify(done, 0)
+      },
+    }
+  }
+
+  /** Every function first checks its caller. */
+  #service(): AgentService {
+    const [viewers, stops, context] = [this.#viewers, this.#stops, this.#context]
+    const checked = <F extends AnyFunction>(call: F): F =>
+      ((...args: unknown[]): unknown => {
+        viewers.caller()
+        return call(...args)
+      }) as F
+    const stream = <Args extends unknown[], T>(open: (...args: Args) => AsyncIterable<T>) =>
+      async function* (...args: Args): AsyncGenerator<T> {
+        yield* viewers.stream(() => open(...args))
+      }
+    const record = (what: string): void => this.#actor?.notify('record', viewers.caller().admitted, what)
+    return {
+      renew: checked(() => {}),
+      leave: () => viewers.remove(viewers.caller().peer),
+      mayPause: () => this.#mayPause(),
+      dialBack: async ({ id, addresses }) => {
+        viewers.admit(id, viewers.caller().admitted)
+        await this.#node.host.connect(id, addresses, currentSignal())
+      },
+      watch: stream(() => stops.watch(this.#mayPause())),
+      view: checked(stops.view.bind(stops)),
+      complete: checked(stops.complete.bind(stops)),
+      evaluate: checked(async (stop, frame, code) => {
+        record(`evaluate ${code}`)
+        return await stops.evaluate(stop, frame, code)
+      }),
+      answer: checked(async (stop, frame, code) => {
+        record(`answer ${code}`)
+        return await stops.answer(stop, frame, code)
+      }),
+      resume: checked(async (stop, how) => {
+        if (how === 'retry') record(how)
+        stops.resume(stop, how)
+      }),
+      pause: async () => {
+        this.#assertMayPause()
+        stops.pause()
+      },
+      stuck: checked(async () => await captureStack(context)),
+      tunnel: stream((messages: AsyncIterable<string>) => {
+        this.#assertMayPause()
+        return stops.tunnel(messages)
+      }),
+      profile: stream((ms: number) => captureProfile(context, ms)),
+      heap: stream(() => captureHeap(context)),
+    }
+  }
+
+  #mayPause(): boolean {
+    const viewer = this.#viewers.caller().peer
+    const { id } = this.#context.config.actor
+    return !this.#node.host.connections().some(({ peer, address }) => peer === viewer && relayIn(address)?.endsWith(id))
+  }
+
+  #assertMayPause(): void {
+    if (!this.#mayPause())
+      throw new GreenroomError(
+        'DEBUG_FAILED',
+        'a pause of this root would cut the connection, which it relays: debug it on its own machine',
+      )
+  }
+
+  async #onIdle(): Promise<void> {
+    const admitted = this.#admitted
+    await delay(LINGER_MS)
+    await PauseHold.released()
+    if (this.#actor !== undefined) return this.#actor.notify('idle', admitted)
+    InspectorSession.closeAll()
+    // In a worker, this ends only the thread.
+    process.exit()
+  }
+}

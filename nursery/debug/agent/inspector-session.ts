@@ -1,0 +1,89 @@
+import { type InspectorNotification, type NodeWorker, Session } from 'node:inspector'
+
+export interface InspectorEvent {
+  readonly method: string
+  readonly params: unknown
+}
+
+export interface InspectorReply {
+  readonly result?: unknown
+  readonly error?: { readonly code: number; readonly message: string }
+}
+
+const SERVER_ERROR = -32_000
+const CLOSED: InspectorReply = { error: { code: SERVER_ERROR, message: 'the inspector session has ended' } }
+const open = new Set<InspectorSession>()
+
+/** An inspector session with the actor's thread. A worker thread is reached through the main thread. */
+export class InspectorSession {
+  onEvent: (event: InspectorEvent) => void = () => {}
+  readonly #session = new Session()
+  readonly #pending = new Map<number, (reply: InspectorReply) => void>()
+  /** Resolves to the id of the worker's session. Undefined for the main thread. */
+  readonly #worker: Promise<string> | undefined
+  #workerId: string | undefined
+  #lastId = 0
+
+  static closeAll(): void {
+    for (const session of open) session.close()
+  }
+
+  constructor(threadId: number) {
+    this.#session.connectToMainThread()
+    open.add(this)
+    if (threadId === 0) this.#session.on('inspectorNotification', (event) => this.onEvent(event))
+    else this.#worker = this.#findWorker(threadId)
+  }
+
+  /** Sends a command. Replies and events arrive in the inspector's order. */
+  send(method: string, params: object | undefined, onReply: (reply: InspectorReply) => void = () => {}): void {
+    if (!open.has(this)) return onReply(CLOSED)
+    if (this.#worker === undefined)
+      return this.#session.post(method, params, (error, result) =>
+        onReply(error === null ? { result } : replyOf(error)),
+      )
+    if (this.#workerId === undefined) return void this.#worker.then(() => this.send(method, params, onReply))
+    this.#pending.set(++this.#lastId, onReply)
+    const message = JSON.stringify({ id: this.#lastId, method, params })
+    this.#session.post('NodeWorker.sendMessageToWorker', { sessionId: this.#workerId, message })
+  }
+
+  async post<Result = unknown>(method: string, params?: object): Promise<Result> {
+    const { result, error } = await new Promise<InspectorReply>((resolve) => this.send(method, params, resolve))
+    if (error !== undefined) throw new Error(error.message)
+    return result as Result
+  }
+
+  /** Ends the session. A paused thread resumes, unless another session also debugs it. */
+  close(): void {
+    if (!open.delete(this)) return
+    this.#session.disconnect()
+    for (const onReply of this.#pending.values()) onReply(CLOSED)
+    this.#pending.clear()
+  }
+
+  #findWorker(threadId: number): Promise<string> {
+    const found = Promise.withResolvers<string>()
+    const onAttached = ({ params }: InspectorNotification<NodeWorker.AttachedToWorkerEventDataType>): void => {
+      const { sessionId, workerInfo } = params
+      if (workerInfo.title.startsWith(`[worker ${threadId}]`)) found.resolve((this.#workerId = sessionId))
+      else this.#session.post('NodeWorker.detach', { sessionId })
+    }
+    this.#session.on('NodeWorker.attachedToWorker', onAttached)
+    this.#session.on('NodeWorker.receivedMessageFromWorker', ({ params }) => {
+      if (params.sessionId !== this.#workerId) return
+      const { id, ...message } = JSON.parse(params.message) as { id?: number } & InspectorEvent & InspectorReply
+      if (id === undefined) return this.onEvent(message)
+      this.#pending.get(id)?.(message)
+      this.#pending.delete(id)
+    })
+    this.#session.post('NodeWorker.enable', { waitForDebuggerOnStart: false })
+    return found.promise
+  }
+}
+
+/** Node folds the protocol's error code into the message. */
+function replyOf(error: Error): InspectorReply {
+  const [, code = SERVER_ERROR, message = error.message] = /^Inspector error (-?\d+): (.*)$/s.exec(error.message) ?? []
+  return { error: { code: Number(code), message } }
+}

@@ -1,0 +1,132 @@
+import { readFileSync } from 'node:fs'
+import type { Debugger } from 'node:inspector'
+import { SourceMap, type SourceMapPayload } from 'node:module'
+import { isAbsolute, sep } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { MAX_DEBUG_FRAMES } from '../limits.ts'
+import type { Frame, FrameView, RawStack } from '../protocol.ts'
+
+const PACKAGES = `${sep}node_modules${sep}`
+const STACK_LINE = /^\s+at (?:async )?(?:(.*?) \()?(.+?):(\d+):(\d+)\)?$/gm
+/** Characters of one source line. Minified code has very long ones. */
+const LINE_CHARACTERS = 500
+
+interface LoadedMap {
+  readonly map: SourceMap
+  /** The file of each source that the map names. */
+  readonly files: ReadonlyMap<string, string>
+}
+
+/** Maps the actor's scripts to the user's source files. */
+export class Sources {
+  readonly #hidden: readonly string[]
+  readonly #fileOfScript = new Map<string, string>()
+  readonly #mapUrls = new Map<string, string>()
+  readonly #maps = new Map<string, LoadedMap | undefined>()
+  readonly #texts = new Map<string, string>()
+
+  constructor(hidden: readonly string[]) {
+    this.#hidden = hidden
+  }
+
+  add({ scriptId, url, sourceMapURL }: Debugger.ScriptParsedEventDataType): void {
+    if (url === '') return
+    this.#fileOfScript.set(scriptId, pathOf(url))
+    if (sourceMapURL) this.#mapUrls.set(pathOf(url), sourceMapURL)
+  }
+
+  fileOf({ location }: Debugger.CallFrame): string {
+    return this.#fileOfScript.get(location.scriptId) ?? ''
+  }
+
+  /** Selects the user's frames. Those in packages count only if there are no others, as in an installed actor module. */
+  select<T>(frames: readonly T[], fileOf: (frame: T) => string): T[] {
+    const isHidden = (frame: T): boolean => this.#hidden.some((folder) => fileOf(frame).startsWith(folder))
+    const visible = frames.filter((frame) => isAbsolute(fileOf(frame)) && !isHidden(frame))
+    const own = visible.filter((frame) => !fileOf(frame).includes(PACKAGES))
+    return (own.length > 0 ? own : visible).slice(0, MAX_DEBUG_FRAMES)
+  }
+
+  /** Patterns of the scripts that a step from this file passes through. */
+  skippedFrom(file: string): string[] {
+    const folders = this.#hidden.flatMap((folder) => [folder, pathToFileURL(folder).href])
+    const own = folders.map((folder) => `^${folder.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&')}`)
+    return ['^node:', ...own, ...(file.includes(PACKAGES) ? [] : ['node_modules'])]
+  }
+
+  frameOf(frame: Debugger.CallFrame): Frame {
+    const { lineNumber, columnNumber = 0 } = frame.location
+    return this.#original(frame.functionName, this.fileOf(frame), lineNumber, columnNumber)
+  }
+
+  framesIn({ text, isMapped }: RawStack): Frame[] {
+    return this.select([...text.matchAll(STACK_LINE)], (match) => pathOf(match[2]!)).map(
+      ([, name = '', url, line, column]) =>
+        isMapped
+          ? { name, file: pathOf(url!), line: Number(line) }
+          : this.#original(name, pathOf(url!), Number(line) - 1, Number(column) - 1),
+    )
+  }
+
+  /** The lines around a frame; none if its file cannot be read. */
+  excerpt({ file, line }: Frame, radius: number): Pick<FrameView, 'source' | 'firstLine'> {
+    const firstLine = Math.max(1, line - radius)
+    try {
+      const text = this.#texts.get(file) ?? readFileSync(file, 'utf8')
+      this.#texts.set(file, text)
+      const lines = text.trimEnd().split(/\r\n|[\r\n\u2028\u2029]/)
+      return {
+        firstLine,
+        source: lines.slice(firstLine - 1, line + radius).map((one) => one.slice(0, LINE_CHARACTERS)),
+      }
+    } catch {
+      return { firstLine, source: [] }
+    }
+  }
+
+  /** `line` and `column` count from 0. */
+  #original(name: string, file: string, line: number, column: number): Frame {
+    if (!this.#maps.has(file)) this.#maps.set(file, this.#loadMap(file))
+    const loaded = this.#maps.get(file)
+    const entry = loaded?.map.findEntry(line, column)
+    if (entry === undefined || !('originalSource' in entry) || entry.originalSource === undefined)
+      return { name, file, line: line + 1 }
+    return { name, file: loaded?.files.get(entry.originalSource) ?? file, line: entry.originalLine + 1 }
+  }
+
+  #loadMap(file: string): LoadedMap | undefined {
+    const given = this.#mapUrls.get(file)
+    if (given === undefined) return undefined
+    try {
+      const inline = /^data:([^,]*),(.*)$/s.exec(given)
+      const base = new URL(inline === null ? given : '', pathToFileURL(file))
+      const payload = JSON.parse(
+        inline === null ? readFileSync(base, 'utf8') : decodeData(inline[1]!, inline[2]!),
+      ) as SourceMapPayload
+      const root = payload.sourceRoot ? payload.sourceRoot.replace(/\/?$/, '/') : ''
+      const files = new Map<string, string>()
+      for (const [index, source] of payload.sources.entries()) {
+        const path = isAbsolute(source) ? source : pathOf(new URL(root + source, base).href)
+        files.set(source, path)
+        const text = payload.sourcesContent?.[index]
+        if (typeof text === 'string') this.#texts.set(path, text)
+      }
+      return { map: new SourceMap(payload), files }
+    } catch {
+      // Without a readable map, the generated code is shown.
+      return undefined
+    }
+  }
+}
+
+function decodeData(type: string, data: string): string {
+  return type.endsWith(';base64') ? Buffer.from(data, 'base64').toString() : decodeURIComponent(data)
+}
+
+function pathOf(url: string): string {
+  try {
+    return url.startsWith('file:') ? fileURLToPath(url) : url
+  } catch {
+    return url
+  }
+}

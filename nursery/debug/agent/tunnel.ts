@@ -1,0 +1,57 @@
+import { InspectorSession } from './inspector-session.ts'
+import { Outbox } from './outbox.ts'
+import { type AgentContext, PauseHold } from './pause-hold.ts'
+
+/** These domains lead to other threads. A client that paused the agent's would cut itself off. */
+const OTHER_THREADS = /^(NodeWorker|Target)\./
+const INVALID_REQUEST = -32_600
+
+interface Command {
+  readonly id: number
+  readonly method: string
+  readonly params?: object | null
+}
+
+/** Connects a DevTools client to the actor's inspector, and holds deadlines while the client has it paused. */
+export async function* tunnel(context: AgentContext, messages: AsyncIterable<string>): AsyncGenerator<string> {
+  const session = new InspectorSession(context.config.threadId)
+  const outbox = new Outbox()
+  const send = (message: object): void => outbox.push(JSON.stringify(message))
+  let hold: PauseHold | undefined
+  const release = (): void => {
+    hold?.release()
+    hold = undefined
+  }
+  session.onEvent = (event) => {
+    if (event.method === 'Debugger.paused') hold ??= new PauseHold(context, session)
+    if (event.method === 'Debugger.resumed') release()
+    send(event)
+  }
+  const forward = ({ id, method, params }: Command): void => {
+    if (OTHER_THREADS.test(method)) return send({ id, result: {} })
+    // Many commands of this domain resume the thread.
+    if (method.startsWith('Debugger.')) hold?.skipTime()
+    if (method === 'Debugger.disable') release()
+    session.send(method, params ?? undefined, (reply) => send({ id, ...reply }))
+  }
+  const forwardAll = async (): Promise<void> => {
+    for await (const text of messages) {
+      try {
+        forward(JSON.parse(text) as Command)
+      } catch {
+        send({ error: { code: INVALID_REQUEST, message: 'a message must be a JSON object with an id and a method' } })
+      }
+    }
+  }
+  forwardAll().then(
+    () => outbox.end(),
+    (error: unknown) => outbox.end(error),
+  )
+  try {
+    yield* outbox.read()
+  } finally {
+    hold?.skipTime()
+    session.close()
+    release()
+  }
+}

@@ -1,0 +1,71 @@
+import type { Stop } from '../protocol.ts'
+import type { AgentClient } from './agent-client.ts'
+
+/** Milliseconds for which a stepping actor keeps its turn. */
+const STEP_TURN_MS = 4_000
+
+export interface Turn {
+  readonly agent: AgentClient
+  stop: Stop
+  /** Set once the user has resumed the stop. The agent may report that a little later. */
+  isDone: boolean
+}
+
+/** Decides which of the stops of several actors has the prompt: first come, first served. */
+export class PromptQueue {
+  onChange = (): void => {}
+  #turns: Turn[] = []
+  #stepping: { readonly agent: AgentClient; readonly timer: NodeJS.Timeout } | undefined
+
+  /** The stops that wait, including the current one. */
+  get waiting(): Turn[] {
+    return this.#turns.filter(({ isDone, stop }) => !isDone && stop.kind !== 'running')
+  }
+
+  get isStepping(): boolean {
+    return this.#stepping !== undefined
+  }
+
+  get current(): Turn | undefined {
+    if (this.isStepping) return undefined
+    const { waiting } = this
+    const [first] = waiting
+    // A paused actor cannot evaluate for its stopped tasks, so its pause goes first.
+    const pause = waiting.find(({ agent, stop }) => agent === first?.agent && stop.kind === 'pause')
+    return pause ?? first ?? this.#turns.find(({ stop }) => stop.kind === 'running')
+  }
+
+  /** Replaces the stops of one agent. */
+  update(agent: AgentClient, stops: readonly Stop[]): void {
+    this.#turns = this.#turns.filter((turn) => turn.agent !== agent || stops.some(({ id }) => id === turn.stop.id))
+    for (const stop of stops) {
+      const known = this.#turns.find((turn) => turn.agent === agent && turn.stop.id === stop.id)
+      if (known !== undefined) known.stop = stop
+      else if (this.#stepping?.agent === agent) {
+        this.#turns.unshift({ agent, stop, isDone: false })
+        this.#endStep()
+      } else this.#turns.push({ agent, stop, isDone: false })
+    }
+    this.onChange()
+  }
+
+  /** Keeps the prompt free for an agent's next stop. */
+  expectStep(agent: AgentClient): void {
+    const giveUp = (): void => {
+      this.#endStep()
+      this.onChange()
+    }
+    this.#stepping = { agent, timer: setTimeout(giveUp, STEP_TURN_MS).unref() }
+  }
+
+  /** Moves a stop to the back, together with the stops that depend on it. */
+  postpone(turn: Turn): void {
+    const moves = (other: Turn): boolean => other === turn || (turn.stop.kind === 'pause' && other.agent === turn.agent)
+    this.#turns.sort((a, b) => Number(moves(a)) - Number(moves(b)))
+  }
+
+  #endStep(): void {
+    clearTimeout(this.#stepping?.timer)
+    this.#stepping = undefined
+  }
+}
