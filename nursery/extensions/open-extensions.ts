@@ -5,6 +5,7 @@ import { measureActor } from '../observe/measure-actor.ts'
 import type { RootConfig } from '../root/root-config.ts'
 import type { Extension } from '../runtime/extension.ts'
 import type { Teardown } from '../runtime/teardown.ts'
+import { loadDebugger } from '../debug/load-debugger.ts'
 
 /** The state of a root before its libp2p node starts. */
 interface ExtensionContext {
@@ -38,6 +39,8 @@ const EXTENSIONS: readonly ((context: ExtensionContext) => Promise<Extension | f
     (await import('./shared-port.ts')).useSharedPort(files.rendezvous, inherits),
   async ({ config }) => config.mdns && (await import('./mdns.ts')).mdns(),
   async ({ config }) => config.hosting && (await import('./hosting.ts')).hosting(config.hosting),
+  async ({ config }) =>
+    config.debug && { afterJoin: async (runtime) => await (await loadDebugger(runtime)).openTerminal() },
 ]
 
 export async function openExtensions(context: ExtensionContext): Promise<Extension[]> {
