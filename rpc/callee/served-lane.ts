@@ -26,7 +26,7 @@ import {
 import { Replies } from './replies.ts'
 import type { Dispatcher } from './dispatcher.ts'
 import { performStreaming } from './streaming-task.ts'
-import { Task, TracedTask } from './task.ts'
+import { Task } from './task.ts'
 import { TimeSlice } from './time-slice.ts'
 import type { CallServed } from '../stats/stats.ts'
 import { Fifo } from '../queues/fifo.ts'
@@ -164,10 +164,7 @@ export class ServedLane {
     // The debugger also works in an actor that is shutting down.
     if (scope.cancelled && isDebugBuiltin(functionId)) scope = CancelScope.beside(scope)
     const span = tracing === undefined && trace === undefined ? undefined : this.#spanOf(functionId, kind, trace)
-    const task =
-      span === undefined
-        ? new Task(scope, id, functionId, this.#peer)
-        : new TracedTask(scope, id, functionId, this.#peer, span)
+    const task = new Task(scope, id, functionId, this.#peer, span)
     if (timeoutMs > 0) task.arm(timeoutMs, this.#dispatcher.self)
     this.#dispatcher.began(task)
     return task

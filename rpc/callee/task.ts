@@ -11,25 +11,22 @@ export class Task extends CancelScope {
   readonly functionId: string
   /** The caller's peer id. */
   readonly peer: string
+  readonly span: TraceSpan | undefined
   /** `counter` and `began` are unset for built-ins. */
   counter: CallCounter | undefined
   began: BatchTime | undefined
   #timer: HoldableTimer | undefined
 
-  constructor(parent: CancelScope, id: number, functionId: string, peer: string) {
+  constructor(parent: CancelScope, id: number, functionId: string, peer: string, span?: TraceSpan) {
     super(parent)
     this.id = id
     this.functionId = functionId
     this.peer = peer
+    this.span = span
   }
 
   override get call(): CallRef {
     return { id: `${this.peer.slice(-8)}-${this.id}`, functionId: this.functionId }
-  }
-
-  /** Overridden when tracing is on. */
-  get span(): TraceSpan | undefined {
-    return undefined
   }
 
   /** Cancels the task at the caller's deadline. */
@@ -44,19 +41,5 @@ export class Task extends CancelScope {
   override close(): void {
     this.#timer?.stop()
     super.close()
-  }
-}
-
-/** A task with a span. A subclass, so that untraced tasks hold no span. */
-export class TracedTask extends Task {
-  readonly #span: TraceSpan
-
-  constructor(parent: CancelScope, id: number, functionId: string, peer: string, span: TraceSpan) {
-    super(parent, id, functionId, peer)
-    this.#span = span
-  }
-
-  override get span(): TraceSpan {
-    return this.#span
   }
 }

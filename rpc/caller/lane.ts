@@ -34,7 +34,6 @@ import {
 import { noteRefusal } from './refusals.ts'
 import { sendRequest, transferableArguments } from './request.ts'
 import type { CallMade, Stats } from '../stats/stats.ts'
-import { RequestInTrace } from './traced-call.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
 import { causeToSend } from '../../node/history/history-writer.ts'
 
@@ -195,10 +194,8 @@ export class Lane implements CallLane {
   ): Promise<PendingCall> {
     const values = transferableArguments(args)
     scope.throwIfCancelled()
-    const call =
-      tracing === undefined
-        ? new PendingCall(functionId, values, kind, scope, streams)
-        : new RequestInTrace(tracing, functionId, values, kind, scope, streams)
+    const call = new PendingCall(functionId, values, kind, scope, streams)
+    call.trace = tracing?.trace
     // The outcome is awaited later, or never if the caller leaves a stream early.
     call.outcome.catch(() => {})
     scope.link(call)

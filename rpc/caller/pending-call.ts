@@ -4,6 +4,7 @@ import { isCancellationError, noteInterrupted } from '../../node/scopes/cancella
 import { now } from '../../node/scopes/clock.ts'
 import { ActorDied, type ActorRef, Cancelled, DeadlineExceeded, RemoteActorError } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import type { TraceSpan } from '../../node/scopes/tracing.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
 import type { CallGroup } from './call-group.ts'
 import { atCallSite, isPerCallError } from '../codec/call-site.ts'
@@ -54,6 +55,10 @@ export class PendingCall extends CancelListener implements RunningCall {
   id = 0
   /** The batch that contains the request. Shows whether a lost call may have run. */
   batch = 0
+  /** The trace context to send, when tracing is on. */
+  trace: string | undefined
+  /** The span that ends with this call. The requests of a multi-step call have none. */
+  span: TraceSpan | undefined
   #began: BatchTime | undefined
   readonly #settle = Promise.withResolvers<unknown>()
   readonly #scope: CancelScope | undefined
@@ -180,7 +185,7 @@ export class PendingCall extends CancelListener implements RunningCall {
   resolve(value: unknown): void {
     if (this.#settled) return
     this.#end('succeeded')
-    this.onOutcome('succeeded')
+    this.span?.end('succeeded')
     this.#settle.resolve(value)
   }
 
@@ -200,14 +205,6 @@ export class PendingCall extends CancelListener implements RunningCall {
     this.#fail(isOwnCancel ? this.#reason : error)
   }
 
-  /** The trace context to send. Overridden when tracing is on. */
-  get trace(): string | undefined {
-    return undefined
-  }
-
-  /** Hook that runs just before the outcome is delivered. */
-  protected onOutcome(_outcome: CallOutcome, _error?: unknown): void {}
-
   protected override onCancelled(reason: Cancelled): void {
     this.cancel(reason)
   }
@@ -219,7 +216,7 @@ export class PendingCall extends CancelListener implements RunningCall {
     if (this.kind === 'value' && this.#lane !== undefined) noteInterrupted(error, this.doing)
     this.#sending?.reject(error)
     const explained = this.#limiter === undefined ? error : this.#limiter.explain(error)
-    this.onOutcome(outcome, explained)
+    this.span?.end(outcome, explained)
     if (isPerCallError(explained)) this.#settle.resolve(raiseAtCallSite(explained))
     else this.#settle.reject(explained)
   }

@@ -28,7 +28,6 @@ import { RemoteStream } from './remote-stream.ts'
 import { transferableArguments } from './request.ts'
 import { retrying } from './retry.ts'
 import { isStream } from '../streams/stream-sources.ts'
-import { TracedCall } from './traced-call.ts'
 import { debugHooks } from '../debug-hooks.ts'
 
 /** Milliseconds within which an actor acknowledges that it was cancelled. */
@@ -270,10 +269,11 @@ export class Portal<Result = unknown> implements AsyncDisposable {
       const lane = stepwise ? undefined : this.#caller.laneNow(this.#target)
       if (lane === undefined) return this.#callInSteps(functionId, args)
       const values = transferableArguments(args)
-      const call =
-        tracing === undefined || isBuiltin(functionId)
-          ? new PendingCall(functionId, values, 'value', scope)
-          : new TracedCall(this.#span(tracing, functionId, 'value'), functionId, values, scope)
+      const call = new PendingCall(functionId, values, 'value', scope)
+      if (tracing !== undefined && !isBuiltin(functionId)) {
+        call.span = this.#span(tracing, functionId, 'value')
+        call.trace = call.span.trace
+      }
       call.waitFor(lane)
       call.join(this.#calls)
       scope.link(call)
