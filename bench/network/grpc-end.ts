@@ -30,7 +30,7 @@ const grpc = createRequire(`${tools}/`)('@grpc/grpc-js') as Grpc
 const address = `${host}:${PORTS.grpc}`
 
 const OPTIONS = {
-  // The default window of 64 KiB never grows, and gives 1.6 MB/s at 40 ms.
+  // The default window of 64 KiB never grows, and gives 1.6 MB/s at 40 ms. Only clients have this option.
   'grpc-node.flow_control_window': 16 * 1024 * 1024,
   'grpc.max_receive_message_length': -1,
   'grpc.enable_channelz': 0,

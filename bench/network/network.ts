@@ -65,7 +65,8 @@ async function takeTurns(
   for (let round = work === 'value' || work === 'beside' ? 1 : 0; round <= last; round++) {
     for (const turn of columns.keys()) {
       const column = columns[(round + turn) % columns.length]!
-      const reading = await hosts.measure(column, work, windowMs)
+      // Calls need longer than a stream until their code is optimised.
+      const reading = await hosts.measure(column, work, round === 0 && work !== 'stream' ? 2 * windowMs : windowMs)
       if (round > 0) readings.get(column)!.push(reading)
     }
   }

@@ -36,9 +36,9 @@ export const CHILD_SHARE = 0.8
 const BULK_TARGET = 75
 
 const ROWS: readonly NetworkRowPlan[] = [
-  { name: 'small calls, 1 in flight', unit: 'calls/s', work: 'call', metric: 'rate' },
   { name: 'small calls, 64 in flight', unit: 'calls/s', work: 'calls', metric: 'rate' },
   { name: '  CPU', unit: 'µs/call', work: 'calls', metric: 'cpu' },
+  { name: 'small calls, 1 in flight', unit: 'calls/s', work: 'call', metric: 'rate' },
   { name: '1,000 records, 8 in flight', unit: 'calls/s', work: 'records', metric: 'rate' },
   { name: '  CPU', unit: 'µs/call', work: 'records', metric: 'cpu' },
   { name: 'stream of 64 KiB pieces', unit: 'MB/s', work: 'stream', metric: 'rate', atLeast: BULK_TARGET },

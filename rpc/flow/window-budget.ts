@@ -1,8 +1,8 @@
 /**
- * Bytes of an actor's receive windows. Half is for growth. The other half covers the initial windows of 1,024 streams,
- * which are never refused.
+ * Bytes that an actor's streams may hold unread. A third is for growing windows. The rest covers 1,024 streams with
+ * their initial window, which is never refused, and the frame that may overdraw it.
  */
-export const WINDOW_BUDGET_BYTES = 256 * 1024 * 1024
+export const WINDOW_BUDGET_BYTES = 384 * 1024 * 1024
 /** A stream gets at most this part of what the others have left, so that a few stalled streams do not slow the rest. */
 const SHARE = 1 / 4
 
@@ -13,7 +13,7 @@ export interface Lease {
 
 /** The memory by which the receive windows of one actor may grow. */
 export class WindowBudget {
-  #free = WINDOW_BUDGET_BYTES / 2
+  #free = WINDOW_BUDGET_BYTES / 3
   readonly #abandoned = new FinalizationRegistry<Lease>((lease) => this.resize(lease, 0))
 
   /** The largest size that a lease may have now. */

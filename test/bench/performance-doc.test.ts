@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { MEASURES } from '../../bench/measures.ts'
+import { LINKS } from '../../bench/network/plan.ts'
 
 const text = readFileSync(new URL('../../docs/performance.md', import.meta.url), 'utf8')
 
@@ -11,6 +12,11 @@ test('docs/performance.md shows a run of every row that the bench has, in its or
   const places = names.map((name) => lines.findIndex((line) => line.startsWith(`${name} `)))
   expect(places.every((place) => place > 0)).toBe(true)
   expect(places).toEqual(places.toSorted((a, b) => a - b))
+})
+
+test.each(LINKS)('docs/performance.md shows every row between two hosts for $title', ({ title, rows }) => {
+  const lines = text.slice(text.indexOf(`\n${title} `) + 1).split('\n')
+  expect(rows.filter(({ name }, i) => !lines[i + 1]?.startsWith(`${name} `))).toEqual([])
 })
 
 test('docs/performance.md names every target as the table does', () => {

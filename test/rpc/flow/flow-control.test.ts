@@ -4,7 +4,7 @@ import { Link, LINK_PROBE_MS } from '../../../rpc/flow/link.ts'
 import { MAX_WINDOW_BYTES, ReceiveWindow, WINDOW_BYTES, WINDOW_ITEMS } from '../../../rpc/flow/receive-window.ts'
 import { WINDOW_BUDGET_BYTES, WindowBudget } from '../../../rpc/flow/window-budget.ts'
 import { Channel } from '../../../rpc/streams/channel.ts'
-import { CREDIT, HELLO, ITEM, PING, PONG } from '../../../rpc/wire/protocol.ts'
+import { CREDIT, HELLO, ITEM, MAX_PIECE_BYTES, PING, PONG } from '../../../rpc/wire/protocol.ts'
 import { framed, unframed } from '../fixtures/frames.ts'
 import { RecordingWire } from '../fixtures/recording-wire.ts'
 import { SimulatedLink } from '../fixtures/simulated-link.ts'
@@ -147,7 +147,7 @@ describe('receive windows', () => {
         window.take(1, PIECE.length, 0)
       }
       expect(credit).toBeGreaterThan(0)
-      granted += credit
+      granted += credit + MAX_PIECE_BYTES
       return window
     })
     expect(granted).toBeGreaterThan(0.75 * WINDOW_BUDGET_BYTES)
