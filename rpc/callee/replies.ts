@@ -116,7 +116,10 @@ export class Replies {
     await offerLargeOutcome(
       frame,
       `${what} of ${task.functionId}`,
-      () => this.#frames.send([LARGE_OUTCOME, task.id]),
+      () => {
+        this.#frames.send([LARGE_OUTCOME, task.id])
+        this.#frames.flush()
+      },
       async () => await this.#dispatcher.arrivals.expect(this.#peer, task.id, PART_RESULT, task),
       task,
     )

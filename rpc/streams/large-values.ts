@@ -3,14 +3,17 @@ import { ActorDied, type ActorRef, Cancelled, LimitExceeded, ProtocolError } fro
 import type { RunningCall } from './argument-pumps.ts'
 import { assembling } from './assembly-budget.ts'
 import { Channel } from './channel.ts'
+import { Encoded } from '../codec/value-writer.ts'
 import { encodeItem } from './item-sender.ts'
 import {
   type CallRequest,
   FAILURE,
   type LaneReply,
+  MAX_VALUE_BYTES,
   PART_ARGUMENTS,
   PART_RESULT,
   parseReply,
+  PIECE_BYTES,
   RESULT,
 } from '../wire/protocol.ts'
 import type { StreamArrivals } from './stream-arrivals.ts'
@@ -92,8 +95,11 @@ export async function offerLargeOutcome(
   arrival: () => Promise<Channel>,
   scope: CancelScope,
 ): Promise<void> {
+  // If the value is sure to fit, it is encoded while the announcement travels.
+  const isEarly = surelyFits(frame.at(-1))
+  if (isEarly) announce()
   const body = encodeItem(frame, what)
-  announce()
+  if (!isEarly) announce()
   const channel = await arrival()
   try {
     await scope.run(async () => await channel.sendEncoded(body))
@@ -102,6 +108,11 @@ export async function offerLargeOutcome(
     channel.abort(error as Error)
     throw error
   }
+}
+
+function surelyFits(value: unknown): boolean {
+  const bytes = value instanceof Encoded ? value.bytes : value
+  return ArrayBuffer.isView(bytes) && bytes.byteLength < MAX_VALUE_BYTES - PIECE_BYTES
 }
 
 /** Fetches an announced outcome. Calls `onReply` with the RESULT or FAILURE, or `onFailure` if the transfer fails. */

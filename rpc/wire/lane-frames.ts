@@ -78,15 +78,26 @@ export function sendFrame(frames: FrameStream, frame: readonly unknown[], limit:
 
 /**
  * Encodes a transferable value ahead of its frame, so that a large one is encoded only once. Write the result before
- * encoding anything else, unless it {@link isLarge}. Small primitives are returned as they are.
+ * encoding anything else, unless it {@link isLarge}. Small primitives and large bytes are returned as they are,
+ * since their size is known.
  */
 export function encodeAhead(value: unknown): unknown {
-  return isSmallPrimitive(value) || isPrimitiveList(value) ? value : new Encoded(encodeInPlace(value))
+  return isSmallPrimitive(value) || isPrimitiveList(value) || hasLargeBytes(value)
+    ? value
+    : new Encoded(encodeInPlace(value))
 }
 
-/** Whether a result of {@link encodeAhead} is too large for the lane. It then has memory of its own. */
+/** Whether a result of {@link encodeAhead} is too large for the lane. No later encoding overwrites it. */
 export function isLarge(value: unknown): boolean {
-  return value instanceof Encoded && value.bytes.byteLength > MAX_SHARED_BYTES
+  return value instanceof Encoded ? isLargeBytes(value.bytes) : hasLargeBytes(value)
+}
+
+function hasLargeBytes(value: unknown): boolean {
+  return Array.isArray(value) ? value.length < 16 && value.some(isLargeBytes) : isLargeBytes(value)
+}
+
+function isLargeBytes(value: unknown): boolean {
+  return ArrayBuffer.isView(value) && value.byteLength > MAX_SHARED_BYTES
 }
 
 function isSmallPrimitive(value: unknown): boolean {
