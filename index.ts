@@ -151,6 +151,8 @@ export type {
   PoolStream,
   PoolTaskOptions,
 } from './patterns/pool/pool-types.ts'
+export type { TopicSubscribeOptions } from './patterns/topic/subscription.ts'
+export { topic, type Topic } from './patterns/topic/topic.ts'
 export type { Context, ContextStream } from './rpc/streams/context.ts'
 export { expose, type AnyFunction, type ExposedModule, type FunctionKind } from './rpc/functions/exposed.ts'
 export type { StackPolicy } from './rpc/wire/tree-auth.ts'

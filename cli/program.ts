@@ -6,6 +6,7 @@ import { type Act, Declaration } from './declare/declaration.ts'
 import { declareMembership } from './declare/membership.ts'
 import { declareInspect } from './declare/inspect.ts'
 import { declareSetup } from './declare/setup.ts'
+import { declareTopics } from './declare/topics.ts'
 import { EXIT_CODES_HELP } from './exit-code.ts'
 import { declareDebug } from './declare/debug.ts'
 
@@ -29,6 +30,7 @@ export function greenroomCommand(
   declareInspect(new Declaration(program, 'Inspect a mesh:', act))
   declareControl(new Declaration(program, 'Call and control actors:', act))
   declareDebug(new Declaration(program, 'Debug actors:', act))
+  declareTopics(new Declaration(program, 'Use topics:', act))
   declareMembership(new Declaration(program, 'Manage membership:', act))
   declareSetup(new Declaration(program, 'Set up your shell:', act))
   return program

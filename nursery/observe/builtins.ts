@@ -16,6 +16,7 @@ import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS, treeTimeoutType } from '../events/actor-tree.ts'
 import { requesterOf, EVENT_FLUSH_MS, readReason, showRequester } from '../runtime/requester.ts'
 import { batchBuiltins } from '../child/serve-batches.ts'
+import { topicBuiltins } from '../runtime/topic-builtins.ts'
 import { describeActor } from './describe-tree.ts'
 import {
   isWanted,
@@ -58,6 +59,7 @@ export function serveBuiltins(runtime: ActorRuntime): void {
     return rpc.perform(peer, id, kind, args)
   }
   const table: BuiltinTable = {
+    ...topicBuiltins(runtime),
     tree: async (_peer, timeoutMs = TREE_TIMEOUT_MS) => {
       treeTimeoutType(timeoutMs, 'timeoutMs')
       return await describeActor(runtime, { timeoutMs: timeoutMs as number, children: MAX_TREE_CHILDREN })

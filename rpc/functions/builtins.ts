@@ -33,6 +33,10 @@ const BUILTINS = {
   historyRead: 'value',
   historyBytes: 'value',
   historyCopy: 'value',
+  topicInterest: 'value',
+  topicDeliver: 'value',
+  publish: 'value',
+  subscribe: 'stream',
   call: 'value',
   stream: 'stream',
 } as const satisfies Record<string, FunctionKind>

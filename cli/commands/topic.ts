@@ -1,0 +1,107 @@
+import { addAbortSignal } from 'node:stream'
+import { ActorDied, currentSignal, LimitExceeded, type Portal } from '../../index.ts'
+import { MAX_TOPIC_MESSAGE_BYTES } from '../../patterns/topic/batch.ts'
+import { Outbox } from '../../patterns/topic/outbox.ts'
+import { isStopping, lacksTopics } from '../../patterns/topic/peer.ts'
+import { readTopicName } from '../../patterns/topic/topic-name.ts'
+import { builtinId } from '../../rpc/functions/builtins.ts'
+import { CommandError } from '../command-error.ts'
+import { EXIT } from '../exit-code.ts'
+import { readValue } from '../input/read-arguments.ts'
+import { readLines } from '../input/read-lines.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
+import { type MeshCommandOptions, withMesh, within } from '../mesh/with-mesh.ts'
+import { visible } from '../output/text.ts'
+import { toJson } from '../output/value.ts'
+import { printable } from './call.ts'
+
+export interface SubscribeCommandOptions extends MeshCommandOptions {
+  /** Stop after this many messages, lost ones included. */
+  readonly first?: number
+}
+
+/** Publishes the arguments, or else each line of the standard input. Returns the exit code. */
+export async function publish(topic: string, texts: readonly string[], options: MeshCommandOptions): Promise<number> {
+  const name = readTopicName(topic)
+  const json = options.json === true
+  const given = texts.map((text, i) => (json ? readValue(text, `message ${i + 1}`) : text))
+  const send = async (meshView: MeshView): Promise<void> => {
+    const root = await rootWithTopics(meshView)
+    const outbox = new Outbox((publications) => root.call(builtinId('publish'), publications))
+    try {
+      for (const message of given) await outbox.add(name, message)
+      if (given.length === 0) await publishLines(outbox, name, json)
+    } finally {
+      // The messages before a bad line are still published.
+      await outbox.sent()
+      currentSignal().throwIfAborted()
+      await outbox.flush()
+      await root.call(builtinId('publish'), [], true)
+    }
+  }
+  return await within(options.timeout, async () => await withMesh(options, send))
+}
+
+async function publishLines(outbox: Outbox, topic: string, json: boolean): Promise<void> {
+  if (process.stdin.isTTY) process.stderr.write('type one message per line; Ctrl-D ends the input\n')
+  let number = 0
+  for await (const line of readLines(addAbortSignal(currentSignal(), process.stdin), MAX_TOPIC_MESSAGE_BYTES)) {
+    number += 1
+    if (json && line.trim() === '') continue
+    try {
+      await outbox.add(topic, json ? readValue(line, `line ${number}`) : line)
+    } catch (error) {
+      if (!(error instanceof LimitExceeded)) throw error
+      throw new CommandError('INPUT_TOO_LARGE', EXIT.usage, `line ${number}: ${error.message}`)
+    }
+  }
+}
+
+/** Prints a topic's messages, one per line. Returns the exit code, which is 1 if some were lost. */
+export async function subscribe(topic: string, options: SubscribeCommandOptions): Promise<number> {
+  const name = readTopicName(topic)
+  let left = options.first ?? Infinity
+  let code: number = EXIT.done
+  const follow = async (): Promise<number> =>
+    await withMesh({ ...options, follow: true }, async (meshView, output) => {
+      const root = await rootWithTopics(meshView)
+      try {
+        for await (const item of root.stream(builtinId('subscribe'), name) as AsyncIterable<[unknown] | number>) {
+          if (item === 0) output.note(`subscribed to ${visible(name)}`)
+          else if (typeof item === 'number') {
+            output.note(`${item} messages were lost`)
+            code = EXIT.failed
+          } else if (output.json) await output.item(toJson(item[0]))
+          else await output.line(printable(item[0], true))
+          left -= typeof item === 'number' ? item : 1
+          if (left <= 0) break
+        }
+      } catch (error) {
+        if (!(error instanceof ActorDied || isStopping(error))) throw error
+        const why = `the subscription has ended, because its root ${visible(root.name)} is gone: subscribe again`
+        throw new CommandError('NOBODY_THERE', EXIT.unreachable, why)
+      }
+      return code
+    })
+  return await within(options.timeout, follow)
+}
+
+/** The command does not join the mesh, so a root acts for it: the connected one, or else the oldest that can. */
+async function rootWithTopics(meshView: MeshView): Promise<Portal> {
+  const gate = meshView.snapshot().self.id
+  const roots = meshView.members().filter(({ parent }) => parent === null)
+  for (const root of roots.toSorted((a, b) => Number(b.id === gate) - Number(a.id === gate))) {
+    const portal = meshView.portal(root)
+    try {
+      await portal.call(builtinId('publish'), [])
+      return portal
+    } catch (error) {
+      if (!(lacksTopics(error) || isStopping(error) || error instanceof ActorDied)) throw error
+    }
+  }
+  throw new CommandError(
+    'NOBODY_THERE',
+    EXIT.unreachable,
+    `no reachable root of mesh '${meshView.mesh}' runs a version with topics: upgrade one, or start one with 'greenroom up'`,
+  )
+}

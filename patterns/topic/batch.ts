@@ -1,0 +1,72 @@
+import { decode } from '../../rpc/codec/codec.ts'
+
+/** Encoded bytes of one message. */
+export const MAX_TOPIC_MESSAGE_BYTES = 1024 * 1024
+/** A batch takes no more messages once it has this weight. */
+export const BATCH_WEIGHT = 16 * 1024
+/** The most weight in one call, unless a single batch has more. Such a call still fits into a lane's frame. */
+export const CALL_WEIGHT = 112 * 1024
+
+const MESSAGE_OVERHEAD = 16
+const BATCH_OVERHEAD = 256
+/** A msgpack array starts with this byte and a 16-bit length. */
+const ARRAY_16 = 0xdc
+const HEADER_BYTES = 3
+
+/** Consecutive messages of one publisher and topic, as a msgpack array. Only subscribers decode it. */
+export type Batch = Uint8Array
+
+export function isBatch(value: unknown): value is Batch {
+  if (!(value instanceof Uint8Array) || value.length > MAX_TOPIC_MESSAGE_BYTES + BATCH_WEIGHT) return false
+  return value[0] === ARRAY_16 && countOf(value) > 0 && countOf(value) <= value.length - HEADER_BYTES
+}
+
+export function countOf(batch: Batch): number {
+  return (batch[1]! << 8) | batch[2]!
+}
+
+/** Bytes plus overheads. Queues are limited by weight, so that their limits also hold for tiny messages. */
+export function weightOf(batch: Batch): number {
+  return weigh(batch.length, countOf(batch))
+}
+
+function weigh(bytes: number, count: number): number {
+  return BATCH_OVERHEAD + bytes + count * MESSAGE_OVERHEAD
+}
+
+/** @throws ProtocolError if the batch is malformed */
+export function decodeBatch(batch: Batch): unknown[] {
+  return decode(batch) as unknown[]
+}
+
+/** Collects encoded messages into a batch. */
+export class BatchWriter {
+  #buffer = Buffer.allocUnsafe(256)
+  #length = HEADER_BYTES
+  #count = 0
+
+  get weight(): number {
+    return this.#count === 0 ? 0 : weigh(this.#length, this.#count)
+  }
+
+  add(message: Uint8Array): void {
+    const length = this.#length + message.length
+    if (length > this.#buffer.length) {
+      const larger = Buffer.allocUnsafe(Math.max(length, 4 * this.#buffer.length))
+      larger.set(this.#buffer)
+      this.#buffer = larger
+    }
+    this.#buffer.set(message, this.#length)
+    this.#length = length
+    this.#count += 1
+  }
+
+  /** Returns the batch in memory of its own, so that it keeps no larger buffer alive. */
+  finish(): Batch {
+    const batch = Buffer.allocUnsafeSlow(this.#length)
+    this.#buffer.copy(batch)
+    batch[0] = ARRAY_16
+    batch.writeUInt16BE(this.#count, 1)
+    return batch
+  }
+}

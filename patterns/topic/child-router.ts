@@ -1,0 +1,67 @@
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { Announcer } from './announcer.ts'
+import { Inbound } from './inbound.ts'
+import { type Publication, readDeliveries } from './messages.ts'
+import { Peer } from './peer.ts'
+import type { Deliver, Router } from './router.ts'
+
+/** Publishes and subscribes through the tree's root. It skips the actors in between, which may be busy. */
+export class ChildRouter implements Router {
+  readonly ready: Promise<void>
+  readonly unconfirmed = 0
+  readonly #root: Peer
+  readonly #inbound: Inbound
+  #flushing: Promise<unknown> = Promise.resolve()
+  #nextFlush: Promise<unknown> | undefined
+
+  constructor(runtime: ActorRuntime, scope: CancelScope, deliver: Deliver) {
+    this.#root = new Peer(runtime, scope, runtime.root)
+    this.#inbound = new Inbound(
+      deliver,
+      async (topic, id) => {
+        announcer.change(topic, id)
+        await announcer.confirmed()
+      },
+      (topic, id) => announcer.withdraw(topic, id),
+    )
+    const announcer: Announcer = new Announcer(this.#root, this.#inbound, (interests) =>
+      this.#root.call('topicInterest', 'child', interests),
+    )
+    // The root answers once it is ready. If it fails, so does the next call.
+    this.ready = this.publish([]).catch(() => {})
+  }
+
+  async publish(publications: readonly Publication[]): Promise<void> {
+    await this.#root.call('publish', publications)
+  }
+
+  /** Concurrent flushes share a call, because a peer may make only a few built-in calls at a time. */
+  async flush(): Promise<void> {
+    this.#nextFlush ??= this.#flushing.then(() => {
+      this.#nextFlush = undefined
+      const call = this.#root.call('publish', [], true)
+      this.#flushing = call.catch(() => {})
+      return call
+    })
+    await this.#nextFlush
+  }
+
+  async acquire(topic: string): Promise<void> {
+    this.#inbound.acquire(topic)
+    await this.#inbound.announced(topic)
+  }
+
+  release(topic: string): void {
+    this.#inbound.release(topic)
+  }
+
+  async onInterest(): Promise<null> {
+    return null
+  }
+
+  async onDeliver(peer: string, deliveries: unknown): Promise<(number | null)[]> {
+    const isRoot = peer === this.#root.id
+    return readDeliveries(deliveries).map((delivery) => (isRoot ? this.#inbound.receive(peer, delivery) : null))
+  }
+}

@@ -1,0 +1,120 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { Lagged, LimitExceeded } from '../../node/errors/errors.ts'
+import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { Subscription } from '../../rpc/streams/fan-out.ts'
+import type { Batch } from './batch.ts'
+import { ChildRouter } from './child-router.ts'
+import { LocalTopics } from './local-topics.ts'
+import { readPublications } from './messages.ts'
+import { Outbox } from './outbox.ts'
+import { RootRouter } from './root-router.ts'
+import type { Router } from './router.ts'
+import { MAX_TOPIC_BUFFER, type TopicSubscribeOptions, TopicSubscription } from './subscription.ts'
+import { readTopicName } from './topic-name.ts'
+import { TurnBudget } from './turn-budget.ts'
+
+/** Open subscriptions of one actor, over all topics. */
+export const MAX_TOPIC_SUBSCRIPTIONS = 10_000
+
+/** One actor's publishing and subscribing. */
+export class Endpoint {
+  readonly router: Router
+  readonly #actorScope: CancelScope
+  readonly #scope: CancelScope
+  readonly #topics: LocalTopics
+  readonly #outbox: Outbox
+  readonly #readBudget = new TurnBudget()
+  #subscriptions = 0
+
+  /** @param scope the scope of background work, which is cancelled after the actor's clean-up */
+  constructor(runtime: ActorRuntime, scope: CancelScope) {
+    this.#actorScope = runtime.scope
+    this.#scope = scope
+    this.#topics = new LocalTopics(runtime.patterns)
+    const deliver = (name: string, item: Batch | number): void => this.#topics.deliver(name, item)
+    // Registered before the router, which empties its queues on the same cancel.
+    if (!scope.cancelled) scope.onCancel(() => this.#warnOfUnsent())
+    this.router = new (runtime.root === runtime.self.id ? RootRouter : ChildRouter)(runtime, scope, deliver)
+    this.#outbox = new Outbox((publications) => this.router.publish(publications))
+  }
+
+  /** Returns a promise if the publisher has to wait. */
+  publish(name: string, message: unknown): Promise<void> | undefined {
+    const room = this.#outbox.add(name, message)
+    this.#topics.get(name).published += 1
+    // The flush at exit may be over already.
+    return this.#actorScope.cancelled ? this.flush() : room
+  }
+
+  async flush(): Promise<void> {
+    await this.#outbox.flush()
+    await this.router.flush()
+  }
+
+  /** A child's root sends on what it has received, so only a root waits for the subscribers. */
+  async flushAtExit(): Promise<void> {
+    await this.#outbox.flush()
+    if (this.router instanceof RootRouter) await this.router.flush()
+  }
+
+  async subscribe(name: string, options: TopicSubscribeOptions): Promise<Subscription<unknown>> {
+    const scope = currentScope()
+    // This actor's earlier messages must not reach the new subscription.
+    await untilCancelled(scope, this.#outbox.sent())
+    scope.throwIfCancelled()
+    this.#scope.throwIfCancelled()
+    if (this.#subscriptions >= MAX_TOPIC_SUBSCRIPTIONS)
+      throw new LimitExceeded(
+        'MAX_TOPIC_SUBSCRIPTIONS',
+        `cannot subscribe to '${name}': this actor already has ${MAX_TOPIC_SUBSCRIPTIONS} subscriptions; close some first`,
+      )
+    const topic = this.#topics.get(name)
+    const subscription: TopicSubscription = new TopicSubscription(topic, options, this.#readBudget, () => {
+      this.#subscriptions -= 1
+      this.#topics.remove(topic, subscription)
+      this.router.release(name)
+    })
+    subscription.reader.closeWith(scope)
+    subscription.reader.closeWith(this.#scope)
+    this.#subscriptions += 1
+    this.#topics.add(topic, subscription)
+    try {
+      await untilCancelled(scope, this.router.acquire(name))
+    } catch (error) {
+      await subscription.reader.return()
+      throw error
+    }
+    return subscription.reader
+  }
+
+  /** Serves the built-in `publish`, for descendants and the command. */
+  async publishForPeer(publications: unknown, flush: unknown): Promise<void> {
+    await untilCancelled(currentScope(), this.router.publish(readPublications(publications)))
+    if (flush === true) await untilCancelled(currentScope(), this.router.flush())
+  }
+
+  /** Serves the built-in `subscribe`. Yields 0 once subscribed, then each `[message]` or number of lost messages. */
+  async *subscribeForPeer(name: unknown): AsyncGenerator<readonly [unknown] | number> {
+    const subscription = await this.subscribe(readTopicName(name), { buffer: MAX_TOPIC_BUFFER })
+    try {
+      yield 0
+      for (;;) {
+        try {
+          yield [(await subscription.next()).value]
+        } catch (error) {
+          if (!(error instanceof Lagged)) throw error
+          yield error.missed
+        }
+      }
+    } finally {
+      await subscription.return()
+    }
+  }
+
+  #warnOfUnsent(): void {
+    const count = this.#outbox.unsent + this.router.unconfirmed
+    if (count > 0)
+      areaLog('actor').warn(`up to ${count} topic messages had not reached all subscribers when this actor ended`)
+  }
+}

@@ -1,0 +1,128 @@
+import { type Batch, countOf } from './batch.ts'
+import { IdleKeys } from './idle-keys.ts'
+import type { Delivery, Gossiped, Interest } from './messages.ts'
+import type { Deliver } from './router.ts'
+
+/** How far one sender's messages have been received. */
+interface Cursor {
+  readonly epoch: number
+  next: number
+  /** The position after the last message that is known to exist. */
+  end: number
+}
+
+interface WantedTopic {
+  readonly id: number
+  readonly cursors: Map<string, Cursor>
+  readonly announced: Promise<void>
+  subscribers: number
+  /** When the announcement was complete. */
+  since?: number
+}
+
+/** The topics that an actor wants. It drops duplicates and turns gaps into counts. */
+export class Inbound {
+  readonly #deliver: Deliver
+  readonly #announce: (topic: string, id: number) => Promise<void>
+  readonly #withdraw: (topic: string, id: number) => void
+  readonly #wanted = new Map<string, WantedTopic>()
+  /** Their cursors are kept, to count the loss when a partition heals. */
+  readonly #goneSenders = new IdleKeys((sender) => {
+    for (const { cursors } of this.#wanted.values()) cursors.delete(sender)
+  })
+  /** Starts at the time, so that a root which keeps its identity does not reuse an id after a restart. */
+  #nextId = Date.now() * 1_000
+
+  constructor(
+    deliver: Deliver,
+    announce: (topic: string, id: number) => Promise<void>,
+    withdraw: (topic: string, id: number) => void,
+  ) {
+    this.#deliver = deliver
+    this.#announce = announce
+    this.#withdraw = withdraw
+  }
+
+  /** Counts a subscriber. The first one starts the announcement. */
+  acquire(topic: string): void {
+    let wanted = this.#wanted.get(topic)
+    if (wanted === undefined) {
+      const id = this.#nextId++
+      wanted = { id, cursors: new Map(), subscribers: 0, announced: this.#announce(topic, id) }
+      this.#wanted.set(topic, wanted)
+    }
+    wanted.subscribers += 1
+  }
+
+  async announced(topic: string): Promise<void> {
+    const wanted = this.#wanted.get(topic)
+    if (wanted === undefined) return
+    await wanted.announced
+    wanted.since ??= performance.now()
+  }
+
+  release(topic: string): void {
+    const wanted = this.#wanted.get(topic)!
+    if (--wanted.subscribers > 0) return
+    this.#wanted.delete(topic)
+    this.#withdraw(topic, wanted.id)
+  }
+
+  interests(): Interest[] {
+    return Array.from(this.#wanted, ([topic, { id }]) => [topic, id, this.ageOf(topic)])
+  }
+
+  /** Milliseconds since `subscribe()` resolved, or null if the topic is not wanted. */
+  ageOf(topic: string): number | null {
+    const wanted = this.#wanted.get(topic)
+    if (wanted === undefined) return null
+    return wanted.since === undefined ? 0 : Math.floor(performance.now() - wanted.since)
+  }
+
+  /** Returns the next position, or null if the interest has ended. */
+  receive(sender: string, [topic, interestId, epoch, start, oldest, end, batches]: Delivery): number | null {
+    const wanted = this.#wanted.get(topic)
+    if (wanted?.id !== interestId) return null
+    this.#goneSenders.delete(sender)
+    let cursor = wanted.cursors.get(sender)
+    if (cursor?.epoch !== epoch) wanted.cursors.set(sender, (cursor = { epoch, next: start, end }))
+    cursor.end = end
+    this.#skipTo(topic, cursor, oldest)
+    for (const [position, batch] of batches) {
+      this.#skipTo(topic, cursor, position)
+      this.#take(topic, cursor, position, batch)
+    }
+    return cursor.next
+  }
+
+  /** Ignores a batch that is out of order. The sender repeats it in a delivery. */
+  receiveGossip(topic: string, [sender, epoch, position, batch]: Gossiped): void {
+    const cursor = this.#wanted.get(topic)?.cursors.get(sender)
+    if (cursor?.epoch !== epoch) return
+    cursor.end = Math.max(cursor.end, position + countOf(batch))
+    this.#take(topic, cursor, position, batch)
+  }
+
+  /** Reports the messages that a departed sender is known to have had left. */
+  senderGone(sender: string): void {
+    for (const [topic, { cursors }] of this.#wanted) {
+      const cursor = cursors.get(sender)
+      if (cursor === undefined) continue
+      this.#skipTo(topic, cursor, cursor.end)
+      this.#goneSenders.add(sender)
+    }
+  }
+
+  #take(topic: string, cursor: Cursor, position: number, batch: Batch): void {
+    if (position !== cursor.next) return
+    cursor.next += countOf(batch)
+    this.#deliver(topic, batch)
+  }
+
+  #skipTo(topic: string, cursor: Cursor, position: number): void {
+    const missed = position - cursor.next
+    if (missed <= 0) return
+    cursor.next = position
+    this.#deliver(topic, missed)
+  }
+}

@@ -1,0 +1,226 @@
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { BATCH_WEIGHT, CALL_WEIGHT, weightOf } from './batch.ts'
+import { Condition } from '../../rpc/queues/condition.ts'
+import { type Delivery, type NumberedBatch, readPositions } from './messages.ts'
+import { isStopping, type Peer } from './peer.ts'
+
+/** Unconfirmed bytes that a root keeps for one peer. Beyond that it drops the oldest of the busiest topic. */
+export const MAX_TOPIC_LINK_BYTES = 16 * 1024 * 1024
+/** Unconfirmed bytes for one peer at which publishers wait. */
+export const TOPIC_WINDOW_BYTES = 256 * 1024
+/** Milliseconds after which a peer is asked whether gossip has reached it. */
+const CONFIRM_MS = 50
+/** Calls shrink when they take this many milliseconds longer than the fastest did. Probes share their connection. */
+const QUEUEING_MS = 100
+/** The weight of a delivery without its batches. */
+const DELIVERY_WEIGHT = 320
+
+/** The numbering of one topic's messages. */
+export interface Sequence {
+  readonly topic: string
+  readonly epoch: number
+  /** The position of the next message. */
+  end: number
+}
+
+/** One topic's unconfirmed messages for one peer. */
+export interface Feed {
+  readonly sequence: Sequence
+  readonly interestId: number
+  readonly batches: NumberedBatch[]
+  weight: number
+  confirmed: number
+  /** Whether something has gone out neither by gossip nor by a call, or has to be repeated. */
+  hasUnsent: boolean
+}
+
+/** Sends topics to one peer, one call at a time. It keeps each batch until the peer confirms it. */
+export class Link {
+  readonly peer: Peer
+  readonly feeds = new Map<string, Feed>()
+  readonly #stallMs: number
+  readonly #onRefused: (feed: Feed) => void
+  /** Feeds that are not fully confirmed, in the order of their turns. */
+  readonly #pending = new Set<Feed>()
+  readonly #progress = new Condition()
+  #weight = 0
+  #callWeight = BATCH_WEIGHT
+  #fastestMs = Infinity
+  #confirmTimer: NodeJS.Timeout | undefined
+  #isDue = false
+  #isSending = false
+  #isStalled = false
+
+  /**
+   * @param stallMs publishers stop waiting for a peer that confirms nothing for this long
+   * @param onRefused called for a feed that the peer no longer wants
+   */
+  constructor(peer: Peer, stallMs: number, onRefused: (feed: Feed) => void) {
+    this.peer = peer
+    this.#stallMs = stallMs
+    this.#onRefused = onRefused
+    peer.onClose(() => {
+      clearTimeout(this.#confirmTimer)
+      this.#stall()
+    })
+  }
+
+  get unconfirmed(): number {
+    return this.#pending.values().reduce((sum, { sequence, confirmed }) => sum + sequence.end - confirmed, 0)
+  }
+
+  get isCongested(): boolean {
+    return this.#weight >= TOPIC_WINDOW_BYTES && !this.#isStalled
+  }
+
+  /** Gossipsub has no flow control, so it is used only while the peer keeps up. */
+  takesGossip(feed: Feed, weight: number): boolean {
+    return !feed.hasUnsent && this.#weight + weight <= this.#callWeight
+  }
+
+  add(sequence: Sequence, interestId: number, start: number): Feed {
+    const feed: Feed = { sequence, interestId, batches: [], weight: 0, confirmed: start, hasUnsent: true }
+    this.feeds.set(sequence.topic, feed)
+    // A peer that was cut off learns now what it has missed.
+    if (sequence.end > 0) this.push(feed, undefined, false)
+    return feed
+  }
+
+  remove(feed: Feed): void {
+    this.#discard(feed, () => true)
+    this.feeds.delete(feed.sequence.topic)
+    this.#pending.delete(feed)
+    this.#progress.notify()
+  }
+
+  /** @param numbered undefined if the sequence has only skipped lost messages */
+  push(feed: Feed, numbered: NumberedBatch | undefined, isGossiped: boolean): void {
+    this.#pending.add(feed)
+    if (numbered !== undefined) {
+      const weight = weightOf(numbered[1])
+      feed.batches.push(numbered)
+      feed.weight += weight
+      this.#weight += weight
+      while (this.#weight > MAX_TOPIC_LINK_BYTES) this.#shed()
+    }
+    if (isGossiped) this.#confirmTimer ??= setTimeout(() => this.#send(), CONFIRM_MS)
+    else {
+      feed.hasUnsent = true
+      this.#send()
+    }
+  }
+
+  async room(): Promise<void> {
+    await this.#progress.until(() => !this.isCongested)
+  }
+
+  /** Waits until the peer has confirmed the messages so far, or has stalled. */
+  async flush(): Promise<void> {
+    const ends = Array.from(this.#pending, (feed) => [feed, feed.sequence.end] as const)
+    if (ends.length > 0) this.#send()
+    await this.#progress.until(
+      () => this.#isStalled || ends.every(([feed, end]) => feed.confirmed >= end || !this.#pending.has(feed)),
+    )
+  }
+
+  #send(): void {
+    clearTimeout(this.#confirmTimer)
+    this.#confirmTimer = undefined
+    this.#isDue = true
+    if (this.#isSending) return
+    this.#isSending = true
+    queueMicrotask(() => void this.#sendAll())
+  }
+
+  async #sendAll(): Promise<void> {
+    let stall: LoopTimer | undefined
+    while (this.#isDue && this.#pending.size > 0 && !this.peer.isClosed) {
+      this.#isDue = false
+      stall ??= new LoopTimer(this.#stallMs, () => this.#stall()).unref()
+      try {
+        await this.#call(this.#nextDeliveries())
+        stall.stop()
+        stall = undefined
+      } catch (error) {
+        // The next call asks how far the peer got.
+        this.#isDue = true
+        if (this.peer.isMember && !isStopping(error)) await this.peer.backOff()
+        else this.peer.close()
+      }
+    }
+    stall?.stop()
+    this.#isSending = false
+  }
+
+  #nextDeliveries(): Map<Feed, Delivery> {
+    const deliveries = new Map<Feed, Delivery>()
+    let left = this.#callWeight
+    for (const feed of this.#pending) {
+      if (left <= 0) break
+      const { sequence, interestId, batches, confirmed } = feed
+      let count = 0
+      if (feed.hasUnsent) {
+        while (count < batches.length && left > 0) left -= weightOf(batches[count++]![1])
+        feed.hasUnsent = count < batches.length
+      }
+      left -= DELIVERY_WEIGHT
+      const { topic, epoch, end } = sequence
+      deliveries.set(feed, [topic, interestId, epoch, confirmed, batches[0]?.[0] ?? end, end, batches.slice(0, count)])
+    }
+    if (deliveries.size < this.#pending.size) this.#isDue = true
+    return deliveries
+  }
+
+  async #call(deliveries: ReadonlyMap<Feed, Delivery>): Promise<void> {
+    const sentAt = performance.now()
+    const positions = readPositions(await this.peer.call('topicDeliver', [...deliveries.values()]))
+    this.#adapt(performance.now() - sentAt)
+    for (const [i, [feed, delivery]] of [...deliveries].entries()) {
+      if (!this.#pending.delete(feed)) continue
+      const position = positions[i] ?? null
+      if (position === null) this.#onRefused(feed)
+      else this.#confirm(feed, position, delivery[5])
+    }
+    this.#isStalled = this.peer.isClosed
+    this.#progress.notify()
+  }
+
+  #confirm(feed: Feed, position: number, expected: number): void {
+    feed.confirmed = position
+    this.#discard(feed, ([first]) => first < position)
+    if (position < feed.sequence.end) this.#pending.add(feed)
+    if (position < expected) feed.hasUnsent = this.#isDue = true
+  }
+
+  /** Additive increase and multiplicative decrease, by delay. */
+  #adapt(ms: number): void {
+    this.#fastestMs = Math.min(this.#fastestMs, ms)
+    const wanted = ms > this.#fastestMs + QUEUEING_MS ? this.#callWeight / 2 : this.#callWeight + BATCH_WEIGHT / 4
+    this.#callWeight = Math.max(BATCH_WEIGHT / 2, Math.min(wanted, CALL_WEIGHT - BATCH_WEIGHT))
+  }
+
+  #stall(): void {
+    this.#isStalled = true
+    this.#progress.notify()
+  }
+
+  /** Drops an eighth of the largest feed, so that this search is rare. The peer sees the gap in the positions. */
+  #shed(): void {
+    const largest = this.#pending.values().reduce((a, b) => (b.weight > a.weight ? b : a))
+    const kept = (largest.weight * 7) / 8
+    this.#discard(largest, () => largest.weight > kept)
+  }
+
+  /** Removes a feed's oldest batches while `test` holds. */
+  #discard(feed: Feed, test: (numbered: NumberedBatch) => boolean): void {
+    let count = 0
+    for (const numbered of feed.batches) {
+      if (!test(numbered)) break
+      const weight = weightOf(numbered[1])
+      feed.weight -= weight
+      this.#weight -= weight
+      count += 1
+    }
+    feed.batches.splice(0, count)
+  }
+}

@@ -1,0 +1,135 @@
+import { randomInt } from 'node:crypto'
+import { LimitExceeded } from '../../node/errors/errors.ts'
+import { type Batch, countOf, weightOf } from './batch.ts'
+import { IdleKeys } from './idle-keys.ts'
+import { type Feed, Link, type Sequence } from './link.ts'
+import type { Interest, NumberedBatch } from './messages.ts'
+import type { Peer } from './peer.ts'
+
+/** Topics that a root sends to one peer. */
+export const MAX_TOPICS_PER_PEER = 100_000
+
+interface SentTopic extends Sequence {
+  /** When the numbering began. */
+  readonly since: number
+  readonly feeds: Map<Link, Feed>
+}
+
+export interface OutboundOptions {
+  /** Milliseconds without a confirmation after which publishers stop waiting for a peer. */
+  readonly stallMs: number
+  readonly connect: (peerId: string) => Peer
+  /** Tries to send a batch to all these peers at once. */
+  readonly gossip?: (sequence: Sequence, numbered: NumberedBatch, peerIds: readonly string[]) => boolean
+  readonly onSubscribe?: (topic: string) => void
+  readonly onUnsubscribe?: (topic: string) => void
+}
+
+/** Numbers messages and queues them for the peers that want them. A root has one for roots and one for descendants. */
+export class Outbound {
+  readonly #options: OutboundOptions
+  readonly #links = new Map<string, Link>()
+  readonly #topics = new Map<string, SentTopic>()
+  /** Topics without subscribers are still numbered, because a subscriber may only be cut off. */
+  readonly #idle = new IdleKeys((topic) => this.#topics.delete(topic))
+
+  constructor(options: OutboundOptions) {
+    this.#options = options
+  }
+
+  get unconfirmed(): number {
+    return this.#links.values().reduce((most, link) => Math.max(most, link.unconfirmed), 0)
+  }
+
+  /** Applies a peer's interests. Repeated and outdated ones change nothing. */
+  update(peerId: string, interests: readonly Interest[]): void {
+    if (interests.length === 0) return
+    const link = this.#links.get(peerId) ?? this.#open(peerId)
+    if (link.peer.isClosed) return
+    for (const [topic, id, ageMs] of interests) {
+      const feed = link.feeds.get(topic)
+      if (feed !== undefined) {
+        if (id < feed.interestId || (id === feed.interestId && ageMs !== null)) continue
+        this.#unsubscribe(link, feed)
+      }
+      if (ageMs !== null) this.#subscribe(link, topic, id, ageMs)
+    }
+  }
+
+  forget(peerId: string): void {
+    this.#links.get(peerId)?.peer.close()
+  }
+
+  /** @param item a batch, or a number of lost messages */
+  send(name: string, item: Batch | number): void {
+    const topic = this.#topic(name)
+    const numbered = typeof item === 'number' ? undefined : ([topic.end, item] as const)
+    topic.end += typeof item === 'number' ? item : countOf(item)
+    const isGossiped = numbered !== undefined && this.#gossip(topic, numbered)
+    for (const [link, feed] of topic.feeds) link.push(feed, numbered, isGossiped)
+  }
+
+  /** The links that publishers of these topics should wait for. */
+  congested(topics: readonly string[]): Link[] {
+    const links = new Set<Link>()
+    for (const name of new Set(topics))
+      for (const link of this.#topics.get(name)?.feeds.keys() ?? []) if (link.isCongested) links.add(link)
+    return [...links]
+  }
+
+  async flush(): Promise<void> {
+    await Promise.all(this.#links.values().map((link) => link.flush()))
+  }
+
+  #gossip(topic: SentTopic, numbered: NumberedBatch): boolean {
+    const { gossip } = this.#options
+    if (gossip === undefined || topic.feeds.size === 0) return false
+    const weight = weightOf(numbered[1])
+    for (const [link, feed] of topic.feeds) if (!link.takesGossip(feed, weight)) return false
+    return gossip(
+      topic,
+      numbered,
+      Array.from(topic.feeds.keys(), ({ peer }) => peer.id),
+    )
+  }
+
+  #open(peerId: string): Link {
+    const peer = this.#options.connect(peerId)
+    const link: Link = new Link(peer, this.#options.stallMs, (feed) => this.#unsubscribe(link, feed))
+    this.#links.set(peerId, link)
+    peer.onClose(() => {
+      this.#links.delete(peerId)
+      for (const feed of link.feeds.values()) this.#unsubscribe(link, feed)
+    })
+    return link
+  }
+
+  #topic(name: string): SentTopic {
+    let topic = this.#topics.get(name)
+    if (topic === undefined) {
+      topic = { topic: name, epoch: randomInt(2 ** 32), end: 0, since: performance.now(), feeds: new Map() }
+      this.#topics.set(name, topic)
+      this.#idle.add(name)
+    }
+    return topic
+  }
+
+  #subscribe(link: Link, name: string, id: number, ageMs: number): void {
+    if (link.feeds.size >= MAX_TOPICS_PER_PEER)
+      throw new LimitExceeded('MAX_TOPICS_PER_PEER', `${link.peer.name} already receives ${link.feeds.size} topics`)
+    const topic = this.#topic(name)
+    // A subscription that is older than the first message has missed them all.
+    const start = ageMs > performance.now() - topic.since ? 0 : topic.end
+    topic.feeds.set(link, link.add(topic, id, start))
+    this.#idle.delete(name)
+    this.#options.onSubscribe?.(name)
+  }
+
+  #unsubscribe(link: Link, feed: Feed): void {
+    const { topic: name, feeds } = this.#topic(feed.sequence.topic)
+    link.remove(feed)
+    feeds.delete(link)
+    if (feeds.size === 0) this.#idle.add(name)
+    this.#options.onUnsubscribe?.(name)
+  }
+}

@@ -1,0 +1,69 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { Cancelled, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
+
+const FIRST_RETRY_MS = 50
+/** The longest pause, in milliseconds, before a failed call of a topic is repeated. */
+export const MAX_TOPIC_RETRY_MS = 5_000
+
+/** Calls the built-ins of another actor in the background, until it is closed. */
+export class Peer {
+  readonly id: string
+  readonly #runtime: ActorRuntime
+  readonly #scope: CancelScope
+  #retryMs = FIRST_RETRY_MS
+
+  constructor(runtime: ActorRuntime, parent: CancelScope, id: string) {
+    this.id = id
+    this.#runtime = runtime
+    this.#scope = new CancelScope(parent)
+  }
+
+  get name(): string {
+    return this.#runtime.discovery.state.registry.stored(this.id)?.record.name ?? this.id
+  }
+
+  get isMember(): boolean {
+    return this.#runtime.discovery.state.registry.get(this.id) !== undefined
+  }
+
+  get isClosed(): boolean {
+    return this.#scope.cancelled
+  }
+
+  async call(builtin: BuiltinName, ...args: unknown[]): Promise<unknown> {
+    // The host looks up the latest addresses.
+    const target = { name: this.name, id: this.id, addresses: [] }
+    const call = { functionId: builtinId(builtin), args, timeoutMs: 0 }
+    const reply = await this.#scope.run(() => this.#runtime.rpc.callThrottled(target, call))
+    this.#retryMs = FIRST_RETRY_MS
+    return reply
+  }
+
+  /** Waits after a failed call, twice as long each time. Returns early if the peer is closed. */
+  async backOff(): Promise<void> {
+    await delay(this.#retryMs, undefined, { signal: this.#scope.signal }).catch(() => {})
+    this.#retryMs = Math.min(2 * this.#retryMs, MAX_TOPIC_RETRY_MS)
+  }
+
+  onClose(listener: () => void): void {
+    this.#scope.onCancel(listener)
+  }
+
+  close(): void {
+    this.#scope.cancel('the peer is gone')
+    this.#scope.close()
+  }
+}
+
+/** Whether a call failed because the actor runs a version without topics. */
+export function lacksTopics(error: unknown): boolean {
+  return (error instanceof RemoteActorError ? error.cause : error) instanceof NotExposed
+}
+
+/** Whether a call failed because the actor is shutting down. */
+export function isStopping(error: unknown): boolean {
+  return error instanceof RemoteActorError && error.cause instanceof Cancelled
+}

@@ -1,0 +1,135 @@
+import { isRoot } from '../../discovery/records/record.ts'
+import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
+import { Inbound } from './inbound.ts'
+import { type Interest, type Publication, readDeliveries, readInterests } from './messages.ts'
+import { Outbound } from './outbound.ts'
+import { Peer } from './peer.ts'
+import { RootDirectory } from './root-directory.ts'
+import type { Deliver, Router } from './router.ts'
+import { TopicGossip } from './topic-gossip.ts'
+
+/** Milliseconds that publishers wait for a child that confirms nothing. */
+export const TOPIC_CHILD_STALL_MS = 1_000
+/** The same for a root. It is longer, because that root may itself be waiting for a child. */
+export const TOPIC_ROOT_STALL_MS = 3_000
+
+/** Routes the topics of a whole tree: to and from other roots, and down to the descendants that subscribe. */
+export class RootRouter implements Router {
+  readonly ready: Promise<void>
+  readonly #inbound: Inbound
+  readonly #directory: RootDirectory
+  readonly #toRoots: Outbound
+  readonly #toChildren: Outbound
+  readonly #deliverInTree: Deliver
+
+  constructor(runtime: ActorRuntime, scope: CancelScope, deliver: Deliver) {
+    const { host, self } = runtime
+    const connect = (peerId: string): Peer => new Peer(runtime, scope, peerId)
+    const gossip = new TopicGossip(host.gossip!, self.id, (topic, message) =>
+      this.#inbound.receiveGossip(topic, message),
+    )
+    scope.onCancel(() => gossip.close())
+    this.#deliverInTree = (topic, item) => {
+      deliver(topic, item)
+      this.#toChildren.send(topic, item)
+    }
+    this.#inbound = new Inbound(
+      this.#deliverInTree,
+      async (topic, id) => {
+        gossip.join(topic)
+        await this.#directory.announce(topic, id)
+      },
+      (topic, id) => {
+        gossip.leave(topic)
+        this.#directory.withdraw(topic, id)
+      },
+    )
+    this.#directory = new RootDirectory(this.#inbound, connect, (peerId, interests) => {
+      this.#toRoots.update(peerId, interests)
+      if (interests.length > 0) host.introduce(peerId)
+    })
+    this.#toRoots = new Outbound({
+      stallMs: TOPIC_ROOT_STALL_MS,
+      connect,
+      gossip: (...args) => gossip.publish(...args),
+    })
+    this.#toChildren = new Outbound({
+      stallMs: TOPIC_CHILD_STALL_MS,
+      connect,
+      onSubscribe: (topic) => this.#inbound.acquire(topic),
+      onUnsubscribe: (topic) => this.#inbound.release(topic),
+    })
+    this.#followMembers(runtime, scope)
+    this.ready = this.#directory.confirmed()
+  }
+
+  get unconfirmed(): number {
+    return this.#toRoots.unconfirmed
+  }
+
+  async publish(publications: readonly Publication[]): Promise<void> {
+    for (const [topic, batch] of publications) {
+      this.#toRoots.send(topic, batch)
+      this.#deliverInTree(topic, batch)
+    }
+    const topics = publications.map(([topic]) => topic)
+    for (const link of [...this.#toRoots.congested(topics), ...this.#toChildren.congested(topics)]) await link.room()
+  }
+
+  async flush(): Promise<void> {
+    await Promise.all([this.#toRoots.flush(), this.#toChildren.flush()])
+  }
+
+  async acquire(topic: string): Promise<void> {
+    this.#inbound.acquire(topic)
+    await this.#inbound.announced(topic)
+  }
+
+  release(topic: string): void {
+    this.#inbound.release(topic)
+  }
+
+  async onInterest(peer: string, role: unknown, received: unknown): Promise<readonly Interest[]> {
+    const interests = readInterests(received)
+    if (role === 'child') {
+      this.#toChildren.update(peer, interests)
+      await untilCancelled(currentScope(), Promise.all(interests.map(([topic]) => this.#inbound.announced(topic))))
+    } else this.#directory.receive(peer, interests)
+    return role === 'greeting' ? this.#inbound.interests() : []
+  }
+
+  async onDeliver(peer: string, received: unknown): Promise<(number | null)[]> {
+    const deliveries = readDeliveries(received)
+    const positions = deliveries.map((delivery) => this.#inbound.receive(peer, delivery))
+    // A late reply slows the sender to the pace of the children.
+    const congested = this.#toChildren.congested(deliveries.map(([topic]) => topic))
+    if (congested.length > 0) await waitAtMost(TOPIC_CHILD_STALL_MS, Promise.all(congested.map((link) => link.room())))
+    return positions
+  }
+
+  #followMembers({ discovery, host, self }: ActorRuntime, scope: CancelScope): void {
+    const { registry } = discovery.state
+    const forget = (peerId: string): void => {
+      this.#directory.forget(peerId)
+      this.#toRoots.forget(peerId)
+      this.#toChildren.forget(peerId)
+      // A root that has announced its leave may still be sending.
+      if (!host.isConnected(peerId)) this.#inbound.senderGone(peerId)
+    }
+    const greet = (peerId: string): void => {
+      if (peerId !== self.id) this.#directory.greet(peerId)
+    }
+    const stopEvents = discovery.onEvent((event) => {
+      if (event.type === 'down') forget(event.record.peerId)
+      else if (event.type === 'up' && isRoot(event.record)) greet(event.record.peerId)
+    })
+    const stopDisconnects = host.onDisconnect((peerId) => {
+      if (registry.get(peerId) === undefined) forget(peerId)
+    })
+    scope.onCancel(stopEvents)
+    scope.onCancel(stopDisconnects)
+    for (const { peerId } of registry.roots()) greet(peerId)
+  }
+}

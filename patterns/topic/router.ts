@@ -1,0 +1,23 @@
+import type { Batch } from './batch.ts'
+import type { Interest, Publication } from './messages.ts'
+
+/** Passes on a batch, or the number of messages that were lost at this place. */
+export type Deliver = (topic: string, item: Batch | number) => void
+
+/** Connects an actor's topics to the mesh. A child's router talks only to its root. */
+export interface Router {
+  /** Resolves when the subscribers in the mesh are known. Never rejects. */
+  readonly ready: Promise<void>
+  /** The most messages that another root has yet to confirm. */
+  readonly unconfirmed: number
+  /** Sends batches to all subscribers. Resolves when there is room for more. */
+  publish(publications: readonly Publication[]): Promise<void>
+  flush(): Promise<void>
+  /** Counts a subscriber. Resolves when publishers know that this actor wants the topic. */
+  acquire(topic: string): Promise<void>
+  release(topic: string): void
+  /** Serves the built-in `topicInterest`. */
+  onInterest(peer: string, role: unknown, interests: unknown): Promise<readonly Interest[] | null>
+  /** Serves the built-in `topicDeliver`. */
+  onDeliver(peer: string, deliveries: unknown): Promise<(number | null)[]>
+}

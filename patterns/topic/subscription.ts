@@ -1,0 +1,97 @@
+import { InvalidArgument, Lagged } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { Subscriber } from '../../rpc/streams/subscriber.ts'
+import { Backlog } from './backlog.ts'
+import type { Batch } from './batch.ts'
+import type { TurnBudget } from './turn-budget.ts'
+
+/** Default number of unread messages in a subscription. */
+export const TOPIC_BUFFER = 100_000
+export const MAX_TOPIC_BUFFER = 4_000_000
+
+export interface TopicSubscribeOptions {
+  /** Unread messages to keep, 1 to 4,000,000, within 64 MiB. Older ones are dropped and counted. Default: 100,000. */
+  readonly buffer?: number
+  /**
+   * What a read does where messages were lost. `raise` (the default) throws `Lagged`, after which you can read on. A
+   * function is called with the number of lost messages, and the read continues.
+   */
+  readonly onLag?: 'raise' | ((missed: number) => void)
+}
+
+const OPTIONS: OptionTypes<TopicSubscribeOptions> = {
+  buffer: option.integer(1, MAX_TOPIC_BUFFER),
+  onLag: (value, path) => {
+    if (value === 'raise' || typeof value === 'function') return value as 'raise' | (() => void)
+    throw new InvalidArgument(`${path} must be 'raise' or a function, got ${showGiven(value)}`)
+  },
+}
+
+interface Counters {
+  readonly name: string
+  delivered: number
+  lost: number
+}
+
+/** The receiving side of one subscription. Users get its `reader`. */
+export class TopicSubscription {
+  readonly reader: Subscriber<unknown>
+  readonly #topic: Counters
+  readonly #budget: TurnBudget
+  readonly #backlog: Backlog
+  readonly #buffer: number
+  readonly #onLag: NonNullable<TopicSubscribeOptions['onLag']>
+  readonly #scope = currentScope()
+
+  /** @throws InvalidArgument naming the invalid option */
+  constructor(topic: Counters, options: TopicSubscribeOptions, budget: TurnBudget, onClose: () => void) {
+    const { buffer = TOPIC_BUFFER, onLag = 'raise' } = readOptions('topic.subscribe', options, OPTIONS)
+    this.#topic = topic
+    this.#budget = budget
+    this.#buffer = buffer
+    this.#onLag = onLag
+    this.#backlog = new Backlog(buffer, (count) => (topic.lost += count))
+    const leave = async (): Promise<void> => {
+      this.#backlog.clear()
+      onClose()
+    }
+    const feed = { take: () => this.#take(), wait: () => {}, unwait: () => {}, leave }
+    this.reader = new Subscriber(feed, 0, false)
+  }
+
+  get queued(): number {
+    return this.#backlog.size
+  }
+
+  /** @param item a batch, or the number of messages lost at this place */
+  push(item: Batch | number): void {
+    if (typeof item === 'number') this.#backlog.pushGap(item)
+    else this.#backlog.push(item)
+    this.reader.wake()
+  }
+
+  #take(): IteratorResult<unknown, undefined> | undefined {
+    const turn = this.#budget.check()
+    if (turn !== undefined) {
+      void turn.then(() => this.reader.wake())
+      return undefined
+    }
+    const missed = this.#backlog.takeGap()
+    if (missed > 0) this.#report(missed)
+    if (this.#backlog.size === 0) return undefined
+    this.#topic.delivered += 1
+    return { done: false, value: this.#backlog.shift() }
+  }
+
+  #report(missed: number): void {
+    if (this.#onLag !== 'raise') return this.#scope.run(this.#onLag, missed)
+    throw new Lagged(
+      missed,
+      this.#buffer,
+      `${missed} messages of topic '${this.#topic.name}' were lost, because this subscriber was too slow or cut off: ` +
+        `subscribe with a buffer above ${this.#buffer}, or with an onLag function to read on`,
+    )
+  }
+}

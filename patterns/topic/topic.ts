@@ -1,0 +1,83 @@
+import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { copyValue } from '../../rpc/codec/codec.ts'
+import type { Subscription } from '../../rpc/streams/fan-out.ts'
+import { loadEndpoint } from './load-endpoint.ts'
+import type { TopicSubscribeOptions } from './subscription.ts'
+import { readTopicName } from './topic-name.ts'
+
+/** A named channel of the whole mesh. Each subscriber gets each message at most once, in order per publisher. */
+export interface Topic<T> {
+  readonly name: string
+  /**
+   * Queues a copy of a message for all current subscribers. Waits while the network is behind, but never for a slow
+   * reader. A cancel point; a message that was already queued is still sent.
+   *
+   * @param message any value that a call can carry, except a stream; at most 1 MiB when encoded
+   * @throws InvalidArgument with the path to a part that cannot be sent
+   * @throws LimitExceeded if the message is too large, or if 64 MiB were published without waiting
+   * @throws GreenroomError `NOT_PUBLISHED` if earlier messages did not reach this actor's root
+   */
+  publish(message: T): Promise<void>
+  /**
+   * Waits until the subscribers' roots have all that this actor has published, or have stopped answering. An actor
+   * that ends does this by itself, for one second at most. A cancel point.
+   *
+   * @throws GreenroomError `NOT_PUBLISHED` if messages did not reach this actor's root
+   */
+  flush(): Promise<void>
+  /**
+   * Subscribes, and resolves once the mesh knows. The subscription ends when you leave its loop or dispose of it, or
+   * when the current scope is cancelled. Where messages were lost, a read throws `Lagged` with their number.
+   *
+   * @throws InvalidArgument naming the invalid option
+   * @throws LimitExceeded if this actor already has 10,000 subscriptions
+   */
+  subscribe(options?: TopicSubscribeOptions): Promise<Subscription<T>>
+}
+
+/**
+ * Returns a handle to a topic. Topics need no declaration and keep no history. The handle opens nothing, so it can be
+ * a constant of a module. Its methods reject with `NO_ACTOR` when no actor is running.
+ *
+ * @param name 1 to 256 bytes, without wildcards
+ * @throws InvalidArgument if the name is invalid
+ * @example
+ * ```ts
+ * const prices = topic<number>('prices')
+ * await using subscription = await prices.subscribe()
+ * await prices.publish(42)
+ * for await (const price of subscription) console.log(price)
+ * ```
+ */
+export function topic<T = unknown>(name: string): Topic<T> {
+  name = readTopicName(name)
+  return {
+    name,
+    publish: (message) => publish(name, message),
+    flush: async () => {
+      const { ready } = loadEndpoint(currentRuntime())
+      await untilCancelled(
+        currentScope(),
+        ready.then((endpoint) => endpoint.flush()),
+      )
+    },
+    subscribe: async (options = {}) => {
+      const endpoint = await untilCancelled(currentScope(), loadEndpoint(currentRuntime()).ready)
+      return (await endpoint.subscribe(name, options)) as Subscription<T>
+    },
+  }
+}
+
+async function publish(name: string, message: unknown): Promise<void> {
+  const scope = currentScope()
+  if (scope.cancelled) await scope.checkpoint()
+  const { endpoint, ready } = loadEndpoint(currentRuntime())
+  let room: Promise<void> | undefined
+  if (endpoint === undefined) {
+    // The caller may change the message while the endpoint starts.
+    const copy = copyValue(message, 'message')
+    room = ready.then((started) => started.publish(name, copy))
+  } else room = endpoint.publish(name, message)
+  if (room !== undefined) await untilCancelled(scope, room)
+}

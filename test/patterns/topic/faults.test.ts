@@ -1,0 +1,163 @@
+import { execFileSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import { openNursery, run, type RunOptions, topic } from '../../../index.ts'
+import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { openTestMesh } from '../../../testing/index.ts'
+import { greenroom, startGreenroom } from '../../cli/support/greenroom.ts'
+import { shareSecret } from '../../hosts/support/member.ts'
+import { makeNetwork, type Network, whyNoNetwork } from '../../hosts/support/network.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { INSTALL_MS } from '../../support/installed.ts'
+import { type ProgramOptions, startProgram } from '../../support/program.ts'
+import { releasedBuild } from '../../support/released.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { listen, news, pid, send, take, type Tally, tally } from './fixtures/news.ts'
+
+const runtimeDir = useRuntimeDir()
+expectNothingLeft()
+
+const complete = (received: number): Tally => ({ received, missed: 0, misplaced: 0 })
+
+async function startMember(options: RunOptions, where: ProgramOptions = {}) {
+  const args = [JSON.stringify({ mesh: 'news', ...options })]
+  const program = await startProgram(new URL('./fixtures/member.ts', import.meta.url), { ...where, args })
+  const after = async (start: string): Promise<unknown> =>
+    JSON.parse((await program.waitForLine(start, 40_000)).slice(start.length))
+  let asked = 0
+  return {
+    program,
+    addresses: (await after('ready ')) as string[],
+    ask: async (...call: unknown[]) => {
+      program.type(JSON.stringify(call))
+      return await after(`answer ${++asked} `)
+    },
+    accusations: () => program.stdout.filter((line) => /"type":"(suspected|accused|down)"/.test(line)),
+    [Symbol.asyncDispose]: async () => {
+      program.endInput()
+      await program.waitForExit()
+    },
+  }
+}
+
+test('a frozen child holds up nobody for long, and learns exactly what it missed', async () => {
+  await run(() =>
+    openNursery(async (nursery) => {
+      const child = await nursery.startActor('frozen', { modules: [news] })
+      await Promise.all([child.run(listen, 'flood', 3_000), listen('flood', 3_000)])
+      const id = await child.run(pid)
+      process.kill(id, 'SIGSTOP')
+      await send('flood', 3_000, 10_000)
+      expect(await tally()).toEqual(complete(3_000))
+      process.kill(id, 'SIGCONT')
+      const { received, missed, misplaced } = await child.run(tally)
+      expect([received + missed, misplaced]).toEqual([3_000, 0])
+      // The root keeps 16 MiB for it.
+      expect(received).toBeGreaterThan(1_000)
+      expect(received).toBeLessThan(1_700)
+      nursery.cancel()
+    }),
+  )
+})
+
+test('many roots forward gossip to each other, and each gets every message once', async () => {
+  await using mesh = await openTestMesh()
+  const subscriptions = []
+  const senders = new Set<string>()
+  for (let i = 0; i < 10; i++) {
+    const actor = await mesh.startActor(`root-${i}`)
+    subscriptions.push(await actor.act(() => topic('wide').subscribe()))
+    const gossip = await actor.act(() => currentRuntime().host.gossip!)
+    gossip.addEventListener('gossipsub:message', ({ detail }) => {
+      if (detail.msg.topic.endsWith('/wide')) senders.add(String(detail.propagationSource))
+    })
+  }
+  for (let n = 0; n < 10 || senders.size < 2; n++) {
+    await mesh.act(() => topic('wide').publish(n))
+    for (const messages of subscriptions) expect(await take(messages, 1)).toEqual([n])
+  }
+}, 120_000)
+
+test(
+  'topics work in a mesh whose oldest root runs the first release',
+  async () => {
+    const old = await startProgram(join(await releasedBuild(), 'cli/index.ts'), {
+      args: ['up', '--mesh', 'news'],
+      fromModules: true,
+    })
+    await expect
+      .poll(async () => (await greenroom('publish', '-m', 'news', 'mixed', 'x')).stderr, {
+        timeout: 60_000,
+        interval: 1_000,
+      })
+      .toContain('runs a version with topics')
+    {
+      await using one = await startMember({ name: 'one' })
+      await using other = await startMember({ name: 'other' })
+      const command = await startGreenroom('subscribe', '-m', 'news', 'mixed', '--json', '-n', '2')
+      await command.waitForLine('subscribed')
+      await one.ask('listen', 'mixed', 1_000)
+      await other.ask('send', 'mixed', 1_000)
+      expect(await one.ask('tally')).toEqual(complete(1_000))
+      await command.waitForExit()
+      expect(command.stdout).toEqual(['["other",0,""]', '["other",1,""]'])
+      expect([...one.program.stderr, ...other.program.stderr, ...one.accusations()]).toEqual([])
+    }
+    old.kill('SIGTERM')
+    await old.waitForExit()
+  },
+  INSTALL_MS,
+)
+
+const reason = whyNoNetwork()
+
+describe.skipIf(reason !== undefined)(
+  `between hosts${reason === undefined ? '' : ` (${reason})`}`,
+  { timeout: 120_000 },
+  () => {
+    const secret = randomBytes(32)
+    async function startOn(network: Network, index: number, options: RunOptions) {
+      const { address, command } = network.hosts[index]!
+      const directory = join(runtimeDir.path, `host${index}`)
+      mkdirSync(directory, { mode: 0o700 })
+      shareSecret('news', [directory], secret)
+      const env = { XDG_RUNTIME_DIR: directory, XDG_STATE_HOME: join(directory, 'state') }
+      return await startMember({ listen: [`${address}:4001`], ...options }, { command, env })
+    }
+
+    test('messages lost in a partition are counted when it heals', async () => {
+      using network = makeNetwork(2)
+      await using reader = await startOn(network, 0, { profile: 'loopback' })
+      await using writer = await startOn(network, 1, { profile: 'loopback', join: reader.addresses })
+      await reader.ask('listen', 'cut', 35)
+      await writer.ask('send', 'cut', 5)
+      await writer.ask('flush')
+      network.split([network.hosts[0]!], [network.hosts[1]!])
+      await Promise.all([reader, writer].map(({ program }) => program.waitForLine('"type":"down"', 30_000)))
+      await writer.ask('send', 'cut', 30)
+      network.heal()
+      expect(await reader.ask('tally')).toEqual({ received: 5, missed: 30, misplaced: 0 })
+      await reader.ask('listen', 'cut', 3)
+      await writer.ask('send', 'cut', 3)
+      expect(await reader.ask('tally')).toEqual(complete(3))
+    })
+
+    test('a flood loses nothing and raises no suspicion, on a fast link and on one of 1 Mbit/s', async () => {
+      using network = makeNetwork(2)
+      await using reader = await startOn(network, 0, { profile: 'lan' })
+      await using writer = await startOn(network, 1, { profile: 'lan', join: reader.addresses })
+      const flood = async (count: number): Promise<void> => {
+        await reader.ask('listen', 'flood', count)
+        await writer.ask('send', 'flood', count, 100)
+        expect(await reader.ask('tally')).toEqual(complete(count))
+        expect([...reader.accusations(), ...writer.accusations()]).toEqual([])
+      }
+      await flood(1_000_000)
+      const [program, ...prefix] = network.hosts[1]!.command
+      execFileSync(program!, [...prefix, ...'tc qdisc add dev eth0 root tbf rate 1mbit burst 8k limit 4m'.split(' ')])
+      await flood(5_000)
+    })
+  },
+)
