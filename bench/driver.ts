@@ -28,6 +28,12 @@ export type Command =
   | { readonly type: 'discovery'; readonly what: MeshEvent }
   | { readonly type: 'hosts'; readonly what: HostsEvent; readonly windowMs: number }
   | { readonly type: 'pool'; readonly what: 'tiny' | 'long' | 'million'; readonly windowMs: number }
+  | {
+      readonly type: 'service'
+      readonly group: 'one' | 'three' | 'uneven'
+      readonly inFlight: number
+      readonly windowMs: number
+    }
   | { readonly type: 'step'; readonly windowMs: number }
   | { readonly type: 'profile'; readonly command: Command; readonly caller: string; readonly callee: string }
 
@@ -86,6 +92,8 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       throw new Error('this pair is on one host')
     case 'pool':
       throw new Error('this pair has no pool')
+    case 'service':
+      throw new Error('this pair has no service')
     case 'step':
       return { us: coreStep(command.windowMs) }
     case 'profile':

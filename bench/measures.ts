@@ -2,6 +2,7 @@ import { CPU_MEASURES } from './cpu-measures.ts'
 import { HOSTS_MEASURES } from './hosts/hosts-measures.ts'
 import { POOL_MEASURES } from './pool/pool-measures.ts'
 import type { Measure, RowPlan, Target } from './runner/measure.ts'
+import { SERVICE_MEASURES } from './service/service-measures.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
 
 const BYTE_FLOORS = ['libp2p', 'tcp', 'tls'] as const
@@ -129,6 +130,7 @@ export const MEASURES: readonly Measure[] = [
     worst: 1_200,
   }),
   ...POOL_MEASURES,
+  ...SERVICE_MEASURES,
   ...HOSTS_MEASURES,
   {
     id: 'allocation',

@@ -109,7 +109,7 @@ function eventsOf(runtime: ActorRuntime, recorder: ChildRecorder): ProcessEvents
   return {
     // A remote actor's host announces its exit to the mesh.
     onGone: () => {},
-    isOwnerStopping: () => runtime.scope.cancelled,
+    isOwnerStopping: () => runtime.scope.cancelled || runtime.drain.hasBegun,
     onStep: (step, why) => recorder.step(step, why),
     onAskedToEnd: (reason) => recorder.askedToEnd(whyCancelled(reason)),
     onObserved: (items) => runtime.observation.receiveFromChild(items),

@@ -12,6 +12,7 @@ export const PAIRS = {
   mesh: { file: '../mesh/mesh.ts', env: {} },
   hosts: { file: '../hosts/hosts.ts', env: {} },
   pool: { file: '../pool/pool.ts', env: {} },
+  service: { file: '../service/service.ts', env: {} },
   libp2p: { file: '../floors/libp2p.ts', env: {} },
   tcp: { file: '../floors/tcp.ts', env: {} },
   tls: { file: '../floors/tls.ts', env: {} },

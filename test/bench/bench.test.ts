@@ -45,7 +45,9 @@ test.each([{ ids: STEADY }, { ids: SPAWNING }, { ids: LIVES }, { ids: MESH }, ..
         id,
         columns: pairs
           .map((pair) =>
-            pair === 'mesh' || pair === 'metrics' || pair === 'pool' || pair === 'hosts' ? 'greenroom' : pair,
+            pair === 'mesh' || pair === 'metrics' || pair === 'pool' || pair === 'service' || pair === 'hosts'
+              ? 'greenroom'
+              : pair,
           )
           .filter((pair) => pair !== 'stock' && pair !== 'unmetered')
           .toSorted(),
@@ -63,6 +65,7 @@ test.each([{ ids: STEADY }, { ids: SPAWNING }, { ids: LIVES }, { ids: MESH }, ..
       ...(['beside-over-idle', 'step'].includes(id) ||
       LIVES.includes(id) ||
       id.startsWith('pool-') ||
+      id.startsWith('service-') ||
       id.startsWith('discovery-') ||
       id.startsWith('hosts-')
         ? []
