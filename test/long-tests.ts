@@ -22,6 +22,8 @@ export const LONG_TESTS = [
   'nursery/process/{boot-failures,orphans,start-methods}',
   'nursery/root/signals',
   'rpc/caller/reconnect',
+  'patterns/{topic/faults,operators/libraries}',
+  'cli/commands/topic',
   'rpc/codec/released-codec',
   'cli/{command,commands/completion,commands/membership}',
   'nursery/history/{why,hosts,durability}',
