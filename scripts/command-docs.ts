@@ -59,6 +59,8 @@ const EXAMPLES = [
   'stream lion troupe#count 2',
   'cancel frank --reason upgrade',
   'kill chorus',
+  'history --actor frank --type act,ended',
+  'why chorus',
   'drain gretchen',
   'level debug lion --for 5m --json',
   'bench berlin --for 200ms --json',
@@ -73,6 +75,7 @@ const env: NodeJS.ProcessEnv = {
   XDG_STATE_HOME: join(directory, 'state'),
   XDG_CONFIG_HOME: join(directory, 'config'),
   GREENROOM_MESH: 'stage',
+  TROUPE_HISTORY: 'on',
 }
 const children: ChildProcess[] = []
 process.on('exit', () => rmSync(directory, { recursive: true, force: true }))

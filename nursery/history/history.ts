@@ -12,10 +12,14 @@ import type {
   HistorySourceOptions,
   HistoryVerification,
 } from './history-types.ts'
+import type * as Syncing from './store/sync-spool.ts'
 
 /** Bytes of JSON in the data of a program's own entry. */
 export const MAX_ENTRY_DATA_BYTES = 64 * 1024
 const MAX_NAME_LENGTH = 256
+
+/** Kept, because resolving an import takes longer than writing an entry. */
+let syncing: Promise<typeof Syncing> | undefined
 
 const time = option.number('a date, or milliseconds since the epoch', (ms) => ms >= 0 && ms < 2 ** 48)
 const SOURCE_OPTIONS: OptionTypes<HistorySourceOptions> = { mesh: option.string(), timeoutMs: option.milliseconds(1) }
@@ -46,7 +50,7 @@ export async function recordHistory(name: string, data?: object): Promise<boolea
   const fact = { type: 'custom', what: readName(name, 'the name of an entry'), data: readData(data) }
   const { history } = currentRuntime()
   if (history?.record(fact) === undefined) return false
-  const { syncSpool } = await import('./store/sync-spool.ts')
+  const { syncSpool } = await (syncing ??= import('./store/sync-spool.ts'))
   return await syncSpool(history.directory).then(
     () => true,
     () => false,

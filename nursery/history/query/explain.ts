@@ -26,6 +26,11 @@ async function explainIn(survey: Survey, given: string): Promise<Explanation> {
   const lives = [...Map.groupBy(entries, ({ subject, id }) => subject?.id || id).values()].flatMap(livesIn)
   let end = lives
     .flatMap((life) => endOf(life) ?? [])
+    // An actor that was asked to stop may take its time.
+    .filter(
+      ({ type, act, subject }) =>
+        !((type === 'cancel' || act === 'drain') && live.some(({ id }) => id === subject?.id)),
+    )
     .sort((a, b) => (a.id < b.id ? -1 : 1))
     .at(-1)
   let actor = end?.subject ?? live[0] ?? entries.at(-1)?.subject
