@@ -34,6 +34,7 @@ export type Command =
       readonly inFlight: number
       readonly windowMs: number
     }
+  | { readonly type: 'history'; readonly what: 'calls' | 'spawn' | 'query'; readonly windowMs: number }
   | { readonly type: 'step'; readonly windowMs: number }
   | { readonly type: 'profile'; readonly command: Command; readonly caller: string; readonly callee: string }
 
@@ -94,6 +95,8 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       throw new Error('this pair has no pool')
     case 'service':
       throw new Error('this pair has no service')
+    case 'history':
+      throw new Error('this pair keeps no history')
     case 'step':
       return { us: coreStep(command.windowMs) }
     case 'profile':

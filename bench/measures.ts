@@ -4,6 +4,7 @@ import { POOL_MEASURES } from './pool/pool-measures.ts'
 import type { Measure, RowPlan, Target } from './runner/measure.ts'
 import { SERVICE_MEASURES } from './service/service-measures.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
+import { HISTORY_MEASURES } from './history/history-measures.ts'
 
 const BYTE_FLOORS = ['libp2p', 'tcp', 'tls'] as const
 const FLOORS = [...BYTE_FLOORS, 'ipc'] as const
@@ -132,6 +133,7 @@ export const MEASURES: readonly Measure[] = [
   ...POOL_MEASURES,
   ...SERVICE_MEASURES,
   ...HOSTS_MEASURES,
+  ...HISTORY_MEASURES,
   {
     id: 'allocation',
     pairs: ['greenroom', ...FLOORS],

@@ -13,6 +13,7 @@ export const PAIRS = {
   hosts: { file: '../hosts/hosts.ts', env: {} },
   pool: { file: '../pool/pool.ts', env: {} },
   service: { file: '../service/service.ts', env: {} },
+  history: { file: '../history/history.ts', env: {} },
   libp2p: { file: '../floors/libp2p.ts', env: {} },
   tcp: { file: '../floors/tcp.ts', env: {} },
   tls: { file: '../floors/tls.ts', env: {} },

@@ -45,7 +45,12 @@ test.each([{ ids: STEADY }, { ids: SPAWNING }, { ids: LIVES }, { ids: MESH }, ..
         id,
         columns: pairs
           .map((pair) =>
-            pair === 'mesh' || pair === 'metrics' || pair === 'pool' || pair === 'service' || pair === 'hosts'
+            pair === 'mesh' ||
+            pair === 'history' ||
+            pair === 'metrics' ||
+            pair === 'pool' ||
+            pair === 'service' ||
+            pair === 'hosts'
               ? 'greenroom'
               : pair,
           )
@@ -67,6 +72,7 @@ test.each([{ ids: STEADY }, { ids: SPAWNING }, { ids: LIVES }, { ids: MESH }, ..
       id.startsWith('pool-') ||
       id.startsWith('service-') ||
       id.startsWith('discovery-') ||
+      id.startsWith('history-') ||
       id.startsWith('hosts-')
         ? []
         : [{ id, number: ratio }]),
