@@ -55,7 +55,8 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   const patterns = join(sources, 'patterns', sep)
   const debug = join(sources, 'nursery', 'debug', sep)
   const history = join(sources, 'nursery', 'history', sep)
-  const apart = [history, debug, telemetry, testing, patterns]
+  const chaos = [join(sources, 'nursery', 'chaos', sep), join(sources, 'node/network/libp2p-internals/delay-input')]
+  const apart = [...chaos, history, debug, telemetry, testing, patterns]
   const ofCommand = (id: string): boolean => id.startsWith(command) || COMMAND_PACKAGES.test(id)
   const bundle = await rolldown({
     input: Object.fromEntries([...modules, COMMAND].map((name) => [name, join(from, name + extension)])),

@@ -1,6 +1,8 @@
 import '../node/system/check-node-version.ts'
 import '../node/system/check-launcher.ts'
 
+export type { ChaosReport, Fault, FaultKind, FaultResult } from '../nursery/chaos/fault.ts'
+export { ChaosFailed, type ChaosOptions, runChaos } from './chaos.ts'
 export { eventually } from './eventually.ts'
 export { fakeClock, type FakeClock } from './fake-clock.ts'
 export { watchLeftovers } from './leftovers.ts'

@@ -161,6 +161,7 @@ class InProcessMesh implements TestMesh {
             .slice(0, SEEDS)
             .map(({ runtime: { self } }) => ({ peerId: self.id, addrs: self.addresses, eager: true })),
           sharesProcess: true,
+          allowChaos: true,
           carriers: this.#carriers,
         })
         serveBuiltins(runtime)

@@ -32,6 +32,7 @@ export interface UpOptions extends MeshChoice {
   /** The directory of modules that members may start here, or true for the working directory. */
   readonly allowSpawn?: string | true
   readonly allowDebug?: boolean
+  readonly allowChaos?: boolean
   /** Limits on hosted actors, in total and per requester. */
   readonly maxActors?: number
   readonly maxActorsPerPeer?: number
@@ -105,6 +106,7 @@ async function upHere(mesh: string, founded: boolean, options: UpOptions): Promi
     ...(options.metrics === undefined ? {} : { metrics: options.metrics }),
     ...(options.tag === undefined ? {} : { tags: options.tag }),
     allowDebug: options.allowDebug === true,
+    allowChaos: options.allowChaos === true,
     ...(options.allowSpawn === undefined ? {} : { allowSpawn: hosting(options) }),
     profile: options.profile,
     history: options.history ?? true,

@@ -1,7 +1,7 @@
 import { Argument } from 'commander'
 import type { LogLevel } from '../../index.ts'
 import { LEVELS } from '../input/choices.ts'
-import { readCount, readTimeout } from '../input/read-option.ts'
+import { readConditions, readCount, readSeed, readTimeout, readWords } from '../input/read-option.ts'
 import type { Declaration } from './declaration.ts'
 
 /** Declares the subcommands that call and control actors. */
@@ -78,6 +78,21 @@ export function declareControl(declaration: Declaration): void {
   ending('kill', 'kills an actor with SIGKILL; its parent restarts it or fails, as after a crash', [
     'greenroom kill worker-3',
   ])
+  declaration
+    .ofMesh('chaos', 'injects seeded faults into roots that allow chaos, and reports recovery times', [
+      'greenroom chaos --seed 7 --for 2m --dry-run',
+      'greenroom chaos --seed 7 --for 2m --where tag=staging --kinds kill,freeze',
+    ])
+    .option('--seed <number>', 'fixes the schedule; default random', readSeed)
+    .option('--for <time>', 'time by which the last fault is over; default 1m', readTimeout)
+    .option('-w, --where <conditions>', "selects the targets, as for 'greenroom actors'; default all", readConditions)
+    .option('--kinds <kinds>', 'some of kill, freeze, partition and delay; default all', readWords)
+    .option('--kill-roots', 'lets kills hit roots, which only a service manager restarts')
+    .option('--pause <time>', 'mean pause between faults; default --for / 20, up to 5s', readTimeout)
+    .option('--max-fault <time>', 'longest fault, at most 10m; default --for / 5, up to 15s', readTimeout)
+    .option('--recover-within <time>', 'how long to wait for each recovery; default 30s', readTimeout)
+    .option('--dry-run', 'prints the schedule and injects nothing')
+    .action(act(async (options) => await (await import('../commands/chaos.ts')).chaos(options)))
   declaration
     .ofMesh('level', 'sets the log level of all actors, or of the given actors and their descendants', [
       'greenroom level debug gretchen --for 5m',

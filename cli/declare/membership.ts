@@ -45,6 +45,7 @@ export function declareMembership(declaration: Declaration): void {
       'maximum number of hosted actors per requesting actor; default 32, or --max-actors if lower',
       readCount,
     )
+    .option('--allow-chaos', "lets 'greenroom chaos' kill, freeze, cut off and slow this peer and its actors")
     .option('--allow-debug', 'lets mesh members debug this peer and its actors, and so run any code here')
     .option('--no-history', 'records no history, and keeps no copies for other hosts')
     .option('--detach', 'runs in the background once started')

@@ -34,6 +34,12 @@ export function readCount(text: string): number {
   throw new InvalidArgumentError('give a whole number from 1 to 999999999')
 }
 
+export function readSeed(text: string): number {
+  const seed = wholeNumber(text)
+  if (Number.isSafeInteger(seed)) return seed
+  throw new InvalidArgumentError(`give a whole number from 0 to ${Number.MAX_SAFE_INTEGER}`)
+}
+
 /** A number of past lines or events. */
 export function readRecent(text: string): number {
   const count = wholeNumber(text)

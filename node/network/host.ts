@@ -105,6 +105,10 @@ export interface Host extends CallingHost {
   introduce(peer: string): void
   /** Takes over a socket that the root accepted for this actor. The socket is closed if the handshake fails. */
   accept(socket: Socket): void
+  /** Refuses new connections with the peers that pass a test, until the returned function is called. */
+  refusePeers(isRefused: (peer: string) => boolean): () => void
+  /** Calls back with each open connection, and with each new one until the returned function is called. */
+  eachConnection(listener: (connection: Connection) => void): () => void
 }
 
 /** Starts a libp2p node for one actor. */
@@ -148,6 +152,13 @@ export async function startHost(given: HostOptions): Promise<Host> {
         await Promise.all([mapper?.close(), host.stop()])
       },
       gossip,
+      refusePeers: (isRefused) => blocked.refuse(isRefused),
+      eachConnection: (listener) => {
+        const onOpen = ({ detail }: CustomEvent<Connection>): void => listener(detail)
+        for (const connection of node.getConnections()) listener(connection)
+        node.addEventListener('connection:open', onOpen)
+        return () => node.removeEventListener('connection:open', onOpen)
+      },
       accept: (socket) =>
         void outsideScopes(
           async () => await upgradeSocket(sockets, socket, Uint8Array.of(HANDOFF_ACCEPTED), closing.signal),

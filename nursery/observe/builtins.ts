@@ -15,6 +15,7 @@ import { type FunctionKind, MAX_FUNCTION_ID } from '../../rpc/functions/exposed.
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS, treeTimeoutType } from '../events/actor-tree.ts'
 import { requesterOf, EVENT_FLUSH_MS, readReason, showRequester } from '../runtime/requester.ts'
+import { chaosBuiltins } from '../chaos/chaos-builtins.ts'
 import { batchBuiltins } from '../child/serve-batches.ts'
 import { topicBuiltins } from '../runtime/topic-builtins.ts'
 import { describeActor } from './describe-tree.ts'
@@ -99,6 +100,7 @@ export function serveBuiltins(runtime: ActorRuntime): void {
       setTimeout(() => process.kill(process.pid, 'SIGKILL'), EVENT_FLUSH_MS)
     },
     ...historyBuiltins(runtime),
+    ...chaosBuiltins(runtime),
     drain: async (peer, ms, why, as) => {
       const drainMs = ms === undefined ? undefined : DRAIN_OPTIONS.drainMs(ms, 'drainMs')
       const by = requesterOf(discovery, peer, as)

@@ -59,6 +59,7 @@ export interface BootMessage {
   /** Whether the owner will attach the program's terminal. Calls wait for that. */
   readonly debug?: boolean | undefined
   readonly allowDebug?: boolean | undefined
+  readonly allowChaos?: boolean | undefined
   readonly startMethod: StartMethod
   readonly warmActors: number
   readonly limits: ActorLimits

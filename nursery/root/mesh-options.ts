@@ -133,6 +133,11 @@ export interface MeshOptions extends MetadataOptions {
    * default false. The tree itself and this user on this machine may always do so.
    */
   readonly allowDebug?: boolean
+  /**
+   * Lets `greenroom chaos` and `runChaos` kill, freeze, cut off and slow this root and its descendants on this machine;
+   * default false. A freeze or kill of the root hits its whole process.
+   */
+  readonly allowChaos?: boolean
 }
 
 export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
@@ -158,6 +163,7 @@ export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
   preload: option.checkedBy(checkPreload),
   debug: option.flag,
   allowDebug: option.flag,
+  allowChaos: option.flag,
   allowSpawn: option.checkedBy(hostingSettings),
   history: option.flag,
 }

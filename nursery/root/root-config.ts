@@ -31,6 +31,7 @@ export interface RootConfig extends JoinTarget {
     | 'quorum'
     | 'drainMs'
     | 'allowDebug'
+    | 'allowChaos'
   >
   /** Without `listen`, the libp2p node picks free local addresses. */
   readonly network: NetworkSettings & { readonly listen: readonly string[] | undefined }
@@ -104,6 +105,7 @@ export async function loadRootConfig(options: MeshOptions, isHostPeer = false): 
       quorum,
       drainMs: options.drainMs,
       allowDebug: options.allowDebug,
+      allowChaos: options.allowChaos,
     },
     ...resolveNetwork(options),
     keepsIdentity: identity === 'kept',

@@ -45,6 +45,7 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): Bo
     preload: own.preload ?? [],
     debug: request.debug,
     allowDebug: own.allowDebug,
+    allowChaos: own.allowChaos,
     history: runtime.history?.directory,
     trace: request.trace,
     answer: request.answer,

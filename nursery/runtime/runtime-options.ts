@@ -52,6 +52,8 @@ export interface RuntimeOptions {
   readonly stacks: StackPolicy
   /** Whether every member may debug this actor. */
   readonly allowDebug?: boolean | undefined
+  /** Whether members may inject faults into this actor. */
+  readonly allowChaos?: boolean | undefined
   /** The default start method of children. */
   readonly startMethod: StartMethod
   /** Whether several actors run in this process, distinguished by their scopes. */

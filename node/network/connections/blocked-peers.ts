@@ -6,6 +6,7 @@ export class BlockedPeers {
   /** Expiry times by `performance.now()`, oldest block first. */
   readonly #until = new Map<string, number>()
   #banned: ReadonlySet<string> = new Set()
+  #isRefused: ((peer: string) => boolean) | undefined
 
   /** @param ms milliseconds from now */
   block(peer: string, ms: number): void {
@@ -20,8 +21,14 @@ export class BlockedPeers {
     this.#banned = peers
   }
 
+  /** Blocks the peers that pass a test, in place of an earlier test, until the returned function is called. */
+  refuse(isRefused: (peer: string) => boolean): () => void {
+    this.#isRefused = isRefused
+    return () => (this.#isRefused = undefined)
+  }
+
   has(peer: string): boolean {
-    if (this.#banned.has(peer)) return true
+    if (this.#banned.has(peer) || this.#isRefused?.(peer) === true) return true
     const until = this.#until.get(peer)
     if (until === undefined) return false
     if (performance.now() < until) return true
