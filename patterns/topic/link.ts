@@ -1,5 +1,6 @@
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
-import { BATCH_WEIGHT, CALL_WEIGHT, weightOf } from './batch.ts'
+import { BATCH_WEIGHT, weightOf } from './batch.ts'
+import { CallWindow } from './call-window.ts'
 import { Condition } from '../../rpc/queues/condition.ts'
 import { type Delivery, type NumberedBatch, readPositions } from './messages.ts'
 import { isStopping, type Peer } from './peer.ts'
@@ -10,8 +11,6 @@ export const MAX_TOPIC_LINK_BYTES = 16 * 1024 * 1024
 export const TOPIC_WINDOW_BYTES = 256 * 1024
 /** Milliseconds after which a peer is asked whether gossip has reached it. */
 const CONFIRM_MS = 50
-/** Calls shrink when they take this many milliseconds longer than the fastest did. Probes share their connection. */
-const QUEUEING_MS = 100
 /** The weight of a delivery without its batches. */
 const DELIVERY_WEIGHT = 320
 
@@ -43,9 +42,8 @@ export class Link {
   /** Feeds that are not fully confirmed, in the order of their turns. */
   readonly #pending = new Set<Feed>()
   readonly #progress = new Condition()
+  readonly #window = new CallWindow()
   #weight = 0
-  #callWeight = BATCH_WEIGHT
-  #fastestMs = Infinity
   #confirmTimer: NodeJS.Timeout | undefined
   #isDue = false
   #isSending = false
@@ -75,7 +73,7 @@ export class Link {
 
   /** Gossipsub has no flow control, so it is used only while the peer keeps up. */
   takesGossip(feed: Feed, weight: number): boolean {
-    return !feed.hasUnsent && this.#weight + weight <= this.#callWeight
+    return !feed.hasUnsent && this.#weight + weight <= BATCH_WEIGHT
   }
 
   add(sequence: Sequence, interestId: number, start: number): Feed {
@@ -138,7 +136,7 @@ export class Link {
       this.#isDue = false
       stall ??= new LoopTimer(this.#stallMs, () => this.#stall()).unref()
       try {
-        await this.#call(this.#nextDeliveries())
+        await this.#call()
         stall.stop()
         stall = undefined
       } catch (error) {
@@ -152,9 +150,9 @@ export class Link {
     this.#isSending = false
   }
 
-  #nextDeliveries(): Map<Feed, Delivery> {
+  #nextDeliveries(): { deliveries: Map<Feed, Delivery>; isFull: boolean } {
     const deliveries = new Map<Feed, Delivery>()
-    let left = this.#callWeight
+    let left = this.#window.weight
     for (const feed of this.#pending) {
       if (left <= 0) break
       const { sequence, interestId, batches, confirmed } = feed
@@ -168,13 +166,14 @@ export class Link {
       deliveries.set(feed, [topic, interestId, epoch, confirmed, batches[0]?.[0] ?? end, end, batches.slice(0, count)])
     }
     if (deliveries.size < this.#pending.size) this.#isDue = true
-    return deliveries
+    return { deliveries, isFull: left <= 0 }
   }
 
-  async #call(deliveries: ReadonlyMap<Feed, Delivery>): Promise<void> {
+  async #call(): Promise<void> {
+    const { deliveries, isFull } = this.#nextDeliveries()
     const sentAt = performance.now()
     const positions = readPositions(await this.peer.call('topicDeliver', [...deliveries.values()]))
-    this.#adapt(performance.now() - sentAt)
+    this.#window.record(performance.now() - sentAt, isFull)
     for (const [i, [feed, delivery]] of [...deliveries].entries()) {
       if (!this.#pending.delete(feed)) continue
       const position = positions[i] ?? null
@@ -190,13 +189,6 @@ export class Link {
     this.#discard(feed, ([first]) => first < position)
     if (position < feed.sequence.end) this.#pending.add(feed)
     if (position < expected) feed.hasUnsent = this.#isDue = true
-  }
-
-  /** Additive increase and multiplicative decrease, by delay. */
-  #adapt(ms: number): void {
-    this.#fastestMs = Math.min(this.#fastestMs, ms)
-    const wanted = ms > this.#fastestMs + QUEUEING_MS ? this.#callWeight / 2 : this.#callWeight + BATCH_WEIGHT / 4
-    this.#callWeight = Math.max(BATCH_WEIGHT / 2, Math.min(wanted, CALL_WEIGHT - BATCH_WEIGHT))
   }
 
   #stall(): void {

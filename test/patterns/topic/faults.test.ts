@@ -154,10 +154,14 @@ describe.skipIf(reason !== undefined)(
         expect(await reader.ask('tally')).toEqual(complete(count))
         expect([...reader.accusations(), ...writer.accusations()]).toEqual([])
       }
-      await flood(1_000_000)
       const [program, ...prefix] = network.hosts[1]!.command
-      execFileSync(program!, [...prefix, ...'tc qdisc add dev eth0 root tbf rate 1mbit burst 8k limit 4m'.split(' ')])
+      const shape = (how: string): unknown => execFileSync(program!, [...prefix, 'tc', 'qdisc', ...how.split(' ')])
+      shape('add dev eth0 root tbf rate 1mbit burst 8k limit 4m')
+      // Single messages pass quickly, which must not be taken for a fast link.
+      for (let i = 0; i < 25; i++) await flood(1)
       await flood(5_000)
+      shape('del dev eth0 root')
+      await flood(1_000_000)
     })
   },
 )
