@@ -35,6 +35,7 @@ export type Command =
       readonly windowMs: number
     }
   | { readonly type: 'history'; readonly what: 'calls' | 'spawn' | 'query'; readonly windowMs: number }
+  | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
   | { readonly type: 'step'; readonly windowMs: number }
   | { readonly type: 'profile'; readonly command: Command; readonly caller: string; readonly callee: string }
 
@@ -91,6 +92,8 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       throw new Error('this pair is not a mesh')
     case 'hosts':
       throw new Error('this pair is on one host')
+    case 'topic':
+      throw new Error('this pair has no subscribers')
     case 'pool':
       throw new Error('this pair has no pool')
     case 'service':

@@ -1,6 +1,7 @@
 import { CPU_MEASURES } from './cpu-measures.ts'
 import { HOSTS_MEASURES } from './hosts/hosts-measures.ts'
 import { POOL_MEASURES } from './pool/pool-measures.ts'
+import { TOPIC_MEASURES } from './topic/topic-measures.ts'
 import type { Measure, RowPlan, Target } from './runner/measure.ts'
 import { SERVICE_MEASURES } from './service/service-measures.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
@@ -131,6 +132,7 @@ export const MEASURES: readonly Measure[] = [
     worst: 1_200,
   }),
   ...POOL_MEASURES,
+  ...TOPIC_MEASURES,
   ...SERVICE_MEASURES,
   ...HOSTS_MEASURES,
   ...HISTORY_MEASURES,

@@ -11,6 +11,7 @@ export const PAIRS = {
   unmetered: { file: '../greenroom.ts', env: {} },
   mesh: { file: '../mesh/mesh.ts', env: {} },
   hosts: { file: '../hosts/hosts.ts', env: {} },
+  topic: { file: '../topic/topic.ts', env: {} },
   pool: { file: '../pool/pool.ts', env: {} },
   service: { file: '../service/service.ts', env: {} },
   history: { file: '../history/history.ts', env: {} },

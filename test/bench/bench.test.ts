@@ -40,24 +40,26 @@ test.each([{ ids: STEADY }, { ids: SPAWNING }, { ids: LIVES }, { ids: MESH }, ..
   async ({ ids }) => {
     const { stdout } = await bench('--json', `--only=${ids.join(',')}`)
     const { rows } = JSON.parse(stdout.join('\n')) as { rows: Row[] }
-    const planned = MEASURES.filter(({ id }) => ids.includes(id)).flatMap(({ rows: plans, pairs }) =>
-      plans.map(({ id, targets }) => ({
-        id,
-        columns: pairs
-          .map((pair) =>
-            pair === 'mesh' ||
-            pair === 'history' ||
-            pair === 'metrics' ||
-            pair === 'pool' ||
-            pair === 'service' ||
-            pair === 'hosts'
-              ? 'greenroom'
-              : pair,
-          )
-          .filter((pair) => pair !== 'stock' && pair !== 'unmetered')
-          .toSorted(),
-        targets: targets?.length ?? 0,
-      })),
+    const planned = MEASURES.filter((measure) => ids.includes(measure.id) && measure.whyNot?.() === undefined).flatMap(
+      ({ rows: plans, pairs }) =>
+        plans.map(({ id, targets }) => ({
+          id,
+          columns: pairs
+            .map((pair) =>
+              pair === 'mesh' ||
+              pair === 'history' ||
+              pair === 'metrics' ||
+              pair === 'pool' ||
+              pair === 'topic' ||
+              pair === 'service' ||
+              pair === 'hosts'
+                ? 'greenroom'
+                : pair,
+            )
+            .filter((pair) => pair !== 'stock' && pair !== 'unmetered')
+            .toSorted(),
+          targets: targets?.length ?? 0,
+        })),
     )
     expect(
       rows.map(({ id, cells, targets }) => ({
@@ -70,6 +72,7 @@ test.each([{ ids: STEADY }, { ids: SPAWNING }, { ids: LIVES }, { ids: MESH }, ..
       ...(['beside-over-idle', 'step'].includes(id) ||
       LIVES.includes(id) ||
       id.startsWith('pool-') ||
+      id.startsWith('topic-') ||
       id.startsWith('service-') ||
       id.startsWith('discovery-') ||
       id.startsWith('history-') ||

@@ -1,0 +1,75 @@
+// Measures topics beside NATS over TLS. The same five processes are roots of one mesh and clients of one server.
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { joinMesh, topic } from '../../index.ts'
+import { type Command, type Reading, serve } from '../driver.ts'
+import { ratePerSecond } from '../timing/load.ts'
+import { connectNats, startNats } from './nats.ts'
+import { kilobyte, MESH, price, SUBSCRIBERS } from './workload.ts'
+
+type Kind = 'records' | 'bytes'
+
+/** The NATS client writes only when its caller yields. */
+const FLUSH_EVERY = 2_000
+const WORKLOADS = {
+  records: ['records', 50_000],
+  bytes: ['bytes', 10_000],
+  single: ['records', 1],
+} as const
+
+await using stack = new AsyncDisposableStack()
+const directory = stack.adopt(mkdtempSync(join(tmpdir(), 'greenroom-bench-')), (path) =>
+  rmSync(path, { recursive: true }),
+)
+Object.assign(process.env, { XDG_RUNTIME_DIR: directory, XDG_STATE_HOME: join(directory, 'state') })
+const { port } = stack.use(await startNats(directory))
+const nats = stack.adopt(await connectNats(directory, port), (client) => client.close())
+stack.use(await joinMesh({ mesh: MESH, profile: 'lan' }))
+const answers = await topic('done').subscribe()
+let onNatsAnswer = (): void => {}
+nats.subscribe('done', { callback: () => onNatsAnswer() })
+const failed = Promise.withResolvers<never>()
+await Promise.race([Promise.all(Array.from({ length: SUBSCRIBERS }, startSubscriber)), failed.promise])
+await serve(measure, failed.promise)
+
+async function startSubscriber(): Promise<void> {
+  const child = fork(join(import.meta.dirname, 'subscriber.ts'), [directory, port])
+  const exited = once(child, 'exit').then(() => failed.reject(new Error('a subscriber has exited')))
+  stack.defer(async () => {
+    if (child.connected) child.disconnect()
+    await exited
+  })
+  await once(child, 'message')
+}
+
+async function burstOnTopic(kind: Kind, count: number): Promise<void> {
+  const channel = topic(kind)
+  for (let left = count - 1; left >= 0; left--) await channel.publish(kind === 'bytes' ? kilobyte(left) : price(left))
+  for (let i = 0; i < SUBSCRIBERS; i++) await answers.next()
+}
+
+async function burstOnNats(kind: Kind, count: number): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  let waiting = SUBSCRIBERS
+  onNatsAnswer = () => void (--waiting === 0 && resolve())
+  for (let left = count - 1; left >= 0; left--) {
+    nats.publish(kind, kind === 'bytes' ? kilobyte(left) : JSON.stringify(price(left)))
+    if (left > 0 && left % FLUSH_EVERY === 0) await nats.flush()
+  }
+  await promise
+}
+
+/** Messages per second that reach all subscribers. */
+async function measure(command: Command): Promise<Reading> {
+  if (command.type !== 'topic') throw new Error(`topics do not measure '${command.type}'`)
+  const [kind, full] = WORKLOADS[command.what]
+  const count = process.env['GREENROOM_BENCH_BRIEF'] === undefined ? full : Math.min(full, 1_000)
+  const rate = async (burst: typeof burstOnTopic): Promise<number> =>
+    count * (await ratePerSecond(1, command.windowMs, () => burst(kind, count))).rate
+  const rival = await rate(burstOnNats)
+  const ours = await rate(burstOnTopic)
+  return { ours, nats: rival, ratio: ours / rival }
+}
