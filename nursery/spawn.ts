@@ -169,8 +169,7 @@ export async function untilReady(
     target.id,
     process.exited.then(({ death }) => death),
   )
-  const debugging = debuggerOf(runtime)
-  if (debugging !== undefined) await debugging.enrolChild(target, () => process.endedFor !== undefined)
+  if (process.expectsTerminal) await debuggerOf(runtime)?.enrolChild(target, () => process.endedFor !== undefined)
   return target
 }
 

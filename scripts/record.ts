@@ -5,6 +5,7 @@ import { drawRecording } from './recording/draw-recording.ts'
 import { recordTerminal, type RecordingOptions } from './recording/terminal-recording.ts'
 
 const COMMAND = fileURLToPath(new URL('../cli/index.ts', import.meta.url))
+const SHOP = fileURLToPath(new URL('./recording/shop.ts', import.meta.url))
 const DEMO = fileURLToPath(new URL('../examples/premiere.ts', import.meta.url))
 
 const RECORDINGS: Readonly<Record<string, RecordingOptions & { readonly title: string }>> = {
@@ -15,6 +16,16 @@ const RECORDINGS: Readonly<Record<string, RecordingOptions & { readonly title: s
     rows: 30,
     limitMs: 40_000,
     keys: [],
+  },
+  debug: {
+    title: 'debug: true: a failed call in another actor is inspected, repaired and retried',
+    command: `env -u NO_COLOR ${process.execPath} ${SHOP}`,
+    columns: 100,
+    rows: 26,
+    limitMs: 25_000,
+    keys: ['table\r', 'table.gold = 50\r', 'retry\r'].flatMap((line, turn) =>
+      Array.from(line, (text, index) => ({ at: 6_000 + 2_500 * turn + 80 * index, text })),
+    ),
   },
   watch: {
     title: 'greenroom watch --demo: hosts, actors, rates and events of a mesh, live',

@@ -16,7 +16,7 @@ import type { MeshView } from '../mesh/mesh-view.ts'
 /** Milliseconds of silence after which an actor counts as stuck, and is reached through its parent. */
 export const STUCK_AFTER_MS = 3_000
 /** Milliseconds that a remote root's agent has to dial this machine. */
-export const DIAL_BACK_MS = 5_000
+export const DIAL_VIEWER_MS = 5_000
 
 /** Runs a function with a debug session of an actor. */
 export async function withAgent<T>(
@@ -36,7 +36,7 @@ export async function withAgent<T>(
     listen: ['/ip4/0.0.0.0/tcp/0'],
   })
   try {
-    const dialled = await moveOnAfter(DIAL_BACK_MS, () => agent.call('dialBack', node.target())).catch(() => undefined)
+    const dialled = await moveOnAfter(DIAL_VIEWER_MS, () => agent.call('dialBack', node.target())).catch(() => undefined)
     if (dialled?.cancelled !== false) return await body(agent)
     await using direct = new AgentClient(node.rpc.portal({ ...target, addresses: [] }))
     return await body(direct)

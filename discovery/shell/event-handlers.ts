@@ -44,6 +44,7 @@ export class EventHandlers {
   /** Aborts the connection to a peer if it is unresponsive. */
   abortIfUnresponsive(peerId: string): void {
     const { host, profile } = this.#options
+    if (this.#state.liveness.paused.has(peerId)) return
     if (host.isConnected(peerId)) void host.abortUnresponsive(peerId, profile.dialTimeout)
   }
 

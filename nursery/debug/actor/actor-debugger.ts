@@ -32,7 +32,7 @@ export class ActorDebugger implements DebugHooks {
   readonly #capture = runInThisContext('(key) => { debugger }', CAPTURE_SCRIPT) as (key: object) => void
   #agent: AgentThread | undefined
   /** The program's terminal, and the next actor on the way to it. The root has no such actor. */
-  #terminal: { readonly id: string; readonly via?: string } | undefined
+  #terminal: { readonly id: string; readonly agent: AgentThread; readonly via?: string } | undefined
   /** Set while calls wait for the terminal to attach. */
   #attaching: PromiseWithResolvers<void> | undefined
 
@@ -54,7 +54,7 @@ export class ActorDebugger implements DebugHooks {
 
   /** Whether this actor's children stop in the program's terminal. */
   get hasTerminal(): boolean {
-    return this.#terminal !== undefined
+    return this.#terminal?.agent.isClosed === false
   }
 
   /** Implements `debug: true` in a root. */
@@ -64,7 +64,8 @@ export class ActorDebugger implements DebugHooks {
         "debug is on, but there is no terminal: actors stop only for 'greenroom debug ACTOR'",
       )
     const runtime = this.#runtime
-    this.#terminal = { id: await this.#startAgent().calls.call('showInTerminal') }
+    const agent = this.#startAgent()
+    this.#terminal = { agent, id: await agent.calls.call('showInTerminal') }
     recordAct(runtime, requesterOf(runtime.discovery, runtime.self.id), runtime.self, 'prompt')
   }
 
@@ -95,7 +96,7 @@ export class ActorDebugger implements DebugHooks {
     recordAct(runtime, by, runtime.self, purpose)
     if (terminal === undefined) return await this.#startAgent().admit(peer, by)
     try {
-      this.#terminal ??= { id: terminal, via: peer }
+      this.#terminal ??= { id: terminal, agent: this.#startAgent(), via: peer }
       const agent = await this.#startAgent().admit(terminal, by)
       await this.#enrol(agent)
       return agent
@@ -168,6 +169,7 @@ export class ActorDebugger implements DebugHooks {
   }
 
   async #enrol(agent: Target): Promise<void> {
+    if (!this.hasTerminal) return
     const via = this.#terminal?.via
     if (via === undefined) await this.#agent?.calls.call('showInTerminal', agent)
     else

@@ -12,6 +12,7 @@ import { PausedFrames } from './paused-frames.ts'
 import { Sources } from './sources.ts'
 
 const STUCK_RADIUS = 2
+const STEP_MS = 1_000
 
 /** Pauses the actor for a moment, and reads its stack. */
 export async function captureStack({ config }: AgentContext): Promise<StuckReport> {
@@ -58,6 +59,7 @@ export async function captureStack({ config }: AgentContext): Promise<StuckRepor
 export async function* captureProfile({ config }: AgentContext, ms: number): AsyncGenerator<string> {
   const session = new InspectorSession(config.threadId)
   try {
+    if (config.byParent !== undefined) await deoptimise(session)
     await session.post('Profiler.enable')
     await session.post('Profiler.start')
     await sleep(ms)
@@ -67,6 +69,22 @@ export async function* captureProfile({ config }: AgentContext, ms: number): Asy
   } finally {
     session.close()
   }
+}
+
+/** The profiler cannot name a loop that was optimised before it started. One step discards that code. */
+async function deoptimise(session: InspectorSession): Promise<void> {
+  let wasPaused = false
+  let onPaused = (): void => void (wasPaused = true)
+  session.onEvent = ({ method }) => method === 'Debugger.paused' && onPaused()
+  await session.post('Debugger.enable')
+  if (!wasPaused) {
+    for (const command of ['Debugger.pause', 'Debugger.stepInto']) {
+      session.send(command, {})
+      await waitAtMost(STEP_MS, new Promise<void>((resolve) => (onPaused = resolve)))
+    }
+    session.send('Debugger.resume', {})
+  }
+  await session.post('Debugger.disable')
 }
 
 /** Yields the text of a `.heapsnapshot` file. The snapshot blocks the actor, so it counts as a pause. */

@@ -57,6 +57,8 @@ export class InspectorSession {
   /** Ends the session. A paused thread resumes, unless another session also debugs it. */
   close(): void {
     if (!open.delete(this)) return
+    // Node keeps a worker's session, and its pause, beyond a disconnect.
+    if (this.#workerId !== undefined) this.#session.post('NodeWorker.detach', { sessionId: this.#workerId })
     this.#session.disconnect()
     for (const onReply of this.#pending.values()) onReply(CLOSED)
     this.#pending.clear()

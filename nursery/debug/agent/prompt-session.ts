@@ -27,7 +27,9 @@ export class PromptSession {
   readonly #session: InspectorSession
   #throws = { since: 0, count: 0 }
   #throwTimer: NodeJS.Timeout | undefined
+  #stepTimer: NodeJS.Timeout | undefined
   #isSkipping = false
+  #isInterrupting = false
 
   constructor(context: AgentContext, events: SessionEvents) {
     this.#context = context
@@ -48,6 +50,7 @@ export class PromptSession {
   pause(): void {
     // A stuck actor may never leave the package or the part of Node that it is in.
     if (this.#context.config.byParent === undefined) this.#skip(this.sources.skippedFrom(''))
+    this.#isInterrupting = this.paused === undefined
     this.#session.send('Debugger.pause', {})
   }
 
@@ -73,6 +76,7 @@ export class PromptSession {
   async #onPaused({ callFrames, reason, data }: Debugger.PausedEventDataType): Promise<void> {
     const stack = new PausedFrames(this.#session, this.sources, callFrames)
     const [top] = callFrames
+    clearTimeout(this.#stepTimer)
     if (this.#isSkipping) this.#skip([])
     const isThrow = reason === 'exception' || reason === 'promiseRejection'
     const isBreakpoint = top !== undefined && this.sources.fileOf(top) === CAPTURE_SCRIPT
@@ -85,6 +89,12 @@ export class PromptSession {
       const params = { callFrameId: top.callFrameId, expression: 'key', objectGroup: UNTIL_RESUME }
       const { result } = await this.#session.post<Runtime.EvaluateReturnType>('Debugger.evaluateOnCallFrame', params)
       await stack.keepUnder(result.objectId)
+    } else if (this.#isInterrupting && this.#context.config.byParent !== undefined) {
+      // A hot loop runs optimised code, whose variables are only copies. One step returns it to the interpreter.
+      this.#isInterrupting = false
+      // The step may never end, as in a regular expression.
+      this.#stepTimer = setTimeout(() => this.#session.send('Debugger.pause', {}), SECOND_MS)
+      return this.#session.send('Debugger.stepInto', {})
     } else if (this.#events.mayPause()) return await this.#reportPause(stack)
     this.resume()
   }

@@ -1,0 +1,60 @@
+import { rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { build } from 'rolldown'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Session } from '../nursery/debug/support/session.ts'
+import { INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
+
+const SOURCE = `import { expose, openNursery, run } from 'greenroom'
+
+interface Order {
+  item: string
+}
+
+function price(order: Order): number {
+  throw new RangeError(order.item as string)
+}
+expose(import.meta, { price })
+
+async function main(): Promise<void> {
+  await openNursery(async (nursery) => {
+    const miner = await nursery.runInActor('miner', price, { item: 'gold' })
+    const cost: number = await miner.result()
+    debugger
+    console.log('cost', cost)
+  })
+}
+if (import.meta.main) await run(main, { debug: true })
+`
+
+let project: string
+beforeAll(async () => {
+  project = await newProject()
+  await writeFile(join(project, 'shop.ts'), SOURCE)
+}, INSTALL_MS)
+afterAll(async () => await rm(project, { recursive: true, force: true }))
+
+test.each([
+  ['22.18.0', true],
+  [process.versions.node, 'inline'],
+] as const)(
+  'the installed debugger shows the source of compiled code on Node %s (source map: %s)',
+  async (version, sourcemap) => {
+    const file = join(project, 'out', 'shop.js')
+    await build({
+      input: join(project, 'shop.ts'),
+      external: ['greenroom'],
+      treeshake: false,
+      output: { file, sourcemap, minify: false },
+    })
+    using session = new Session(project, [await nodeBinary(version), file])
+    const failed = await session.see(/miner>$/)
+    expect(failed).toMatch(
+      /> +8 +throw new RangeError\(order.item as string\)[^]*order = \{ item: 'gold' \}\n → price +\S*shop.ts:8/,
+    )
+    expect(await session.type('answer 50')).toMatch(/> 16 +debugger[^]*cost = 50/)
+    await session.type('c', /cost 50/)
+    await session.expectExit(0)
+  },
+  INSTALL_MS,
+)
