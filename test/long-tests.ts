@@ -22,6 +22,7 @@ export const LONG_TESTS = [
   'nursery/process/{boot-failures,orphans,start-methods}',
   'nursery/root/signals',
   'rpc/caller/reconnect',
+  'patterns/service/drain',
   'patterns/{topic/faults,operators/libraries}',
   'cli/commands/topic',
   'rpc/codec/released-codec',

@@ -175,7 +175,7 @@ export class ConnectedObserver implements MeshObserver {
       if (!isSilence(cause)) throw cause
       throw new GreenroomError('NOT_ENDED', `${member.name} does not answer, so it cannot drain: cancel it`, { cause })
     }
-    return { complete: (await this.#ask(member, 'drain', checked.drainMs, checked.reason, this.self.name)) === true }
+    return await this.#connection.portal(member).drainActor(checked)
   }
 
   async kill(member: MemberSnapshot, options: { readonly reason?: string } = {}): Promise<void> {

@@ -1,4 +1,4 @@
-import { Cancelled } from '../../node/errors/errors.ts'
+import { Cancelled, RemoteActorError } from '../../node/errors/errors.ts'
 import { currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { CallScope } from '../../rpc/caller/call-scope.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
@@ -20,6 +20,7 @@ export class ServiceStream<T> implements AsyncIterableIterator<T, undefined>, As
   /** The first item is read ahead, because only it shows that the member has not refused the call. */
   readonly #first = Promise.withResolvers<Step<T>>()
   #isFirstTaken = false
+  #hasFailed = false
   #source: RemoteStream<T> | undefined
   #left: Cancelled | undefined
   #shared: FanOut<T> | undefined
@@ -28,7 +29,10 @@ export class ServiceStream<T> implements AsyncIterableIterator<T, undefined>, As
   constructor(scope: CallScope, route: (attempt: (stream: RemoteStream<T>) => Promise<void>) => Promise<unknown>) {
     this.#scope = scope
     this.#outcome = route(async (stream) => await this.#attempt(stream))
-    this.#outcome.catch(this.#first.reject)
+    this.#outcome.catch((error: unknown) => {
+      this.#hasFailed = true
+      this.#first.reject(error)
+    })
     this.#first.promise.catch(() => {})
   }
 
@@ -53,9 +57,11 @@ export class ServiceStream<T> implements AsyncIterableIterator<T, undefined>, As
   /** Cancels the producer and waits a bounded time for it to stop. Rejects if its clean-up throws. */
   async return(): Promise<Step<T>> {
     this.#left ??= new Cancelled('the consumer', 'it left the stream')
-    if (this.#source === undefined) {
+    if (this.#source === undefined && !this.#hasFailed) {
       this.#scope.cancel(this.#left)
-      await this.#outcome.catch(() => {})
+      await this.#outcome.catch((error: unknown) => {
+        if (error instanceof RemoteActorError) throw error
+      })
     }
     await this.#source?.return()
     return DONE

@@ -15,12 +15,6 @@ import { isStream } from '../streams/stream-sources.ts'
 import type { Task } from './task.ts'
 import { transferable } from '../codec/transferable.ts'
 
-declare module './task.ts' {
-  interface Task {
-    started: boolean
-  }
-}
-
 /** Sends exactly one reply to each of a peer's calls: on the lane, or on a separate stream if it is too large. */
 export class Replies {
   readonly #frames: FrameStream

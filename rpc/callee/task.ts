@@ -15,6 +15,8 @@ export class Task extends CancelScope {
   /** `counter` and `began` are unset for built-ins. */
   counter: CallCounter | undefined
   began: BatchTime | undefined
+  /** Whether the function was entered. Until then, the caller may safely send the call elsewhere. */
+  started = false
   #timer: HoldableTimer | undefined
 
   constructor(parent: CancelScope, id: number, functionId: string, peer: string, span?: TraceSpan) {

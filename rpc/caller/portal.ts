@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { Cancelled, GreenroomError, InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
+import { Cancelled, GreenroomError, InvalidArgument, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
 import { filterByName } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions } from '../../node/input/read-options.ts'
@@ -19,6 +19,7 @@ import type { Target } from './target.ts'
 import type { ChannelEvents } from '../streams/channel.ts'
 import { decode, encode } from '../codec/codec.ts'
 import { type AnyFunction, checkFunctionId, exposedFunction, type KnownFunction } from '../functions/exposed.ts'
+import { DRAIN_OPTIONS, type DrainOptions, type DrainOutcome } from './drain-options.ts'
 import { openCall, type OpenedCall } from './open-call.ts'
 import { type CallLimits, PendingCall } from './pending-call.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
@@ -230,6 +231,31 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   async cancelActor(options: { readonly reason?: string } = {}): Promise<void> {
     const { reason } = readOptions('portal.cancelActor', options, { reason: option.string() })
     await this.#caller.cancelActor(this.#target, CANCEL_ACTOR_ACK_MS, reason)
+  }
+
+  /**
+   * Has the actor leave its groups and finish its calls in flight, and then stop as after {@link cancelActor}. Resolves
+   * when it begins to stop. The drain goes on if this call is cancelled.
+   *
+   * @throws GreenroomError `NOT_ENDED` if the actor runs a build that cannot drain
+   * @example
+   * ```ts
+   * const { complete } = await portal.drainActor({ reason: 'a new version is out' })
+   * ```
+   */
+  async drainActor(options: DrainOptions = {}): Promise<DrainOutcome> {
+    const { reason, drainMs } = readOptions('portal.drainActor', options, DRAIN_OPTIONS)
+    // After a restart, this waits for the incarnation that is drained.
+    await this.#caller.reach(this.#target)
+    const { id } = this
+    try {
+      const complete = await this.#call(builtinId('drain'), [drainMs, reason, this.#caller.self.name])
+      this.#target.restartState?.willEnd(id)
+      return { complete: complete === true }
+    } catch (cause) {
+      if (!(cause instanceof RemoteActorError && cause.cause instanceof NotExposed)) throw cause
+      throw new GreenroomError('NOT_ENDED', `${this.name} runs a build that cannot drain: cancel it instead`, { cause })
+    }
   }
 
   /** The functions that the actor serves, with their kind. */
