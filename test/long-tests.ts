@@ -21,6 +21,7 @@ export const LONG_TESTS = [
   'nursery/events/actor-tree',
   'nursery/process/{boot-failures,orphans,start-methods}',
   'nursery/root/signals',
+  'patterns/pool/pool-processes',
   'rpc/caller/reconnect',
   'patterns/service/drain',
   'patterns/{topic/faults,operators/libraries}',

@@ -1,4 +1,4 @@
-import { InvalidArgument } from '../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
@@ -9,8 +9,8 @@ import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 /** A function id and its arguments. Objects are encoded for each task, so that no two tasks share one. */
 export type BatchEntry = readonly [functionId: string, args: readonly unknown[] | Uint8Array]
 
-/** The result of the last task that ran, unless it is in the journal. */
-export type BatchReply = readonly [] | readonly [result: unknown]
+/** The result of the last task that ran, unless it is in the journal. `draining`: the next task was refused. */
+export type BatchReply = readonly [] | readonly [result: unknown] | 'draining'
 
 /** The built-ins with which a parent's pool runs tiny tasks here, one after another. A task's error ends its batch. */
 export function batchBuiltins({ options, rpc }: ActorRuntime): Pick<BuiltinTable, 'openJournal' | 'batch'> {
@@ -27,12 +27,15 @@ export function batchBuiltins({ options, rpc }: ActorRuntime): Pick<BuiltinTable
       const scope = currentScope()
       journal.beginBatch()
       for (const [id, args] of entries as BatchEntry[]) {
-        const result = await rpc.perform(
-          peer,
-          id,
-          'value',
-          args instanceof Uint8Array ? (decode(args) as unknown[]) : args,
-        )
+        let running: unknown
+        try {
+          running = rpc.perform(peer, id, 'value', args instanceof Uint8Array ? (decode(args) as unknown[]) : args)
+        } catch (error) {
+          // Only a refusal is thrown synchronously.
+          if (error instanceof GreenroomError && error.code === 'DRAINING') return 'draining'
+          throw error
+        }
+        const result = await running
         if (!journal.append(encode(transferable(result, `the result of ${id}`)))) return [result]
         if (journal.isStopped() || scope.cancelled) break
       }

@@ -1,8 +1,10 @@
-import { ActorDied, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
+import { ActorDied, DeadlineExceeded, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { raiseAtCallSite } from '../../rpc/caller/pending-call.ts'
 import { MAX_CALL_ATTEMPTS } from '../../rpc/caller/retry.ts'
+import { isPerCallError } from '../../rpc/codec/call-site.ts'
 import { leaveArguments } from '../../rpc/streams/argument-pumps.ts'
 import type { PoolFigures } from '../../telemetry/pattern-figures.ts'
 import { Batcher } from './batcher.ts'
@@ -121,8 +123,9 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   }
 
   fail(task: PoolTask, error: unknown): void {
-    if (error !== task.cancelled?.reason) this.#counts.failed++
-    task.outcome.reject(error)
+    if (error !== task.cancelled?.error || error instanceof DeadlineExceeded) this.#counts.failed++
+    if (isPerCallError(error)) task.outcome.resolve(raiseAtCallSite(error))
+    else task.outcome.reject(error)
     this.#finish(task)
   }
 

@@ -1,6 +1,7 @@
 import { Cancelled } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
+import { addObservableInterop } from '../../rpc/streams/observable.ts'
 import { PoolTask } from './pool-task.ts'
 import type { PoolTaskOptions } from './pool-types.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -12,6 +13,10 @@ export class TaskStream implements AsyncIterableIterator<unknown, undefined>, As
   readonly #opened = Promise.withResolvers<RemoteStream<unknown> | undefined>()
   readonly #outcome: Promise<unknown>
   #isDone = false
+
+  static {
+    addObservableInterop(this.prototype)
+  }
 
   constructor(scheduler: Scheduler, functionId: string, args: readonly unknown[], options: PoolTaskOptions) {
     this.#task = new PoolTask(functionId, args, options, this.#opened.resolve)

@@ -1,9 +1,16 @@
-import { ActorDied, Cancelled, DeadlineExceeded, RemoteActorError } from '../../node/errors/errors.ts'
+import {
+  ActorDied,
+  Cancelled,
+  DeadlineExceeded,
+  type GreenroomError,
+  RemoteActorError,
+} from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { HoldableTimer, isHeld } from '../../node/scopes/holds.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { BatchEntry, BatchReply } from '../../nursery/child/serve-batches.ts'
 import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
+import { wasRefused } from '../../rpc/caller/refusals.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { PoolTask, TaskHolder } from './pool-task.ts'
@@ -63,7 +70,8 @@ export class WorkerCall implements TaskHolder {
     this.#timeout?.stop()
     const task = this.#tasks[this.#current]
     if (task !== undefined) {
-      if ('error' in reply) await this.#fail(task, reply.error)
+      if (reply === 'draining') this.#onDraining(task)
+      else if ('error' in reply) await this.#fail(task, reply.error)
       else if (reply.length === 1) this.#succeed(task, reply[0])
       else this.#sink.requeue(task)
     }
@@ -140,11 +148,19 @@ export class WorkerCall implements TaskHolder {
   }
 
   async #fail(task: PoolTask, error: unknown): Promise<void> {
+    if (wasRefused(error) && ((error as Error).cause as GreenroomError | undefined)?.code === 'DRAINING')
+      return this.#onDraining(task)
     const death = await this.#deathBehind(error)
     if (death === undefined)
       return this.#sink.fail(task, error === task.cancelled?.reason ? task.cancelled?.error : error)
     this.#worker.lose(death)
     this.#sink.lose(task, death)
+  }
+
+  /** The worker finishes its other tasks and then exits, upon which it is replaced. */
+  #onDraining(task: PoolTask): void {
+    this.#worker.isSuspect = true
+    this.#sink.lose(task, new ActorDied(this.#worker.portal, 'it was drained', { mayHaveRun: false }))
   }
 
   /** A worker that somebody stops cancels its tasks. A ping tells that from a task that threw `Cancelled` itself. */
@@ -154,6 +170,6 @@ export class WorkerCall implements TaskHolder {
     if (!(error instanceof RemoteActorError && error.cause instanceof Cancelled)) return undefined
     return (await this.#worker.answers())
       ? undefined
-      : new ActorDied(portal, `it was ${error.cause.message}`, { cause: error })
+      : new ActorDied(portal, `it was ${error.cause.message}`, { cause: error, mayHaveRun: !wasRefused(error) })
   }
 }

@@ -25,7 +25,7 @@ export class Worker {
   readonly ended: Promise<void>
   /** A `retiring` worker finishes its calls and then stops. */
   state: 'starting' | 'ready' | 'retiring' | 'stopped' = 'starting'
-  /** Set while the worker has to prove that it is alive before it gets more tasks. */
+  /** A suspect worker gets no tasks: it is draining, or has yet to prove that it is alive. */
   isSuspect = false
   /** Calls in flight. */
   load = 0

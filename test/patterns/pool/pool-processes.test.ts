@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import {
   ActorDied,
   DeadlineExceeded,
+  findActors,
   InvalidArgument,
   openPool,
   type Pool,
@@ -114,4 +115,32 @@ test('tasks of one batch share no errors and no objects', async () => {
     const list = [1, 2]
     expect(await Promise.all(ALL.map(() => pool.run(pop, list)))).toEqual(ALL.map(() => 2))
   })
+})
+
+test('a task that is cancelled inside a batch never starts, and the others do', async () => {
+  await withBatchingPool({ size: 1 }, async (pool) => {
+    const until = join(folder.path, 'go')
+    const abort = new AbortController()
+    const results = jobs({ 5: { act: 'block', until } }).map((job) =>
+      (job.n === 8 ? pool.with({ signal: abort.signal }) : pool).run(work, job),
+    )
+    setImmediate(() => abort.abort('not needed'))
+    await expect(results[8]).rejects.toBe('not needed')
+    writeFileSync(until, '')
+    expect(await Promise.all(results.toSpliced(8, 1))).toEqual(ALL.toSpliced(8, 1))
+  })
+  expect(runs()).toEqual(ALL.toSpliced(8, 1))
+})
+
+test('draining a busy worker fails no task and runs none twice', async () => {
+  let sent = 0
+  await withBatchingPool({ size: 1 }, async (pool) => {
+    const [worker] = findActors('pool')
+    function* untilReplaced(): Generator<Job> {
+      while (pool.workers.every(({ id }) => id === worker!.id)) yield { n: sent++, log: join(folder.path, 'runs') }
+    }
+    const [results] = await Promise.all([Array.fromAsync(pool.map(work, untilReplaced())), worker!.drainActor()])
+    expect(results).toHaveLength(sent)
+  })
+  expect(runs()).toEqual(Array.from({ length: sent }, (_, n) => n))
 })
