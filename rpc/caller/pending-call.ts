@@ -294,7 +294,7 @@ class CallLimiter {
  * Throws from an async function that the call's promise has adopted, so that V8 can find the awaiting functions.
  * Adoption takes one microtask, so this waits for two.
  */
-async function raiseAtCallSite(error: Error): Promise<never> {
+export async function raiseAtCallSite(error: Error): Promise<never> {
   await Promise.resolve()
   await Promise.resolve()
   throw atCallSite(error)
