@@ -1,5 +1,6 @@
 // The headline table: greenroom, a TLS socket and grpc-js between two hosts.
 import { spawnSync } from 'node:child_process'
+import { prepareChildEntry } from '../../nursery/process/child-entry.ts'
 import { whyNoNetwork } from '../../test/hosts/support/network.ts'
 import { installTools } from '../../test/support/installed.ts'
 import type { Reading } from '../driver.ts'
@@ -9,6 +10,8 @@ import { head, type NetworkRow, printed, rowOf } from './table.ts'
 import { TwoHosts } from './two-hosts.ts'
 
 const GRPC = '@grpc/grpc-js@1.14.7'
+/** The warm-up turn of each workload, as a multiple of a counted turn. */
+const WARM_UP: Readonly<Record<Work, number>> = { calls: 2, call: 0.5, records: 1.5, stream: 0.5, value: 0, beside: 0 }
 
 export function whyNoTwoHosts(): string | undefined {
   return whyNoNetwork() ?? (spawnSync('nft', ['--version']).status === 0 ? undefined : 'nftables is not installed')
@@ -24,6 +27,8 @@ export async function measureNetwork(options: Options, print: (line: string) => 
   }
   const tools = options.columns.includes('grpc') ? await installGrpc() : undefined
   const columns = options.columns.filter((column) => column !== 'grpc' || tools !== undefined)
+  // A root that had to build the boot bundle would count the bundler's memory.
+  await prepareChildEntry()
   const rounds = Math.ceil(options.rounds / 2)
   print(`\nTWO HOSTS, over TCP: medians of ${rounds} rounds. CPU and memory are sums over both ends`)
   print('child, root: greenroom, to an actor and to its root. /root, /tls, /grpc: the child over that column')
@@ -51,7 +56,7 @@ async function installGrpc(): Promise<string | undefined> {
   }
 }
 
-/** Columns take turns in rotating order. Round 0 warms up, except for the two slow workloads. */
+/** Columns take turns in rotating order. Round 0 warms up. */
 async function takeTurns(
   hosts: TwoHosts,
   columns: readonly Column[],
@@ -62,11 +67,10 @@ async function takeTurns(
   const readings = new Map<Column, Reading[]>(columns.map((column) => [column, []]))
   // A percentile needs one long round rather than several short ones.
   const last = work === 'beside' ? 1 : rounds
-  for (let round = work === 'value' || work === 'beside' ? 1 : 0; round <= last; round++) {
+  for (let round = WARM_UP[work] === 0 ? 1 : 0; round <= last; round++) {
     for (const turn of columns.keys()) {
       const column = columns[(round + turn) % columns.length]!
-      // Calls need longer than a stream until their code is optimised.
-      const reading = await hosts.measure(column, work, round === 0 && work !== 'stream' ? 2 * windowMs : windowMs)
+      const reading = await hosts.measure(column, work, round === 0 ? WARM_UP[work] * windowMs : windowMs)
       if (round > 0) readings.get(column)!.push(reading)
     }
   }

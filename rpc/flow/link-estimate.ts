@@ -44,7 +44,7 @@ export class LinkEstimate {
   addRoundTrip(ms: number): void {
     this.#roundTripMs = Math.min(this.#mayRise ? MAX_RISE * this.#roundTripMs : this.#roundTripMs, ms)
     this.#mayRise = false
-    if (ms > 1.5 * this.#roundTripMs) this.#starting = false
+    if (ms > 1.25 * this.#roundTripMs) this.#starting = false
   }
 
   /** Records that `bytes` were acknowledged within `ms`. */
