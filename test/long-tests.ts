@@ -3,6 +3,7 @@ export const LONG_TESTS = [
   // Installs, other Node versions, launchers, Wine and the soak.
   'package/*',
   'bench/bench',
+  'bench/network',
   'examples/examples',
   // Storms, fuzzing and long simulations.
   'hosts/{storm,partitions}',

@@ -218,7 +218,8 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
       const [near, far] = await pair.open()
       const [first, second] = side === 'near' ? [near, far] : [far, near]
       const [sinkOfSecond, sinkOfFirst] = [new Sink(second), new Sink(first)]
-      const queued = randomBytes(3 * MAX_STREAM_WINDOW)
+      // Far more than the window of a new stream.
+      const queued = randomBytes(3 * 1024 * 1024)
       first.send(queued)
       const closed = first.close()
       expect(() => first.send(Buffer.from('late'))).toThrow(/clos/)
