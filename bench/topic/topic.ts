@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { joinMesh, topic } from '../../index.ts'
+import { run, type Subscription, topic } from '../../index.ts'
 import { type Command, type Reading, serve } from '../driver.ts'
 import { ratePerSecond } from '../timing/load.ts'
 import { connectNats, startNats } from './nats.ts'
@@ -27,13 +27,18 @@ const directory = stack.adopt(mkdtempSync(join(tmpdir(), 'greenroom-bench-')), (
 Object.assign(process.env, { XDG_RUNTIME_DIR: directory, XDG_STATE_HOME: join(directory, 'state') })
 const { port } = stack.use(await startNats(directory))
 const nats = stack.adopt(await connectNats(directory, port), (client) => client.close())
-stack.use(await joinMesh({ mesh: MESH, profile: 'lan' }))
-const answers = await topic('done').subscribe()
+let answers: Subscription<unknown>
 let onNatsAnswer = (): void => {}
 nats.subscribe('done', { callback: () => onNatsAnswer() })
 const failed = Promise.withResolvers<never>()
-await Promise.race([Promise.all(Array.from({ length: SUBSCRIBERS }, startSubscriber)), failed.promise])
-await serve(measure, failed.promise)
+await run(
+  async () => {
+    answers = await topic('done').subscribe()
+    await Promise.race([Promise.all(Array.from({ length: SUBSCRIBERS }, startSubscriber)), failed.promise])
+    await serve(measure, failed.promise)
+  },
+  { mesh: MESH, profile: 'lan' },
+)
 
 async function startSubscriber(): Promise<void> {
   const child = fork(join(import.meta.dirname, 'subscriber.ts'), [directory, port])

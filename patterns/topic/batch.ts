@@ -1,8 +1,9 @@
+import { noteBuffer } from '../../node/system/early-gc.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 
 /** Encoded bytes of one message. */
 export const MAX_TOPIC_MESSAGE_BYTES = 1024 * 1024
-/** A batch takes no more messages once it has this weight. */
+/** The most weight in a batch, unless it has a single message. */
 export const BATCH_WEIGHT = 16 * 1024
 /** The most weight in one call, unless a single batch has more. Such a call still fits into a lane's frame. */
 export const CALL_WEIGHT = 112 * 1024
@@ -17,7 +18,7 @@ const HEADER_BYTES = 3
 export type Batch = Uint8Array
 
 export function isBatch(value: unknown): value is Batch {
-  if (!(value instanceof Uint8Array) || value.length > MAX_TOPIC_MESSAGE_BYTES + BATCH_WEIGHT) return false
+  if (!(value instanceof Uint8Array) || value.length > MAX_TOPIC_MESSAGE_BYTES + HEADER_BYTES) return false
   return value[0] === ARRAY_16 && countOf(value) > 0 && countOf(value) <= value.length - HEADER_BYTES
 }
 
@@ -36,23 +37,34 @@ function weigh(bytes: number, count: number): number {
 
 /** @throws ProtocolError if the batch is malformed */
 export function decodeBatch(batch: Batch): unknown[] {
+  // The network's chunk, the batch and any bytes in its messages.
+  noteBuffer(3 * batch.length)
   return decode(batch) as unknown[]
 }
 
 /** Collects encoded messages into a batch. */
 export class BatchWriter {
-  #buffer = Buffer.allocUnsafe(256)
+  #buffer: Buffer
   #length = HEADER_BYTES
   #count = 0
+
+  /** @param isBusy whether the batch is likely to fill up */
+  constructor(isBusy: boolean) {
+    this.#buffer = Buffer.allocUnsafeSlow(isBusy ? BATCH_WEIGHT : 64)
+  }
 
   get weight(): number {
     return this.#count === 0 ? 0 : weigh(this.#length, this.#count)
   }
 
+  fits(message: Uint8Array): boolean {
+    return weigh(this.#length + message.length, this.#count + 1) <= BATCH_WEIGHT
+  }
+
   add(message: Uint8Array): void {
     const length = this.#length + message.length
     if (length > this.#buffer.length) {
-      const larger = Buffer.allocUnsafe(Math.max(length, 4 * this.#buffer.length))
+      const larger = Buffer.allocUnsafeSlow(Math.max(length, Math.min(4 * this.#buffer.length, BATCH_WEIGHT)))
       larger.set(this.#buffer)
       this.#buffer = larger
     }
@@ -61,10 +73,11 @@ export class BatchWriter {
     this.#count += 1
   }
 
-  /** Returns the batch in memory of its own, so that it keeps no larger buffer alive. */
   finish(): Batch {
-    const batch = Buffer.allocUnsafeSlow(this.#length)
-    this.#buffer.copy(batch)
+    let batch = this.#buffer.subarray(0, this.#length)
+    // A queued batch must not keep much more memory alive than it weighs.
+    if (this.#buffer.length > 1.25 * this.weight) this.#buffer.copy((batch = Buffer.allocUnsafeSlow(this.#length)))
+    noteBuffer(this.#buffer.length)
     batch[0] = ARRAY_16
     batch.writeUInt16BE(this.#count, 1)
     return batch

@@ -52,7 +52,7 @@ export class Outbox {
         'MAX_TOPIC_MESSAGE_BYTES',
         `a message for topic '${topic}' has ${size} bytes, more than ${MAX_TOPIC_MESSAGE_BYTES}: split it, or send it in a call`,
       )
-    const writer = this.#writerFor(topic)
+    const writer = this.#writerFor(topic, encoded)
     this.#weight -= writer.weight
     writer.add(encoded)
     this.#weight += writer.weight
@@ -74,10 +74,10 @@ export class Outbox {
     this.#throwFailure()
   }
 
-  #writerFor(topic: string): BatchWriter {
+  #writerFor(topic: string, message: Uint8Array): BatchWriter {
     const open = this.#open.get(topic)
-    if (open !== undefined && open.weight < BATCH_WEIGHT) return open
-    const writer = new BatchWriter()
+    if (open?.fits(message) === true) return open
+    const writer = new BatchWriter(open !== undefined)
     this.#open.set(topic, writer)
     this.#queue.push({ topic, writer })
     this.#batchesAdded += 1

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
 import { readLines } from '../../../cli/input/read-lines.ts'
-import { run, topic } from '../../../index.ts'
+import { run, topic, waitForActor } from '../../../index.ts'
 import { take } from '../../patterns/topic/fixtures/news.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -52,6 +52,18 @@ test('Ctrl-C ends a publish that waits for input, and subscribe fails when its r
   })
   expect((await reader.waitForExit()).code).toBe(3)
   expect(reader.stderr.join()).toContain('subscribe again')
+})
+
+test('subscribe counts lost messages on standard error, and then fails', async () => {
+  await inMesh(async () => {
+    const reader = await start('subscribe', '-n', '3')
+    await reader.waitForLine('subscribed')
+    const twoUndecodable = Buffer.of(0xdc, 0, 2, 1, 2, 3)
+    await (await waitForActor('root')).call('greenroom#publish', [['lines', twoUndecodable]])
+    await topic('lines').publish('after')
+    expect((await reader.waitForExit()).code).toBe(1)
+    expect([reader.stdout, reader.stderr[1]]).toEqual([['after'], '2 messages were lost'])
+  })
 })
 
 test('lines are read from UTF-8 and UTF-16 in chunks of any size', async () => {

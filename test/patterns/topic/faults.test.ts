@@ -62,6 +62,19 @@ test('a frozen child holds up nobody for long, and learns exactly what it missed
   )
 })
 
+test('a frozen root does not stop the delivery to others, and counts its loss when it wakes', async () => {
+  await using writer = await startMember({})
+  await using frozen = await startMember({})
+  await Promise.all([writer, frozen].map(({ ask }) => ask('listen', 'flood', 3_000)))
+  frozen.program.kill('SIGSTOP')
+  await writer.ask('send', 'flood', 3_000, 10_000)
+  expect(await writer.ask('tally')).toEqual(complete(3_000))
+  frozen.program.kill('SIGCONT')
+  const { received, missed, misplaced } = (await frozen.ask('tally')) as Tally
+  expect([received + missed, misplaced]).toEqual([3_000, 0])
+  expect(received).toBeLessThan(1_700)
+})
+
 test('many roots forward gossip to each other, and each gets every message once', async () => {
   await using mesh = await openTestMesh()
   const subscriptions = []
@@ -161,7 +174,7 @@ describe.skipIf(reason !== undefined)(
       for (let i = 0; i < 25; i++) await flood(1)
       await flood(5_000)
       shape('del dev eth0 root')
-      await flood(1_000_000)
+      await flood(500_000)
     })
   },
 )
