@@ -123,7 +123,7 @@ export async function runChaos(options: ChaosOptions = {}): Promise<ChaosReport>
   })
   const first = await mesh.open()
   const schedule = given.schedule ?? planFaults(first, { seed, kinds, count, maxFaultMs, pauseMs })
-  const run = new ChaosRun(mesh, first, { seed, schedule, recoverMs, recovered, onFault })
+  const run = new ChaosRun(mesh, { seed, schedule, recoverMs, recovered, onFault })
   // A call in the invariant may have to wait out a fault and its recovery.
   const checkMs = recoverMs + Math.max(0, ...schedule.map(({ forMs }) => forMs))
   const check = async (): Promise<void> => {

@@ -63,7 +63,7 @@ export async function chaos(options: ChaosCommandOptions): Promise<number> {
     if (spared.length > 0) note(`left alone, because they have not allowed chaos: ${spared.map(showRef).join(', ')}`)
     const onFault = (fault: Fault, number: number): void =>
       note(`seed ${seed}, fault ${number} of ${schedule.length}: ${showFault(fault)}`)
-    const run = new ChaosRun(mesh, first, { seed, schedule, recoverMs, forMs, onFault })
+    const run = new ChaosRun(mesh, { seed, schedule, recoverMs, forMs, onFault })
     if (options.dryRun === true) return await printPlan(output, run.report)
     try {
       for await (const { number, outcome, why } of run.results())

@@ -28,14 +28,12 @@ interface RunOptions {
 export class ChaosRun {
   readonly #mesh: ChaosMesh
   readonly #options: RunOptions
-  readonly #plannedNames: ReadonlySet<string>
   readonly #results: FaultResult[] = []
   #overAt = 0
 
-  constructor(mesh: ChaosMesh, first: MeshSurvey, options: RunOptions) {
+  constructor(mesh: ChaosMesh, options: RunOptions) {
     this.#mesh = mesh
     this.#options = options
-    this.#plannedNames = new Set(first.selected.map(({ name }) => name))
   }
 
   /** The results so far. */
@@ -66,12 +64,13 @@ export class ChaosRun {
   }
 
   async #perform(fault: FaultResult): Promise<FaultResult> {
-    const { number, forMs } = fault
+    const { number, kind, index = 0, forMs } = fault
     let before: MeshSurvey
     let target: MemberSnapshot | undefined
     try {
       before = await this.#mesh.survey()
-      target = this.#choose(fault, before)
+      const named = before.targets[kind].filter(({ name }) => name === fault.target)
+      target = named[index % named.length]
       if (target === undefined) return { ...fault, why: `no selected actor named ${fault.target} can take it` }
       this.#results[number - 1] = { ...fault, actor: refOf(target), outcome: 'interrupted' }
       await this.#mesh.inject(fault, target, before, `seed ${this.#options.seed}, fault ${number}`)
@@ -81,19 +80,9 @@ export class ChaosRun {
     } finally {
       if (target !== undefined) this.#overAt = performance.now() + forMs + EVENT_FLUSH_MS
     }
-    await this.#options.onFault?.({ ...this.#options.schedule[number - 1]!, target: target.name, forMs }, number)
+    await this.#options.onFault?.({ ...this.#options.schedule[number - 1]!, forMs }, number)
     await this.untilOver()
     return { ...fault, actor: refOf(target), ...(await this.#awaitRecovery(fault, target, before)) }
-  }
-
-  /** An actor that came back under a new name, as a pool's worker does, stands in for the planned one. */
-  #choose({ kind, target, index = 0 }: Fault, { targets }: MeshSurvey): MemberSnapshot | undefined {
-    let actors = targets[kind].filter(({ name }) => name === target)
-    if (actors.length === 0 && this.#plannedNames.has(target))
-      actors = targets[kind].filter(
-        ({ name }) => withoutNumbers(name) === withoutNumbers(target) && !this.#plannedNames.has(name),
-      )
-    return actors[index % actors.length]
   }
 
   async #awaitRecovery(
@@ -140,10 +129,6 @@ export class ChaosRun {
 function without(members: readonly MemberSnapshot[], others: readonly MemberSnapshot[]): MemberSnapshot[] {
   const lives = new Set(others.map(lifeOf))
   return members.filter((member) => !lives.has(lifeOf(member)))
-}
-
-function withoutNumbers(name: string): string {
-  return name.replaceAll(/\d+/g, '')
 }
 
 /** Faults last real time, so this ignores a fake clock. */

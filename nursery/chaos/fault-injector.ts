@@ -5,8 +5,8 @@ import { MAX_CONNECTIONS } from '../../node/network/libp2p-node.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { EVENT_FLUSH_MS, readReason, requesterOf, showRequester } from '../runtime/requester.ts'
-import { FAULT_KINDS, MAX_FAULT_MS } from './fault.ts'
-import { LinkFault, type LinkRule, machineTime } from './link-fault.ts'
+import { FAULT_KINDS, type LinkRule, MAX_FAULT_MS } from './fault.ts'
+import { LinkFault, machineTime } from './link-fault.ts'
 
 const duration = option.milliseconds(0, MAX_FAULT_MS)
 const peerId = option.string(128)
@@ -19,6 +19,10 @@ export class FaultInjector {
   constructor(runtime: ActorRuntime) {
     this.#runtime = runtime
     runtime.atEnd(() => this.#links?.end())
+  }
+
+  get linkRule(): LinkRule | undefined {
+    return this.#links?.rule
   }
 
   /**
@@ -59,7 +63,7 @@ export class FaultInjector {
     return false
   }
 
-  /** Applies a link rule in place of the previous one. A root passes it to its descendants. */
+  /** Checks and applies a link rule from a peer. */
   async disturbLinks(peer: string, [kind, target, roots, delayMs, forMs, until]: readonly unknown[]): Promise<void> {
     await currentScope().checkpoint()
     const isForwarded = peer === this.#runtime.root && typeof until === 'number'
@@ -70,6 +74,12 @@ export class FaultInjector {
       delayMs: duration(delayMs, 'delayMs'),
       until: isForwarded ? until : machineTime() + duration(forMs, 'forMs'),
     }
+    await this.apply(rule)
+  }
+
+  /** Applies a link rule in place of the previous one. A root passes it to its descendants. */
+  async apply(rule: LinkRule): Promise<void> {
+    if (rule.until === this.linkRule?.until) return
     this.#links?.end()
     this.#links = new LinkFault(this.#runtime, rule)
     await this.#links.start()

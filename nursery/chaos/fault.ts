@@ -48,6 +48,19 @@ export interface ChaosReport {
   readonly results: readonly FaultResult[]
 }
 
+/** Says which connections a fault holds back. */
+export interface LinkRule {
+  /** `freeze` is for actors that share their thread, and so can only be silenced. */
+  readonly kind: Exclude<FaultKind, 'kill'>
+  /** The peer id of the actor that is cut off or slowed. A root's tree goes with it, except in a freeze. */
+  readonly target: string
+  /** The roots that allow chaos. Connections to other trees and to observers are left alone. */
+  readonly roots: readonly string[]
+  readonly delayMs: number
+  /** By `machineTime`, so that a busy actor which reads the rule late still ends it on time. */
+  readonly until: number
+}
+
 /** A fault in words, such as `freeze worker for 800 ms`. */
 export function showFault({ kind, target, index = 0, forMs, delayMs }: Fault): string {
   const actor = index === 0 ? target : `${target}#${index + 1}`

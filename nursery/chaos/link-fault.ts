@@ -5,22 +5,10 @@ import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { atMost } from '../runtime/teardown.ts'
-import type { FaultKind } from './fault.ts'
+import type { LinkRule } from './fault.ts'
 
 /** Milliseconds that a root waits for busy descendants before it applies a rule itself. */
 const FORWARD_MS = 250
-
-export interface LinkRule {
-  /** `freeze` is for actors that share their thread, and so can only be silenced. */
-  readonly kind: Exclude<FaultKind, 'kill'>
-  /** The peer id of the actor that is cut off or slowed. A root's tree goes with it, except in a freeze. */
-  readonly target: string
-  /** The roots that allow chaos. Connections to other trees and to observers are left alone. */
-  readonly roots: readonly string[]
-  readonly delayMs: number
-  /** By {@link machineTime}, so that a busy actor which reads the rule late still ends it on time. */
-  readonly until: number
-}
 
 /** Milliseconds on a monotonic clock that all processes of a machine share. */
 export function machineTime(): number {
@@ -42,6 +30,11 @@ export class LinkFault {
     this.#rootOf = new Map(Array.from(runtime.discovery.state.registry.actors(), ({ peerId, root }) => [peerId, root]))
   }
 
+  /** Undefined once the fault is over. */
+  get rule(): LinkRule | undefined {
+    return machineTime() < this.#rule.until ? this.#rule : undefined
+  }
+
   async start(): Promise<void> {
     const { host, self, root, discovery } = this.#runtime
     const { kind, delayMs, until } = this.#rule
@@ -50,6 +43,7 @@ export class LinkFault {
     const timer = outsideScopes(() => setTimeout(() => this.end(), leftMs))
     this.#undo.push(() => clearTimeout(timer))
     if (self.id === root) {
+      // For descendants that were booting already. Later ones inherit the rule.
       this.#undo.push(
         onDiscoveryEvent(discovery, (event) => {
           if (event.type === 'up') void this.#forward(event.actor.id)

@@ -1,3 +1,4 @@
+import type { LinkRule } from '../chaos/fault.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
 import type { Observed, RecallBounds, ObserveFilter } from '../events/observed.ts'
 import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
@@ -60,6 +61,7 @@ export interface BootMessage {
   readonly debug?: boolean | undefined
   readonly allowDebug?: boolean | undefined
   readonly allowChaos?: boolean | undefined
+  readonly linkRule?: LinkRule | undefined
   readonly startMethod: StartMethod
   readonly warmActors: number
   readonly limits: ActorLimits

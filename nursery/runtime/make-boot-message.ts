@@ -1,5 +1,6 @@
 import { encode } from '../../rpc/codec/codec.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
+import { linkRuleOf } from '../chaos/chaos-builtins.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import type { BootMessage } from '../process/boot-message.ts'
 
@@ -46,6 +47,7 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): Bo
     debug: request.debug,
     allowDebug: own.allowDebug,
     allowChaos: own.allowChaos,
+    linkRule: linkRuleOf(runtime),
     history: runtime.history?.directory,
     trace: request.trace,
     answer: request.answer,

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import type { LinkRule } from '../chaos/fault.ts'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import type { PeerHint } from '../../discovery/core/state/input.ts'
 import type { Metadata } from '../../discovery/records/metadata.ts'
@@ -54,6 +55,8 @@ export interface RuntimeOptions {
   readonly allowDebug?: boolean | undefined
   /** Whether members may inject faults into this actor. */
   readonly allowChaos?: boolean | undefined
+  /** The injected partition or delay that was in force when the parent started this actor. */
+  readonly linkRule?: LinkRule | undefined
   /** The default start method of children. */
   readonly startMethod: StartMethod
   /** Whether several actors run in this process, distinguished by their scopes. */

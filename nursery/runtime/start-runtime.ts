@@ -1,5 +1,6 @@
 import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { isTrace, tracing } from '../../node/scopes/tracing.ts'
+import { injectorOf } from '../chaos/chaos-builtins.ts'
 import { prepareChildEntry } from '../process/child-entry.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import {
@@ -59,6 +60,7 @@ async function runStages(options: RuntimeOptions, extensions: readonly Extension
     for (const extension of extensions) await extension.beforeJoin?.(runtime)
     activateRuntime(boot, runtime)
     await Promise.all([discovery.joined(), childEntry])
+    if (options.linkRule !== undefined) await (await injectorOf(runtime)).apply(options.linkRule)
     followAddresses(boot, runtime)
     // Most children start no actors, so they fill their pool only at their first spawn.
     if (options.startMethod === 'warm' && options.depth === 0) runtime.carriers.warmUp()
