@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { areaLog } from '../../node/actor/log.ts'
-import { DeadlineExceeded } from '../../node/errors/errors.ts'
-import { failAfter, MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
-import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { heldMs, HoldableTimer, SHUTDOWN } from '../../node/scopes/holds.ts'
+import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
+import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
@@ -95,10 +95,10 @@ export class Drain {
   async #prepare(askedMs: number | undefined): Promise<boolean> {
     this.#askedMs = askedMs
     const ms = this.#ms()
-    const deadline = now() + ms
+    const deadline = now() - heldMs(SHUTDOWN) + ms
     this.#discovery.metadata.leaveAll()
     const isComplete = await this.#finishCalls(ms, [...this.#callers])
-    this.#leftMs = Math.max(0, deadline - now())
+    this.#leftMs = Math.max(0, deadline + heldMs(SHUTDOWN) - now())
     if (!isComplete && !this.#discovery.scope.cancelled) {
       const running = [...new Set(this.#rpc.activeCalls().served.map(({ functionId }) => functionId))]
       const what = running.length === 0 ? 'a caller has not answered' : `still running: ${running.join(', ')}`
@@ -135,15 +135,18 @@ export class Drain {
 
   /** Returns false after a timeout or a cancel. A child that has ended, or is of an older build, has nothing to drain. */
   async #within(ms: number, what: string, work: () => Promise<boolean>): Promise<boolean> {
-    const { scope } = this.#discovery
+    const scope = new CancelScope(this.#discovery.scope)
+    const timer = new HoldableTimer(SHUTDOWN, ms, () => scope.cancel(`its ${ms} ms were over`))
     return await scope.run(async () => {
       const wait = beginWait(what)
       try {
         // A frozen peer would not acknowledge the cancel, so that is not awaited.
-        return await failAfter(ms, async () => await untilCancelled(currentScope(), work()))
-      } catch (error) {
-        return !scope.cancelled && !(error instanceof DeadlineExceeded)
+        return await untilCancelled(scope, work())
+      } catch {
+        return !scope.cancelled
       } finally {
+        timer.stop()
+        scope.close()
         endWait(wait)
       }
     })

@@ -1,9 +1,17 @@
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { ActorDied, type ActorRef, LimitExceeded, ProtocolError, RemoteActorError } from '../../node/errors/errors.ts'
+import {
+  ActorDied,
+  type ActorRef,
+  LimitExceeded,
+  NotExposed,
+  ProtocolError,
+  RemoteActorError,
+} from '../../node/errors/errors.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
 import { decodeFailure, encodeFailure } from '../codec/error-codec.ts'
 import type { ReadyRequest } from '../streams/large-values.ts'
 import { MAX_VALUE_DEPTH, transferable } from '../codec/transferable.ts'
+import { isBuiltin } from '../functions/builtins.ts'
 
 /** Targets per relay request. A larger tree needs several requests. */
 export const MAX_RELAY_TARGETS = 1_024
@@ -56,6 +64,11 @@ export class BroadcastRelay {
    */
   async perform(peer: string, request: ReadyRequest, task: CancelScope, stacks: boolean): Promise<unknown[]> {
     const { targets, call } = readRelay(request)
+    // The target sees this root as the caller, so a relayed built-in would run with the rights of its own tree.
+    if (isBuiltin(call.functionId)) {
+      this.#options.refused()
+      throw new NotExposed(call.functionId, `${call.functionId} is built in, and cannot be relayed: call it directly`)
+    }
     const running = this.#running.get(peer) ?? 0
     if (running >= MAX_RELAYS_PER_PEER) {
       this.#options.refused()

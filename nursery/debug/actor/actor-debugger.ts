@@ -92,11 +92,13 @@ export class ActorDebugger implements DebugHooks {
   async admit(peer: string, given: unknown): Promise<Target> {
     const runtime = this.#runtime
     const { purpose, as, terminal } = await authorise(runtime, peer, given)
+    if (terminal !== undefined && this.#attaching === undefined)
+      throw new GreenroomError('DEBUG_REFUSED', `${runtime.self.name} does not wait for a terminal`)
     const by = requesterOf(runtime.discovery, peer, as)
     recordAct(runtime, by, runtime.self, purpose)
     if (terminal === undefined) return await this.#startAgent().admit(peer, by)
     try {
-      this.#terminal ??= { id: terminal, agent: this.#startAgent(), via: peer }
+      this.#terminal = { id: terminal, agent: this.#startAgent(), via: peer }
       const agent = await this.#startAgent().admit(terminal, by)
       await this.#enrol(agent)
       return agent
