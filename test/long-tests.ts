@@ -22,6 +22,8 @@ export const LONG_TESTS = [
   'nursery/events/actor-tree',
   'nursery/process/{boot-failures,orphans,start-methods}',
   'nursery/root/signals',
+  'nursery/debug/{prompt,commands}',
+  'hosts/debug',
   'patterns/pool/pool-processes',
   'rpc/caller/reconnect',
   'patterns/service/drain',

@@ -39,12 +39,13 @@ export async function capture(kind: keyof typeof EXTENSIONS, given: string, opti
       )
     })
     try {
+      await using destination = handle
       await withAgent(meshView, member, kind, async (agent) => {
         await writeFile(
-          handle,
+          destination,
           kind === 'heap' ? agent.stream('heap') : agent.stream('profile', options.for ?? PROFILE_MS),
         )
-      }).finally(() => handle.close())
+      })
     } catch (error) {
       await rm(file, { force: true })
       throw error

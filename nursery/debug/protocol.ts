@@ -45,7 +45,7 @@ export interface ScopedFrame extends Frame {
 }
 
 /** A frame of a calling actor. An actor without a viewer knows only the function, and leaves `file` empty. */
-export interface CallerFrame extends Frame {
+interface CallerFrame extends Frame {
   readonly actor: string
   readonly host: string
 }

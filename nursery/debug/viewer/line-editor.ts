@@ -39,8 +39,8 @@ export class LineEditor {
       history: this.#history,
       historySize: HISTORY_LINES,
       removeHistoryDuplicates: true,
-      completer: (line: string, done: (error: null, result: CompleterResult) => void) =>
-        void events.complete(line).then((result) => this.#lines === lines && done(null, result)),
+      completer: (line: string, show: (error: null, result: CompleterResult) => void) =>
+        void events.complete(line).then((result) => this.#lines === lines && show(null, result)),
     })
     lines.on('history', (history) => (this.#history = history))
     lines.on('line', (line) => {

@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url'
-import { expect } from 'vitest'
+import assert from 'node:assert'
 import { openTerminalOf, type Terminal } from '../../../cli/support/terminal.ts'
 import { eventually } from '../../../support/eventually.ts'
 
@@ -51,8 +51,8 @@ export class Session implements Disposable {
   /** Also checks that the terminal has left raw mode. */
   async expectExit(code: number): Promise<void> {
     this.#read = 0
-    expect(await this.see(/exit code \d+/)).toContain(`exit code ${code} icanon`)
-    expect(this.text).not.toContain('Waiting for the debugger')
+    assert.match(await this.see(/exit code \d+/), new RegExp(`exit code ${code} icanon`))
+    assert.doesNotMatch(this.text, /Waiting for the debugger/)
   }
 
   [Symbol.dispose](): void {
