@@ -21,7 +21,8 @@ interface ExtensionContext {
 /** The optional parts, in the order in which their hooks run. Each imports its code only if it is enabled. */
 const EXTENSIONS: readonly ((context: ExtensionContext) => Promise<Extension | false | undefined>)[] = [
   async ({ config, rollback }) => config.metrics && (await import('./metrics.ts')).metrics(config.metrics, rollback),
-  async ({ config, files }) => config.history && (await import('../history/history-extension.ts')).history(files),
+  async ({ config, files }) =>
+    config.history && (await import('../history/history-extension.ts')).history(config.mesh, files),
   // This one looks for an OpenTelemetry SDK by itself, as it does in children.
   async () => ({ afterJoin: measureActor }),
   async ({ files }) => files && (await import('./named-mesh.ts')).namedMesh(files),

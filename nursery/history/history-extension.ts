@@ -1,5 +1,9 @@
+import { access, constants } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
+import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
+import { isDenied } from '../../discovery/rendezvous/private-files.ts'
+import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { asCause } from '../../node/history/causes.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
@@ -11,10 +15,8 @@ import { serveHistory } from './serve-history.ts'
 import { historyDirectory, historyIn, makeDirectory } from './store/history-files.ts'
 
 /** Makes a root and its descendants record their history. The root seals, copies and serves its host's log. */
-export async function history(files: MeshFiles | undefined): Promise<Extension> {
-  const directory = files === undefined ? historyDirectory(undefined) : historyIn(dirname(files.addresses))
-  // The first entry warns if the folder cannot be written.
-  await makeDirectory(directory).catch(() => {})
+export async function history(mesh: string | undefined, files: MeshFiles | undefined): Promise<Extension> {
+  const directory = await openDirectory(mesh, files)
   return {
     history: directory,
     beforeJoin(runtime) {
@@ -26,6 +28,25 @@ export async function history(files: MeshFiles | undefined): Promise<Extension> 
       runtime.atEnd(() => keeper.close())
       runtime.atEnd(recordEnd(runtime, writer))
     },
+  }
+}
+
+/** Like a mesh's other files, the history moves to the runtime directory if the state directory is read-only. */
+async function openDirectory(mesh: string | undefined, files: MeshFiles | undefined): Promise<string> {
+  const directory = files === undefined ? historyDirectory(undefined) : historyIn(dirname(files.addresses))
+  try {
+    await makeDirectory(directory)
+    await access(directory, constants.W_OK)
+    return directory
+  } catch (error) {
+    // The first entry warns if its folder cannot be written.
+    if (mesh === undefined || !isDenied(error)) return directory
+    const fallback = historyIn(meshPaths(mesh).runtime)
+    areaLog('nursery').info(
+      `${directory} is not writable, so the history is in ${fallback} and may not survive a reboot`,
+    )
+    await makeDirectory(fallback).catch(() => {})
+    return fallback
   }
 }
 
