@@ -1,10 +1,8 @@
-import { release } from '../../node/network/libp2p-internals/fast-path/release.ts'
-import { noteBuffer } from '../../node/system/early-gc.ts'
 import { ProtocolError } from '../../node/errors/errors.ts'
 import type { Reserve } from './assembly-budget.ts'
-import { decode } from '../codec/codec.ts'
+import { ItemBuffer } from './item-buffer.ts'
 import { type ReceiveWindow, WINDOW_ITEMS } from '../flow/receive-window.ts'
-import { ITEM, MAX_PIECE_BYTES, MAX_VALUE_BYTES, PIECE_BYTES, parseStreamFrame } from '../wire/protocol.ts'
+import { MAX_PIECE_BYTES, MAX_VALUE_BYTES, PIECE_BYTES } from '../wire/protocol.ts'
 import { streamWaitQueue } from '../queues/wait-queue.ts'
 
 /** A partly received large item. */
@@ -12,7 +10,7 @@ interface Assembly {
   readonly total: number
   /** Pieces received before memory for the whole item was granted. */
   pieces: Uint8Array[]
-  whole: Uint8Array | undefined
+  whole: ItemBuffer | undefined
   received: number
   /** Bytes of credit that the pieces cost so far. */
   cost: number
@@ -129,9 +127,8 @@ export class ItemReceiver {
       else if (this.#readers.length > 0) this.#demand()
       return
     }
-    assembly.whole.set(piece, assembly.received)
     assembly.received += piece.byteLength
-    release(piece)
+    assembly.whole.add(piece)
     this.#queuedBytes -= bytes
     this.#giveBack(0, bytes)
     this.#complete(assembly)
@@ -228,7 +225,7 @@ export class ItemReceiver {
 
   #assemble(assembly: Assembly): void {
     if (this.#assembly !== assembly) return
-    assembly.whole = joinPieces(assembly)
+    assembly.whole = new ItemBuffer(assembly.total, assembly.pieces)
     assembly.pieces = []
     this.#queuedBytes -= assembly.cost
     this.#giveBack(0, assembly.cost)
@@ -236,7 +233,7 @@ export class ItemReceiver {
 
   #complete(assembly: Assembly): void {
     if (assembly.received < assembly.total || assembly.whole === undefined) return
-    const value = decodeItem(assembly.whole)
+    const value = assembly.whole.finish()
     this.#assembly = undefined
     this.#release = () => {
       this.#release = undefined
@@ -249,7 +246,7 @@ export class ItemReceiver {
 
   /** Queues a large item that arrived before memory was reserved for it. It keeps its credit, like a small item. */
   #completeInWindow(assembly: Assembly): void {
-    this.#values.push(decodeItem(joinPieces(assembly)))
+    this.#values.push(new ItemBuffer(assembly.total, assembly.pieces).finish())
     this.#costs.push(assembly.cost)
     this.#assembly = undefined
     assembly.release?.()
@@ -263,27 +260,4 @@ export class ItemReceiver {
     if (assembly.whole === undefined) this.#queuedBytes -= assembly.cost
     assembly.release?.()
   }
-}
-
-/** Moves the pieces so far into a buffer for the whole item. */
-function joinPieces({ total, pieces }: Assembly): Uint8Array {
-  noteBuffer(total)
-  const whole = new Uint8Array(total)
-  let at = 0
-  for (const piece of pieces) {
-    whole.set(piece, at)
-    at += piece.byteLength
-    release(piece)
-  }
-  return whole
-}
-
-/** Decodes a reassembled item and frees its bytes. */
-function decodeItem(whole: Uint8Array): unknown {
-  // Decoding copies a value's bytes twice.
-  noteBuffer(2 * whole.byteLength)
-  const frame = parseStreamFrame(decode(whole))
-  release(whole)
-  if (frame.type !== ITEM) throw new ProtocolError('the reassembled pieces are not an ITEM frame')
-  return frame.value
 }

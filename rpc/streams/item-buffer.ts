@@ -1,0 +1,87 @@
+import { ProtocolError } from '../../node/errors/errors.ts'
+import { release } from '../../node/network/libp2p-internals/fast-path/release.ts'
+import { noteBuffer } from '../../node/system/early-gc.ts'
+import { decode } from '../codec/codec.ts'
+import { bytesHead } from '../wire/bytes-frame.ts'
+import { ITEM, parseStreamFrame } from '../wire/protocol.ts'
+
+/** How far into a frame its trailing bytes may begin. */
+const MAX_PREFIX_BYTES = 256
+/** The msgpack markers of null, and of the tag that starts a record, a set, an error or a graph. */
+const NULL = 0xc0
+const TAG = 0xd4
+/** Header sizes of a large Buffer and a large Uint8Array, by their marker. */
+const BIN_32 = 0xc6
+const HEADER_SIZES: Readonly<Record<number, number>> = { [BIN_32]: 5, 0xc9: 7 }
+
+/**
+ * Joins the pieces of a large ITEM frame. If the item, result or last argument is a Buffer or Uint8Array, the pieces go
+ * straight into it, which saves a copy and half of the memory.
+ */
+export class ItemBuffer {
+  readonly #bytes: Uint8Array
+  /** The decoded frame, if `#bytes` is its last value. */
+  readonly #frame: unknown
+  #missing: number
+
+  /** @param pieces those that have arrived, at least the first */
+  constructor(total: number, pieces: readonly Uint8Array[]) {
+    noteBuffer(total)
+    const trailing = withTrailingBytes(pieces[0]!, total)
+    this.#bytes = trailing?.bytes ?? new Uint8Array(total)
+    this.#frame = trailing?.frame
+    this.#missing = total
+    for (const piece of pieces) this.add(piece)
+  }
+
+  /** Copies the next piece and frees it. */
+  add(piece: Uint8Array): void {
+    const at = this.#bytes.byteLength - this.#missing
+    if (at < 0) this.#bytes.set(piece.subarray(-at))
+    else this.#bytes.set(piece, at)
+    this.#missing -= piece.byteLength
+    release(piece)
+  }
+
+  /** Returns the item after the last piece. @throws ProtocolError if the pieces are not an ITEM frame */
+  finish(): unknown {
+    const frame = parseStreamFrame(this.#frame ?? this.#decode())
+    if (frame.type !== ITEM) throw new ProtocolError('the reassembled pieces are not an ITEM frame')
+    return frame.value
+  }
+
+  #decode(): unknown {
+    // Decoding copies a value's bytes twice.
+    noteBuffer(2 * this.#bytes.byteLength)
+    const frame = decode(this.#bytes)
+    release(this.#bytes)
+    return frame
+  }
+}
+
+/** Decodes a frame of nested arrays that ends in bytes, leaving those bytes to be filled in. */
+function withTrailingBytes(first: Uint8Array, total: number): { frame: unknown; bytes: Uint8Array } | undefined {
+  for (let at = 0; at < MAX_PREFIX_BYTES && first[at] !== TAG; at++) {
+    const headerSize = HEADER_SIZES[first[at]!]
+    if (headerSize === undefined) continue
+    const isBuffer = first[at] === BIN_32
+    const size = total - at - headerSize
+    const header = bytesHead(ITEM, size, isBuffer).subarray(-headerSize)
+    if (Buffer.compare(header, first.subarray(at, at + headerSize)) !== 0) continue
+    let frame: unknown
+    try {
+      frame = decode(Uint8Array.of(...first.subarray(0, at), NULL))
+    } catch {
+      // The match was inside another value.
+      return undefined
+    }
+    let list: unknown[] = [frame]
+    // Bounded, because a malformed frame may decode to a cycle.
+    for (let depth = 0; depth < at && Array.isArray(list.at(-1)); depth++) list = list.at(-1) as unknown[]
+    if (list.at(-1) !== null || !Array.isArray(frame)) return undefined
+    const bytes = isBuffer ? Buffer.alloc(size) : new Uint8Array(size)
+    list[list.length - 1] = bytes
+    return { frame, bytes }
+  }
+  return undefined
+}
