@@ -14,6 +14,9 @@ export const DEAF_ROOT_MS = 100
 const ROOT_CLEANUP_MS = 550
 const CHECK_MS = 100
 
+/** One thread watches both the drain and the stop that follows it. */
+let sharedWatchdog: Worker | undefined
+
 /**
  * Calls `onExpired` when a signalled root has used up its time. The process is expected to exit, so nothing stops this.
  *
@@ -25,7 +28,7 @@ const CHECK_MS = 100
 export function startStopDeadline(runtime: ActorRuntime | undefined, onExpired: () => void): void {
   const start = performance.now()
   const graceEnd = runtime === undefined ? (): number => start : trackGracePeriods(runtime, start)
-  const watchdog = startWatchdog()
+  const watchdog = (sharedWatchdog ??= startWatchdog())
   let earliest = start + SIGNAL_GRACE_MS
   const stoppedMs = (): number => heldMs(SHUTDOWN) + skippedTime()
   const stoppedBefore = stoppedMs()
@@ -46,10 +49,9 @@ export function startStopDeadline(runtime: ActorRuntime | undefined, onExpired: 
 
 /** Drains a signalled root. A call that blocks the event loop beyond the drain and the grace period gets it killed. */
 export async function drainUnderWatchdog({ drain }: ActorRuntime): Promise<void> {
-  const watchdog = startWatchdog()
+  const watchdog = (sharedWatchdog ??= startWatchdog())
   if (debugHooks?.isAttached !== true) watchdog.postMessage(Math.min(MAX_TIMEOUT_MS, drain.limitMs + SIGNAL_GRACE_MS))
   await drain.run()
-  void watchdog.terminate()
 }
 
 /** Work that starts after the signal does not count: a loop that ignores its cancel could extend the deadline for ever. */

@@ -10,8 +10,12 @@ const SLOW_FACTOR = 2
 const SLOW_MS = 1
 /** The weight of a new sample in the moving average. */
 const SAMPLE_WEIGHT = 0.3
-/** An idle slow member gets a call again after this many lost choices, and this many times its latency. */
-const PROBE_AFTER = 50
+/**
+ * An idle slow member gets a call again after this many lost choices, and this many times its latency. The number grows
+ * with each such probe. It starts low, because a new member's first call is often slow.
+ */
+const PROBE_AFTER = 4
+const MAX_PROBE_AFTER = 64
 
 /** What one caller knows of a member's load and health. Times are by `performance.now()`. */
 export class MemberLoad {
@@ -26,6 +30,7 @@ export class MemberLoad {
   isUnreachable = false
   #sampledAt = 0
   #lostChoices = 0
+  #probeAfter = PROBE_AFTER
   #failures = 0
   #avoidMs = AVOID_MS
 
@@ -41,6 +46,7 @@ export class MemberLoad {
   /** Records the duration of a call that ends now. A quick failure must not make the member look fast. */
   sample(since: number, hasFailed: boolean): void {
     this.#sampledAt = performance.now()
+    if (this.#lostChoices === 0) this.#probeAfter = PROBE_AFTER
     this.#lostChoices = 0
     const ms = this.#sampledAt - since
     if (hasFailed && ms < this.latencyMs) return
@@ -72,8 +78,10 @@ export class MemberLoad {
 
   /** Records a choice lost for being slow. In time the latency is forgotten, or a recovery would never be seen. */
   passOver(): void {
-    if (this.running > 0 || ++this.#lostChoices < PROBE_AFTER) return
-    if (performance.now() - this.#sampledAt >= Math.min(MAX_AVOID_MS, PROBE_AFTER * this.latencyMs)) this.latencyMs = 0
+    if (this.running > 0 || ++this.#lostChoices < this.#probeAfter) return
+    if (performance.now() - this.#sampledAt < Math.min(MAX_AVOID_MS, this.#probeAfter * this.latencyMs)) return
+    this.latencyMs = 0
+    this.#probeAfter = Math.min(MAX_PROBE_AFTER, PROBE_AFTER * this.#probeAfter)
   }
 }
 

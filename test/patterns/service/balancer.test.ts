@@ -15,7 +15,7 @@ test('never chooses the most loaded member', () => {
   expect(chosen(members)).toEqual([0, 2])
 })
 
-test('passes over a slow member until the others are busy, and tries it again later', () => {
+test('passes over a slow member until the others are busy, and tries it again ever more rarely', () => {
   vi.useFakeTimers()
   const members = membersOf(2)
   members[0]!.sample(performance.now() - 10, false)
@@ -24,8 +24,13 @@ test('passes over a slow member until the others are busy, and tries it again la
   members[0]!.running = 20
   expect(chosen(members)).toEqual([1])
   members[0]!.running = 0
-  vi.advanceTimersByTime(5_000)
-  expect(chosen(members)).toEqual([0, 1])
+  for (const ms of [400, 1_600, 6_400, 6_400]) {
+    vi.advanceTimersByTime(ms - 1)
+    expect(chosen(members)).toEqual([0])
+    vi.advanceTimersByTime(1)
+    expect(chosen(members)).toEqual([0, 1])
+    members[1]!.sample(performance.now() - 100, false)
+  }
 })
 
 test('avoids a failing member for twice as long each time, unless all fail', () => {
