@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline'
 import { installTools } from '../../test/support/installed.ts'
 import { makeCertificate } from '../floors/certificate.ts'
 
-export interface NatsMessage {
+interface NatsMessage {
   readonly data: Uint8Array
   json(): unknown
 }
@@ -45,8 +45,8 @@ export async function startNats(directory: string): Promise<{ readonly port: str
 }
 
 export async function connectNats(directory: string, port: string): Promise<NatsClient> {
-  const require = createRequire(join(await installTools('@nats-io/transport-node@3.5.0'), 'index.js'))
-  const client = require('@nats-io/transport-node') as { connect(options: object): Promise<NatsClient> }
+  const load = createRequire(join(await installTools('@nats-io/transport-node@3.5.0'), 'index.js'))
+  const client = load('@nats-io/transport-node') as { connect(options: object): Promise<NatsClient> }
   return await client.connect({
     servers: `localhost:${port}`,
     tls: { ca: readFileSync(join(directory, 'cert'), 'utf8') },

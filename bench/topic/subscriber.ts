@@ -31,4 +31,5 @@ await run(
     await Promise.race([disconnected, answer(records, ({ left }) => left), answer(bytes, leftAfter)])
   },
   { mesh: MESH, profile: 'lan' },
-).finally(() => nats.close())
+)
+await nats.close()

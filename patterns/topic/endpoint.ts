@@ -54,7 +54,7 @@ export class Endpoint {
 
   /** A child's root sends on what it has received, so only a root waits for the subscribers. */
   async flushAtExit(): Promise<void> {
-    await this.#outbox.flush()
+    await this.#outbox.sent()
     if (this.router instanceof RootRouter) await this.router.flush()
   }
 
