@@ -29,7 +29,7 @@ function measure(
         ...common,
         id: `${id}-times`,
         name: ratioName,
-        unit: 'times',
+        unit: '×',
         metric: 'times',
         targets: [{ of: 'value', atLeast }],
       },

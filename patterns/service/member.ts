@@ -18,8 +18,9 @@ export class Member extends MemberLoad {
   /** Whether the member will tell this actor before it drains. Only then does it get calls. */
   isRegistered = false
   isDraining = false
-  /** Whether a call to it is being timed. Timing one at a time saves reading the clock for the others. */
-  isTimed = false
+  /** The router's handler of results, shared by all calls to this member. */
+  onResult: ((value: unknown) => unknown) | undefined
+  #isTiming = false
   readonly #runtime: ActorRuntime
   #request: Promise<void> | undefined
   #wait: Promise<void> | undefined
@@ -29,6 +30,25 @@ export class Member extends MemberLoad {
     this.#runtime = runtime
     this.record = record
     this.portal = runtime.rpc.portal(targetOf(record))
+  }
+
+  /** Samples the latency of a call. Only one call is timed at a time, so that the others cost nothing. */
+  time(outcome: Promise<unknown>): Promise<unknown> {
+    return this.#isTiming ? outcome : this.#time(outcome)
+  }
+
+  async #time(outcome: Promise<unknown>): Promise<unknown> {
+    const since = performance.now()
+    let hasFailed = true
+    this.#isTiming = true
+    try {
+      const value = await outcome
+      hasFailed = false
+      return value
+    } finally {
+      this.#isTiming = false
+      this.sample(since, hasFailed)
+    }
   }
 
   update(record: ActorRecord): void {

@@ -72,17 +72,23 @@ export class Router {
     return member?.isRegistered === true && !member.isDraining ? member : undefined
   }
 
-  /** Follows a call to a member from {@link chooseNow}. `resend` continues it after a refusal. */
-  follow(member: Member, outcome: Promise<unknown>, resend: (refusal: unknown) => Promise<unknown>): Promise<unknown> {
-    const since = this.#begin(member, true)
-    return outcome.then(
-      (value) => this.#succeed(member, since, value),
-      (error: unknown) => {
-        this.#fail(member, since, error)
-        if (wasRefused(error)) return resend(error)
-        throw this.#count(error)
-      },
-    )
+  /** Follows a call to a member from {@link chooseNow}. `onError` must call {@link fail}. */
+  follow(member: Member, outcome: Promise<unknown>, onError: (error: unknown) => Promise<unknown>): Promise<unknown> {
+    member.running += 1
+    member.onResult ??= this.#succeed.bind(this, member)
+    return member.time(outcome).then(member.onResult, onError)
+  }
+
+  /** Ends an attempt that has failed. */
+  fail(member: Member, error: unknown): void {
+    member.running -= 1
+    this.#blame(member, error)
+  }
+
+  /** Counts a call's final error, and returns it. */
+  count(error: unknown): unknown {
+    if (!(error instanceof Cancelled)) this.#failed += 1
+    return error
   }
 
   /** Tries members until one has taken the call. */
@@ -93,13 +99,12 @@ export class Router {
     try {
       for (let runs = 1, isRetry = failures.size > 0; ; isRetry = true) {
         const member = await this.#reserve(call)
-        member.running -= 1
         if (isRetry) this.#retried += 1
-        const since = this.#begin(member, !call.isStream && call.isRepeatable)
         try {
-          return this.#succeed(member, since, await call.attempt(member.portal))
+          const outcome = call.attempt(member.portal)
+          return this.#succeed(member, await (call.isStream ? outcome : member.time(outcome)))
         } catch (error) {
-          this.#fail(member, since, scope.explain(error))
+          this.fail(member, scope.explain(error))
           if (!call.isRepeatable) throw error
           failures.set(member, error)
           if (wasRefused(error)) continue
@@ -108,7 +113,7 @@ export class Router {
         }
       }
     } catch (error) {
-      this.#count(scope.explain(error))
+      this.count(scope.explain(error))
       // NO_MEMBER or a refusal would say that the call has not run.
       throw lost === undefined || !(wasRefused(error) || isNoMember(error)) ? error : lost
     } finally {
@@ -170,31 +175,11 @@ export class Router {
     }
   }
 
-  /** Returns the time if this call is timed, and otherwise 0. */
-  #begin(member: Member, mayBeTimed: boolean): number {
-    member.running += 1
-    if (member.isTimed || !mayBeTimed) return 0
-    member.isTimed = true
-    return performance.now()
-  }
-
-  #end(member: Member, since: number, hasFailed: boolean): void {
+  #succeed(member: Member, value: unknown): unknown {
     member.running -= 1
-    if (since === 0) return
-    member.isTimed = false
-    member.sample(since, hasFailed)
-  }
-
-  #succeed(member: Member, since: number, value: unknown): unknown {
-    this.#end(member, since, false)
     member.succeeded()
     this.#succeeded += 1
     return value
-  }
-
-  #fail(member: Member, since: number, error: unknown): void {
-    this.#end(member, since, true)
-    this.#blame(member, error)
   }
 
   #blame(member: Member, error: unknown): void {
@@ -206,12 +191,6 @@ export class Router {
       const all = this.members.select()
       if (2 * (all.filter(({ isAvoided }) => isAvoided).length + 1) <= all.length) member.avoid(false)
     }
-  }
-
-  /** Counts a call's final error, and returns it. */
-  #count(error: unknown): unknown {
-    if (!(error instanceof Cancelled)) this.#failed += 1
-    return error
   }
 
   #noMemberError({ where }: ServiceOptions, waitMs: number, cause: unknown): GreenroomError {

@@ -8,6 +8,7 @@ import type { CallOptions } from '../../rpc/caller/call-options.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import type { RunResult } from '../../rpc/caller/call-types.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
+import { wasRefused } from '../../rpc/caller/refusals.ts'
 import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
 import { transferableArguments } from '../../rpc/caller/request.ts'
 import { atCallSite } from '../../rpc/codec/call-site.ts'
@@ -99,7 +100,7 @@ export class Service {
   #callNow(fn: AnyFunction, functionId: string, args: unknown[]): Promise<unknown> | undefined {
     const options = this.#options
     const { retry, signal, timeout } = options
-    if (retry !== undefined || args.some(isStream)) return undefined
+    if (retry !== undefined) return undefined
     try {
       const router = routersOfActors.get(currentRuntime())?.of(this.group)
       const member = router?.chooseNow(options)
@@ -107,9 +108,11 @@ export class Service {
       const hasLimits = signal !== undefined || timeout !== undefined
       const portal = hasLimits ? member.portal.with({ signal, timeout } as CallOptions) : member.portal
       const deadline = timeout === undefined ? undefined : now() + timeout
-      return router.follow(member, portal.run(fn, ...args) as Promise<unknown>, async (refusal) => {
+      return router.follow(member, portal.run(fn, ...args) as Promise<unknown>, (error) => {
+        router.fail(member, error)
+        if (!wasRefused(error) || args.some(isStream)) throw router.count(error)
         const rest = deadline === undefined ? this : this.with({ timeout: Math.max(0, Math.ceil(deadline - now())) })
-        return await rest.#callInSteps(functionId, args, new Map([[member, refusal]]))
+        return rest.#callInSteps(functionId, args, new Map([[member, error]]))
       })
     } catch (error) {
       return Promise.reject(error)

@@ -147,7 +147,9 @@ test('draining a busy worker of a pool fails no task', async () => {
     }
     await pool.run(who)
     const results = Array.fromAsync(pool.map(echo<number>, inputs()))
-    expect(await (await waitForActor('worker')).drainActor()).toEqual({ complete: true })
+    const worker = await waitForActor('worker')
+    await eventually('tasks run in batches', async () => (await worker.stats()).served.succeeded > 2_000)
+    expect(await worker.drainActor()).toEqual({ complete: true })
     await pool.run(who)
     load.isOver = true
     expect((await results).filter((value, i) => value !== i)).toEqual([])
