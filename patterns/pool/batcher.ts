@@ -14,9 +14,13 @@ export const MAX_POOL_BATCH_BYTES = 48 * 1024
 export class Batcher {
   readonly #taskMs = new Map<string, number>()
 
-  /** Records how long each of these tasks took, with its share of the round trip. */
-  record(tasks: readonly PoolTask[], msEach: number): void {
-    for (const { functionId } of tasks) this.#taskMs.set(functionId, msEach)
+  /** Records how long a call with these tasks took. */
+  record(tasks: readonly PoolTask[], callMs: number): void {
+    // A short call is mostly round trip, so it is a reason to try a larger batch and never a smaller one.
+    const isShort = callMs < POOL_BATCH_MS
+    const ms = callMs / (isShort ? tasks.length + 1 : tasks.length)
+    for (const { functionId } of tasks)
+      this.#taskMs.set(functionId, isShort ? Math.min(ms, this.#expectedMs(functionId)) : ms)
   }
 
   /** How many tasks of this function fill a batch. */

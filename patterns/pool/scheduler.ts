@@ -190,7 +190,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     worker.beginCall()
     const began = performance.now()
     const started = await call.run()
-    if (worker.journal !== undefined) this.#batcher.record(started, (performance.now() - began) / started.length)
+    if (worker.journal !== undefined) this.#batcher.record(started, performance.now() - began)
     this.#calls.delete(call)
     this.workers.release(worker)
     this.wake()

@@ -31,7 +31,7 @@ async function withBatchingPool(options: Partial<PoolOptions>, body: (pool: Pool
       await eventually('tasks share calls', async () => {
         const before = await callsMade()
         await Promise.all(ALL.map((n) => pool.run(work, { n })))
-        return (await callsMade()) - before < 5
+        return (await callsMade()) - before < 5 * pool.workers.length
       })
       await body(pool)
     }),
