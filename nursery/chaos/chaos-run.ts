@@ -10,6 +10,11 @@ import type { ChaosReport, Fault, FaultResult } from './fault.ts'
 
 /** Default milliseconds that the mesh has to recover from one fault. */
 export const RECOVER_MS = 30_000
+/**
+ * A recovery must last for a quarter of the fault's time, up to this many milliseconds. Actors that were given up during
+ * a long fault look healthy for a moment after it.
+ */
+export const MAX_STABLE_MS = 2_000
 /** The shortest pause between two recovery checks. It grows to a twentieth of the time waited. */
 const POLL_MS = 20
 
@@ -86,32 +91,38 @@ export class ChaosRun {
   }
 
   async #awaitRecovery(
-    { kind }: Fault,
+    { kind, forMs }: Fault,
     target: MemberSnapshot,
     before: MeshSurvey,
   ): Promise<Pick<FaultResult, 'outcome' | 'recoveryMs' | 'ended' | 'why'>> {
     const waited = (): number => Math.max(0, performance.now() - this.#overAt)
     let after = before
-    let why: string | undefined = 'the recovery check did not finish'
+    let recoveryMs: number | undefined
+    let why = 'the recovery check did not finish'
     const check = async (): Promise<string | undefined> => {
       after = await this.#mesh.survey()
       const isListed = after.members.some((member) => lifeOf(member) === lifeOf(target))
       if (isListed && kind === 'kill') return `${target.name} is still listed`
       if (isListed) await this.#mesh.reach([target])
-      return await this.#whyNotRecovered(before, after)
+      else if (kind !== 'kill' && target.parent === null && !after.roots.some(({ name }) => name === target.name))
+        return `${target.name} is not back in the mesh`
+      const found = await this.#whyNotRecovered(before, after)
+      // The user's check may have waited for more changes.
+      if (found === undefined && this.#options.recovered !== undefined) after = await this.#mesh.survey()
+      return found
     }
     await failAfterLoopTime(this.#options.recoverMs, async () => {
       for (;;) {
         const found = await untilCancelled(currentScope(), check()).catch(describeError)
         currentScope().throwIfCancelled()
-        if ((why = found) === undefined) return
+        why = found ?? why
+        recoveryMs = found === undefined ? (recoveryMs ?? waited()) : undefined
+        if (recoveryMs !== undefined && waited() + POLL_MS >= recoveryMs + Math.min(MAX_STABLE_MS, forMs / 4)) return
         await waitUntil(performance.now() + Math.max(POLL_MS, waited() / 20))
       }
     }).catch(() => currentScope().throwIfCancelled())
     const ended = without(before.members, after.members).map(refOf)
-    return why === undefined
-      ? { outcome: 'recovered', recoveryMs: Math.round(waited()), ended }
-      : { outcome: 'unrecovered', why, ended }
+    return recoveryMs === undefined ? { outcome: 'unrecovered', why, ended } : { outcome: 'recovered', recoveryMs: Math.round(recoveryMs), ended }
   }
 
   async #whyNotRecovered(before: MeshSurvey, after: MeshSurvey): Promise<string | undefined> {
