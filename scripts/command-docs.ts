@@ -62,6 +62,7 @@ const EXAMPLES = [
   'history --actor frank --type act,ended',
   'why chorus',
   'drain gretchen',
+  'chaos --seed 7 --for 10s --pause 3s --dry-run',
   'level debug lion --for 5m --json',
   'bench berlin --for 200ms --json',
   'invite --uses 1 --address 192.0.2.1:4001/p2p/12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb',
@@ -116,7 +117,10 @@ async function startMesh(): Promise<void> {
     await startAndWait([program, 'stage', total, name, ...actors], `${name} is ready`)
   })
   await Promise.all(ready)
-  await startAndWait([command, 'up', '--name', 'berlin', '--listen', '/ip4/127.0.0.1/tcp/0'], 'berlin is up')
+  await startAndWait(
+    [command, 'up', '--name', 'berlin', '--allow-chaos', '--listen', '/ip4/127.0.0.1/tcp/0'],
+    'berlin is up',
+  )
 }
 
 async function startAndWait(args: string[], words: string): Promise<void> {

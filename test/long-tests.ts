@@ -9,6 +9,8 @@ export const LONG_TESTS = [
   'hosts/{storm,partitions}',
   'simulator/{simulation,mutants/mutations,targets/targets}',
   'nursery/random-deaths',
+  '{hosts,testing}/chaos',
+  'nursery/chaos/command',
   'discovery/core/{core-fuzz,healing}',
   'rpc/wire/{fuzz-frames,fuzz-live,hostile-peer}',
   'node/network/libp2p-internals/fast-path-{soak,hostile,fallback}',

@@ -122,7 +122,9 @@ export class ChaosRun {
       }
     }).catch(() => currentScope().throwIfCancelled())
     const ended = without(before.members, after.members).map(refOf)
-    return recoveryMs === undefined ? { outcome: 'unrecovered', why, ended } : { outcome: 'recovered', recoveryMs: Math.round(recoveryMs), ended }
+    return recoveryMs === undefined
+      ? { outcome: 'unrecovered', why, ended }
+      : { outcome: 'recovered', recoveryMs: Math.round(recoveryMs), ended }
   }
 
   async #whyNotRecovered(before: MeshSurvey, after: MeshSurvey): Promise<string | undefined> {

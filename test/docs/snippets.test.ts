@@ -10,6 +10,7 @@ const GUIDES = [
   'actors',
   'calls',
   'cancellation',
+  'chaos',
   'embedding',
   'lifetimes',
   'observing',
