@@ -15,7 +15,7 @@ expose(import.meta, { say })
 if (import.meta.main) await run(async () => {
   const batches = batch(await news.subscribe(), { size: 3 })
   for (const startMethod of ['process', 'thread'])
-    await openNursery((nursery) => nursery.runInActor('speaker', say, startMethod), { startMethod })
+    await openNursery((nursery) => nursery.runInActor({ name: 'speaker', startMethod }, say, startMethod))
   await promisify(exec)('echo pipe | node_modules/.bin/greenroom publish --mesh news news')
   console.log((await batches.next()).value.join())
   console.log(await (await fetch(currentActor().metricsUrl)).text())
