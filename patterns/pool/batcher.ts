@@ -4,8 +4,8 @@ import { encode } from '../../rpc/codec/codec.ts'
 import { isPlain } from '../../rpc/codec/transferable.ts'
 import type { PoolTask } from './pool-task.ts'
 
-/** Milliseconds of expected work in one batch. */
-export const POOL_BATCH_MS = 4
+/** Milliseconds of expected work in one batch. It exceeds the time that a busy machine takes to wake a worker. */
+export const POOL_BATCH_MS = 12
 export const MAX_POOL_BATCH = 256
 /** Bytes of arguments in one batch, roughly. */
 export const MAX_POOL_BATCH_BYTES = 48 * 1024

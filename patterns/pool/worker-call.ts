@@ -17,7 +17,7 @@ import type { PoolTask, TaskHolder } from './pool-task.ts'
 import type { Worker } from './worker.ts'
 
 /** Milliseconds after which the tasks of a batch that have not started go back to the queue. */
-export const POOL_RECALL_MS = 10
+export const POOL_RECALL_MS = 20
 
 /** Receives each task of a call exactly once. */
 export interface TaskSink {
