@@ -1,4 +1,4 @@
-import { type ClockTimer, runningTime, skippedTime, startTimer, stopTimer } from './clock.ts'
+import { type ClockTimer, now, runningTime, skippedTime, startTimer, stopTimer } from './clock.ts'
 
 /* A debugger holds the scopes, calls and children that wait for a stopped actor. Their timers leave out that time. */
 
@@ -50,6 +50,16 @@ export function afterHolds(owner: object, deadline: number): number {
 /** Starts a timer that a fake clock does not control. */
 export function startRealTimer(ms: number, due: () => void): NodeJS.Timeout {
   return setTimeout(due, ms)
+}
+
+/**
+ * Call this when a deadline's plain timer fires. If a hold or a pause has moved the deadline, it returns a timer for the
+ * rest. Calls use this, because a {@link HoldableTimer} for each would slow them.
+ */
+export function postpone(owner: object, deadline: number, due: () => void): HoldableTimer | undefined {
+  const leftMs = deadline + heldMs(owner) - now()
+  const isMoved = isHeld(owner) || (leftMs >= 1 && heldMs(owner) + skippedTime() > 0)
+  return isMoved ? new HoldableTimer(owner, Math.max(0, leftMs), due) : undefined
 }
 
 /** A timeout that leaves out the time in which its owner is held or this thread is paused. */

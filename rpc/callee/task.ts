@@ -1,9 +1,9 @@
 import { type CallRef, CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { now } from '../../node/scopes/clock.ts'
+import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { type ActorRef, Cancelled, DeadlineExceeded } from '../../node/errors/errors.ts'
 import type { TraceSpan } from '../../node/scopes/tracing.ts'
 import type { CallCounter, BatchTime } from '../stats/stats.ts'
-import { HoldableTimer } from '../../node/scopes/holds.ts'
+import { postpone } from '../../node/scopes/holds.ts'
 
 /** An incoming call, and the cancel scope that it runs in. */
 export class Task extends CancelScope {
@@ -17,7 +17,7 @@ export class Task extends CancelScope {
   began: BatchTime | undefined
   /** Whether the function was entered. Until then, the caller may safely send the call elsewhere. */
   started = false
-  #timer: HoldableTimer | undefined
+  #timer: NodeJS.Timeout | ClockTimer | undefined
 
   constructor(parent: CancelScope, id: number, functionId: string, peer: string, span?: TraceSpan) {
     super(parent)
@@ -34,14 +34,18 @@ export class Task extends CancelScope {
   /** Cancels the task at the caller's deadline. */
   arm(timeoutMs: number, self: ActorRef): void {
     const ms = Math.min(timeoutMs, 2 ** 31 - 1)
-    this.deadline = now() + ms
-    const why = `the caller's deadline of ${ms} ms is over`
-    const late = (): void => this.cancel(new Cancelled(self.name, why, { cause: new DeadlineExceeded(ms) }))
-    this.#timer = new HoldableTimer(this, ms, late)
+    const deadline = (this.deadline = now() + ms)
+    const late = (): void => {
+      this.#timer = postpone(this, deadline, late)
+      if (this.#timer !== undefined) return
+      const why = `the caller's deadline of ${ms} ms is over`
+      this.cancel(new Cancelled(self.name, why, { cause: new DeadlineExceeded(ms) }))
+    }
+    this.#timer = startTimer(ms, late)
   }
 
   override close(): void {
-    this.#timer?.stop()
+    if (this.#timer !== undefined) stopTimer(this.#timer)
     super.close()
   }
 }

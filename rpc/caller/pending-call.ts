@@ -1,7 +1,7 @@
 import { CancelListener } from '../../node/scopes/cancel-listener.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError, noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { now } from '../../node/scopes/clock.ts'
+import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { ActorDied, type ActorRef, Cancelled, DeadlineExceeded, RemoteActorError } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { TraceSpan } from '../../node/scopes/tracing.ts'
@@ -11,7 +11,7 @@ import { atCallSite, isPerCallError } from '../codec/call-site.ts'
 import type { CallKind, StreamArgument } from '../wire/protocol.ts'
 import type { CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
 import type { ValueGraph } from '../codec/encode-graph.ts'
-import { afterHolds, HoldableTimer, isHeld } from '../../node/scopes/holds.ts'
+import { afterHolds, isHeld, postpone } from '../../node/scopes/holds.ts'
 
 /** Milliseconds that a cancelled call waits for the remote task to end. */
 export const CANCEL_ACK_MS = 1_000
@@ -253,7 +253,7 @@ class CallLimiter {
   readonly deadline: number
   readonly #signal: AbortSignal | undefined
   #call: PendingCall | undefined
-  #timer: HoldableTimer | undefined
+  #timer: NodeJS.Timeout | ClockTimer | undefined
   #reason: Cancelled | undefined
   #error: unknown
 
@@ -267,13 +267,16 @@ class CallLimiter {
     if (signal?.aborted === true) return this.#onAbort()
     signal?.addEventListener('abort', this.#onAbort, { once: true })
     if (timeout === undefined) return
-    this.#timer = new HoldableTimer(call, timeout, () =>
-      this.#cancel(`its ${timeout} ms were over`, new DeadlineExceeded(timeout, call.doing)),
-    )
+    const late = (): void => {
+      this.#timer = postpone(call, this.deadline, late)
+      if (this.#timer === undefined)
+        this.#cancel(`its ${timeout} ms were over`, new DeadlineExceeded(timeout, call.doing))
+    }
+    this.#timer = startTimer(timeout, late)
   }
 
   disarm(): void {
-    this.#timer?.stop()
+    stopTimer(this.#timer)
     this.#signal?.removeEventListener('abort', this.#onAbort)
   }
 
