@@ -63,7 +63,13 @@ test('a cancel reaches a call that waits for its turn: it never begins', async (
   await eventually('they have run', () => many.frames.length === 60)
   expect(events).toHaveLength(59)
   expect(events).not.toContain('call 59')
-  expect(many.frames.at(-1)).toMatchObject([FAILURE, 59, { thrown: { error: { message: expect.any(String) } } }])
+  expect(many.frames.at(-1)).toMatchObject([
+    FAILURE,
+    59,
+    { thrown: { error: { message: expect.any(String) } } },
+    null,
+    true,
+  ])
 })
 
 test('calls that wait for their turn count as running: one more than MAX_TASKS_PER_PEER is refused at once', async () => {
