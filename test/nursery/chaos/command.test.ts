@@ -60,6 +60,8 @@ test.each(['freeze', 'partition'])('a %s undoes itself after the command is kill
   await openNursery(async (nursery) => {
     const clerk = await nursery.startActor('clerk', { modules: [staff], on: 'berlin' })
     await clerk.run(echo, 'hi')
+    // The command may ask either root for the members.
+    await waitForActor('clerk')
     const target = kind === 'freeze' ? 'clerk' : 'berlin'
     const command = await startGreenroom(
       ...chaos(`--seed 1 --for 3s --max-fault 10m --kinds ${kind} -w name=${target}`),
