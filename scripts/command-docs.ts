@@ -93,6 +93,11 @@ async function newExamples(): Promise<Map<string, readonly string[]>> {
       const [name = ''] = line.split(' ')
       outputs.set(name, [...(outputs.get(name) ?? []), await example(line)])
     }
+    const subscribed = Promise.withResolvers<void>()
+    const received = example('subscribe news --first 2', subscribed.resolve)
+    await Promise.race([subscribed.promise, received])
+    outputs.set('publish', [await example('publish news hello world')])
+    outputs.set('subscribe', [await received])
     outputs.set('watch', [await screenExample()])
     return outputs
   } finally {
@@ -133,8 +138,12 @@ async function startAndWait(args: string[], words: string): Promise<void> {
   child.stdout.resume()
 }
 
-async function run(args: readonly string[]): Promise<{ readonly text: string; readonly code: number | null }> {
+async function run(
+  args: readonly string[],
+  onStderr = (): void => {},
+): Promise<{ readonly text: string; readonly code: number | null }> {
   const child = spawn(process.execPath, [command, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] })
+  child.stderr.once('data', onStderr)
   let text = ''
   for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', (part) => (text += part))
   const late = setTimeout(() => child.kill('SIGKILL'), LIMIT_MS)
@@ -143,8 +152,8 @@ async function run(args: readonly string[]): Promise<{ readonly text: string; re
   return { text: text.trimEnd(), code }
 }
 
-async function example(line: string): Promise<string> {
-  const { text, code } = await run(line.split(' '))
+async function example(line: string, onStderr?: () => void): Promise<string> {
+  const { text, code } = await run(line.split(' '), onStderr)
   if (code !== 0) throw new Error(`greenroom ${line} exited with ${code}: ${text}`)
   const lines = (line.endsWith('--json') ? compactJson(text) : text).split('\n')
   const shown = lines.length > MAX_LINES ? [...lines.slice(0, MAX_LINES), '…'] : lines
