@@ -1,6 +1,6 @@
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { decode, encode } from '../../rpc/codec/codec.ts'
+import { decode, encodeInPlace } from '../../rpc/codec/codec.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
 import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
 import { JournalWriter } from '../process/batch-journal.ts'
@@ -36,7 +36,7 @@ export function batchBuiltins({ options, rpc }: ActorRuntime): Pick<BuiltinTable
           throw error
         }
         const result = await running
-        if (!journal.append(encode(transferable(result, `the result of ${id}`)))) return [result]
+        if (!journal.append(encodeInPlace(transferable(result, `the result of ${id}`)))) return [result]
         if (journal.isStopped() || scope.cancelled) break
       }
       return []
