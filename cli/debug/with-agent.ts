@@ -36,7 +36,9 @@ export async function withAgent<T>(
     listen: ['/ip4/0.0.0.0/tcp/0'],
   })
   try {
-    const dialled = await moveOnAfter(DIAL_VIEWER_MS, () => agent.call('dialBack', node.target())).catch(() => undefined)
+    const dialled = await moveOnAfter(DIAL_VIEWER_MS, () => agent.call('dialBack', node.target())).catch(
+      () => undefined,
+    )
     if (dialled?.cancelled !== false) return await body(agent)
     await using direct = new AgentClient(node.rpc.portal({ ...target, addresses: [] }))
     return await body(direct)
