@@ -24,17 +24,22 @@ async function bench(...args: readonly string[]): Promise<Program> {
   return program
 }
 
-/** Three runs, each well below the limit of a test: cold calls, spawns and whole lives start many processes. */
+/** Several runs, each well below the limit of a test: cold calls, spawns and whole lives start many processes. */
 const SPAWNING = ['cold', 'spawn']
 const LIVES = ['warm', 'thread', 'many', 'threads', 'cancel', 'reap', 'idle']
 const MESH = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('discovery-'))
 const HOSTS = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('hosts-'))
+const FAMILIES = ['network', 'values', 'pool', 'service', 'topic', 'history']
+  .map((family) =>
+    MEASURES.filter(({ id, whyNot }) => id.startsWith(family) && whyNot?.() === undefined).map(({ id }) => id),
+  )
+  .filter((ids) => ids.length > 0)
 const STEADY = MEASURES.map(({ id }) => id).filter(
-  (id) => ![...SPAWNING, ...LIVES, ...MESH].includes(id) && !id.startsWith('hosts-'),
+  (id) => ![...SPAWNING, ...LIVES, ...MESH, ...HOSTS, ...FAMILIES.flat()].includes(id),
 )
 const onHosts = whyNoNetwork() === undefined ? [{ ids: HOSTS }] : []
 
-test.each([{ ids: STEADY }, { ids: SPAWNING }, { ids: LIVES }, { ids: MESH }, ...onHosts])(
+test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids })), ...onHosts])(
   'one run measures every row of $ids on every pair',
   { timeout: 2 * LIMIT },
   async ({ ids }) => {
