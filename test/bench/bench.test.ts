@@ -31,7 +31,7 @@ const MESH = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('discover
 const HOSTS = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('hosts-'))
 const FAMILIES = ['network', 'values', 'pool', 'service', 'topic', 'history']
   .map((family) =>
-    MEASURES.filter(({ id, whyNot }) => id.startsWith(family) && whyNot?.() === undefined).map(({ id }) => id),
+    MEASURES.filter((one) => one.id.startsWith(family) && one.whyNot?.() === undefined).map(({ id }) => id),
   )
   .filter((ids) => ids.length > 0)
 const STEADY = MEASURES.map(({ id }) => id).filter(
