@@ -79,7 +79,7 @@ test('an actor that does not hear its cancel is ended by the ladder of who start
       const impatient = await opened.startActor('given up', { modules })
       await opened.startActor('a sibling', { modules })
       // Its orderly exit must not race the short grace period.
-      const asker = await opened.startActor('asker', { modules, shutdownMs: 10_000 })
+      const asker = await opened.startActor('asker', { modules, shutdownMs: 2_000 })
       const asked = failureOf(asker.run(deafenAndCancel, 'a sibling', join(folder, 'sibling')))
       await deafen(impatient, join(folder, 'given up'))
       expect(await moveOnAfter(10, async () => await impatient.cancelActor())).toMatchObject({ cancelled: true })
