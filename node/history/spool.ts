@@ -1,4 +1,4 @@
-import { hash } from 'node:crypto'
+import { createHash } from 'node:crypto'
 import { closeSync, fstatSync, openSync, statSync, writeSync } from 'node:fs'
 
 /** All processes of a host append to this file. */
@@ -13,7 +13,7 @@ export const MAX_SPOOL_BYTES = 8 * 1024 * 1024
 const MAX_ATTEMPTS = 4
 
 export function spoolChecksum(json: string): string {
-  return hash('sha256', json).slice(0, 8)
+  return createHash('sha256').update(json).digest('hex').slice(0, 8)
 }
 
 /**
