@@ -22,7 +22,8 @@ let inherited: number[] = []
  * The last entry is the debug pipe, which only this child gets.
  */
 export function guardSocketsForChild(): ('pipe' | 'overlapped' | number)[] {
-  return ['pipe', ...inherited, 'overlapped']
+  // Only Windows needs 'overlapped', and Node does not close such a pipe when a spawn throws.
+  return ['pipe', ...inherited, process.platform === 'win32' ? 'overlapped' : 'pipe']
 }
 
 /**
