@@ -52,6 +52,7 @@ export {
   LimitExceeded,
   NameTaken,
   NotExposed,
+  NotGranted,
   ProtocolError,
   RemoteActorError,
   TaskFailed,

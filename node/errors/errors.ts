@@ -121,6 +121,20 @@ export class NotExposed extends GreenroomError {
   }
 }
 
+/**
+ * The caller lacks a right, so the request was not started. The message has the command that gives the right. Code
+ * `NOT_GRANTED`.
+ */
+export class NotGranted extends GreenroomError {
+  /** The missing right, such as `call shop#price`. Undefined if no grant can allow the request. */
+  readonly right: string | undefined
+
+  constructor(right: string | undefined, message: string) {
+    super('NOT_GRANTED', message)
+    this.right = right
+  }
+}
+
 /** An actor did not acknowledge a cancellation in time, so its parent must force it to stop. Code `ACTOR_TOO_SLOW`. */
 export class ActorTooSlow extends GreenroomError {
   readonly actor: ActorRef

@@ -1,0 +1,94 @@
+// What each request needs. `decide` compares it with what the sender holds.
+import { builtinId, type BuiltinName, isBuiltin } from '../functions/builtins.ts'
+import { CALL, CANCEL, CANCEL_ACTOR, DESCRIBE, KINSHIP, type LaneRequest, STATS } from '../wire/protocol.ts'
+import type { Right } from './rights.ts'
+
+/**
+ * A right, or one of:
+ *
+ * - `nothing`: any connected peer, guests included
+ * - `membership`: any member, for the mesh's own upkeep
+ * - `any call`: the right to call at least one function
+ * - `own tree`: cannot be granted
+ */
+export type Need = Right | 'nothing' | 'membership' | 'any call' | 'own tree'
+
+/** Requests on a lane. Replies and stream frames belong to a call, and have no effect without one. */
+export const FRAME_NEEDS = {
+  [CALL]: needsOfCall,
+  /** It reaches only the sender's own calls. */
+  [CANCEL]: 'nothing',
+  [CANCEL_ACTOR]: 'end',
+  /** The reply lists only the functions that the sender may call. */
+  [DESCRIBE]: 'nothing',
+  [STATS]: 'see',
+  [KINSHIP]: 'nothing',
+} as const satisfies Record<LaneRequest['type'], Need | typeof needsOfCall>
+
+/** Arguments are untrusted. Malformed ones need the widest right. */
+export const BUILTIN_NEEDS: Readonly<Record<BuiltinName, Need | ((args: readonly unknown[]) => Need[])>> = {
+  ping: 'nothing',
+  tree: 'see',
+  vitals: 'see',
+  look: 'see',
+  bans: 'see',
+  observe: ([request]) => needsOfObserver(request),
+  openJournal: 'own tree',
+  batch: 'own tree',
+  setLogLevel: 'level',
+  endChild: 'end',
+  kill: 'end',
+  drain: 'end',
+  drainTree: 'own tree',
+  useService: 'any call',
+  // These two only report on the sender itself.
+  memberDraining: 'membership',
+  witness: 'membership',
+  debug: 'debug',
+  debugChild: 'debug',
+  debugEnrol: 'debug',
+  debugHold: 'debug',
+  historyList: 'see',
+  historyRead: 'see',
+  historyBytes: 'see',
+  historyCopy: 'membership',
+  chaosStatus: 'chaos',
+  chaosFault: 'chaos',
+  chaosLinks: 'chaos',
+  // Roots send many topics in one call, so the router decides on each topic.
+  topicInterest: ([role]) => [role === 'child' ? 'own tree' : 'membership'],
+  topicDeliver: 'membership',
+  publish: ([publications]) =>
+    Array.isArray(publications) && publications.length > 0
+      ? Array.from(publications, (one): Need => `publish ${targetOf(Array.isArray(one) ? one[0] : undefined)}`)
+      : ['membership'],
+  subscribe: ([topic]) => [`subscribe ${targetOf(topic).normalize()}`],
+  call: needsOfWrappedCall,
+  stream: needsOfWrappedCall,
+}
+
+/** Everything that a CALL of any kind needs. It does not depend on whether the function exists. */
+export function needsOfCall(functionId: string, args: readonly unknown[]): Need[] {
+  if (!isBuiltin(functionId)) return [`call ${functionId}`]
+  const name = functionId.slice(functionId.indexOf('#') + 1)
+  const need = Object.hasOwn(BUILTIN_NEEDS, name) ? BUILTIN_NEEDS[name as BuiltinName] : 'own tree'
+  return typeof need === 'function' ? need(args) : [need]
+}
+
+function needsOfWrappedCall([functionId, _as, ...args]: readonly unknown[]): Need[] {
+  const isNested = functionId === builtinId('call') || functionId === builtinId('stream')
+  if (isNested) return ['own tree']
+  const needs = needsOfCall(targetOf(functionId), args)
+  // The wrapper emits an event, which a peer without rights must not be able to cause.
+  return needs.map((need) => (need === 'nothing' || need === 'membership' ? 'own tree' : need))
+}
+
+function needsOfObserver(request: unknown): Need[] {
+  const { events, level, discovery } = (request ?? {}) as Record<string, unknown>
+  if (level === 'silent') return ['see']
+  return events === false && discovery !== true ? ['logs'] : ['see', 'logs']
+}
+
+function targetOf(value: unknown): string {
+  return typeof value === 'string' ? value : '*'
+}
