@@ -1,5 +1,6 @@
+import { ProtocolError } from '../../node/errors/errors.ts'
 import type { Link } from './link.ts'
-import type { Lease } from './window-budget.ts'
+import { IDLE_WINDOW_MS, type Lease } from './window-budget.ts'
 
 /** A stream's initial and smallest window. One frame may overdraw the bytes. */
 export const WINDOW_ITEMS = 1_024
@@ -21,7 +22,8 @@ const LARGE_VALUE_BYTES = 8 * 1024 * 1024
 export class ReceiveWindow {
   readonly #link: Link | undefined
   readonly #grant: (items: number, bytes: number) => void
-  readonly #lease: Lease = { bytes: 0 }
+  readonly #reclaim: () => void
+  readonly #lease: Lease = { bytes: 0, reclaim: () => this.#reclaimIfIdle() }
   #items = WINDOW_ITEMS
   #bytes = WINDOW_BYTES
   /** Consumed, but not yet returned as credit. */
@@ -31,11 +33,15 @@ export class ReceiveWindow {
   #recentItems = 0
   #recentBytes = 0
   #grantedAt = performance.now()
+  /** Whether anything was consumed since the sender was last asked for its credit. */
+  #mayReclaim = false
   #closed = false
 
-  constructor(link: Link | undefined, grant: (items: number, bytes: number) => void) {
+  /** @param reclaim asks the sender to return unused credit */
+  constructor(link: Link | undefined, grant: (items: number, bytes: number) => void, reclaim: () => void) {
     this.#link = link
     this.#grant = grant
+    this.#reclaim = reclaim
   }
 
   get hasGrown(): boolean {
@@ -55,6 +61,7 @@ export class ReceiveWindow {
   take(items: number, bytes: number, reserved: number): void {
     this.#takenItems += items
     this.#takenBytes += bytes
+    this.#mayReclaim = true
     if (this.#takenItems * 2 >= this.#items || this.#takenBytes * 4 >= this.#bytes) this.#update(reserved, 0)
   }
 
@@ -63,12 +70,32 @@ export class ReceiveWindow {
     if (this.#link?.negotiated === true) this.#update(0, LARGE_VALUE_BYTES)
   }
 
+  /** Shrinks the window by credit that the sender gave up. @throws ProtocolError if it never had that much to spare */
+  onReturn(items: number, bytes: number): void {
+    if (this.#items - items < WINDOW_ITEMS || this.#bytes - bytes < WINDOW_BYTES || !this.covers(items, bytes))
+      throw new ProtocolError('more credits were returned than the window has grown by')
+    // What was consumed before the stream went idle must not grow the window again.
+    this.#items -= items + this.#takenItems
+    this.#bytes -= bytes + this.#takenBytes
+    this.#takenItems = this.#takenBytes = this.#recentItems = this.#recentBytes = 0
+    this.#update(0, 0)
+  }
+
   /** Stops granting, and returns the budget except for what is still queued. */
   close(queuedItems: number, queuedBytes: number): void {
     const lease = this.#lease
+    // The budget holds the lease, which must not keep this window from being collected.
+    lease.reclaim = undefined
     this.#link?.budget.resize(lease, Math.min(lease.bytes, growthOf(queuedItems, queuedBytes)))
     if (!this.#closed && lease.bytes > 0) this.#link?.budget.endWith(this, lease)
     this.#closed = true
+  }
+
+  #reclaimIfIdle(): void {
+    const idleMs = Math.max(IDLE_WINDOW_MS, 2 * this.#link!.peerTargetMs)
+    if (!this.#mayReclaim || performance.now() - this.#grantedAt < idleMs) return
+    this.#mayReclaim = false
+    this.#reclaim()
   }
 
   #update(reserved: number, expected: number): void {
@@ -81,10 +108,11 @@ export class ReceiveWindow {
       const most = Math.min(MAX_WINDOW_BYTES, WINDOW_BYTES + link.budget.allowance(this.#lease))
       const items = Math.min(2 * this.#recentItems, most / ITEM_BYTES)
       const bytes = Math.min(Math.max(2 * this.#recentBytes, expected), most)
-      // Credit that was granted cannot be taken back.
+      // Only the sender can give up credit that was granted.
       this.#items = Math.floor(Math.max(heldItems, items, WINDOW_ITEMS))
       this.#bytes = Math.floor(Math.max(heldBytes, bytes, Math.min(MAX_WINDOW_BYTES, WINDOW_BYTES + reserved)))
       link.budget.resize(this.#lease, growthOf(this.#items, this.#bytes - reserved))
+      if (most < MAX_WINDOW_BYTES && Math.max(items * ITEM_BYTES, bytes) >= most) link.budget.reclaim()
     }
     this.#takenItems = 0
     this.#takenBytes = 0

@@ -20,6 +20,8 @@ import {
   PIECE,
   PING,
   PONG,
+  RECLAIM,
+  RETURN,
   STARTED,
   type StreamFrame,
 } from '../wire/protocol.ts'
@@ -78,15 +80,20 @@ export class Channel implements CountedStream {
         onClose: (error) => this.#onClose(error),
       },
       'turn',
+      MAX_WINDOW_BYTES,
     )
     this.#link = wire.link
     this.#gate = new SendGate(this.#frames, wire, () => this.#sender.resume())
     this.#sender = new ItemSender(this.#frames, this.#gate, () => this.#assertOpen())
-    this.#window = new ReceiveWindow(wire.link, (items, bytes) => {
-      // The transport renews its window only when half of it is used.
-      if (this.#window.hasGrown) wire.widen?.(2 * MAX_WINDOW_BYTES)
-      this.#sendNow([CREDIT, items, bytes])
-    })
+    this.#window = new ReceiveWindow(
+      wire.link,
+      (items, bytes) => {
+        // The transport renews its window only when half of it is used.
+        if (this.#window.hasGrown) wire.widen?.(2 * MAX_WINDOW_BYTES)
+        this.#sendNow([CREDIT, items, bytes])
+      },
+      () => this.#sendNow([RECLAIM]),
+    )
     this.#receiver = new ItemReceiver(this.#window, reserve)
   }
 
@@ -190,7 +197,7 @@ export class Channel implements CountedStream {
     this.#sendEnded = true
     this.#sender.finish(() => {
       this.#endSent = true
-      this.#frames.send(frame())
+      this.#frames.sendControl(frame())
       this.#closeWhenDone()
     })
   }
@@ -219,6 +226,14 @@ export class Channel implements CountedStream {
         return
       case CREDIT:
         this.#sender.addCredits(frame.items, frame.bytes, this.#link?.negotiated === true)
+        return
+      case RECLAIM: {
+        const unused = this.#sender.returnCredits()
+        if (unused !== undefined) this.#sendNow([RETURN, ...unused])
+        return
+      }
+      case RETURN:
+        this.#window.onReturn(frame.items, frame.bytes)
         return
       case PING:
         if (this.#link === undefined) throw new ProtocolError('received a PING that was not negotiated')

@@ -101,6 +101,17 @@ export class ItemSender {
     this.resume()
   }
 
+  /** Gives up the credit above the initial window. Returns undefined while sends are waiting, or after the end. */
+  returnCredits(): [items: number, bytes: number] | undefined {
+    if (this.#finished || this.#woken || this.#waiters.length > 0 || this.#pieces !== undefined) return undefined
+    this.#flush()
+    const items = Math.max(0, this.#creditItems - WINDOW_ITEMS)
+    const bytes = Math.max(0, this.#creditBytes - WINDOW_BYTES)
+    this.#creditItems -= items
+    this.#creditBytes -= bytes
+    return [items, bytes]
+  }
+
   /** Wakes the next waiting send if it can proceed. One at a time, so that sends leave in the order they came. */
   resume(): void {
     if (this.#woken) return

@@ -30,6 +30,7 @@ export class FrameStream implements Stallable {
   readonly #wire: Wire
   readonly #handler: FrameHandler
   readonly #defer: (flush: () => void) => void
+  readonly #creditBytes: number
   readonly #writer = new FrameWriter(MAX_FRAME_BYTES)
   readonly #reader: FrameReader
   readonly #flushLater = (): void => this.#flush()
@@ -42,8 +43,13 @@ export class FrameStream implements Stallable {
   #batch = 0
   #drained: PromiseWithResolvers<void> | undefined
 
-  /** @param flush `microtask` for the least latency; `turn` when frames come from a loop that awaits in between */
-  constructor(wire: Wire, handler: FrameHandler, flush: 'microtask' | 'turn' = 'microtask') {
+  /**
+   * @param flush `microtask` for the least latency; `turn` when frames come from a loop that awaits in between
+   * @param creditBytes the most credit that the peer may grant, which the queue holds on top of its limit. Only a peer
+   *   that grants credit without reading can then fill the queue, so that aborts the stream instead of failing one frame.
+   */
+  constructor(wire: Wire, handler: FrameHandler, flush: 'microtask' | 'turn' = 'microtask', creditBytes = 0) {
+    this.#creditBytes = creditBytes
     this.#wire = wire
     this.#defer = flush === 'microtask' ? queueMicrotask : setImmediate
     this.#handler = handler
@@ -146,8 +152,11 @@ export class FrameStream implements Stallable {
    */
   begin(maxQueued: number = MAX_QUEUED_BYTES): FrameWriter {
     const writer = this.#writer
-    if (writer.length > maxQueued)
-      throw new LimitExceeded('MAX_QUEUED_BYTES', `${writer.length} bytes wait for a peer that does not read`)
+    if (writer.length > maxQueued + this.#creditBytes) {
+      const error = new LimitExceeded('MAX_QUEUED_BYTES', `${writer.length} bytes wait for a peer that does not read`)
+      if (this.#creditBytes === 0) throw error
+      this.abort(error)
+    }
     writer.open()
     return writer
   }

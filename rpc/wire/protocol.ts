@@ -31,6 +31,8 @@ export const BROKEN = 7
 export const ITEMS = 8
 export const PING = 9
 export const PONG = 10
+export const RECLAIM = 11
+export const RETURN = 12
 
 /**
  * The second field of HELLO says what a stream carries: the call's items, arguments or a result too large for the lane,
@@ -109,9 +111,9 @@ export type LaneReply =
 export type StreamFrame =
   | { readonly type: typeof HELLO; readonly id: number; readonly part: number; readonly adapts: boolean }
   | { readonly type: typeof PING; readonly targetMs: number }
-  | { readonly type: typeof PONG }
+  | { readonly type: typeof PONG | typeof RECLAIM }
   | { readonly type: typeof ITEM; readonly value: unknown }
-  | { readonly type: typeof CREDIT; readonly items: number; readonly bytes: number }
+  | { readonly type: typeof CREDIT | typeof RETURN; readonly items: number; readonly bytes: number }
   | { readonly type: typeof END; readonly count: number; readonly failed: boolean }
   | { readonly type: typeof STARTED; readonly value: unknown }
   | { readonly type: typeof ITEMS; readonly values: readonly unknown[] }
@@ -177,6 +179,7 @@ export function parseStreamFrame(frame: unknown): StreamFrame {
       if (isCount(a)) return { type, targetMs: a }
       break
     case PONG:
+    case RECLAIM:
       return { type }
     case END:
       if (isCount(a)) return { type, count: a, failed: b === true }
@@ -191,6 +194,7 @@ export function parseStreamFrame(frame: unknown): StreamFrame {
       if (isCount(b)) return { type, failure: a as EncodedFailure, count: b }
       break
     case CREDIT:
+    case RETURN:
       if (isCount(a) && isCount(b)) return { type, items: a, bytes: b }
       break
     default:

@@ -1,10 +1,11 @@
+import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { ProtocolError } from '../../../node/errors/errors.ts'
+import { LimitExceeded, ProtocolError } from '../../../node/errors/errors.ts'
 import { Link, LINK_PROBE_MS } from '../../../rpc/flow/link.ts'
 import { MAX_WINDOW_BYTES, ReceiveWindow, WINDOW_BYTES, WINDOW_ITEMS } from '../../../rpc/flow/receive-window.ts'
-import { WINDOW_BUDGET_BYTES, WindowBudget } from '../../../rpc/flow/window-budget.ts'
+import { IDLE_WINDOW_MS, WINDOW_BUDGET_BYTES, WindowBudget } from '../../../rpc/flow/window-budget.ts'
 import { Channel } from '../../../rpc/streams/channel.ts'
-import { CREDIT, HELLO, ITEM, MAX_PIECE_BYTES, PING, PONG } from '../../../rpc/wire/protocol.ts'
+import { CREDIT, END, HELLO, ITEM, MAX_PIECE_BYTES, PING, PONG, RECLAIM, RETURN } from '../../../rpc/wire/protocol.ts'
 import { framed, unframed } from '../fixtures/frames.ts'
 import { RecordingWire } from '../fixtures/recording-wire.ts'
 import { SimulatedLink } from '../fixtures/simulated-link.ts'
@@ -141,7 +142,11 @@ describe('receive windows', () => {
     let granted = 0
     const windows = Array.from({ length: 1_000 }, () => {
       let credit = WINDOW_BYTES
-      const window = new ReceiveWindow(link.near.link, (_, bytes) => void (credit += bytes))
+      const window = new ReceiveWindow(
+        link.near.link,
+        (_, bytes) => void (credit += bytes),
+        () => {},
+      )
       for (let i = 0; i < 500; i++) {
         credit -= PIECE.length
         window.take(1, PIECE.length, 0)
@@ -158,6 +163,30 @@ describe('receive windows', () => {
     large.consumer.close()
     for (const window of windows) window.close(0, 0)
     expect(freeShare(link)).toBe(1)
+  })
+
+  test.each([0, 1])('streams that slow to %i items give their budget to a later one, and can resume', async (items) => {
+    using link = new SimulatedLink(200, 80)
+    // A small budget is used up sooner.
+    link.near.link.budget.resize({ bytes: 0 }, WINDOW_BUDGET_BYTES / 3 - 4 * 1024 * 1024)
+    const free = freeShare(link)
+    const idle = Array.from({ length: 12 }, () => link.open())
+    const transfer = async (count: number, item: unknown, ms: number): Promise<void> => {
+      const transfers = idle.flatMap(([consumer, producer]) =>
+        Array.from({ length: count }, async () => await Promise.all([producer.send(item), consumer.next()])),
+      )
+      await Promise.all([link.run(ms), ...transfers])
+    }
+    await transfer(20, PIECE, 4_000)
+    expect(freeShare(link)).toBeLessThan(free / 2)
+    await transfer(items, 'tick', IDLE_WINDOW_MS / 2)
+    const later = flow(link.open())
+    await link.run(2_000)
+    expect((await observe(link, [later], 2_000)).used).toBeGreaterThan(0.35)
+    later.consumer.close()
+    expect(freeShare(link)).toBe(free)
+    await transfer(10, PIECE, 3_000)
+    for (const [consumer] of idle) expect(consumer.itemsReceived).toBe(30 + items)
   })
 
   test('a finished stream holds budget until its last items are read', async () => {
@@ -191,7 +220,46 @@ describe('negotiation', () => {
     expect(unframed(wire.bytes()).slice(1)).toEqual(Array.from({ length: 10 }, () => [CREDIT, 1, cost]))
   })
 
+  test('a whole window of unawaited sends and the end reach a peer that reads late', async () => {
+    const { wire, channel } = accept([HELLO, 1, 0, true], [CREDIT, 0, MAX_WINDOW_BYTES - WINDOW_BYTES])
+    wire.accepts = false
+    const count = MAX_WINDOW_BYTES / PIECE.length - 1
+    const sends = Promise.allSettled(Array.from({ length: count }, async () => await channel.send(PIECE)))
+    channel.end()
+    await turn()
+    wire.accepts = true
+    wire.onDrain?.()
+    const frames = unframed(wire.bytes()) as unknown[][]
+    expect(frames.at(-1)?.[0]).toBe(END)
+    expect(frames.at(-1)?.[1]).toBe(count)
+    expect(frames.filter(([type]) => type === ITEM).length).toBe(count)
+    expect((await sends).filter(({ status }) => status === 'rejected')).toEqual([])
+  })
+
+  test('a peer that grants credit without reading aborts the stream', async () => {
+    const { wire, channel } = accept([HELLO, 1])
+    wire.accepts = false
+    const sends: unknown[] = []
+    while (wire.aborted === undefined && sends.length < 1_000) {
+      sends.push(channel.send(PIECE))
+      wire.onData?.(framed([CREDIT, 1, PIECE.length]))
+    }
+    expect(wire.aborted).toBeInstanceOf(LimitExceeded)
+    expect(() => channel.send(1)).toThrow(LimitExceeded)
+    await Promise.all(sends)
+  })
+
+  test('a sender returns only the credit above its initial window', () => {
+    const { wire, channel } = accept([HELLO, 1, 0, true], [CREDIT, 5, 7], [RECLAIM], [RECLAIM])
+    expect(unframed(wire.bytes()).slice(1)).toEqual([
+      [RETURN, 5, 7],
+      [RETURN, 0, 0],
+    ])
+    expect(channel.credit).toEqual({ items: WINDOW_ITEMS, bytes: WINDOW_BYTES })
+  })
+
   test.each([
+    ['a RETURN of the initial window', [[RETURN, 0, 1]]],
     ['a PONG too many', [[PONG], [PONG]]],
     ['a PING without a time', [[PING, 'soon']]],
     ['credit above the largest window', [[CREDIT, 0, MAX_WINDOW_BYTES]]],
