@@ -24,6 +24,10 @@ const OF_NETWORKS = ['@achingbrain/nat-port-mapper', 'multicast-dns']
 const USES_NETWORKS =
   /[\\/]((port-mapper|circuit-relay|handoff-dial)\.[jt]s$|(circuit-relay-v2|nanoid|retimeable-signal)[\\/])/
 
+/** WebSocket and nanomsg, which load when an address needs them. */
+const OF_TRANSPORTS =
+  /[\\/]((websocket|websocket-sockets|framed-socket)\.[jt]s$|(transports[\\/]sp|websockets|multiaddr-to-uri)[\\/])/
+
 /** Large packages that only `greenroom watch` loads. */
 const OF_WATCH = [/^react(\/|$)/, 'ink']
 
@@ -84,6 +88,7 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
               id !== child &&
               !OF_GOSSIP.test(id) &&
               !USES_NETWORKS.test(id) &&
+              !OF_TRANSPORTS.test(id) &&
               !apart.some((folder) => id.startsWith(folder)),
           },
         ],

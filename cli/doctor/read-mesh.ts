@@ -53,7 +53,7 @@ async function dialAll({ addresses }: MemberSnapshot, isHere: boolean): Promise<
 
 /** Why an address cannot be connected to; undefined when it can. */
 async function dialFailure(address: string): Promise<string | undefined> {
-  const [, host, port] = /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/(\d+)(?:\/p2p\/[^/]+)?$/.exec(address) ?? []
+  const [, host, port] = /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/(\d+)(?!.*\/p2p-circuit)/.exec(address) ?? []
   if (host === undefined || port === undefined) return 'no TCP'
   const socket = connect({ host, port: Number(port) })
   const outcome = Promise.withResolvers<string | undefined>()

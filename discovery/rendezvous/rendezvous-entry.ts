@@ -36,7 +36,7 @@ export interface Entry extends Announcement {
 }
 
 const peerIdText = /^[A-Za-z0-9]{1,128}$/
-const relayText = /^\/.+\/tcp\/\d+\/p2p\/[A-Za-z0-9]+$/
+const relayText = /^\/.+\/tcp\/\d+(\/.+)?\/p2p\/[A-Za-z0-9]+$/
 
 /** Parses an entry file. Returns undefined if it is invalid or for another peer id. */
 export function readEntry(text: string, peerId: string): Entry | undefined {

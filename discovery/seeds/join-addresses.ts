@@ -3,6 +3,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { PeerHint } from '../core/state/input.ts'
 import { coreLimits } from '../core/registry/limits.ts'
+import { isSp, isWebSocket } from '../../node/network/transports/transport-addresses.ts'
 
 /** Maximum join addresses with a peer id. */
 export const MAX_JOIN_ADDRESSES: number = coreLimits.seeds
@@ -55,6 +56,7 @@ function isHostAndPort(address: string): boolean {
   if (typeof address !== 'string' || address.length > MAX_ADDRESS_CHARACTERS) return false
   try {
     const [host, port, ...more] = multiaddr(address).getComponents()
+    if (isWebSocket(address) || isSp(address)) return more.at(-1)?.name !== 'p2p'
     return /^(dns|dns4|dns6|ip4|ip6)$/.test(host?.name ?? '') && port?.name === 'tcp' && more.length === 0
   } catch {
     return false

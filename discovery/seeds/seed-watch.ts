@@ -5,6 +5,7 @@ import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { Discovery } from '../shell/discovery.ts'
+import { webSocketEndpoint } from '../../node/network/transports/transport-addresses.ts'
 
 /** Maximum addresses dialled per DNS name. */
 export const MAX_PLACE_ADDRESSES = 64
@@ -84,14 +85,18 @@ export class SeedWatch {
   }
 
   async #resolve(place: string): Promise<string[]> {
-    const [host, port] = multiaddr(place).getComponents()
-    if (host === undefined || port === undefined) return []
-    if (host.name === 'ip4' || host.name === 'ip6') return [place]
+    const [host, ...rest] = multiaddr(place).getComponents()
+    if (host === undefined) return []
+    // A proxy needs the name, for its certificate and to choose a site.
+    const websocket = webSocketEndpoint(place)
+    if (!host.name.startsWith('dns') || websocket?.isSecure === true) return [place]
     const family = host.name === 'dns4' ? 4 : host.name === 'dns6' ? 6 : 0
     try {
       const { resolve = bySystem } = this.#options
       const addresses = await resolve(host.value ?? '', family)
-      return addresses.slice(0, MAX_PLACE_ADDRESSES).map((one) => `/ip${one.family}/${one.address}/tcp/${port.value}`)
+      const suffix = multiaddr(rest).toString()
+      const found = addresses.slice(0, MAX_PLACE_ADDRESSES).map((one) => `/ip${one.family}/${one.address}${suffix}`)
+      return websocket === undefined ? found : [...found, place]
     } catch (error) {
       this.#log.warn(`${place} cannot be resolved: ${describeError(error)}`)
       return []

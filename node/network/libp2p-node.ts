@@ -1,7 +1,6 @@
 import type { EventEmitter } from 'node:events'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
-import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { listenError } from './listen-error.ts'
@@ -12,7 +11,7 @@ import { readEnvSwitch } from '../input/environment.ts'
 import { lazyRelay, relayTransport } from './nat/lazy-relay.ts'
 import { muxerOf } from './libp2p-internals/connection-fields.ts'
 import { fastEncrypter, fastMuxer } from './libp2p-internals/fast-path/fast-path.ts'
-import type { HostOptions, Transport } from './host-options.ts'
+import type { HostOptions } from './host-options.ts'
 import { MAX_HANDSHAKE_MS, timeInboundHandshakes } from './connections/inbound-handshakes.ts'
 import type { MeshSecrets } from './security/mesh-secrets.ts'
 import { guardOpens } from './libp2p-internals/open-guard.ts'
@@ -24,6 +23,7 @@ import type { GossipSub } from '@libp2p/gossipsub'
 import type { GossipPeers } from './connections/gossip-peers.ts'
 import { clearLeftoverTimers } from './libp2p-internals/leftover-timers.ts'
 import type { SocketComponents } from './libp2p-internals/tcp-sockets.ts'
+import { directTransports } from './transports/direct-transports.ts'
 
 /** Streams of one protocol that one peer may hold open at a time, in each direction. */
 export const MAX_STREAMS_PER_PEER = 2_048
@@ -47,7 +47,7 @@ export type Floods = EventEmitter<{ flood: [peer: string] }>
 type ServiceMakers = NonNullable<Libp2pOptions['services']>
 
 /**
- * Starts a libp2p node with TCP, yamux, and Noise with the mesh secret in its prologue.
+ * Starts a libp2p node with yamux, and Noise with the mesh secret in its prologue.
  *
  * libp2p's defaults assume untrusted internet peers. Ours share a secret and often a host, so the per-address limits
  * are replaced by the limits above.
@@ -88,7 +88,7 @@ export async function startNode(
     ...libp2pLogger(),
     ...(options.metrics === undefined ? {} : { metrics: options.metrics }),
     addresses: { listen: at, announce: [...(options.announce ?? [])] },
-    transports: [options.transport ?? tcpTransport(), relay],
+    transports: [...(options.transport === undefined ? await directTransports(listen) : [options.transport]), relay],
     connectionEncrypters: [
       encrypter,
       ...(options.joinEndpoint === undefined ? [] : [joinEncrypter(options.joinEndpoint)]),
@@ -136,12 +136,6 @@ export async function startNode(
     throw listenError(error)
   })
   return node
-}
-
-function tcpTransport(): Transport {
-  // Without `exclusive`, all workers of node:cluster share one port. The transport passes it on to server.listen().
-  const listenOpts = { noDelay: true, exclusive: true }
-  return tcp({ listenOpts, inboundSocketInactivityTimeout: DAY_MS, outboundSocketInactivityTimeout: DAY_MS })
 }
 
 /** The services of an actor's libp2p node. */

@@ -1,12 +1,22 @@
 import { isIP } from 'node:net'
+import { resolve } from 'node:path'
 import { isMultiaddr } from '@multiformats/multiaddr'
 import { InvalidArgument } from '../errors/errors.ts'
 import { isOwn, localInterfaces } from './connections/local-interfaces.ts'
 import { showGiven } from '../input/read-options.ts'
 import { unquote } from '../input/unquote.ts'
+import { SP_SUFFIX } from './transports/transport-addresses.ts'
 
 /** What an address is for. It decides which host `:port` stands for. */
 export type AddressUse = 'listen' | 'dial' | 'announce'
+
+/** URL schemes on TCP, with what follows the port in a multiaddr. Those on HTTP have a default port and may have a path. */
+const SCHEMES = new Map<string, { readonly suffix: string; readonly httpPort?: number }>([
+  ['tcp', { suffix: '' }],
+  ['ws', { suffix: '/ws', httpPort: 80 }],
+  ['wss', { suffix: '/tls/ws', httpPort: 443 }],
+  ['sp+tcp', { suffix: SP_SUFFIX }],
+])
 
 const DEFAULT_HOSTS: Readonly<Record<AddressUse, () => readonly string[]>> = {
   listen: () => ['0.0.0.0'],
@@ -27,8 +37,8 @@ export function splitHostPort(text: string): { readonly host: string; readonly p
 }
 
 /**
- * Reads one address or a list of them, and turns each `host:port` and `:port` into a multiaddr; `/p2p/<peer id>` may follow the
- * port. Other text is only trimmed: the caller checks that it is a multiaddr of the kind that it needs.
+ * Reads one address or a list of them, and turns each `host:port`, `:port` and URL into a multiaddr; `/p2p/<peer id>` may
+ * follow. Other text is only trimmed: the caller checks that it is a multiaddr of the kind that it needs.
  *
  * @throws InvalidArgument when an entry is not a string
  */
@@ -44,17 +54,22 @@ export function readAddresses(value: unknown, path: string, use: AddressUse): st
 }
 
 function toMultiaddrs(text: string, use: AddressUse): string[] {
-  const [, hostPort = '', peer = ''] = /^(?:tcp:\/\/)?([^/]+)(\/p2p\/.+)?$/.exec(text) ?? []
-  const address = splitHostPort(hostPort)
+  const [, name = 'tcp', place = '', peer = ''] = /^(?:([a-z+]+):\/\/)?(.+?)(\/p2p\/.+)?$/i.exec(text) ?? []
+  if (name.toLowerCase() === 'sp+ipc') return [`/unix/${encodeURIComponent(resolve(place))}${SP_SUFFIX}${peer}`]
+  const scheme = SCHEMES.get(name.toLowerCase())
+  const [, hostPort, path = ''] = /^([^/]+)(?:\/(.*))?$/.exec(place) ?? []
+  if (scheme === undefined || hostPort === undefined || (path !== '' && scheme.httpPort === undefined)) return [text]
+  const address = splitHostPort(hostPort) ?? splitHostPort(`${hostPort}:${scheme.httpPort ?? ''}`)
   if (address === undefined) return [text]
   // A mistyped IP address must be refused, not looked up as a name.
   if (/:|^[\d.]+$/.test(address.host) && isIP(address.host) === 0) return [text]
   const hosts = address.host === '' ? DEFAULT_HOSTS[use]() : [address.host]
-  return hosts.map((host) => `${hostComponent(host)}/tcp/${address.port}${peer}`)
+  const suffix = path === '' ? scheme.suffix : `${scheme.suffix}/http-path/${encodeURIComponent(path)}`
+  return hosts.map((host) => `${hostComponent(host, suffix)}/tcp/${address.port}${suffix}${peer}`)
 }
 
-function hostComponent(host: string): string {
-  // As a DNS name it would count as reachable from other machines.
-  if (host.toLowerCase() === 'localhost') return '/ip4/127.0.0.1'
+function hostComponent(host: string, suffix: string): string {
+  // As a DNS name it would count as reachable from other machines. TLS needs the name for its certificate.
+  if (host.toLowerCase() === 'localhost' && !suffix.startsWith('/tls')) return '/ip4/127.0.0.1'
   return isIP(host) === 0 ? `/dns/${host}` : `/ip${isIP(host)}/${host}`
 }

@@ -4,6 +4,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { type OptionType, showGiven } from '../../node/input/read-options.ts'
 import { MAX_GATEWAYS } from '../../node/network/nat/port-mapping-limits.ts'
+import { webSocketEndpoint } from '../../node/network/transports/transport-addresses.ts'
 
 /** See `MeshOptions.relay`. */
 export type RelayOption = 'offer' | 'use' | 'auto' | readonly string[]
@@ -16,6 +17,7 @@ export function addressesType(use: keyof typeof EXAMPLES): OptionType<readonly s
   return (value, path) => {
     const addresses = readAddresses(value, path, use)
     checkAddresses(use, addresses)
+    if (use === 'listen') for (const address of addresses) checkPlainWebSocket(address)
     return addresses
   }
 }
@@ -47,6 +49,14 @@ function checkAddresses(option: keyof typeof EXAMPLES, addresses: readonly strin
   throw new InvalidArgument(
     `${option} cannot use the address ${showGiven(wrong)}: give one like '${EXAMPLES[option]}', 'host:4001' or ':4001'`,
   )
+}
+
+function checkPlainWebSocket(address: string): void {
+  const endpoint = webSocketEndpoint(address)
+  if (endpoint !== undefined && (endpoint.isSecure || endpoint.hasPath))
+    throw new InvalidArgument(
+      `listen cannot use ${endpoint.url}: TLS and paths are a proxy's job. Listen on an address like 'ws://127.0.0.1:4002', and give the proxy's URL to 'announce'`,
+    )
 }
 
 function hasTransport(address: string): boolean {

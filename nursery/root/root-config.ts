@@ -131,10 +131,12 @@ function resolveNetwork(options: MeshOptions): Pick<RootConfig, 'network' | 'rel
   const wanted = relay === 'offer' ? undefined : relay
   if (wanted !== undefined && announce.length > 0)
     throw new InvalidArgument("announced addresses replace relayed ones: give either 'announce' or 'relay'")
+  // A root behind a proxy on its own machine listens on loopback, yet other hosts call its children.
+  const isProxied = listen !== undefined && announce.some(isExternalAddress)
   const listened = relaysIn(listen ?? [])
   return {
     // A root that other machines can reach always relays for the actors of its own machine.
-    network: { listen, announce, portMapping, relays: relay === 'offer' ? 'members' : isOpen },
+    network: { listen, announce, portMapping, relays: relay === 'offer' ? 'members' : isOpen || isProxied },
     relay: wanted === undefined && listened.length === 0 ? undefined : { wanted, listened },
   }
 }

@@ -12,13 +12,14 @@ import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { ipOf, isOwn, localInterfaces } from './local-interfaces.ts'
 import { isRelayed, isExternalAddress } from './multiaddrs.ts'
 import { bestOf } from './duplicate-connections.ts'
+import { SOCKET_CONNECTED } from '../transports/transport-addresses.ts'
 
 /** Milliseconds that a dial may take, handshake included, unless the peer is alive and busy. */
 export const DIAL_TIMEOUT_MS = 5_000
 
 const UNIX = '/unix/'
 /** Progress events after which only the peer's answer is missing: its system, or its relay, has accepted the connection. */
-const ACCEPTED = new Set(['upgrader:encrypt-outbound-connection', 'circuit-relay:open-hop-stream'])
+const ACCEPTED = new Set([SOCKET_CONNECTED, 'upgrader:encrypt-outbound-connection', 'circuit-relay:open-hop-stream'])
 
 type OnProgress = (event: { readonly type: string }) => void
 

@@ -51,7 +51,12 @@ export function ipOf(address: string): string | undefined {
  * @param interfaces interface names by IP address
  */
 export function inDialOrder(addresses: readonly string[], interfaces: ReadonlyMap<string, string>): string[] {
-  return addresses.toSorted((a, b) => reachOf(a, interfaces) - reachOf(b, interfaces))
+  return addresses.toSorted((a, b) => reachOf(a, interfaces) - reachOf(b, interfaces) || framingOf(a) - framingOf(b))
+}
+
+/** Plain TCP is faster than WebSocket and nanomsg, and only its sockets can be handed to children. */
+function framingOf(address: string): number {
+  return /\/tcp\/\d+\/(?!p2p)/.test(address) ? 1 : 0
 }
 
 function reachOf(address: string, interfaces: ReadonlyMap<string, string>): number {

@@ -83,6 +83,8 @@ export function relayTransport(secrets: MeshSecrets): (components: Components) =
       return await dialBy(address, options)
     }
     const dial = withHandoff(dialRelay, components.transportManager, secrets)
+    // The stock filters know neither WebSocket paths nor nanomsg.
+    transport.dialFilter = transport.listenFilter = (all) => all.filter((address) => isRelayed(address.toString()))
     return Object.defineProperties(transport, { [serviceDependencies]: { value: [] }, dial: { value: dial } })
   }
 }

@@ -1,6 +1,5 @@
 import type { ConnectionEncrypter, MessageStream, SecureConnectionOptions } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
-import { tcp } from '@libp2p/tcp'
 import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
@@ -11,6 +10,7 @@ import { LoopTimer, withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { deriveFrom, MAX_SECRETS } from './mesh-secrets.ts'
 import { offerKeys, takeOffer } from './secret-offer.ts'
 import { throwIfWrongPeer } from './wrong-peer.ts'
+import { directTransports } from '../transports/direct-transports.ts'
 
 /** The encryption protocol that a joiner negotiates to redeem an invitation. */
 export const JOIN_PROTOCOL = '/greenroom/door/1'
@@ -99,7 +99,7 @@ export async function requestJoin(
     const node = await createLibp2p({
       start: false,
       privateKey: identity.privateKey,
-      transports: [tcp()],
+      transports: await directTransports(),
       connectionEncrypters: [joiner],
       // libp2p's own limit counts real time, so it must not be the one that fires.
       connectionManager: { addressDialTimeout: MAX_HANDSHAKE_MS, reconnectRetries: 0 },

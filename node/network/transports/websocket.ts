@@ -1,0 +1,61 @@
+import { once } from 'node:events'
+import type { DialTransportOptions, Transport } from '@libp2p/interface'
+import { webSockets, type WebSocketsComponents } from '@libp2p/websockets'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { WebSocket } from 'ws'
+import { describeError } from '../../errors/errors.ts'
+import { dialWith, listenWith } from '../libp2p-internals/websocket-sockets.ts'
+import { SOCKET_CONNECTED, webSocketEndpoint } from './transport-addresses.ts'
+import { RelayUnreachable } from '../nat/relay-unreachable.ts'
+
+/** Milliseconds between pings. Proxies close connections that are silent, commonly after 30 or 60 s. */
+export const WEBSOCKET_PING_MS = 10_000
+/** Maximum bytes in a received WebSocket message. Peers send at most one Noise frame of 64 KiB in each. */
+export const MAX_WEBSOCKET_MESSAGE_BYTES = 1024 * 1024
+
+/** libp2p's WebSocket transport, with a keep-alive. */
+export function webSocketTransport(components: WebSocketsComponents): Pick<Transport, 'dial' | 'createListener'> {
+  const stock = webSockets()(components)
+  return {
+    dial: async (address, options) => await dialWith(stock, address, options, connect, keepAlive),
+    createListener: ({ upgrader }) => listenWith(stock, upgrader, MAX_WEBSOCKET_MESSAGE_BYTES, keepAlive),
+  }
+}
+
+/** Dials with `ws`, because Node's own WebSocket can neither be aborted nor say why it failed. */
+async function connect(address: Multiaddr, { signal, onProgress }: DialTransportOptions): Promise<WebSocket> {
+  signal.throwIfAborted()
+  const { url, isSecure, hasPath, servername, family } = webSocketEndpoint(address.toString())!
+  const websocket = new WebSocket(url, {
+    family,
+    ...(servername === undefined ? {} : { servername, headers: { host: servername } }),
+    maxPayload: MAX_WEBSOCKET_MESSAGE_BYTES,
+    // Encrypted bytes do not compress.
+    perMessageDeflate: false,
+    finishRequest: (request) => {
+      request.once('socket', (socket) => socket.once('connect', () => onProgress?.(new CustomEvent(SOCKET_CONNECTED))))
+      request.end()
+    },
+  })
+  websocket.binaryType = 'arraybuffer'
+  // A close event follows every error.
+  websocket.on('error', () => {})
+  try {
+    await once(websocket, 'open', { signal })
+    return websocket
+  } catch (cause) {
+    websocket.terminate()
+    signal.throwIfAborted()
+    // Such addresses lead to a proxy, whose closed port does not prove that the peer is dead.
+    const Failure = isSecure || hasPath ? RelayUnreachable : Error
+    throw new Failure(`cannot connect to ${url}: ${describeError(cause)}`, { cause })
+  }
+}
+
+/** Both ends ping and neither waits for an answer, so the connection of a busy peer stays open. */
+function keepAlive(websocket: WebSocket): void {
+  const timer = setInterval(() => {
+    if (websocket.bufferedAmount === 0) websocket.ping()
+  }, WEBSOCKET_PING_MS).unref()
+  websocket.once('close', () => clearInterval(timer))
+}
