@@ -4,7 +4,7 @@ import type { RelayReservations } from './relay-reservations.ts'
 /** Keeps a reservation at one relay, which may change. */
 export class CurrentRelay {
   readonly #host: Host
-  #peer: string | undefined
+  #address: string | undefined
   #reservations: RelayReservations | undefined
 
   constructor(host: Host) {
@@ -13,9 +13,10 @@ export class CurrentRelay {
 
   /** @param address ends in the relay's peer id; undefined stops the retries */
   use(address: string | undefined): void {
+    // A relay with a stored identity may come back on another port.
+    if (address === this.#address) return
+    this.#address = address
     const peer = /\/p2p\/([^/]+)$/.exec(address ?? '')?.[1]
-    if (peer === this.#peer) return
-    this.#peer = peer
     this.#reservations?.close()
     this.#reservations = undefined
     if (address !== undefined && peer !== undefined) void this.#reserve(peer, address)
@@ -23,6 +24,7 @@ export class CurrentRelay {
 
   async #reserve(peerId: string, address: string): Promise<void> {
     const { RelayReservations } = await import('./relay-reservations.ts')
-    if (peerId === this.#peer) this.#reservations ??= new RelayReservations(this.#host, [{ peerId, addrs: [address] }])
+    if (address === this.#address)
+      this.#reservations ??= new RelayReservations(this.#host, [{ peerId, addrs: [address] }])
   }
 }

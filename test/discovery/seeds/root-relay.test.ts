@@ -61,3 +61,20 @@ test('an actor has its place where its root is reached: at the relay that the ro
   stop()
   expect(listeners).toEqual([])
 })
+
+test('an actor follows a relay that has come back on another port', async () => {
+  const places: string[] = []
+  const host = {
+    peerId: 'actor',
+    addresses: () => places.map((place) => `${place}/p2p-circuit/p2p/actor`),
+    reach: async () => await Promise.resolve({}),
+    listenAt: async (address: string) => void places.push(address),
+    ends: { onListening: () => () => {} },
+  } as unknown as Host
+  const registry = new Map([['root', { peerId: 'root', addrs: [relayed('r0')] }]])
+  const discovery = { state: { registry }, onEvent: () => () => {} } as unknown as Discovery
+  const stop = followRootRelay(host, discovery, 'root', '/ip4/198.51.100.1/tcp/5000/p2p/r0')
+  await eventually('it has a reservation', () => places.length > 0)
+  stop()
+  expect(places).toEqual(['/ip4/198.51.100.1/tcp/4001/p2p/r0'])
+})
