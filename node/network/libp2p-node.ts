@@ -14,6 +14,7 @@ import { fastEncrypter, fastMuxer } from './libp2p-internals/fast-path/fast-path
 import type { HostOptions } from './host-options.ts'
 import { MAX_HANDSHAKE_MS, timeInboundHandshakes } from './connections/inbound-handshakes.ts'
 import type { MeshSecrets } from './security/mesh-secrets.ts'
+import { dropLateFrames } from './libp2p-internals/late-frames.ts'
 import { guardOpens } from './libp2p-internals/open-guard.ts'
 import { localInterfaces } from './connections/local-interfaces.ts'
 import { isOfThisMachine, isRelayed, relayedBy } from './connections/multiaddrs.ts'
@@ -93,7 +94,7 @@ export async function startNode(
       encrypter,
       ...(options.joinEndpoint === undefined ? [] : [joinEncrypter(options.joinEndpoint)]),
     ],
-    streamMuxers: [guardOpens(fast ? fastMuxer(muxer) : muxer, onFlood)],
+    streamMuxers: [guardOpens(dropLateFrames(fast ? fastMuxer(muxer) : muxer), onFlood)],
     connectionManager: {
       maxConnections: MAX_CONNECTIONS,
       inboundConnectionThreshold: Number.POSITIVE_INFINITY,
