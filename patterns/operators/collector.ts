@@ -1,11 +1,8 @@
-import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { Condition } from '../../rpc/queues/condition.ts'
-import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
-import { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
-import { addObservableInterop } from '../../rpc/streams/observable.ts'
-import { isClosingError } from './closing-error.ts'
-import { openSource, type Source, type SourceReader } from './open-source.ts'
+import type { Source } from './open-source.ts'
+import { type Input, type Next, Operator } from './operator.ts'
 
 export interface CollectorSettings<T, R> {
   /** Items that make a result. The sources are read only while fewer are waiting. */
@@ -15,45 +12,29 @@ export interface CollectorSettings<T, R> {
   readonly toResult: (items: T[]) => R
 }
 
-/**
- * Reads several sources at a time, in a cancel scope below the one that created it. It starts at the first `next()`.
- *
- * It is not a generator, because `return()` must cancel the sources even while a `next()` is pending.
- */
-export class Collector<T, R> implements AsyncIterableIterator<R, undefined>, AsyncDisposable {
-  static {
-    addObservableInterop(this.prototype)
-  }
-
-  readonly #sources: readonly Source<T>[]
+/** Reads several sources at a time, and groups their items into results. */
+export class Collector<T, R> extends Operator<T, R> {
   readonly #settings: CollectorSettings<T, R>
-  readonly #parent = currentScope()
   readonly #items: T[] = []
-  /** The sources that have not ended, each with whether a read is pending. */
-  readonly #open = new Map<SourceReader<T>, boolean>()
   readonly #room = new Condition()
   readonly #result = new Condition()
-  #scope: CancelScope | undefined
   #timer: ReturnType<typeof startTimer> | undefined
   #isDue = false
-  #isEnding = false
-  #ended: Promise<void> | undefined
-  #failure: { readonly error: unknown } | undefined
 
   constructor(sources: readonly Source<T>[], settings: CollectorSettings<T, R>) {
-    this.#sources = sources
+    super(sources)
     this.#settings = settings
   }
 
-  async next(): Promise<IteratorResult<R, undefined>> {
-    this.#start()
+  async next(): Promise<Next<R>> {
+    this.start()
     const { size, toResult } = this.#settings
-    const isReady = (): boolean => this.#items.length >= size || this.#isDue || this.#isEnding
-    const unlink = currentScope().onCancel((reason) => this.#abort(reason))
+    const isReady = (): boolean => this.#items.length >= size || this.#isDue || this.isEnding
+    const unlink = currentScope().onCancel(this.abort)
     // A concurrent `next()` may take the result first.
     while (!isReady()) await this.#result.until(isReady)
     unlink()
-    if (this.#items.length === 0) return await this.#last()
+    if (this.#items.length === 0) return await this.last()
     const items = this.#items.splice(0, size)
     stopTimer(this.#timer)
     this.#isDue = false
@@ -61,55 +42,35 @@ export class Collector<T, R> implements AsyncIterableIterator<R, undefined>, Asy
     return { done: false, value: toResult(items) }
   }
 
-  /** Cancels and closes the sources. Rejects if the clean-up of one throws. */
-  async return(): Promise<IteratorResult<R, undefined>> {
-    this.#start()
+  protected onStart(): void {
+    void Promise.all(this.inputs.map((input) => this.#read(input))).then(() => this.end())
+  }
+
+  protected onEnd(): undefined {
+    stopTimer(this.#timer)
+    this.#room.notify()
+    this.#result.notify()
+  }
+
+  protected dropResults(): void {
     this.#items.length = 0
-    this.#failure = undefined
-    this.#end('the consumer left the stream')
-    return await this.#last()
   }
 
-  [Symbol.asyncIterator](): this {
-    return this
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.return()
-  }
-
-  #start(): void {
-    if (this.#scope !== undefined) return
-    const scope = (this.#scope = new CancelScope(this.#parent))
-    for (const source of this.#sources) {
-      try {
-        this.#open.set(scope.run(openSource, source), false)
-      } catch (error) {
-        this.#failure ??= { error }
-      }
-    }
-    scope.onCancel((reason) => this.#abort(reason))
-    if (this.#failure !== undefined || this.#open.size === 0) this.#end('a source could not be opened')
-    for (const reader of this.#open.keys()) void scope.run(() => this.#read(reader, scope))
-  }
-
-  async #read(reader: SourceReader<T>, scope: CancelScope): Promise<void> {
+  async #read(input: Input<T>): Promise<void> {
     try {
       for (;;) {
-        await this.#room.until(() => this.#items.length < this.#settings.size || this.#isEnding)
-        if (this.#isEnding) return
-        this.#open.set(reader, true)
-        const item = await reader.next()
-        if (this.#isEnding) return
-        if (item.done === true) break
-        this.#open.set(reader, false)
+        await this.#room.until(() => this.#items.length < this.#settings.size || this.isEnding)
+        if (this.isEnding) return
+        input.state = 'reading'
+        const item = await input.reader.next()
+        input.state = item.done === true ? 'done' : 'idle'
+        if (item.done === true || this.isEnding) return
         this.#add(item.value)
       }
-      this.#open.delete(reader)
-      if (this.#open.size === 0) this.#end()
     } catch (error) {
-      if (!(this.#isEnding && isClosingError(error, scope))) this.#failure ??= { error }
-      this.#end('another source failed')
+      input.state = 'failed'
+      this.noteError(error)
+      this.end('another source failed')
     }
   }
 
@@ -121,44 +82,5 @@ export class Collector<T, R> implements AsyncIterableIterator<R, undefined>, Asy
         this.#isDue = true
         this.#result.notify()
       })
-  }
-
-  /** Like a failure, but also drops the items that are waiting. */
-  #abort(error: unknown): void {
-    if (this.#isEnding) return
-    this.#items.length = 0
-    this.#failure = { error }
-    this.#end('the consumer was cancelled')
-  }
-
-  #end(cancelFor?: string): void {
-    if (this.#isEnding) return
-    this.#isEnding = true
-    const scope = this.#scope!
-    stopTimer(this.#timer)
-    if (cancelFor !== undefined) scope.cancel(cancelFor)
-    const closed = Array.from(this.#open, ([reader, isReading]) => this.#close(reader, isReading, scope))
-    this.#ended = Promise.all(closed).then(() => scope.close())
-    this.#room.notify()
-    this.#result.notify()
-  }
-
-  async #close(reader: SourceReader<T>, isReading: boolean, scope: CancelScope): Promise<void> {
-    try {
-      const closed = scope.run(() => reader.close())
-      // A generator closes only after its pending read, which may never end.
-      await (isReading ? waitAtMost(SOURCE_RETURN_MS, closed) : closed)
-    } catch (error) {
-      if (!isClosingError(error, scope)) this.#failure ??= { error }
-    }
-  }
-
-  /** Throws the failure once, as a generator does. */
-  async #last(): Promise<IteratorResult<R, undefined>> {
-    await this.#ended
-    const failure = this.#failure
-    this.#failure = undefined
-    if (failure !== undefined) throw failure.error
-    return { done: true, value: undefined }
   }
 }

@@ -94,6 +94,32 @@ describe('mapConcurrent', () => {
   })
 })
 
+describe.each([
+  ['merge', merge],
+  ['batch', (source) => batch(source, { size: 1 })],
+  ['mapConcurrent', (source) => mapConcurrent(source, String, { concurrency: 2 })],
+] as [string, (source: Iterable<unknown> | AsyncIterable<unknown>) => AsyncIterableIterator<unknown>][])(
+  'the shutdown of %s',
+  (_, operator) => {
+    test('closes a source that yields a rejected promise', async () => {
+      const close = vi.fn()
+      const next = () => ({ done: false, value: Promise.reject(new Error('broken')) })
+      await expect(operator({ [Symbol.iterator]: () => ({ next, return: close }) }).next()).rejects.toThrow('broken')
+      expect(close).toHaveBeenCalledOnce()
+    })
+
+    test('throws the clean-up error of a source that was waiting', async () => {
+      async function* source(): AsyncGenerator<void> {
+        yield await sleep(600_000).catch(() => Promise.reject(new Error('clean-up')))
+      }
+      const items = operator(source())
+      const pending = items.next()
+      await nextTurn()
+      await expect(Promise.all([pending, items.return!()])).rejects.toThrow('clean-up')
+    })
+  },
+)
+
 describe('share', () => {
   test("outlives its first subscriber's call, stops after the last and starts again", async () => {
     const first = remote.portal.run(ticks)

@@ -1,0 +1,131 @@
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
+import { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
+import { addObservableInterop } from '../../rpc/streams/observable.ts'
+import { isClosingError } from './closing-error.ts'
+import { openSource, type Source, type SourceReader } from './open-source.ts'
+
+export type Next<R> = IteratorResult<R, undefined>
+
+/** An open source. The subclass that reads it keeps the state up to date. */
+export interface Input<T> {
+  readonly reader: SourceReader<T>
+  state: 'idle' | 'reading' | 'failed' | 'done'
+}
+
+/**
+ * The start and shutdown of a stream operator. It works in a cancel scope below the one that created it.
+ *
+ * It is not a generator, because `return()` must cancel the work even while a `next()` is pending.
+ */
+export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefined>, AsyncDisposable {
+  static {
+    addObservableInterop(this.prototype)
+  }
+
+  protected readonly inputs: Input<T>[] = []
+  protected isEnding = false
+  readonly #sources: readonly Source<T>[]
+  readonly #parent = currentScope()
+  readonly #ended = Promise.withResolvers<void>()
+  #scope: CancelScope | undefined
+  #failure: { readonly error: unknown } | undefined
+
+  constructor(sources: readonly Source<T>[]) {
+    this.#sources = sources
+  }
+
+  /** Calls {@link start} first, and returns {@link last} after the last result. */
+  abstract next(): Promise<Next<R>>
+  /** Runs in the operator's scope, once the sources are open. */
+  protected abstract onStart(): void
+  /** Wakes whatever waits. The sources are closed when the result settles. */
+  protected abstract onEnd(): Promise<void> | undefined
+  protected abstract dropResults(): void
+
+  /** Cancels the work in progress, waits for it and closes the sources. Rejects if the clean-up of one throws. */
+  async return(): Promise<Next<R>> {
+    this.start()
+    this.dropResults()
+    this.#failure = undefined
+    this.end('the consumer left the stream')
+    return await this.last()
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return()
+  }
+
+  /** Available after {@link start}. */
+  protected get scope(): CancelScope {
+    return this.#scope!
+  }
+
+  protected start(): void {
+    if (this.#scope !== undefined) return
+    const scope = (this.#scope = new CancelScope(this.#parent))
+    const attempt = (step: () => unknown): void => {
+      try {
+        scope.run(step)
+      } catch (error) {
+        this.noteError(error)
+      }
+    }
+    // All are opened even if one fails, because only an open source can be closed.
+    for (const source of this.#sources) attempt(() => this.inputs.push({ reader: openSource(source), state: 'idle' }))
+    scope.onCancel(this.abort)
+    if (this.#failure === undefined && !this.isEnding) attempt(() => this.onStart())
+    if (this.#failure !== undefined) this.end('its stream could not start')
+  }
+
+  /** Keeps the first error for the consumer, unless it only results from the shutdown. */
+  protected noteError(error: unknown): void {
+    if (!(this.isEnding && isClosingError(error, this.scope))) this.#failure ??= { error }
+  }
+
+  /** Ends with an error at once, without the results that are ready. */
+  protected readonly abort = (error: unknown): void => {
+    if (this.isEnding) return
+    this.dropResults()
+    this.noteError(error)
+    this.end('the consumer was cancelled')
+  }
+
+  /** @param cancelFor why the work in progress is cancelled; none if it has finished */
+  protected end(cancelFor?: string): void {
+    if (this.isEnding) return
+    this.isEnding = true
+    if (cancelFor !== undefined) this.scope.cancel(cancelFor)
+    this.#ended.resolve(this.#shutDown())
+  }
+
+  /** Waits for the shutdown. Throws the failure once, as a generator does. */
+  protected async last(): Promise<Next<R>> {
+    await this.#ended.promise
+    const failure = this.#failure
+    this.#failure = undefined
+    if (failure !== undefined) throw failure.error
+    return { done: true, value: undefined }
+  }
+
+  async #shutDown(): Promise<void> {
+    await this.onEnd()
+    await Promise.all(this.inputs.map((input) => this.#close(input)))
+    this.scope.close()
+  }
+
+  async #close({ reader, state }: Input<T>): Promise<void> {
+    if (state === 'done') return
+    try {
+      const closed = this.scope.run(() => reader.close())
+      // A generator closes only after its pending read, which may never end.
+      await (state === 'reading' ? waitAtMost(SOURCE_RETURN_MS, closed) : closed)
+    } catch (error) {
+      if (state !== 'failed') this.noteError(error)
+    }
+  }
+}
