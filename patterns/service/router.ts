@@ -110,6 +110,8 @@ export class Router {
           if (wasRefused(error)) continue
           if (options.retry === undefined || !isLoss(error, member) || runs++ === MAX_CALL_ATTEMPTS) throw error
           lost = error
+          // The time for which the call ran was no wait for a member.
+          delete call.waitsUntil
         }
       }
     } catch (error) {

@@ -10,7 +10,7 @@ import {
   service,
   type ServiceStream,
 } from '../../../index.ts'
-import { openTestMesh, type TestActor, type TestActorOptions } from '../../../testing/index.ts'
+import { fakeClock, openTestMesh, type TestActor, type TestActorOptions } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -174,6 +174,21 @@ describe('a service', () => {
       })
       expect(await failureOf(hurried.run(hold))).toMatchObject({ code: 'DEADLINE_EXCEEDED' })
       expect(await figures()).toMatchObject({ running: 0 })
+    }),
+  )
+
+  test(
+    'gives a retried call a new wait for a member',
+    inMesh(async (start) => {
+      using clock = fakeClock()
+      const call = shops.with({ retry: 'idempotent', waitMs: 100 }).run(hold)
+      const first = await start('a')
+      await untilStarted(1)
+      await clock.advance(200)
+      await first.die()
+      open()
+      await start('b')
+      expect(await call).toBe('b')
     }),
   )
 
