@@ -12,6 +12,13 @@ export interface TaskHolder {
   onTaskCancelled(task: PoolTask): void
 }
 
+/** A signal gets one listener for all its tasks, because adding a listener takes time for each one that it has. */
+const tasksOfSignals = new WeakMap<AbortSignal, Set<PoolTask>>()
+
+function onAbort(this: AbortSignal): void {
+  for (const task of tasksOfSignals.get(this) ?? []) task.abort()
+}
+
 /** One task, from its submission to its outcome. */
 export class PoolTask extends CancelListener {
   readonly functionId: string
@@ -47,15 +54,22 @@ export class PoolTask extends CancelListener {
   /** Follows the current scope and the signal, until {@link stopListening}. */
   listen(): void {
     const { signal } = this.options
-    signal?.addEventListener('abort', this)
+    if (signal !== undefined) {
+      tasksOfSignals.set(signal, (tasksOfSignals.get(signal) ?? new Set<PoolTask>()).add(this))
+      signal.addEventListener('abort', onAbort)
+    }
     this.scope.link(this)
-    if (signal?.aborted === true) this.handleEvent()
+    if (signal?.aborted === true) this.abort()
   }
 
   stopListening(): void {
     this.holder = undefined
     this.unlink()
-    this.options.signal?.removeEventListener('abort', this)
+    const { signal } = this.options
+    if (signal === undefined) return
+    const tasks = tasksOfSignals.get(signal)!
+    tasks.delete(this)
+    if (tasks.size === 0) signal.removeEventListener('abort', onAbort)
   }
 
   cancel(reason: Cancelled, error: unknown = reason): void {
@@ -64,8 +78,8 @@ export class PoolTask extends CancelListener {
     this.holder?.onTaskCancelled(this)
   }
 
-  /** The signal's listener. */
-  handleEvent(): void {
+  /** Cancels the task for its signal. */
+  abort(): void {
     this.cancel(new Cancelled('the caller', 'its signal was aborted'), this.options.signal?.reason)
   }
 

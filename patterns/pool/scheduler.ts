@@ -31,6 +31,8 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   readonly #queue = new TaskQueue()
   readonly #batcher = new Batcher()
   readonly #calls = new Set<WorkerCall>()
+  /** The calls whose tasks an idle worker may take over, oldest first. */
+  readonly #batches = new Set<WorkerCall>()
   readonly #counts = { succeeded: 0, failed: 0, retried: 0 }
   #isWaking = false
   #drained: PromiseWithResolvers<void> | undefined
@@ -175,6 +177,12 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
       if (worker === undefined) return this.workers.grow()
       void this.#call(worker)
     }
+    // Any task of a batch may turn out to be long, so an idle worker takes over those that have not started.
+    for (const call of this.#batches) {
+      if (this.#queue.size > 0 || this.workers.free() === undefined) return
+      this.#batches.delete(call)
+      call.recall()
+    }
   }
 
   async #call(worker: Worker): Promise<void> {
@@ -187,11 +195,13 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     }
     const call = new WorkerCall(worker, tasks, batch, this, this.#settings.graceMs)
     this.#calls.add(call)
+    if (batch !== undefined) this.#batches.add(call)
     worker.beginCall()
     const began = performance.now()
     const started = await call.run()
     if (worker.journal !== undefined) this.#batcher.record(started, performance.now() - began)
     this.#calls.delete(call)
+    this.#batches.delete(call)
     this.workers.release(worker)
     this.wake()
   }

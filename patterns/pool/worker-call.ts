@@ -16,7 +16,7 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { PoolTask, TaskHolder } from './pool-task.ts'
 import type { Worker } from './worker.ts'
 
-/** Milliseconds after which the tasks of a batch that have not started go back to the queue. */
+/** Milliseconds after which the tasks of a batch that have not started go back to the queue, even if no worker is idle. */
 export const POOL_RECALL_MS = 20
 
 /** Receives each task of a call exactly once. */
@@ -66,7 +66,7 @@ export class WorkerCall implements TaskHolder {
       reply = { error }
     }
     this.#isAnswered = true
-    this.#recall()
+    this.recall()
     this.#timeout?.stop()
     const task = this.#tasks[this.#current]
     if (task !== undefined) {
@@ -85,7 +85,7 @@ export class WorkerCall implements TaskHolder {
   }
 
   onTaskCancelled(task: PoolTask): void {
-    this.#recall()
+    this.recall()
     if (task.holder !== this) return
     const { reason } = task.cancelled!
     this.#scope.cancel(reason)
@@ -101,7 +101,7 @@ export class WorkerCall implements TaskHolder {
     const { portal, journal } = this.#worker
     if (this.#batch !== undefined) {
       journal!.reset()
-      this.#recallTimer = setTimeout(() => this.#recall(), POOL_RECALL_MS)
+      this.#recallTimer = setTimeout(() => this.recall(), POOL_RECALL_MS)
       return (await portal.call(builtinId('batch'), this.#batch)) as BatchReply
     }
     const { functionId, args, onStream } = this.#tasks[0]!
@@ -113,7 +113,7 @@ export class WorkerCall implements TaskHolder {
   }
 
   /** Reduces a batch to the one task that may be running: delivers the results before it and requeues the rest. */
-  #recall(): void {
+  recall(): void {
     if (this.#batch === undefined) return
     clearTimeout(this.#recallTimer)
     for (const result of this.#worker.journal!.stopAndRead()) {

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import {
   ActorDied,
   DeadlineExceeded,
@@ -12,6 +12,7 @@ import {
   readVitals,
   run,
 } from '../../../index.ts'
+import { POOL_RECALL_MS } from '../../../patterns/pool/worker-call.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
@@ -59,6 +60,11 @@ async function outcomes(pool: Pool, inputs: Job[]): Promise<unknown[]> {
 test('short tasks finish, once each, while a task of their batch blocks its worker', { tags: 'quick' }, async () => {
   await withBatchingPool({ size: 2, startMethod: 'warm' }, async (pool) => {
     const until = join(folder.path, 'go')
+    // The idle worker must get the tasks without the help of the batch's timer.
+    const start = setTimeout
+    using _ = vi
+      .spyOn(globalThis, 'setTimeout')
+      .mockImplementation((due, ms, ...args) => start(due, ms === POOL_RECALL_MS ? 600_000 : ms, ...args))
     const results = jobs({ 5: { act: 'block', until } }).map((job) => pool.run(work, job))
     expect(await Promise.all(results.toSpliced(5, 1))).toEqual(ALL.toSpliced(5, 1))
     writeFileSync(until, '')

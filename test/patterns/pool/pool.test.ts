@@ -1,3 +1,4 @@
+import { getEventListeners } from 'node:events'
 import { availableParallelism } from 'node:os'
 import { PassThrough, Readable } from 'node:stream'
 import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test } from 'vitest'
@@ -141,6 +142,17 @@ describe('pool.run', () => {
       expect(await pool.run(sum, Readable.from([1, 2, 3]))).toBe(6)
       await expect(Array.fromAsync(pool.with({ timeout: 20 }).run(count, Infinity))).rejects.toThrow(DeadlineExceeded)
       await expect(pool.with({ retry: 'idempotent' }).run(count, 1).next()).rejects.toThrow('cannot be retried')
+    })
+  })
+
+  test('adds one listener to a signal, however many tasks wait', async () => {
+    await withPool({ size: 1 }, async (pool) => {
+      const abort = new AbortController()
+      const results = Array.from({ length: 50 }, (_, key) => pool.with({ signal: abort.signal }).run(hold, key))
+      expect(getEventListeners(abort.signal, 'abort')).toHaveLength(1)
+      abort.abort('enough')
+      expect(await Promise.allSettled(results)).toEqual(results.map(() => ({ status: 'rejected', reason: 'enough' })))
+      expect(getEventListeners(abort.signal, 'abort')).toEqual([])
     })
   })
 
