@@ -2,7 +2,7 @@ import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { Announcer } from './announcer.ts'
 import { Inbound } from './inbound.ts'
-import { type Publication, readDeliveries } from './messages.ts'
+import { type Publication, readDeliveries, type Receipt } from './messages.ts'
 import { Peer } from './peer.ts'
 import type { Deliver, Router } from './router.ts'
 
@@ -22,6 +22,7 @@ export class ChildRouter implements Router {
       async (topic, id) => {
         announcer.change(topic, id)
         await announcer.confirmed()
+        return []
       },
       (topic, id) => announcer.withdraw(topic, id),
     )
@@ -60,7 +61,7 @@ export class ChildRouter implements Router {
     return null
   }
 
-  async onDeliver(peer: string, deliveries: unknown): Promise<(number | null)[]> {
+  async onDeliver(peer: string, deliveries: unknown): Promise<Receipt[]> {
     const isRoot = peer === this.#root.id
     return readDeliveries(deliveries).map((delivery) => (isRoot ? this.#inbound.receive(peer, delivery) : null))
   }

@@ -1,6 +1,6 @@
 import { type Batch, countOf } from './batch.ts'
 import { IdleKeys } from './idle-keys.ts'
-import type { Delivery, Gossiped, Interest } from './messages.ts'
+import type { Delivery, Gossiped, Interest, Receipt } from './messages.ts'
 import type { Deliver } from './router.ts'
 
 /** How far one sender's messages have been received. */
@@ -11,19 +11,24 @@ interface Cursor {
   end: number
 }
 
+/** Tells the senders of an interest. Returns those that have not confirmed it. */
+type Announce = (topic: string, id: number) => Promise<readonly string[]>
+
 interface WantedTopic {
   readonly id: number
   readonly cursors: Map<string, Cursor>
-  readonly announced: Promise<void>
+  readonly announced: ReturnType<Announce>
   subscribers: number
   /** When the announcement was complete. */
   since?: number
+  /** The senders that had not confirmed it by then. */
+  unconfirmed?: readonly string[]
 }
 
 /** The topics that an actor wants. It drops duplicates and turns gaps into counts. */
 export class Inbound {
   readonly #deliver: Deliver
-  readonly #announce: (topic: string, id: number) => Promise<void>
+  readonly #announce: Announce
   readonly #withdraw: (topic: string, id: number) => void
   readonly #wanted = new Map<string, WantedTopic>()
   /** Their cursors are kept, to count the loss when a partition heals. */
@@ -33,11 +38,7 @@ export class Inbound {
   /** Starts at the time, so that a root which keeps its identity does not reuse an id after a restart. */
   #nextId = Date.now() * 1_000
 
-  constructor(
-    deliver: Deliver,
-    announce: (topic: string, id: number) => Promise<void>,
-    withdraw: (topic: string, id: number) => void,
-  ) {
+  constructor(deliver: Deliver, announce: Announce, withdraw: (topic: string, id: number) => void) {
     this.#deliver = deliver
     this.#announce = announce
     this.#withdraw = withdraw
@@ -57,7 +58,7 @@ export class Inbound {
   async announced(topic: string): Promise<void> {
     const wanted = this.#wanted.get(topic)
     if (wanted === undefined) return
-    await wanted.announced
+    wanted.unconfirmed = await wanted.announced
     wanted.since ??= performance.now()
   }
 
@@ -76,16 +77,25 @@ export class Inbound {
   ageOf(topic: string): number | null {
     const wanted = this.#wanted.get(topic)
     if (wanted === undefined) return null
-    return wanted.since === undefined ? 0 : Math.floor(performance.now() - wanted.since)
+    return wanted.since === undefined ? 0 : Math.ceil(performance.now() - wanted.since)
   }
 
-  /** Returns the next position, or null if the interest has ended. */
-  receive(sender: string, [topic, interestId, epoch, start, oldest, end, batches]: Delivery): number | null {
+  /** The wanted topics on which a sender has published. */
+  topicsFrom(sender: string): string[] {
+    return [...this.#wanted].filter(([, { cursors }]) => cursors.has(sender)).map(([topic]) => topic)
+  }
+
+  receive(sender: string, [topic, interestId, epoch, start, oldest, end, batches, startKind]: Delivery): Receipt {
     const wanted = this.#wanted.get(topic)
     if (wanted?.id !== interestId) return null
     this.#goneSenders.delete(sender)
     let cursor = wanted.cursors.get(sender)
-    if (cursor?.epoch !== epoch) wanted.cursors.set(sender, (cursor = { epoch, next: start, end }))
+    if (cursor?.epoch !== epoch) {
+      if (startKind === 'late' || (startKind === 'assumed' && wanted.unconfirmed?.includes(sender) === true))
+        return [this.ageOf(topic)!]
+      if (cursor !== undefined) this.#skipTo(topic, cursor, cursor.end)
+      wanted.cursors.set(sender, (cursor = { epoch, next: start, end }))
+    }
     cursor.end = end
     this.#skipTo(topic, cursor, oldest)
     for (const [position, batch] of batches) {

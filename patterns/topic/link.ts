@@ -2,8 +2,9 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { BATCH_WEIGHT, weightOf } from './batch.ts'
 import { CallWindow } from './call-window.ts'
 import { Condition } from '../../rpc/queues/condition.ts'
-import { type Delivery, type NumberedBatch, readPositions } from './messages.ts'
+import { type Delivery, type NumberedBatch, readReceipts, type StartKind } from './messages.ts'
 import { isStopping, type Peer } from './peer.ts'
+import type { Timeline } from './timeline.ts'
 
 /** Unconfirmed bytes that a root keeps for one peer. Beyond that it drops the oldest of the busiest topic. */
 export const MAX_TOPIC_LINK_BYTES = 16 * 1024 * 1024
@@ -18,6 +19,7 @@ const DELIVERY_WEIGHT = 320
 export interface Sequence {
   readonly topic: string
   readonly epoch: number
+  readonly timeline: Timeline
   /** The position of the next message. */
   end: number
 }
@@ -29,6 +31,7 @@ export interface Feed {
   readonly batches: NumberedBatch[]
   weight: number
   confirmed: number
+  startKind: StartKind
   /** Whether something has gone out neither by gossip nor by a call, or has to be repeated. */
   hasUnsent: boolean
 }
@@ -76,8 +79,18 @@ export class Link {
     return !feed.hasUnsent && this.#weight + weight <= BATCH_WEIGHT
   }
 
-  add(sequence: Sequence, interestId: number, start: number): Feed {
-    const feed: Feed = { sequence, interestId, batches: [], weight: 0, confirmed: start, hasUnsent: true }
+  /** @param isLate whether the peer's `subscribe()` had resolved before it sent the interest */
+  add(sequence: Sequence, interestId: number, isLate: boolean): Feed {
+    const startKind = sequence.end === 0 ? 'final' : isLate ? 'late' : 'assumed'
+    const feed: Feed = {
+      sequence,
+      interestId,
+      batches: [],
+      weight: 0,
+      confirmed: sequence.end,
+      startKind,
+      hasUnsent: true,
+    }
     this.feeds.set(sequence.topic, feed)
     // A peer that was cut off learns now what it has missed.
     if (sequence.end > 0) this.push(feed, undefined, false)
@@ -155,7 +168,7 @@ export class Link {
     let left = this.#window.weight
     for (const feed of this.#pending) {
       if (left <= 0) break
-      const { sequence, interestId, batches, confirmed } = feed
+      const { sequence, interestId, batches, confirmed, startKind } = feed
       let count = 0
       if (feed.hasUnsent) {
         while (count < batches.length && left > 0) left -= weightOf(batches[count++]![1])
@@ -163,7 +176,8 @@ export class Link {
       }
       left -= DELIVERY_WEIGHT
       const { topic, epoch, end } = sequence
-      deliveries.set(feed, [topic, interestId, epoch, confirmed, batches[0]?.[0] ?? end, end, batches.slice(0, count)])
+      const oldest = batches[0]?.[0] ?? end
+      deliveries.set(feed, [topic, interestId, epoch, confirmed, oldest, end, batches.slice(0, count), startKind])
     }
     if (deliveries.size < this.#pending.size) this.#isDue = true
     return { deliveries, isFull: left <= 0 }
@@ -172,13 +186,15 @@ export class Link {
   async #call(): Promise<void> {
     const { deliveries, isFull } = this.#nextDeliveries()
     const sentAt = performance.now()
-    const positions = readPositions(await this.peer.call('topicDeliver', [...deliveries.values()]))
+    const receipts = readReceipts(await this.peer.call('topicDeliver', [...deliveries.values()]))
     this.#window.record(performance.now() - sentAt, isFull)
     for (const [i, [feed, delivery]] of [...deliveries].entries()) {
       if (!this.#pending.delete(feed)) continue
-      const position = positions[i] ?? null
-      if (position === null) this.#onRefused(feed)
-      else this.#confirm(feed, position, delivery[5])
+      const receipt = receipts[i] ?? null
+      if (receipt === null) this.#onRefused(feed)
+      else if (typeof receipt === 'number') this.#confirm(feed, receipt, delivery[5])
+      else this.#startAt(feed, sentAt - receipt[0])
+      feed.startKind = 'final'
     }
     this.#isStalled = this.peer.isClosed
     this.#progress.notify()
@@ -189,6 +205,12 @@ export class Link {
     this.#discard(feed, ([first]) => first < position)
     if (position < feed.sequence.end) this.#pending.add(feed)
     if (position < expected) feed.hasUnsent = this.#isDue = true
+  }
+
+  /** Moves a feed's start back to the time of its subscription. The peer counts the messages in between as lost. */
+  #startAt(feed: Feed, time: number): void {
+    feed.confirmed = Math.min(feed.confirmed, feed.sequence.timeline.firstSince(time))
+    this.push(feed, undefined, false)
   }
 
   #stall(): void {

@@ -11,6 +11,16 @@ export type Interest = readonly [topic: string, id: number, ageMs: number | null
 
 export type NumberedBatch = readonly [position: number, batch: Batch]
 
+/**
+ * Whether messages before a delivery's `start` may be owed. `late`: the interest arrived after `subscribe()` had
+ * resolved. `assumed`: it was sent in time, but may have been held up.
+ */
+export type StartKind = (typeof START_KINDS)[number]
+const START_KINDS = ['final', 'assumed', 'late'] as const
+
+/** The next position; null if the interest has ended; or the interest's age, which asks for a final `start`. */
+export type Receipt = number | null | readonly [ageMs: number]
+
 export type Delivery = readonly [
   topic: string,
   interestId: number,
@@ -23,6 +33,7 @@ export type Delivery = readonly [
   /** The position after the sender's newest message. */
   end: number,
   batches: readonly NumberedBatch[],
+  startKind: StartKind,
 ]
 
 export type Gossiped = readonly [sender: string, epoch: number, position: number, batch: Batch, forward: boolean]
@@ -44,16 +55,19 @@ function reader<T>(what: string, check: Check): (value: unknown) => T {
   }
 }
 
+const isStartKind: Check = (value) => START_KINDS.includes(value as StartKind)
 const isCountOrNull: Check = (value) => value === null || isCount(value)
 
 export const readPublications = reader<readonly Publication[]>('publications', list(tuple(isTopicName, isBatch)))
 export const readInterests = reader<readonly Interest[]>('interests', list(tuple(isTopicName, isCount, isCountOrNull)))
 export const readDeliveries = reader<readonly Delivery[]>(
   'deliveries',
-  list(tuple(isTopicName, isCount, isCount, isCount, isCount, isCount, list(tuple(isCount, isBatch)))),
+  list(tuple(isTopicName, isCount, isCount, isCount, isCount, isCount, list(tuple(isCount, isBatch)), isStartKind)),
 )
-/** The reply to deliveries: for each the next position, or null if that interest has ended. */
-export const readPositions = reader<readonly (number | null)[]>('positions', list(isCountOrNull))
+export const readReceipts = reader<readonly Receipt[]>(
+  'receipts',
+  list((value) => isCountOrNull(value) || tuple(isCount)(value)),
+)
 export const readGossiped = reader<Gossiped>(
   'gossip',
   tuple(

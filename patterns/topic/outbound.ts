@@ -5,13 +5,12 @@ import { IdleKeys } from './idle-keys.ts'
 import { type Feed, Link, type Sequence } from './link.ts'
 import type { Interest, NumberedBatch } from './messages.ts'
 import type { Peer } from './peer.ts'
+import { Timeline } from './timeline.ts'
 
 /** Topics that a root sends to one peer. */
 export const MAX_TOPICS_PER_PEER = 100_000
 
 interface SentTopic extends Sequence {
-  /** When the numbering began. */
-  readonly since: number
   readonly feeds: Map<Link, Feed>
 }
 
@@ -64,6 +63,7 @@ export class Outbound {
   send(name: string, item: Batch | number): void {
     const topic = this.#topic(name)
     const numbered = typeof item === 'number' ? undefined : ([topic.end, item] as const)
+    topic.timeline.add(topic.end, performance.now())
     topic.end += typeof item === 'number' ? item : countOf(item)
     const isGossiped = numbered !== undefined && this.#gossip(topic, numbered)
     for (const [link, feed] of topic.feeds) link.push(feed, numbered, isGossiped)
@@ -107,7 +107,7 @@ export class Outbound {
   #topic(name: string): SentTopic {
     let topic = this.#topics.get(name)
     if (topic === undefined) {
-      topic = { topic: name, epoch: randomInt(2 ** 32), end: 0, since: performance.now(), feeds: new Map() }
+      topic = { topic: name, epoch: randomInt(2 ** 32), end: 0, timeline: new Timeline(), feeds: new Map() }
       this.#topics.set(name, topic)
       this.#idle.add(name)
     }
@@ -118,9 +118,7 @@ export class Outbound {
     if (link.feeds.size >= MAX_TOPICS_PER_PEER)
       throw new LimitExceeded('MAX_TOPICS_PER_PEER', `${link.peer.name} already receives ${link.feeds.size} topics`)
     const topic = this.#topic(name)
-    // A subscription that is older than the first message has missed them all.
-    const start = ageMs > performance.now() - topic.since ? 0 : topic.end
-    topic.feeds.set(link, link.add(topic, id, start))
+    topic.feeds.set(link, link.add(topic, id, ageMs > 0))
     this.#idle.delete(name)
     this.#options.onSubscribe?.(name)
   }

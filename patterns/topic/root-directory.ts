@@ -65,9 +65,16 @@ export class RootDirectory {
     this.#roots.get(peerId)?.announcer.peer.close()
   }
 
-  async announce(topic: string, id: number): Promise<void> {
+  /** Returns the roots that have not confirmed it. */
+  async announce(topic: string, id: number): Promise<string[]> {
     for (const { announcer } of this.#roots.values()) announcer.change(topic, id)
+    const roots = [...this.#roots.values()]
+    const skipped = roots.filter(({ isSilent }) => isSilent)
     await this.confirmed()
+    const failed = roots.filter(
+      ({ isSilent, usesTopics, announcer }) => isSilent || (usesTopics && announcer.peer.isClosed),
+    )
+    return [...skipped, ...failed].map(({ announcer }) => announcer.peer.id)
   }
 
   withdraw(topic: string, id: number): void {

@@ -1,9 +1,10 @@
-import { isRoot } from '../../discovery/records/record.ts'
+import { type ActorRecord, isRoot } from '../../discovery/records/record.ts'
+import { areaLog } from '../../node/actor/log.ts'
 import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
 import { Inbound } from './inbound.ts'
-import { type Interest, type Publication, readDeliveries, readInterests } from './messages.ts'
+import { type Interest, type Publication, readDeliveries, readInterests, type Receipt } from './messages.ts'
 import { Outbound } from './outbound.ts'
 import { Peer } from './peer.ts'
 import { RootDirectory } from './root-directory.ts'
@@ -39,7 +40,7 @@ export class RootRouter implements Router {
       this.#deliverInTree,
       async (topic, id) => {
         gossip.join(topic)
-        await this.#directory.announce(topic, id)
+        return await this.#directory.announce(topic, id)
       },
       (topic, id) => {
         gossip.leave(topic)
@@ -100,13 +101,21 @@ export class RootRouter implements Router {
     return role === 'greeting' ? this.#inbound.interests() : []
   }
 
-  async onDeliver(peer: string, received: unknown): Promise<(number | null)[]> {
+  async onDeliver(peer: string, received: unknown): Promise<Receipt[]> {
     const deliveries = readDeliveries(received)
     const positions = deliveries.map((delivery) => this.#inbound.receive(peer, delivery))
     // A late reply slows the sender to the pace of the children.
     const congested = this.#toChildren.congested(deliveries.map(([topic]) => topic))
     if (congested.length > 0) await waitAtMost(TOPIC_CHILD_STALL_MS, Promise.all(congested.map((link) => link.room())))
     return positions
+  }
+
+  /** Only the publisher knew how many messages it had queued, so this loss has no count. */
+  #warnOfLoss({ name, peerId }: ActorRecord): void {
+    const [first, ...others] = this.#inbound.topicsFrom(peerId)
+    if (first === undefined) return
+    const topics = `topic '${first}'${others.length > 0 ? ` and ${others.length} more` : ''}`
+    areaLog('actor').warn(`${name} has died or is cut off: its last messages on ${topics} may be lost`)
   }
 
   #followMembers({ discovery, host, self }: ActorRuntime, scope: CancelScope): void {
@@ -122,6 +131,7 @@ export class RootRouter implements Router {
       if (peerId !== self.id) this.#directory.greet(peerId)
     }
     const stopEvents = discovery.onEvent((event) => {
+      if (event.type === 'down' && event.why !== 'left') this.#warnOfLoss(event.record)
       if (event.type === 'down') forget(event.record.peerId)
       else if (event.type === 'up' && isRoot(event.record)) greet(event.record.peerId)
     })

@@ -1,5 +1,5 @@
 import type { Batch } from './batch.ts'
-import type { Interest, Publication } from './messages.ts'
+import type { Interest, Publication, Receipt } from './messages.ts'
 
 /** Passes on a batch, or the number of messages that were lost at this place. */
 export type Deliver = (topic: string, item: Batch | number) => void
@@ -19,5 +19,5 @@ export interface Router {
   /** Serves the built-in `topicInterest`. */
   onInterest(peer: string, role: unknown, interests: unknown): Promise<readonly Interest[] | null>
   /** Serves the built-in `topicDeliver`. */
-  onDeliver(peer: string, deliveries: unknown): Promise<(number | null)[]>
+  onDeliver(peer: string, deliveries: unknown): Promise<Receipt[]>
 }

@@ -157,6 +157,27 @@ describe.skipIf(reason !== undefined)(
       expect(await reader.ask('tally')).toEqual(complete(3))
     })
 
+    test.each([
+      ['the publisher counts as dead', 'loopback'],
+      ['its announcement is held up', 'wan'],
+    ] as const)('a subscription made in a partition counts its loss, if %s', async (_, profile) => {
+      using network = makeNetwork(2)
+      await using reader = await startOn(network, 0, { profile })
+      await using writer = await startOn(network, 1, { profile, name: 'writer', join: reader.addresses })
+      await reader.ask('listen', 'other', 2)
+      await writer.ask('send', 'cut', 5)
+      await writer.ask('send', 'other', 1)
+      await writer.ask('flush')
+      network.split([network.hosts[0]!], [network.hosts[1]!])
+      if (profile === 'loopback')
+        await reader.program.waitForLine("writer has died or is cut off: its last messages on topic 'other'", 30_000)
+      await reader.ask('listen', 'cut', 30)
+      await writer.ask('send', 'cut', 30)
+      network.heal()
+      const { received, missed } = (await reader.ask('tally')) as Tally
+      expect(received + missed).toBe(30)
+    })
+
     test('a flood loses nothing and raises no suspicion, on a fast link and on one of 1 Mbit/s', async () => {
       using network = makeNetwork(2)
       await using reader = await startOn(network, 0, { profile: 'lan' })
