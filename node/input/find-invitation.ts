@@ -27,7 +27,8 @@ export function findInvitation(text: string): Uint8Array | undefined {
     for (const [piece] of candidate.matchAll(/[\w-]+/g)) {
       encoded += piece
       if (INVITATION_PREFIX.length + encoded.length > MAX_INVITATION_CHARACTERS) break
-      const bytes = Buffer.from(encoded, 'base64url')
+      // 'base64' reads both alphabets, also in greenroom/web.
+      const bytes = Buffer.from(encoded, 'base64')
       const body = bytes.subarray(CHECK_BYTES)
       if (body.byteLength > 0 && checkOf(body).equals(bytes.subarray(0, CHECK_BYTES))) return body
     }

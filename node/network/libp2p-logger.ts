@@ -1,11 +1,11 @@
 import type { ComponentLogger, Logger } from '@libp2p/interface'
 
 const silence = (): void => {}
-const silent: Logger = Object.assign((): void => {}, {
+export const silentLogger: Logger = Object.assign((): void => {}, {
   enabled: false,
   error: silence,
   trace: silence,
-  newScope: () => silent,
+  newScope: () => silentLogger,
 })
 
 /**
@@ -15,5 +15,5 @@ const silent: Logger = Object.assign((): void => {}, {
  * milliseconds to start-up.
  */
 export function libp2pLogger(): { readonly logger?: ComponentLogger } {
-  return process.env['DEBUG'] ? {} : { logger: { forComponent: () => silent } }
+  return process.env['DEBUG'] ? {} : { logger: { forComponent: () => silentLogger } }
 }

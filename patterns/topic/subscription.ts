@@ -21,7 +21,7 @@ export interface TopicSubscribeOptions {
   readonly onLag?: 'raise' | ((missed: number) => void)
 }
 
-const OPTIONS: OptionTypes<TopicSubscribeOptions> = {
+export const TOPIC_SUBSCRIBE_OPTIONS: OptionTypes<TopicSubscribeOptions> = {
   buffer: option.integer(1, MAX_TOPIC_BUFFER),
   onLag: (value, path) => {
     if (value === 'raise' || typeof value === 'function') return value as 'raise' | (() => void)
@@ -47,7 +47,7 @@ export class TopicSubscription {
 
   /** @throws InvalidArgument naming the invalid option */
   constructor(topic: Counters, options: TopicSubscribeOptions, budget: TurnBudget, onClose: () => void) {
-    const { buffer = TOPIC_BUFFER, onLag = 'raise' } = readOptions('topic.subscribe', options, OPTIONS)
+    const { buffer = TOPIC_BUFFER, onLag = 'raise' } = readOptions('topic.subscribe', options, TOPIC_SUBSCRIBE_OPTIONS)
     this.#topic = topic
     this.#budget = budget
     this.#buffer = buffer

@@ -9,6 +9,9 @@ import type { Lane } from './lane.ts'
 import { type CallKind, STREAM_PROTOCOL } from '../wire/protocol.ts'
 import { isStream } from '../streams/stream-sources.ts'
 
+/** The part of a caller that opens streams and contexts. A page has its own. */
+export type CallOpener = Pick<Caller, 'self' | 'whenUp' | 'laneTo' | 'openWire' | 'openPart'>
+
 /** A call whose data has a stream of its own. */
 export interface OpenedCall {
   readonly call: RunningCall
@@ -17,7 +20,7 @@ export interface OpenedCall {
 
 /** Starts a stream or context call. The callee runs it only once the data stream arrives. */
 export async function openCall(
-  caller: Caller,
+  caller: CallOpener,
   target: Target,
   functionId: string,
   args: readonly unknown[],
@@ -32,7 +35,7 @@ export async function openCall(
 }
 
 async function openOnce(
-  caller: Caller,
+  caller: CallOpener,
   target: Target,
   functionId: string,
   args: readonly unknown[],

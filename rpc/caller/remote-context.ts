@@ -1,11 +1,10 @@
 import { ActorDied, Cancelled, ProtocolError } from '../../node/errors/errors.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
 import { atCallSite } from '../codec/call-site.ts'
-import type { Caller } from './caller.ts'
 import type { Target } from './target.ts'
 import { channelStream, type ContextStream, endedBeforeStart } from '../streams/context.ts'
 import { awaitOutcome } from './pending-call.ts'
-import { openCall, type OpenedCall } from './open-call.ts'
+import { type CallOpener, openCall, type OpenedCall } from './open-call.ts'
 import type { ExplainingScope } from './remote-stream.ts'
 
 /**
@@ -37,7 +36,7 @@ export interface OpenedContext {
 
 /** Starts a context function and waits until it calls `started()`. */
 export async function openRemoteContext(
-  caller: Caller,
+  caller: CallOpener,
   target: Target,
   functionId: string,
   args: readonly unknown[],

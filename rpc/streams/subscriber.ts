@@ -46,7 +46,7 @@ export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, Async
    * not close an iterator that throws, so a source that outlives its subscribers would keep it for ever.
    */
   closeWith(scope: CancelScope): void {
-    this.#unlinks.push(scope.onCancel((reason) => this.#close(reason)))
+    this.#unlinks.push(scope.onCancel((reason) => this.fail(reason)))
   }
 
   async next(): Promise<IteratorResult<T, undefined>> {
@@ -121,12 +121,13 @@ export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, Async
     } catch (error) {
       const why = 'this subscription has ended, because it was not read after its last error: subscribe again'
       if (this.#unlinks.length > 0)
-        this.#abandoned = setTimeout(() => this.#close(new InvalidArgument(why)), ABANDONED_SUBSCRIPTION_MS).unref()
+        this.#abandoned = setTimeout(() => this.fail(new InvalidArgument(why)), ABANDONED_SUBSCRIPTION_MS).unref()
       throw error
     }
   }
 
-  #close(error: Error): void {
+  /** Closes the subscription, and rejects all further reads. */
+  fail(error: Error): void {
     for (const read of this.#reads.splice(0)) read.reject(error)
     const done = this.return().catch((cause: unknown) => areaLog('rpc').warn('a shared stream failed to close', cause))
     this.#closed = { error, done }

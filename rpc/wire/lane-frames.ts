@@ -250,7 +250,11 @@ function readText(length: number): string | typeof OTHER {
   return latin1.call(bytes, start, at)
 }
 
-/** This Buffer method works on any Uint8Array. */
-const { latin1Slice: latin1 } = Buffer.prototype as unknown as {
-  readonly latin1Slice: (this: Uint8Array, start: number, end: number) => string
+/** This Buffer method works on any Uint8Array. The Buffer of greenroom/web lacks it. */
+const { latin1Slice: latin1 = portableLatin1 } = Buffer.prototype as unknown as {
+  readonly latin1Slice?: typeof portableLatin1
+}
+
+function portableLatin1(this: Uint8Array, start: number, end: number): string {
+  return Buffer.from(this.subarray(start, end)).toString('latin1')
 }
