@@ -59,7 +59,7 @@ export function showEvent(event: MeshEvent): string {
     case 'ended':
       return `${event.kind === 'task' ? `task ${visible(event.child.name)} of ${showRef(event.actor)}` : showRef(event.child)} ${ENDED[event.outcome]}${event.why === undefined ? '' : `: ${visible(event.why)}`}`
     case 'act':
-      return `${showRef(event.by)}${event.by.observer ? ', an observer,' : ''} ${ACTS[event.act]} ${showRef(event.target)}${event.what === undefined ? '' : `: ${visible(event.what)}`}${event.why === undefined ? '' : `, because: ${visible(event.why)}`}`
+      return `${showRef(event.by)}${event.by.observer ? ', an observer,' : ''} ${ACTS[event.act] ?? `uses ${visible(event.act)} on`} ${showRef(event.target)}${event.what === undefined ? '' : `: ${visible(event.what)}`}${event.why === undefined ? '' : `, because: ${visible(event.why)}`}`
     default:
       return visible(JSON.stringify(event))
   }

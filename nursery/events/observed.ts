@@ -4,6 +4,7 @@ import { includesName } from '../../node/input/names.ts'
 import { LOG_LEVELS, type LogLevel } from '../../node/actor/log.ts'
 import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { type LogLine, MAX_LINE_TEXT } from '../../node/actor/log-buffer.ts'
+import { decodeAct } from './wire-acts.ts'
 
 /** Selects the events and log lines that an observer receives. */
 export interface ObserveFilter {
@@ -76,8 +77,9 @@ function namesOf(lists: readonly (readonly string[] | undefined)[]): string[] | 
 /** Validates an item from another process, which may run another version or be malicious. */
 export function readObserved(item: unknown): Observed | undefined {
   if (typeof item !== 'object' || item === null) return undefined
-  const { event, line, discovery, missed } = item as Record<string, Record<string, unknown> | undefined>
-  if (hasHeader(event)) {
+  const { event: sent, line, discovery, missed } = item as Record<string, Record<string, unknown> | undefined>
+  if (hasHeader(sent)) {
+    const event = decodeAct(sent)
     const { child, target, why, what } = event
     const about = event['type'] === 'act' ? target : child
     if (!isRef(about) || !isText(why, MAX_EVENT_TEXT) || !isText(what, MAX_EVENT_TEXT)) return undefined

@@ -29,6 +29,7 @@ import {
   type ObserveRequest,
   type RecallBounds,
 } from '../events/observed.ts'
+import { encodeAct } from '../events/wire-acts.ts'
 import { readVitalsOf, VITALS_OPTIONS } from './read-vitals.ts'
 import { readAuditCopy, sendAuditCopies } from '../runtime/audit-copies.ts'
 import { historyBuiltins } from '../history/history-builtins.ts'
@@ -147,13 +148,13 @@ async function* observe(
       const ofMesh = request.discovery ? news.map((event) => ({ discovery: event })) : []
       const wanted = ofMesh.filter((item) => isWanted(item, request))
       const before = latestOf([...(await observation.recall(bounds, request.below)), ...wanted], request.recent)
-      yield before
+      yield before.map(encodeAct)
       const known = new Set<string | undefined>(before.flatMap((item) => keyOf(item) ?? []))
       // Items that arrived while the history was gathered may be in the history too.
       const meanwhile = queue.takeAll().filter((item) => !known.has(keyOf(item)))
-      if (meanwhile.length > 0) yield meanwhile
+      if (meanwhile.length > 0) yield meanwhile.map(encodeAct)
     }
-    yield* batches
+    for await (const batch of batches) yield batch.map(encodeAct)
   } finally {
     unlisten?.()
     queue.close()

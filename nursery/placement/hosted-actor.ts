@@ -27,6 +27,7 @@ import {
   type PlacementEvent,
 } from './spawn-protocol.ts'
 import { runningTime } from '../../node/scopes/clock.ts'
+import { encodeAct } from '../events/wire-acts.ts'
 import { debugHooks } from '../../rpc/debug-hooks.ts'
 import { because } from '../../node/history/causes.ts'
 
@@ -220,11 +221,11 @@ export class HostedActor {
       case 'described':
       case 'recalled':
         if (message.request >= 0) break
-        this.#send([PASSED, { ...message, request: -message.request } satisfies RelayedReply])
+        this.#send([PASSED, { ...withWireActs(message), request: -message.request } satisfies RelayedReply])
         return
       case 'observed':
       case 'heard':
-        this.#send([PASSED, message satisfies RelayedReply])
+        this.#send([PASSED, withWireActs(message) satisfies RelayedReply])
         return
       case 'identified':
       case 'signalled':
@@ -308,4 +309,9 @@ export class HostedActor {
       this.#stream?.abort(error as Error)
     }
   }
+}
+
+/** The owner may run the first release. */
+function withWireActs<Reply extends RelayedReply>(reply: Reply): Reply {
+  return 'items' in reply ? { ...reply, items: reply.items.map(encodeAct) } : reply
 }

@@ -6,6 +6,7 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import { isRef, readObserved } from '../events/observed.ts'
+import { encodeAct } from '../events/wire-acts.ts'
 
 /** Roots that receive a copy of the event when another root is cancelled, drained or killed. */
 export const MAX_WITNESSES = 3
@@ -22,7 +23,7 @@ export async function sendAuditCopies(rpc: Rpc, discovery: Discovery, act: Actor
         .slice(0, MAX_WITNESSES)
         .map(
           async ({ name, peerId: id, addrs: addresses }) =>
-            await rpc.portal({ name, id, addresses }).call(builtinId('witness'), act),
+            await rpc.portal({ name, id, addresses }).call(builtinId('witness'), encodeAct({ event: act }).event),
         ),
     )
   const timeout = Promise.withResolvers<void>()

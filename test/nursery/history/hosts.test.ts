@@ -126,21 +126,53 @@ test('verify names a host that cut its log short, or rewrote it with the right k
   await stop(peer)
 })
 
-test('a host of the first release runs actors for a root with history, and is named as missing', LONG, async () => {
-  const build = await releasedBuild()
-  const { peer } = await found(machine('berlin').with({ build }))
+test('a silent root is recorded as suspected and then as dead', LONG, async () => {
+  const { peer } = await found(machine('berlin'))
   {
-    await using _ = await joinMesh({ ...STUDIO, history: true })
+    await using _ = await joinMesh({ ...STUDIO, name: 'paris', profile: 'loopback', history: true })
     await untilHosts(1)
-    const failing = openNursery(async (nursery) => {
-      await nursery.startActor('clerk', { on: 'berlin' })
-      price('gold')
-    })
-    await expect(failing).rejects.toThrow(/^no price for gold$/)
-    expect(await explainActor('clerk')).toMatchObject({
-      cause: { why: 'RangeError: no price for gold' },
-      gaps: [{ missing: 'off', why: expect.stringContaining('berlin') }],
-    })
+    peer.kill('SIGSTOP')
+    await eventually('berlin is gone', () => members('greenroom:hosts').length === 0, 30_000)
+    const { entries } = await readAll({ types: ['suspected', 'down'] }).finally(() => peer.kill('SIGCONT'))
+    expect(entries.filter(({ subject }) => subject?.name === 'berlin').slice(-2)).toMatchObject([
+      { type: 'suspected', by: { name: 'paris' } },
+      { type: 'down', what: 'dead' },
+    ])
   }
   await stop(peer)
 })
+
+test(
+  'a host of the first release runs actors for a root with history, is named as missing, and prints new acts',
+  LONG,
+  async () => {
+    const build = await releasedBuild()
+    const berlin = machine('berlin').with({ build })
+    const { peer } = await found(berlin)
+    {
+      await using _ = await joinMesh({ ...STUDIO, history: true })
+      await untilHosts(1)
+      const failing = openNursery(async (nursery) => {
+        await nursery.startActor('clerk', { on: 'berlin' })
+        price('gold')
+      })
+      await expect(failing).rejects.toThrow(/^no price for gold$/)
+      expect(await explainActor('clerk')).toMatchObject({
+        cause: { why: 'RangeError: no price for gold' },
+        gaps: [{ missing: 'off', why: expect.stringContaining('berlin') }],
+      })
+      const { events, self } = currentRuntime()
+      const act = { type: 'act', by: { ...self, observer: false }, target: self } as const
+      events.emit({ ...act, act: 'drain', why: 'a deploy' })
+      events.emit({ ...act, act: 'debug', what: 'prompt' })
+      events.emit({ ...act, act: 'fault', what: 'kill' })
+      expect(await berlin.run('events', '--timeout', '20s')).toMatch(
+        /cancels .*: drain, because: a deploy[^]*calls .*: debug \(prompt\)[^]*kills .*: fault \(kill\)/,
+      )
+      expect(await machine('berlin').run('events', '--timeout', '20s')).toMatch(
+        /drains [^:]*, because: a deploy[^]*debugs .*: prompt[^]*injects a fault into .*: kill/,
+      )
+    }
+    await stop(peer)
+  },
+)
