@@ -6,6 +6,7 @@ import { describeError } from '../../node/errors/errors.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { msUntilStopDeadline } from '../root/stop-deadline.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { atMost } from '../runtime/teardown.ts'
 import { CopySender } from './copy-sender.ts'
@@ -50,13 +51,13 @@ export class HistoryKeeper {
   }
 
   async flush(): Promise<void> {
-    await atMost(HISTORY_FLUSH_MS, this.#round())
+    await atMost(Math.min(HISTORY_FLUSH_MS, spareMs()), this.#round())
   }
 
   async close(): Promise<void> {
     clearInterval(this.#timer)
     this.#scope.cancel('the root has stopped')
-    await this.#seal()
+    await atMost(spareMs(), this.#seal())
   }
 
   async #round(): Promise<void> {
@@ -80,4 +81,9 @@ export class HistoryKeeper {
       this.#hasFailed = true
     }
   }
+}
+
+/** A slow disk or keeper must not use up a signalled root's time. Its entries are safe in the spool. */
+function spareMs(): number {
+  return msUntilStopDeadline() / 4
 }

@@ -16,6 +16,12 @@ const CHECK_MS = 100
 
 /** One thread watches both the drain and the stop that follows it. */
 let sharedWatchdog: Worker | undefined
+let expiresAt = Infinity
+
+/** The milliseconds that a signalled root has left to stop; Infinity without a signal. */
+export function msUntilStopDeadline(): number {
+  return Math.max(0, expiresAt - performance.now())
+}
 
 /**
  * Calls `onExpired` when a signalled root has used up its time. The process is expected to exit, so nothing stops this.
@@ -39,6 +45,7 @@ export function startStopDeadline(runtime: ActorRuntime | undefined, onExpired: 
     earliest = Math.max(earliest, Math.min(end, now + SIGNAL_GRACE_MS))
     const next = Math.max(earliest, end)
     if (now >= next) return onExpired()
+    expiresAt = performance.now() + next - now
     // A debugger may pause this thread for any length of time.
     const blockedMs = debugHooks?.isAttached === true ? MAX_TIMEOUT_MS : next - now + DEAF_ROOT_MS
     watchdog.postMessage(Math.min(MAX_TIMEOUT_MS, blockedMs))

@@ -129,6 +129,15 @@ test.each([
   expect((await explainActor('owner')).state).toBe(how === 'SIGKILL' ? 'unknown' : 'ended')
 })
 
+test('a signalled root stops in time although its disk hangs, and loses no entry', async () => {
+  const program = await startProgram(new URL('fixtures/slow-disk.ts', import.meta.url))
+  await program.waitForLine('ready')
+  program.kill('SIGTERM')
+  expect((await program.waitForExit()).code).toBe(143)
+  expect(program.stderr).toEqual([])
+  expect((await explainActor('owner')).chain).toMatchObject([{ type: 'ended', what: 'stopped' }, { type: 'stopping' }])
+})
+
 test('with history off, nothing is stored', { tags: 'quick' }, async () => {
   expect(await run(() => recordHistory('deploy'))).toBe(false)
   await expect(explainActor('root')).rejects.toMatchObject({ code: 'NOT_IN_HISTORY' })
