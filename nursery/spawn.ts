@@ -169,7 +169,7 @@ export async function untilReady(
     target.id,
     process.exited.then(({ death }) => death),
   )
-  if (process.expectsTerminal) await debuggerOf(runtime)?.enrolChild(target, () => process.endedFor !== undefined)
+  if (process.expectsTerminal) await debuggerOf(runtime)?.enrolChild(target, process)
   return target
 }
 

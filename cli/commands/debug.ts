@@ -1,13 +1,15 @@
-import { ActorDied, cancelScope, type MemberSnapshot } from '../../index.ts'
+import { ActorDied, type ActorRef, cancelScope, type MemberSnapshot } from '../../index.ts'
+import type { StuckReport } from '../../nursery/debug/protocol.ts'
 import type { AgentClient } from '../../nursery/debug/viewer/agent-client.ts'
 import { PromptQueue } from '../../nursery/debug/viewer/prompt-queue.ts'
 import { Prompt } from '../../nursery/debug/viewer/prompt.ts'
 import { nameOf, placeOf, Renderer } from '../../nursery/debug/viewer/render.ts'
 import { CommandError } from '../command-error.ts'
+import { readStuckRoot } from '../debug/stuck-root.ts'
 import { withAgent } from '../debug/with-agent.ts'
 import { EXIT } from '../exit-code.ts'
-import type { MeshView } from '../mesh/mesh-view.ts'
-import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import { type MeshView, openMeshView } from '../mesh/mesh-view.ts'
+import { type MeshCommandOptions, within, withMesh, withMeshName } from '../mesh/with-mesh.ts'
 import type { Output } from '../output/output.ts'
 import { showRef } from '../output/text.ts'
 
@@ -26,11 +28,14 @@ export async function debug(
       EXIT.usage,
       "the prompt needs a terminal and prints no JSON: use 'ssh -t', or --stuck to print the stack",
     )
+  if (stuck)
+    return await withMeshName(options, async (mesh, output) => {
+      const report = (await readStuckRoot(mesh, given)) ?? (await readStuckMember(mesh, given, options.timeout))
+      await printStack(report, output)
+    })
   return await withMesh(options, async (meshView, output) => {
     const member = meshView.member(given)
-    if (stuck)
-      await withAgent(meshView, member, 'stuck', async (agent) => await printStack(agent, meshView, member, output))
-    else await withAgent(meshView, member, 'prompt', async (agent) => await runPrompt(agent, member, output))
+    await withAgent(meshView, member, 'prompt', async (agent) => await runPrompt(agent, member, output))
   })
 }
 
@@ -54,15 +59,27 @@ async function runPrompt(agent: AgentClient, member: MemberSnapshot, output: Out
   })
 }
 
-async function printStack(
-  agent: AgentClient,
-  meshView: MeshView,
-  member: MemberSnapshot,
-  output: Output,
-): Promise<void> {
+async function readStuckMember(mesh: string, given: string, timeoutMs?: number): Promise<ActorRef & StuckReport> {
+  await using meshView = await within(timeoutMs, async () => await openMeshView(mesh))
+  const member = findMember(meshView, given)
   const portal = meshView.portal(member)
-  const waking = setInterval(() => void portal.ping().catch(() => {}), WAKE_MS)
-  const { frames } = await agent.call('stuck').finally(() => clearInterval(waking))
+  return await withAgent(meshView, member, 'stuck', async (agent) => {
+    const waking = setInterval(() => void portal.ping().catch(() => {}), WAKE_MS)
+    return { ...member, ...(await agent.call('stuck').finally(() => clearInterval(waking))) }
+  })
+}
+
+function findMember(meshView: MeshView, given: string): MemberSnapshot {
+  try {
+    return meshView.member(given)
+  } catch (error) {
+    if (error instanceof CommandError && error.code === 'NO_SUCH_ACTOR')
+      error.message += '. The mesh drops a spinning root: for one, run this command on its machine, as its user'
+    throw error
+  }
+}
+
+async function printStack({ frames, ...member }: ActorRef & StuckReport, output: Output): Promise<void> {
   if (output.json) {
     const stack = frames.map(({ name, file, line, locals }) => ({
       name,

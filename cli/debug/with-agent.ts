@@ -78,7 +78,7 @@ async function requestAgent(meshView: MeshView, member: MemberSnapshot, purpose:
     'DEBUG_FAILED',
     EXIT.failed,
     parent === undefined
-      ? `${member.name} does not answer, and a root has no parent to interrupt it: run 'node inspect -p PID' on its machine`
+      ? `${member.name} does not answer, and a root has no parent to interrupt it: run 'greenroom debug --stuck' with its name on its machine, as its user`
       : `${member.name} is reached through its parent ${parent.name}, which does not answer: debug the parent first`,
   )
 }

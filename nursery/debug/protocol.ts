@@ -15,6 +15,8 @@ export const INSPECTOR_ENTRY = 'greenroom.debug'
 export const CAPTURE_SCRIPT = 'greenroom:breakpoint'
 /** Evaluated in a frame, this closure keeps access to the frame's variables. */
 export const FRAME_CLOSURE = '($code, $actor, $args, $error) => eval($code)'
+/** Positions in the memory that an actor in the program's terminal shares with its agent. */
+export const TERMINAL_FLAGS = { prompts: 0, hasPrinted: 1 } as const
 
 export const PURPOSES = ['prompt', 'stuck', 'attach', 'profile', 'heap'] as const
 export type Purpose = (typeof PURPOSES)[number]
@@ -95,6 +97,8 @@ export interface AgentService {
   dialBack(viewer: Target): Promise<void>
   /** Makes the actor stop at errors and breakpoints, and yields all its stops after each change. */
   watch(): AsyncGenerator<readonly Stop[]>
+  /** The program's terminal reads this while its prompt is open. It yields after the actor has printed there. */
+  writes(): AsyncGenerator<true>
   view(stop: string, frame: number, radius: number): Promise<FrameView>
   evaluate(stop: string, frame: number, code: string): Promise<Evaluated>
   /** Lists the properties at a path such as `['order', 'items']`, or the visible names for an empty path. */
@@ -133,6 +137,8 @@ export interface AgentCalls {
   admit(viewer: string): Promise<Target>
   /** Attaches the program's terminal, which runs in this agent, to an agent. The default is this one. */
   showInTerminal(agent?: Target): Promise<string>
+  /** Passes the memory of {@link TERMINAL_FLAGS}. */
+  shareTerminal(flags: Int32Array): void
   locate(stack: RawStack): Frame[]
   /** Adds or updates a stopped task. */
   stopped(stop: Stop): void

@@ -60,6 +60,8 @@ export interface BootMessage {
   /** Whether the owner will attach the program's terminal. Calls wait for that. */
   readonly debug?: boolean | undefined
   readonly allowDebug?: boolean | undefined
+  /** Whether another actor placed this one, or one of its ancestors, on this host. */
+  readonly isHosted?: boolean | undefined
   readonly allowChaos?: boolean | undefined
   readonly linkRule?: LinkRule | undefined
   readonly startMethod: StartMethod

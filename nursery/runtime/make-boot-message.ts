@@ -46,6 +46,7 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): Bo
     preload: own.preload ?? [],
     debug: request.debug,
     allowDebug: own.allowDebug,
+    isHosted: request.owner !== undefined || own.isHosted,
     allowChaos: own.allowChaos,
     linkRule: linkRuleOf(runtime),
     history: runtime.history?.directory,

@@ -53,6 +53,8 @@ export interface RuntimeOptions {
   readonly stacks: StackPolicy
   /** Whether every member may debug this actor. */
   readonly allowDebug?: boolean | undefined
+  /** Whether another actor placed this one, or one of its ancestors, on this host. */
+  readonly isHosted?: boolean | undefined
   /** Whether members may inject faults into this actor. */
   readonly allowChaos?: boolean | undefined
   /** The injected partition or delay that was in force when the parent started this actor. */

@@ -36,12 +36,22 @@ describe.skipIf(reason !== undefined)(
   () => {
     expectNothingLeft()
 
-    test('a program debugs the actor that it has placed, and others are refused', async () => {
+    test('--allow-spawn alone lets nobody debug a placed actor or its child, and they run on', async () => {
       using machines = startMachines(2)
-      const open = await startBerlin(machines)
+      using session = (await startBerlin(machines))('run', '--debug', PROGRAM, 'refused')
+      const shown = (await session.see(/director>$/)).replaceAll('\n', '')
+      expect(shown).toMatch(/miner runs without the debugger.*--allow-debug.*failed: .*no price for gold/)
+      expect(shown).toMatch(/owner: .*is refused.*tree: .*is refused/)
+      await expect(machines.greenroom(machines.hosts[0]!, 'debug', '--stuck', 'miner')).rejects.toThrow('--allow-debug')
+      await session.type('c', /exit code/)
+      await session.expectExit(0)
+    })
+
+    test('a program debugs the actor that it has placed on a host with --allow-debug', async () => {
+      using machines = startMachines(2)
+      const open = await startBerlin(machines, '--allow-debug')
       using session = open('run', '--debug', PROGRAM, 'placed', String(deadline(1_000)))
       await session.see(/no price for gold[^]*program.ts:\d+ +director on[^]*miner>$/)
-      await expect(machines.greenroom(machines.hosts[0]!, 'debug', '--stuck', 'miner')).rejects.toThrow('--allow-debug')
       expect(await session.type('answer 50')).toMatch(/answered: 50[^]*paused[^]*deadline in director/)
       await delay(deadline(1_200))
       expect(await session.type('c')).toMatch(/remote pause: 2[^]*director>$/)

@@ -14,11 +14,13 @@ export async function authorise({ options, rpc }: ActorRuntime, peer: string, gi
   const request = (given ?? {}) as DebugRequest
   if (!PURPOSES.includes(request.purpose) || !['string', 'undefined'].includes(typeof request.terminal))
     throw new InvalidArgument(`a debug request needs a purpose: ${PURPOSES.join(', ')}`)
-  if (options.allowDebug === true || rpc.isSameTree(peer)) return request
+  // An owner shares the tree key of its placed actors, but their host lets it run only installed modules.
+  const isOwnTree = options.isHosted !== true && rpc.isSameTree(peer)
+  if (options.allowDebug === true || isOwnTree) return request
   if (await isSameUser(options.mesh, peer, request.proof)) return request
   throw new GreenroomError(
     'DEBUG_REFUSED',
-    `debugging runs code on ${hostname()}, so it is refused: run this command there as the actor's user, or start its root with 'greenroom up --allow-debug' or allowDebug: true`,
+    `debugging runs code on ${hostname()}, so it is refused: debug there as the actor's user, or start its ${options.isHosted === true ? 'host' : 'root'} with 'greenroom up --allow-debug' or allowDebug: true`,
   )
 }
 

@@ -11,10 +11,13 @@ import type { Target } from '../../../rpc/caller/target.ts'
 import { type DebugHooks, setDebugHooks } from '../../../rpc/debug-hooks.ts'
 import { builtinId, isBuiltin } from '../../../rpc/functions/builtins.ts'
 import type { ExposedFunction } from '../../../rpc/functions/exposed.ts'
+import type { ActorProcess } from '../../process/actor-process.ts'
 import type { ActorRuntime } from '../../runtime/actor-runtime.ts'
 import { requesterOf } from '../../runtime/requester.ts'
 import { AGENT_START_MS } from '../limits.ts'
 import { CAPTURE_SCRIPT, type DebugRequest, type Frame } from '../protocol.ts'
+import { proveSameUser } from '../same-user.ts'
+import { unwrapped } from '../viewer/agent-client.ts'
 import { authorise, recordAct } from './access.ts'
 import { AgentThread } from './agent-thread.ts'
 import { catchFailures } from './catch-failures.ts'
@@ -65,6 +68,8 @@ export class ActorDebugger implements DebugHooks {
       )
     const runtime = this.#runtime
     const agent = this.#startAgent()
+    // The streams of a service that embeds this root are not ours to change.
+    if (runtime.options.ownsProcess === true) agent.shareTerminal()
     this.#terminal = { agent, id: await agent.calls.call('showInTerminal') }
     recordAct(runtime, requesterOf(runtime.discovery, runtime.self.id), runtime.self, 'prompt')
   }
@@ -77,21 +82,28 @@ export class ActorDebugger implements DebugHooks {
   }
 
   /** Attaches the program's terminal to a new child. A child that cannot be debugged runs without it. */
-  async enrolChild(child: Target, isEnding: () => boolean): Promise<void> {
+  async enrolChild(child: Target, process: ActorProcess): Promise<void> {
     if (this.#terminal === undefined) return
-    const { rpc, scope } = this.#runtime
-    const request: DebugRequest = { purpose: 'prompt', terminal: this.#terminal.id }
+    const { rpc, scope, options, self } = this.#runtime
+    const isHosted = process.host !== undefined || options.isHosted === true
+    const proof = isHosted ? await proveSameUser(options.mesh, self.id) : undefined
+    const request: DebugRequest = { purpose: 'prompt', terminal: this.#terminal.id, proof }
     try {
       await scope.run(failAfter, AGENT_START_MS, () => rpc.portal(child).call(builtinId('debug'), request))
     } catch (error) {
-      if (!isEnding()) areaLog('nursery').warn(`${child.name} runs without the debugger: ${describeError(error)}`)
+      if (process.endedFor === undefined)
+        areaLog('nursery').warn(`${child.name} runs without the debugger: ${describeError(unwrapped(error))}`)
     }
   }
 
   /** Serves the built-in `debug`. Returns the address of the agent. */
   async admit(peer: string, given: unknown): Promise<Target> {
     const runtime = this.#runtime
-    const { purpose, as, terminal } = await authorise(runtime, peer, given)
+    const { purpose, as, terminal } = await authorise(runtime, peer, given).catch((error: unknown) => {
+      // The terminal for which calls wait will not come.
+      if (runtime.rpc.isSameTree(peer)) this.#stopWaiting()
+      throw error
+    })
     if (terminal !== undefined && this.#attaching === undefined)
       throw new GreenroomError('DEBUG_REFUSED', `${runtime.self.name} does not wait for a terminal`)
     const by = requesterOf(runtime.discovery, peer, as)
@@ -99,6 +111,7 @@ export class ActorDebugger implements DebugHooks {
     if (terminal === undefined) return await this.#startAgent().admit(peer, by)
     try {
       this.#terminal = { id: terminal, agent: this.#startAgent(), via: peer }
+      this.#terminal.agent.shareTerminal()
       const agent = await this.#startAgent().admit(terminal, by)
       await this.#enrol(agent)
       return agent

@@ -19,6 +19,7 @@ import {
   type PauseContext,
 } from '../protocol.ts'
 import { recordAct } from './access.ts'
+import { shareTerminal } from './share-terminal.ts'
 import { startAgent } from './start-agent.ts'
 import type { TaskStops } from './task-stops.ts'
 
@@ -33,6 +34,7 @@ export class AgentThread {
   readonly #worker: Worker
   readonly #stops: TaskStops
   readonly #requesters = new Map<string, Actant>()
+  #unshareTerminal: (() => void) | undefined
   #admitted = 0
 
   constructor(runtime: ActorRuntime, stops: TaskStops) {
@@ -73,11 +75,20 @@ export class AgentThread {
     return await this.calls.call('admit', viewer)
   }
 
+  /** Keeps this process's output off the prompt in the program's terminal, until the agent ends. */
+  shareTerminal(): void {
+    if (this.#unshareTerminal !== undefined) return
+    const flags = new Int32Array(new SharedArrayBuffer(8))
+    this.#unshareTerminal = shareTerminal(flags)
+    this.calls.notify('shareTerminal', flags)
+  }
+
   async close(why = 'the debug agent has ended'): Promise<void> {
     if (this.isClosed) return
     this.isClosed = true
     this.viewer = undefined
     this.#disconnect()
+    this.#unshareTerminal?.()
     this.calls.close(new GreenroomError('DEBUG_FAILED', why))
     this.#stops.resumeAll()
     process.off('exit', this.#disconnect)

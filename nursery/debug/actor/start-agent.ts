@@ -83,12 +83,8 @@ function workerOptions(
 ): WorkerOptions {
   checkInspector(runtime)
   const entry = childEntry()
-  const isBundled = extname(entry) === '.mjs'
-  const library = isBundled ? dirname(entry) : join(entry, '..', '..', '..')
-  // A root may run the separate modules although its children run the bundle.
-  const modules =
-    extname(import.meta.url) === '.mjs' ? [] : LAYERS.map((layer) => join(import.meta.dirname, '..', '..', '..', layer))
-  const hidden = [...(isBundled ? [library] : []), ...modules].map((folder) => folder + sep)
+  const library = extname(entry) === '.mjs' ? dirname(entry) : join(entry, '..', '..', '..')
+  const hidden = libraryFolders()
   const config: AgentConfig = { ...own, secrets: runtime.options.secrets.valid(), relay: runtime.relay, hidden }
   const url = pathToFileURL(join(library, 'nursery', 'debug', 'agent', `agent${extname(entry)}`)).href
   return {
@@ -101,6 +97,14 @@ function workerOptions(
     stdout: true,
     stderr: true,
   }
+}
+
+/** The folders with greenroom's own code. A root may run the separate modules although its children run the bundle. */
+export function libraryFolders(): string[] {
+  const entry = childEntry()
+  const modules =
+    extname(import.meta.url) === '.mjs' ? [] : LAYERS.map((layer) => join(import.meta.dirname, '..', '..', '..', layer))
+  return [...(extname(entry) === '.mjs' ? [dirname(entry)] : []), ...modules].map((folder) => folder + sep)
 }
 
 function checkInspector({ options }: ActorRuntime): void {

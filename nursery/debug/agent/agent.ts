@@ -13,6 +13,7 @@ import { captureHeap, captureProfile, captureStack } from './captures.ts'
 import { InspectorSession } from './inspector-session.ts'
 import { type AgentContext, PauseHold } from './pause-hold.ts'
 import { Stops } from './stops.ts'
+import { terminalWrites } from './terminal-writes.ts'
 import { Viewers } from './viewers.ts'
 
 /** Milliseconds for the last viewer's streams to clean up, and for its last reply to leave. */
@@ -32,6 +33,7 @@ class Agent {
   readonly #viewers = new Viewers(() => void this.#onIdle())
   readonly #stops: Stops
   #terminal: ProgramTerminal | undefined
+  #terminalFlags: Int32Array | undefined
   #admitted = 0
 
   constructor(config: AgentConfig, node: DebugNode, secrets: MeshSecrets) {
@@ -70,6 +72,7 @@ class Agent {
         await this.#terminal.attach(this.#node.rpc.portal(agent ?? self))
         return self.id
       },
+      shareTerminal: (flags) => void (this.#terminalFlags = flags),
       locate: (stack) => this.#stops.locate(stack),
       stopped: (stop) => this.#stops.add(stop),
       disconnect: (done) => {
@@ -103,6 +106,7 @@ class Agent {
         await this.#node.host.connect(id, addresses, currentSignal())
       },
       watch: stream(() => stops.watch(this.#mayPause())),
+      writes: stream(() => terminalWrites(this.#terminalFlags)),
       view: checked(stops.view.bind(stops)),
       complete: checked(stops.complete.bind(stops)),
       evaluate: checked(async (stop, frame, code) => {

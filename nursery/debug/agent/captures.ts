@@ -5,7 +5,7 @@ import { waitAtMost } from '../../../rpc/queues/wait-at-most.ts'
 import { INTERRUPT_MS } from '../limits.ts'
 import type { FrameView, StuckReport } from '../protocol.ts'
 import { localsOf } from './expressions.ts'
-import { InspectorSession } from './inspector-session.ts'
+import { type Inspector, InspectorSession } from './inspector-session.ts'
 import { Outbox } from './outbox.ts'
 import { type AgentContext, PauseHold } from './pause-hold.ts'
 import { PausedFrames } from './paused-frames.ts'
@@ -14,10 +14,14 @@ import { Sources } from './sources.ts'
 const STUCK_RADIUS = 2
 const STEP_MS = 1_000
 
-/** Pauses the actor for a moment, and reads its stack. */
 export async function captureStack({ config }: AgentContext): Promise<StuckReport> {
   const session = new InspectorSession(config.threadId)
-  const sources = new Sources(config.hidden)
+  return await readStack(session, config.actor.name, config.hidden).finally(() => session.close())
+}
+
+/** Pauses an actor for a moment, and reads its stack. @param hidden the folders whose frames are left out */
+export async function readStack(session: Inspector, actor: string, hidden: readonly string[]): Promise<StuckReport> {
+  const sources = new Sources(hidden)
   const paused = Promise.withResolvers<Debugger.PausedEventDataType>()
   let isPaused = false
   let isOwnPause = false
@@ -37,7 +41,7 @@ export async function captureStack({ config }: AgentContext): Promise<StuckRepor
     if (event === undefined)
       throw new GreenroomError(
         'DEBUG_FAILED',
-        `${config.actor.name} ran no JavaScript for ${INTERRUPT_MS} ms: it may be blocked in native code, such as execSync, which cannot be interrupted`,
+        `${actor} ran no JavaScript for ${INTERRUPT_MS} ms: it may be blocked in native code, such as execSync, which cannot be interrupted`,
       )
     const stack = new PausedFrames(session, sources, event.callFrames)
     const frames = (await stack.describe()).map(async ({ locals: names = [], outer: _, ...frame }, index) => {
@@ -51,7 +55,6 @@ export async function captureStack({ config }: AgentContext): Promise<StuckRepor
     return { frames: await Promise.all(frames) }
   } finally {
     if (isOwnPause) session.send('Debugger.resume', {})
-    session.close()
   }
 }
 

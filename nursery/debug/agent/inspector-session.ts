@@ -11,12 +11,25 @@ export interface InspectorReply {
 }
 
 const SERVER_ERROR = -32_000
-const CLOSED: InspectorReply = { error: { code: SERVER_ERROR, message: 'the inspector session has ended' } }
+export const CLOSED: InspectorReply = { error: { code: SERVER_ERROR, message: 'the inspector session has ended' } }
 const open = new Set<InspectorSession>()
 
-/** An inspector session with the actor's thread. A worker thread is reached through the main thread. */
-export class InspectorSession {
+/** A connection to V8's inspector. */
+export abstract class Inspector {
   onEvent: (event: InspectorEvent) => void = () => {}
+
+  /** Sends a command. Replies and events arrive in the inspector's order. */
+  abstract send(method: string, params: object | undefined, onReply?: (reply: InspectorReply) => void): void
+
+  async post<Result = unknown>(method: string, params?: object): Promise<Result> {
+    const { result, error } = await new Promise<InspectorReply>((resolve) => this.send(method, params, resolve))
+    if (error !== undefined) throw new Error(error.message)
+    return result as Result
+  }
+}
+
+/** An inspector session with the actor's thread. A worker thread is reached through the main thread. */
+export class InspectorSession extends Inspector {
   readonly #session = new Session()
   readonly #pending = new Map<number, (reply: InspectorReply) => void>()
   /** Resolves to the id of the worker's session. Undefined for the main thread. */
@@ -29,13 +42,13 @@ export class InspectorSession {
   }
 
   constructor(threadId: number) {
+    super()
     this.#session.connectToMainThread()
     open.add(this)
     if (threadId === 0) this.#session.on('inspectorNotification', (event) => this.onEvent(event))
     else this.#worker = this.#findWorker(threadId)
   }
 
-  /** Sends a command. Replies and events arrive in the inspector's order. */
   send(method: string, params: object | undefined, onReply: (reply: InspectorReply) => void = () => {}): void {
     if (!open.has(this)) return onReply(CLOSED)
     if (this.#worker === undefined)
@@ -46,12 +59,6 @@ export class InspectorSession {
     this.#pending.set(++this.#lastId, onReply)
     const message = JSON.stringify({ id: this.#lastId, method, params })
     this.#session.post('NodeWorker.sendMessageToWorker', { sessionId: this.#workerId, message })
-  }
-
-  async post<Result = unknown>(method: string, params?: object): Promise<Result> {
-    const { result, error } = await new Promise<InspectorReply>((resolve) => this.send(method, params, resolve))
-    if (error !== undefined) throw new Error(error.message)
-    return result as Result
   }
 
   /** Ends the session. A paused thread resumes, unless another session also debugs it. */

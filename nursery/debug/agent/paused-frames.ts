@@ -2,7 +2,7 @@ import type { Debugger, Runtime } from 'node:inspector'
 import { EVALUATE_MS } from '../limits.ts'
 import { type Evaluated, FRAME_CLOSURE, INSPECTOR_ENTRY, type ScopedFrame } from '../protocol.ts'
 import { isIdentifier } from './expressions.ts'
-import type { InspectorSession } from './inspector-session.ts'
+import type { Inspector } from './inspector-session.ts'
 import type { Sources } from './sources.ts'
 
 const LOCAL_SCOPES = new Set(['local', 'block', 'catch'])
@@ -12,10 +12,10 @@ export const UNTIL_RESUME = 'backtrace'
 /** The user's frames of a paused thread. */
 export class PausedFrames {
   readonly frames: readonly Debugger.CallFrame[]
-  readonly #session: InspectorSession
+  readonly #session: Inspector
   readonly #sources: Sources
 
-  constructor(session: InspectorSession, sources: Sources, all: readonly Debugger.CallFrame[]) {
+  constructor(session: Inspector, sources: Sources, all: readonly Debugger.CallFrame[]) {
     this.#session = session
     this.#sources = sources
     this.frames = sources.select(all, (frame) => sources.fileOf(frame))

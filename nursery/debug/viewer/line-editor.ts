@@ -11,6 +11,7 @@ export interface Terminal {
 interface EditorEvents {
   onLine(line: string): void
   onInterrupt(): void
+  onOpenChange(isOpen: boolean): void
   /** Ctrl-D was pressed, or the terminal is gone. */
   onEnd(): void
   complete(line: string): Promise<CompleterResult>
@@ -52,6 +53,7 @@ export class LineEditor {
     lines.on('SIGTSTP', () => {})
     lines.on('error', () => events.onEnd())
     lines.on('close', () => this.#lines === lines && events.onEnd())
+    events.onOpenChange(true)
     return (this.#lines = lines)
   }
 
@@ -60,6 +62,14 @@ export class LineEditor {
     lines.setPrompt(prompt)
     lines.prompt(true)
     this.#isAsking = true
+  }
+
+  /** Draws the prompt and the typed text again, below what others have printed. */
+  redraw(): void {
+    if (!this.#isAsking || this.#lines === undefined) return
+    // Readline moves up by the rows of a wrapped line, and would erase that output.
+    this.#terminal.output.write('\n'.repeat(this.#lines.getCursorPos().rows))
+    this.#lines.prompt(true)
   }
 
   /** Drops the text that is being typed. */
@@ -80,5 +90,6 @@ export class LineEditor {
     this.#lines = undefined
     if (this.#isAsking) this.print([])
     lines?.close()
+    this.#events.onOpenChange(false)
   }
 }

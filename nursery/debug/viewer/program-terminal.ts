@@ -1,5 +1,6 @@
 import { openSync } from 'node:fs'
 import { ReadStream, WriteStream } from 'node:tty'
+import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import type { Portal } from '../../../rpc/caller/portal.ts'
 import { AgentClient } from './agent-client.ts'
 import { PromptQueue } from './prompt-queue.ts'
@@ -13,6 +14,8 @@ export class ProgramTerminal {
   readonly #queue = new PromptQueue()
   readonly #agents = new Set<AgentClient>()
   readonly #prompt: Prompt
+  /** Lasts while the prompt is open. */
+  #prompting: CancelScope | undefined
   #hasQuit = false
 
   constructor() {
@@ -22,6 +25,11 @@ export class ProgramTerminal {
     this.#prompt = new Prompt(terminal, this.#queue, {
       secondInterrupt: 'ends the program',
       onQuit: (isInterrupt) => this.#quit(isInterrupt),
+      onOpenChange: (isOpen) => {
+        this.#prompting?.cancel('the prompt has closed')
+        this.#prompting = isOpen ? new CancelScope() : undefined
+        for (const agent of this.#agents) this.#redrawAfterWrites(agent)
+      },
     })
   }
 
@@ -39,6 +47,7 @@ export class ProgramTerminal {
     this.#agents.add(agent)
     try {
       if (this.#hasQuit) return
+      this.#redrawAfterWrites(agent)
       for await (const stops of agent.stream('watch')) {
         onAttached()
         this.#queue.update(
@@ -51,6 +60,14 @@ export class ProgramTerminal {
       this.#queue.update(agent, [])
       await agent[Symbol.asyncDispose]()
     }
+  }
+
+  #redrawAfterWrites(agent: AgentClient): void {
+    const follow = async (): Promise<void> => {
+      for await (const _ of agent.stream('writes')) this.#prompt.redraw()
+    }
+    // The stream fails when the prompt closes or the actor ends.
+    this.#prompting?.run(follow).catch(() => {})
   }
 
   #quit(isInterrupt: boolean): void {

@@ -17,6 +17,7 @@ interface PromptOptions {
   /** What a second Ctrl-C does, such as `ends the program`. */
   readonly secondInterrupt: string
   onQuit(isInterrupt: boolean): void
+  onOpenChange?(isOpen: boolean): void
 }
 
 /** The debugger's prompt. It does one thing at a time, so the output of different stops never mixes. */
@@ -50,6 +51,7 @@ export class Prompt {
         void this.#work()
       },
       onInterrupt: () => this.#interrupt(),
+      onOpenChange: (isOpen) => options.onOpenChange?.(isOpen),
       onEnd: () => this.#quit(false),
       complete: async (line) => await this.#complete(line),
     })
@@ -65,6 +67,10 @@ export class Prompt {
         this.#abandon?.(new Error(''))
       void this.#work()
     }
+  }
+
+  redraw(): void {
+    this.#editor.redraw()
   }
 
   close(): void {

@@ -12,8 +12,10 @@ import { greenroom, startGreenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
+import { isAlive } from '../../support/process-watcher.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { readAll, untilRecorded } from '../history/support.ts'
 import { halt, pid, price, spin, threads, wait } from './fixtures/shop.ts'
 import { GREENROOM, PROGRAM, Session } from './support/session.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
@@ -84,6 +86,42 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
     const { stdout, stderr } = await greenroom('debug', '--stuck', 'miner')
     expect(stderr).toBe('')
     expect(stdout).toMatch(/spin +\S+shop.ts:\d+[^]*> \d+ +while[^]*label = 'for ever'\n +state = \{ isDone: false/)
+  })
+
+  test('--stuck interrupts a spinning root and closes its inspector, but signals none that it could harm', async () => {
+    const start = async (name: string): Promise<Program> => {
+      const root = await startProgram(new URL('fixtures/stuck-root.ts', import.meta.url), { args: [name] })
+      await root.waitForLine(/spinning|waiting/, 20_000)
+      return root
+    }
+    const names = ['busy', 'waiting', 'unhandled']
+    // Another root on the machine soon declares the spinning one dead.
+    await using other = await joinMesh({ mesh: 'busy', history: true })
+    const roots = await Promise.all(names.map(start))
+    try {
+      await untilRecorded({ types: ['down'], timeoutMs: 500 })
+      const [busy, waiting, unhandled] = await Promise.all(
+        names.map(async (name) => await greenroom('debug', '--stuck', name, '--mesh', name)),
+      )
+      expect(busy).toMatchObject({ code: 0, stderr: '' })
+      expect(busy?.stdout).toMatch(/spin +\S+shop.ts:\d+[^]*label = 'busy'/)
+      const [, port] = /127.0.0.1:(\d+)/.exec(roots[0]!.stderr.join())!
+      expect(execFileSync('ss', ['-ltnpH', `sport = ${port}`], { encoding: 'utf8' })).not.toContain(
+        `pid=${roots[0]!.pid},`,
+      )
+      expect(waiting).toMatchObject({ code: 1, stderr: expect.stringContaining('uses no CPU') })
+      expect(unhandled).toMatchObject({ code: 1, stderr: expect.stringContaining('could end it') })
+      expect(roots.map((root) => isAlive(root.pid))).toEqual([true, true, true])
+    } finally {
+      for (const root of roots) root.kill('SIGKILL')
+      for (const root of roots) await root.waitForExit()
+    }
+    await other.leave()
+    // Reading also removes the rendezvous entries of the killed roots.
+    const acts = await Promise.all(names.map((mesh) => readAll({ mesh, types: ['act'] })))
+    expect(acts.flatMap(({ entries }) => entries)).toMatchObject([
+      { act: 'debug', what: 'stuck', subject: { name: 'busy' } },
+    ])
   })
 
   test('the prompt interrupts a spinning thread, and can end its loop', async () => {

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { greenroom } from '../../cli/support/greenroom.ts'
+import { greenroom, startGreenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
@@ -58,6 +58,8 @@ describe('greenroom run --debug', { timeout: deadline(60_000) }, () => {
       await session.type("Promise.reject(new Error('harmless'))")
       session.terminal.press('bask', 'Tab')
       await session.see(/miner> basket$/)
+      for (const name of ['miner', 'director']) await greenroom('call', name, 'shop#say', `"${name} runs"`)
+      await session.see(/\nminer runs\ndirector runs\nminer> basket$/)
       session.terminal.press('.app', 'Tab')
       await session.see(/miner> basket.apples$/)
       expect(await session.type(' * 2')).toContain('\n10\n')
@@ -110,6 +112,17 @@ describe('greenroom run --debug', { timeout: deadline(60_000) }, () => {
     await session.type('c', /exit code/)
     await session.expectExit(143)
     expect(session.text).not.toMatch(/has not ended within|cut off|SIGKILL/)
+  })
+
+  test('debugs placed actors without --allow-debug if their host has the same user and machine', async () => {
+    const host = await startGreenroom('up', '--name', 'berlin', '--listen', '127.0.0.1:0', '--allow-spawn')
+    await host.waitForLine('starts actors for others', 20_000)
+    using session = start('hosted')
+    expect(await session.see(/grandchild>$/)).toContain('basket = { apples: 2 }')
+    process.kill(session.pidOf('director'), 'SIGTERM')
+    await session.type('c', /exit code/)
+    host.kill('SIGTERM')
+    await host.waitForExit()
   })
 
   test('lets the program run on without the debugger after quit', async () => {
