@@ -15,7 +15,7 @@ import { Portal } from './caller/portal.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from './wire/protocol.ts'
 import { type ActiveCalls, type CountedStream, Stats, type StreamOf } from './stats/stats.ts'
 import { WireOwners } from './wire/wire-owners.ts'
-import { libp2pWire } from './wire/wire.ts'
+import { libp2pWire, type PeerTraffic } from './wire/wire.ts'
 import type { PendingCall } from './caller/pending-call.ts'
 
 export interface RpcOptions {
@@ -79,6 +79,8 @@ export interface Rpc {
   isSameTree(peer: string): boolean
   /** Reads the counters. `brief` omits the per-function counts. */
   stats(brief: boolean): ActorStats
+  /** The counters of each peer, by its id. */
+  readonly traffic: ReadonlyMap<string, Readonly<PeerTraffic>>
   /** Streams of calls that are open, the oldest first. */
   openStreams(): OpenStream[]
   /** Pings connected actors. Returns the round-trip milliseconds of each one that replies in time. */
@@ -144,6 +146,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     callsTo: (id) => caller.callsTo(id),
     isSameTree: (peer) => callee.isSameTree(peer),
     stats: (brief) => stats.read(brief),
+    traffic: owners.traffic,
     openStreams: () => stats.openStreams().flatMap(openStreamOf),
     roundTrips: async (peers, withinMs) => await caller.roundTrips(peers, withinMs),
     silence: (reason) => callee.silence(reason),

@@ -93,6 +93,7 @@ async function answer(
   }
 }
 
-function isLocalName(host: string | undefined): boolean {
+/** Whether a `Host` header names the loopback interface, on any port. */
+export function isLocalName(host: string | undefined): boolean {
   return host !== undefined && /^(127\.[\d.]+|localhost|\[::1\])(:\d+)?$/i.test(host)
 }

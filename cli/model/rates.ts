@@ -19,6 +19,7 @@ export interface Rates {
   readonly latency: LatencyBetween | null
   /** Completed tasks, calls or messages of each pool, service and topic, by {@link patternKey}. */
   readonly patterns: Readonly<Record<string, number>>
+  readonly traffic: NonNullable<ActorVitals['traffic']>
 }
 
 /** Undefined when the readings are too close, or the actor restarted in between. */
@@ -38,6 +39,7 @@ export function ratesBetween(before: ActorVitals, after: ActorVitals): Rates | u
     itemsOut: perSecond(({ streams }) => streams.itemsSent),
     latency: latencyBetween(a.served.latency, b.served.latency),
     patterns: patternRates(before, after, overMs),
+    traffic: trafficRates(before, after, overMs),
   }
 }
 
@@ -58,6 +60,15 @@ function patternRates(before: ActorVitals, after: ActorVitals, overMs: number): 
     rates[key] = (Math.max(0, completedBy(one) - (counted.get(key) ?? 0)) * 1_000) / overMs
   }
   return rates
+}
+
+function trafficRates(before: ActorVitals, after: ActorVitals, overMs: number): Rates['traffic'] {
+  const counted = new Map(before.traffic?.map((one) => [one.root, one]))
+  return (after.traffic ?? []).map((one) => {
+    const rate = (field: 'calls' | 'bytesSent' | 'bytesReceived'): number =>
+      (Math.max(0, one[field] - (counted.get(one.root)?.[field] ?? 0)) * 1_000) / overMs
+    return { root: one.root, calls: rate('calls'), bytesSent: rate('bytesSent'), bytesReceived: rate('bytesReceived') }
+  })
 }
 
 /** How long the calls took that ended between two readings of the same counters, in microseconds. */

@@ -39,6 +39,8 @@ export interface ActorVitals extends ActorReading {
   readonly streams: readonly StreamVitals[]
   /** Number of connections and streams omitted. */
   readonly leftOut: number
+  /** Traffic with other trees, at most 256. Older builds omit the field. */
+  readonly traffic?: readonly TrafficVitals[]
   readonly discovery: ActorReading['discovery'] & {
     readonly joined: boolean
     readonly leaving: boolean
@@ -47,6 +49,16 @@ export interface ActorVitals extends ActorReading {
     /** Fraction of recent probes that were answered, 0 to 1. */
     readonly heard: number
   }
+}
+
+/** An actor's traffic so far with all actors of another tree. It includes greenroom's own calls, but not gossip. */
+export interface TrafficVitals {
+  /** The peer id of that tree's root. */
+  readonly root: string
+  /** Calls in both directions. */
+  readonly calls: number
+  readonly bytesSent: number
+  readonly bytesReceived: number
 }
 
 /** A connection of an actor. */

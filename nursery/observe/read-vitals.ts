@@ -20,6 +20,7 @@ import {
   MAX_VITAL_ENTRIES,
   type StreamVitals,
 } from '../events/actor-vitals.ts'
+import { treeTraffic } from './tree-traffic.ts'
 import { wallClock } from './wall-clock.ts'
 
 export interface VitalsOptions {
@@ -111,6 +112,7 @@ export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, b
       queued: stream.queued,
     })),
     leftOut: Math.max(0, connections.length - MAX_VITAL_ENTRIES) + Math.max(0, streams.length - mostStreams),
+    traffic: treeTraffic(runtime),
     patterns: runtime.patterns.read(MAX_VITAL_ENTRIES),
     discovery: discoveryOf(runtime, brief),
     children: childrenOf(runtime),

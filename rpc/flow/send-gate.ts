@@ -24,7 +24,11 @@ export class SendGate implements LinkUser {
   #bytesSinceCall = CALM_BYTES
   #turnBytes = TURN_BYTES
 
-  constructor(frames: FrameStream, { link, traffic = { calls: 0 } }: Wire, onOpen: () => void) {
+  constructor(
+    frames: FrameStream,
+    { link, traffic = { calls: 0, bytesSent: 0, bytesReceived: 0 } }: Wire,
+    onOpen: () => void,
+  ) {
     this.#frames = frames
     this.#link = link
     this.#traffic = traffic

@@ -25,6 +25,10 @@ export class WireOwners {
     this.#stats = stats
   }
 
+  get traffic(): ReadonlyMap<string, PeerTraffic> {
+    return this.#traffic
+  }
+
   /** @param connection the wire's connection; only call streams need it */
   of(peer: string, connection?: Connection): WireOwner {
     return {
@@ -49,7 +53,7 @@ export class WireOwners {
   #trafficOf(peer: string): PeerTraffic {
     let traffic = this.#traffic.get(peer)
     if (traffic !== undefined) return traffic
-    traffic = { calls: 0 }
+    traffic = { calls: 0, bytesSent: 0, bytesReceived: 0 }
     this.#traffic.set(peer, traffic)
     if (this.#traffic.size > MAX_PEERS_IN_TRAFFIC) this.#traffic.delete(this.#traffic.keys().next().value!)
     return traffic

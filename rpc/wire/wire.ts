@@ -11,6 +11,8 @@ import { type Stallable, unwatchStall, watchStall } from './frame-timeout.ts'
 export interface PeerTraffic {
   /** Calls so far, in both directions. Streams keep less in flight while this grows. */
   calls: number
+  bytesSent: number
+  bytesReceived: number
 }
 
 /** The byte transport under a frame stream: a libp2p stream, or memory when an actor calls itself. */
@@ -57,6 +59,7 @@ export function libp2pWire(stream: Stream, { blame, stats, traffic, link, isPeer
     ended: ended.promise,
     send: (bytes) => {
       if (stats !== undefined) stats.bytesSent += bytes.byteLength
+      if (traffic !== undefined) traffic.bytesSent += bytes.byteLength
       // Encryption allocates a second buffer of the same size.
       noteBuffer(2 * bytes.byteLength)
       return stream.send(bytes)
@@ -64,6 +67,7 @@ export function libp2pWire(stream: Stream, { blame, stats, traffic, link, isPeer
     sendParts: (parts, bytes) => {
       const sent = sendParts(stream, parts, bytes)
       if (stats !== undefined && sent !== undefined) stats.bytesSent += bytes
+      if (traffic !== undefined && sent !== undefined) traffic.bytesSent += bytes
       return sent
     },
     onData: undefined,
@@ -96,6 +100,7 @@ export function libp2pWire(stream: Stream, { blame, stats, traffic, link, isPeer
   }
   onBytes(stream, (bytes) => {
     if (stats !== undefined) stats.bytesReceived += bytes.byteLength
+    if (traffic !== undefined) traffic.bytesReceived += bytes.byteLength
     return wire.onData?.(bytes)
   })
   stream.addEventListener('drain', () => wire.onDrain?.())

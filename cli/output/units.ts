@@ -1,0 +1,36 @@
+// The dashboard's page uses this file too, so it imports nothing.
+const TIME_UNITS = [
+  ['d', 86_400_000],
+  ['h', 3_600_000],
+  ['min', 60_000],
+  ['s', 1_000],
+] as const
+
+/** A duration in its two largest units, such as `3 h 12 min`, or with a digit after the point below a minute. */
+export function showMs(ms: number): string {
+  if (!Number.isFinite(ms)) return '-'
+  if (ms < 1) return `${Math.round(ms * 1_000)} µs`
+  if (ms < 1_000) return `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`
+  if (ms < 60_000) return `${(ms / 1_000).toFixed(1)} s`
+  const at = TIME_UNITS.findIndex(([, unit]) => ms >= unit)
+  const [name, unit] = TIME_UNITS[at]!
+  const [nextName, nextUnit] = TIME_UNITS[at + 1]!
+  return `${Math.floor(ms / unit)} ${name} ${Math.floor((ms % unit) / nextUnit)} ${nextName}`
+}
+
+/** A size in the unit that leaves three digits before the point at most. */
+export function showBytes(bytes: number): string {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
+  let [value, at] = [bytes, 0]
+  for (; value >= 1_000 && at < units.length - 1; at++) value /= 1_024
+  return `${at === 0 ? value : value.toFixed(value < 10 ? 1 : 0)} ${units[at]}`
+}
+
+/** Local time of day with milliseconds; with the date when it is another day. */
+export function showTime(at: number, now = Date.now()): string {
+  const pad = (value: number, digits = 2): string => String(value).padStart(digits, '0')
+  const date = new Date(at)
+  const time = `${pad(date.getHours())}:${pad(date.getMinutes())}:${pad(date.getSeconds())}.${pad(date.getMilliseconds(), 3)}`
+  if (new Date(now).toDateString() === date.toDateString()) return time
+  return `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())} ${time}`
+}
