@@ -27,7 +27,8 @@ export function dropLateFrames(make: () => StreamMuxerFactory): () => StreamMuxe
         try {
           return send(frame)
         } catch (error) {
-          if (frame.byteLength > HEADER_BYTES || connection.writeStatus === 'writable') throw error
+          if (frame.byteLength > HEADER_BYTES || (connection as { writeStatus?: string }).writeStatus === 'writable')
+            throw error
           return false
         }
       }
