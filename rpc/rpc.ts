@@ -34,6 +34,8 @@ export interface RpcOptions {
   readonly serves?: boolean
   /** Default: new counters. */
   readonly stats?: Stats
+  /** Default: a caller that dials each actor. */
+  readonly callerClass?: typeof Caller
 }
 
 type OpenStream = StreamOf & Omit<CountedStream, 'of'>
@@ -115,7 +117,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   const builtins = new Builtins()
   const callee = new Callee({ ...options, treeAuth, violations, stats, relays, builtins, isAlive })
   for (const namespace of options.namespaces) callee.allow(namespace)
-  const caller: Caller = new Caller(options.host, options.self, callee, treeAuth, owners, stats)
+  const caller: Caller = new (options.callerClass ?? Caller)(options.host, options.self, callee, treeAuth, owners, stats)
   // Register the protocols even when not serving, because registration also sets the outbound stream limit.
   const serves = options.serves !== false
   const refuse = (stream: Stream): void => stream.abort(new Error('this peer does not serve calls'))

@@ -60,7 +60,8 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   const debug = join(sources, 'nursery', 'debug', sep)
   const history = join(sources, 'nursery', 'history', sep)
   const chaos = [join(sources, 'nursery', 'chaos', sep), join(sources, 'node/network/libp2p-internals/delay-input')]
-  const apart = [...chaos, history, debug, telemetry, testing, patterns]
+  const guests = ['gateway', 'guest'].map((folder) => join(sources, 'nursery', folder, sep))
+  const apart = [...guests, ...chaos, history, debug, telemetry, testing, patterns]
   const ofCommand = (id: string): boolean => id.startsWith(command) || COMMAND_PACKAGES.test(id)
   const bundle = await rolldown({
     input: Object.fromEntries([...modules, COMMAND].map((name) => [name, join(from, name + extension)])),

@@ -1,31 +1,50 @@
 import * as greenroom from '../../index.ts'
 import { givenInvitation } from '../input/given-invitation.ts'
 import { openOutput } from '../output/output.ts'
+import { visible } from '../output/text.ts'
+import { readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
 /** Prints an invitation, and nothing else, so that it can be piped. */
-export async function printInvitation(options: {
-  readonly mesh: string
-  readonly expires?: number
-  readonly uses?: number
-  readonly address?: string[]
-  readonly json?: boolean
-}): Promise<void> {
-  const { mesh, expires, uses, address } = options
+export async function printInvitation(
+  options: greenroom.GuestLimits & {
+    readonly can?: string[]
+    readonly mesh: string
+    readonly expires?: number
+    readonly uses?: number
+    readonly address?: string[]
+    readonly json?: boolean
+  },
+): Promise<void> {
+  const { mesh, expires, uses, address, can, maxConnections, maxCalls, maxBytesPerSecond } = options
   const output = openOutput(options.json === true)
   const limits = {
     ...(expires === undefined ? {} : { expiresInMs: expires }),
     ...(uses === undefined ? {} : { uses }),
     ...(address === undefined ? {} : { addresses: address }),
+    ...(can === undefined ? {} : { can }),
+    maxConnections,
+    maxCalls,
+    maxBytesPerSecond,
   }
   const invitation = await greenroom.invite(mesh, limits)
-  if (output.json) await output.document({ mesh, invitation })
-  else await output.line(invitation)
+  const guest = can && readGuestInvitation(invitation)
+  if (output.json)
+    return await output.document({ mesh, invitation, ...(guest && { id: guest.id, expires: guest.expires }) })
+  await output.line(invitation)
+  if (guest !== undefined)
+    output.note(
+      `valid until ${new Date(guest.expires).toISOString()}; to end it sooner: greenroom revoke ${guest.id} --mesh ${mesh}`,
+    )
 }
 
 export async function joinByInvitation(invitation: string, options: { readonly json?: boolean }): Promise<void> {
   const output = openOutput(options.json === true)
-  const { mesh } = await greenroom.acceptInvitation(await givenInvitation(invitation))
-  if (output.json) await output.document({ mesh })
+  const { mesh, guest } = await greenroom.acceptInvitation(await givenInvitation(invitation))
+  if (output.json) await output.document({ mesh, ...(guest && { guest }) })
+  else if (guest !== undefined)
+    await output.line(
+      `this machine is a guest of mesh '${mesh}' until ${new Date(guest.expires).toISOString()}, and can: ${visible(guest.can.join(', '))}`,
+    )
   else await output.line(`this machine has joined mesh '${mesh}': 'greenroom up --mesh ${mesh}' runs a peer of it here`)
 }
 

@@ -16,6 +16,7 @@ import { CommandError } from '../command-error.ts'
 import { EXIT, type ExitCode } from '../exit-code.ts'
 import { givenInvitation, withoutInvitations } from '../input/given-invitation.ts'
 import { openOutput } from '../output/output.ts'
+import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
 export interface UpOptions extends MeshChoice {
   readonly port: number
@@ -33,6 +34,8 @@ export interface UpOptions extends MeshChoice {
   readonly allowSpawn?: string | true
   readonly allowDebug?: boolean
   readonly allowChaos?: boolean
+  readonly gateway?: string[]
+  readonly gatewayAnnounce?: string[]
   /** Limits on hosted actors, in total and per requester. */
   readonly maxActors?: number
   readonly maxActorsPerPeer?: number
@@ -53,6 +56,8 @@ export interface UpReport {
   readonly addresses: readonly string[]
   /** Where Prometheus reads its metrics; missing when they are not served. */
   readonly metrics?: string
+  /** Where guests connect; missing without `--gateway`. */
+  readonly gateway?: readonly string[]
 }
 
 /** Start-up timeout of a detached peer, in milliseconds. */
@@ -62,6 +67,8 @@ const UP_MS = 30_000
 export async function up(options: UpOptions): Promise<void> {
   if (options.allowSpawn === undefined && (options.maxActors ?? options.maxActorsPerPeer) !== undefined)
     throw new CommandError('BAD_OPTION', EXIT.usage, '--max-actors and --max-actors-per-peer require --allow-spawn')
+  if (options.gateway === undefined && options.gatewayAnnounce !== undefined)
+    throw new CommandError('BAD_OPTION', EXIT.usage, '--gateway-announce requires --gateway')
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
   const { pid, logFile, hasSecret } = await hostPeerOf(mesh)
@@ -73,22 +80,34 @@ export async function up(options: UpOptions): Promise<void> {
 
 /** The invitation's mesh overrides the environment and the current context, but not `--mesh` or `--context`. */
 async function joinFirst(invitation: string, options: MeshChoice): Promise<string> {
+  if (isGuestInvitation(invitation))
+    throw new GreenroomError('ONLY_A_GUEST', "a guest runs no host peer: use 'greenroom join' with this invitation")
   const isNamed = (options.mesh ?? options.context) !== undefined
   return (await acceptInvitation(invitation, isNamed ? { mesh: chooseMesh(options) } : {})).mesh
 }
 
 async function upHere(mesh: string, founded: boolean, options: UpOptions): Promise<void> {
   const main = async (): Promise<void> => {
-    const { name, id, addresses, signal, metricsUrl } = currentActor()
+    const { name, id, addresses, signal, metricsUrl, gatewayAddresses: gateway } = currentActor()
     const open = addresses.filter((one) => !one.startsWith('/unix/'))
     const metrics = metricsUrl === undefined ? {} : { metrics: metricsUrl }
-    const report: UpReport = { name, id, mesh, pid: process.pid, founded, addresses: open, ...metrics }
+    const report: UpReport = {
+      name,
+      id,
+      mesh,
+      pid: process.pid,
+      founded,
+      addresses: open,
+      ...metrics,
+      ...(gateway && { gateway }),
+    }
     if (options.json === true) await openOutput(true).document(report)
     else {
       console.log(`${name} is up in mesh '${mesh}', process ${process.pid}, and listens on:`)
       for (const address of open) console.log(`  ${address}`)
       console.log(describeOrigin(report, options.join !== undefined))
       if (metricsUrl !== undefined) console.log(`metrics are at ${metricsUrl}`)
+      for (const address of gateway ?? []) console.log(`guests connect to ${address}`)
       if (options.allowSpawn !== undefined) console.log('it starts actors for others of the mesh')
     }
     process.send?.(report)
@@ -108,6 +127,7 @@ async function upHere(mesh: string, founded: boolean, options: UpOptions): Promi
     allowDebug: options.allowDebug === true,
     allowChaos: options.allowChaos === true,
     ...(options.allowSpawn === undefined ? {} : { allowSpawn: hosting(options) }),
+    ...(options.gateway && { gateway: { listen: options.gateway, announce: options.gatewayAnnounce } }),
     profile: options.profile,
     history: options.history ?? true,
   })

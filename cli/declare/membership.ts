@@ -13,6 +13,7 @@ export function declareMembership(declaration: Declaration): void {
       'greenroom up',
       'greenroom up --port 4001 --detach',
       'greenroom up --metrics :9464',
+      'greenroom up --gateway :4002',
       'greenroom up --allow-spawn --max-actors 8 --tag gpu',
     ])
     .option('--port <number>', 'TCP port to listen on, on all interfaces', readPort, 4001)
@@ -47,6 +48,8 @@ export function declareMembership(declaration: Declaration): void {
     )
     .option('--allow-chaos', "lets 'greenroom chaos' kill, freeze, cut off and slow this peer and its actors")
     .option('--allow-debug', 'lets mesh members debug this peer and its actors, and so run any code here')
+    .option('--gateway <address...>', 'accepts guests at host:port, :port or, for browsers, ws://host:port')
+    .option('--gateway-announce <address...>', "addresses for guests' invitations, such as wss://host behind a proxy")
     .option('--no-history', 'records no history, and keeps no copies for other hosts')
     .option('--detach', 'runs in the background once started')
     .action(act(async (options) => await (await import('../commands/up.ts')).up(options)))
@@ -54,9 +57,21 @@ export function declareMembership(declaration: Declaration): void {
     .ofMesh('invite', 'prints an invitation that lets other machines join the mesh', [
       'greenroom invite',
       'greenroom invite --expires 1h --uses 5',
+      "greenroom invite --can 'call shop#price' --expires 30d",
     ])
-    .option('--expires <time>', 'how long the invitation is valid, such as 90s, 30m, 12h or 7d', readDuration)
+    .option(
+      '--expires <time>',
+      'how long the invitation is valid, such as 90s, 30m, 12h or 7d; default for ever, or 7d for a guest',
+      readDuration,
+    )
     .option('--uses <number>', 'how many machines may use the invitation', readCount)
+    .option(
+      '--can <right...>',
+      "invites a guest of this machine's gateway, with only these rights and without the secret",
+    )
+    .option('--max-connections <number>', 'connections that its guests may have at a time; default 256', readCount)
+    .option('--max-calls <number>', 'calls and streams that its guests may run at a time; default 1024', readCount)
+    .option('--max-bytes-per-second <number>', "its guests' traffic, from 65536; default 67108864", readCount)
     .option(
       '--address <address...>',
       'host:port or multiaddrs to put in the invitation; default the addresses that local programs listen on',

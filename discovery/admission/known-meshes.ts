@@ -1,7 +1,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isRunning, runtimeDirectory, userDirectory } from '../../node/system/platform.ts'
-import { isFounder, readMembership } from '../rendezvous/membership.ts'
+import { isFounder, readMembership, storedGuestInvitation } from '../rendezvous/membership.ts'
 import { isMeshName, meshPaths, meshStateDirectory } from '../rendezvous/mesh-paths.ts'
 import { readEntry, rendezvousLimits } from '../rendezvous/rendezvous-entry.ts'
 
@@ -14,6 +14,8 @@ export interface KnownMesh {
   readonly joined: boolean
   /** True if this machine has saved the mesh without an invitation: it founded it, or was given its secret. */
   readonly founded?: boolean
+  /** True if this machine has joined it as a guest. */
+  readonly guest?: boolean
   /** How many programs of it run on this machine. */
   readonly programs: number
 }
@@ -29,7 +31,7 @@ export interface KnownMesh {
  */
 export async function knownMeshes(): Promise<KnownMesh[]> {
   const saved = (await namesIn(meshStateDirectory()))
-    .filter((file) => /\.(json|member)$/.test(file) && !file.endsWith('.ledger.json'))
+    .filter((file) => /\.(json|member|guest)$/.test(file) && !file.endsWith('.ledger.json'))
     .map((file) => file.slice(0, file.lastIndexOf('.')))
   const names = new Set([...saved, ...(await namesIn(userDirectory(runtimeDirectory())))])
   const meshes: KnownMesh[] = []
@@ -37,7 +39,14 @@ export async function knownMeshes(): Promise<KnownMesh[]> {
     // A damaged file is reported when the mesh is opened.
     const membership = await readMembership(name).catch(() => undefined)
     const founded = membership !== undefined && isFounder(membership)
-    meshes.push({ name, joined: saved.includes(name) && !founded, founded, programs: await countPrograms(name) })
+    const guest = (await storedGuestInvitation(name).catch(() => undefined)) === undefined ? {} : { guest: true }
+    meshes.push({
+      name,
+      joined: saved.includes(name) && !founded,
+      founded,
+      ...guest,
+      programs: await countPrograms(name),
+    })
   }
   return meshes
 }

@@ -15,6 +15,7 @@ import {
   saveMembership,
   type Membership,
   readMembership,
+  storedGuestInvitation,
 } from '../rendezvous/membership.ts'
 import { type MeshPaths, meshPaths } from '../rendezvous/mesh-paths.ts'
 import {
@@ -29,7 +30,7 @@ import { openRendezvousFolder } from '../rendezvous/rendezvous-directory.ts'
 import { rendezvousLimits } from '../rendezvous/rendezvous-entry.ts'
 import { Rendezvous } from '../rendezvous/rendezvous.ts'
 import { createRuntimeSecret, readGivenSecret, SECRET_BYTES, updateRuntimeSecret } from './secret-file.ts'
-import { belongsTo, nameInUse, readRuntimeLedger, readStoredMesh, type StoredMesh } from './stored-mesh.ts'
+import { belongsTo, nameInUse, onlyAGuest, readRuntimeLedger, readStoredMesh, type StoredMesh } from './stored-mesh.ts'
 
 /** Milliseconds after which the list of running programs of another boot or host is removed. */
 const STALE_RUNNING_MS = 24 * 3_600_000
@@ -65,6 +66,8 @@ export async function openMesh(mesh: string): Promise<MeshFiles> {
     if (stored.hasConflict || !belongsTo(stored.ledger, stored.membership, given)) throw nameInUse(mesh)
   const first = given ?? stored.ledger?.newest ?? randomBytes(SECRET_BYTES)
   if (stored.membership === undefined) {
+    // Founding a mesh of that name would hide the real one.
+    if (given === undefined && (await storedGuestInvitation(mesh)) !== undefined) throw onlyAGuest(mesh)
     try {
       await foundMembership(paths, first)
     } catch (error) {

@@ -84,6 +84,13 @@ export function nameInUse(mesh: string): GreenroomError {
   )
 }
 
+export function onlyAGuest(mesh: string, what: string = 'this'): GreenroomError {
+  return new GreenroomError(
+    'ONLY_A_GUEST',
+    `${what} needs a member of mesh '${mesh}', and the invitation here is a guest's: ask for one made without --can`,
+  )
+}
+
 function ledgerWith(secret: Uint8Array, stored: Ledger | undefined, mesh: string): Ledger {
   return stored?.hasHad(secret) === true ? stored : newLedger(mesh, secret)
 }

@@ -5,7 +5,7 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { type ActorInfo, infoOf, targetOf } from '../records/actor-info.ts'
 import { changesOf } from '../lookup/changes.ts'
 import type { Token } from '../core/state/token.ts'
-import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
+import { memberDiscovery, type Discovery } from '../shell/discovery.ts'
 
 /** The elected arbiter and the term it was elected in. */
 export interface Arbiter {
@@ -40,7 +40,7 @@ export interface ArbiterChange {
  */
 export async function getArbiter(): Promise<Arbiter> {
   const scope = currentScope()
-  const discovery = currentDiscovery()
+  const discovery = memberDiscovery()
   const wait = beginWait('waiting for an arbiter')
   try {
     for (;;) {
@@ -70,7 +70,7 @@ export async function getArbiter(): Promise<Arbiter> {
  * ```
  */
 export function watchArbiter(): AsyncGenerator<ArbiterChange, never> {
-  const discovery = currentDiscovery()
+  const discovery = memberDiscovery()
   const describe = (token: Token | null): ArbiterChange => {
     const { registry, election, provisional } = discovery.state
     const record = token === null ? undefined : registry.get(token.peerId)

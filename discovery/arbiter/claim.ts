@@ -19,7 +19,7 @@ import type { ClaimLoss } from '../core/state/effect.ts'
 import type { Fence } from '../core/state/token.ts'
 import { coreLimits } from '../core/registry/limits.ts'
 import type { ClaimLimit } from '../core/state/claim-messages.ts'
-import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
+import { memberDiscovery, type Discovery } from '../shell/discovery.ts'
 import { fencingToken, type FencingToken } from './fencing-token.ts'
 import type { Observation } from '../shell/observation.ts'
 
@@ -88,7 +88,7 @@ let lastId = 0
 export async function claim(name: string, options: ClaimOptions = {}): Promise<Claim> {
   checkClaimName(name)
   const { wait = true } = readOptions('claim', options, CLAIM_OPTIONS)
-  const discovery = currentDiscovery()
+  const discovery = memberDiscovery()
   const scope = currentScope()
   scope.throwIfCancelled()
   if (discovery.state.claims.own.size >= MAX_CLAIMS_PER_ACTOR) {

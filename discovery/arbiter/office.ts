@@ -5,7 +5,7 @@ import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import type { GrantTable } from '../core/state/claim-state.ts'
 import { compareTokens } from '../core/state/token.ts'
 import type { Token } from '../core/state/token.ts'
-import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
+import { memberDiscovery, type Discovery } from '../shell/discovery.ts'
 import { fencingToken, type FencingToken } from './fencing-token.ts'
 
 /** This root's term as arbiter. */
@@ -31,7 +31,7 @@ const STOPPING = 1 / 6
  * @throws InvalidArgument in an actor that has a parent
  */
 export async function enterOffice(): Promise<HeldOffice> {
-  const discovery = currentDiscovery()
+  const discovery = memberDiscovery()
   if (discovery.state.own?.record.parent !== undefined)
     throw new InvalidArgument(
       `'${discovery.self.name}' has a parent, and only roots become arbiter: ask the root to do it`,

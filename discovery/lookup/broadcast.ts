@@ -83,7 +83,7 @@ export async function broadcast<F extends AnyFunction>(
   checkRelayed(args)
   const discovery = currentDiscovery()
   const { registry } = discovery.state
-  const records = recipientsOf(registry, selection)
+  const records = recipientsOf(discovery.directory, selection)
   const parts = partsOf(registry, discovery.root, records)
   const outcomes = new Map<string, Outcome>()
   const call = { functionId, args, timeoutMs }

@@ -53,8 +53,8 @@ export async function findActor(
  */
 export function findActors(nameOrOptions?: string | FindOptions, options?: FindOptions): Portal[] {
   const selection = selectionOf(nameOrOptions, options)
-  const { state, rpc } = currentDiscovery()
-  return select(state.registry, selection).map((record) => rpc.portal(targetOf(record)))
+  const { directory, rpc } = currentDiscovery()
+  return select(directory, selection).map((record) => rpc.portal(targetOf(record)))
 }
 
 /**
@@ -133,7 +133,7 @@ async function lookUp(discovery: Discovery, selection: Selection): Promise<LookU
   const tried = new Set<string>()
   for (;;) {
     discovery.life.throwIfCancelled()
-    const found = select(discovery.state.registry, selection)
+    const found = select(discovery.directory, selection)
     const record = found.find(({ peerId }) => !tried.has(peerId))
     if (record === undefined) return { unreachable: found.length > 0 }
     tried.add(record.peerId)
@@ -152,7 +152,7 @@ function requireSelection(nameOrOptions: string | FindOptions, options: FindOpti
 async function isReachable(discovery: Discovery, target: Target): Promise<boolean> {
   const verdict = Promise.withResolvers<boolean>()
   // A silent root is left to the failure detector.
-  const isChild = discovery.state.registry.get(target.id)?.parent !== undefined
+  const isChild = discovery.directory.get(target.id)?.parent !== undefined
   const isBusy = (): boolean => isChild && discovery.hasRoute(target.id)
   const timer = new LoopTimer(
     BUSY_MS,
@@ -160,7 +160,7 @@ async function isReachable(discovery: Discovery, target: Target): Promise<boolea
     () => !isBusy(),
   )
   const unlisten = discovery.onEvent(() => {
-    if (discovery.state.registry.get(target.id) === undefined) verdict.resolve(false)
+    if (discovery.directory.get(target.id) === undefined) verdict.resolve(false)
   })
   try {
     return await Promise.race([discovery.rpc.reach(target).then(() => true), verdict.promise])

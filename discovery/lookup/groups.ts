@@ -43,8 +43,8 @@ export function join(group: string): Membership {
  */
 export function members(group: string, options?: FindOptions): Portal[] {
   const selection = inGroup(selectionOf(undefined, options), group)
-  const { state, rpc } = currentDiscovery()
-  return select(state.registry, selection).map((record) => rpc.portal(targetOf(record)))
+  const { directory, rpc } = currentDiscovery()
+  return select(directory, selection).map((record) => rpc.portal(targetOf(record)))
 }
 
 /**

@@ -42,7 +42,7 @@ export function takeSnapshot(current: Discovery, options: SnapshotOptions): Disc
   })
 }
 
-function readCursor(after: string | undefined): Seniority | undefined {
+export function readCursor(after: string | undefined): Seniority | undefined {
   if (after === undefined) return undefined
   const [, inc, peerId] = (typeof after === 'string' ? /^(\d{1,16})\.(.{1,128})$/.exec(after) : null) ?? []
   if (inc === undefined || peerId === undefined)

@@ -108,7 +108,7 @@ function electionOf(state: CoreState): ElectionSnapshot {
   }
 }
 
-function memberOf(record: ActorRecord, { links, liveness }: CoreState): MemberSnapshot {
+export function memberOf(record: ActorRecord, { links, liveness }: CoreState): MemberSnapshot {
   const { name, id, addresses, modules, tags, groups, version, parent, root } = infoOf(record)
   const { inc, rev, seq, status } = record
   const alive = status === 'leaving' ? 'leaving' : 'up'
@@ -199,6 +199,6 @@ function showDigest({ count, sums }: Digest): string {
   return [count, ...sums].map((number) => number.toString(16)).join('-')
 }
 
-function showCursor({ inc, peerId }: Seniority): string {
+export function showCursor({ inc, peerId }: Seniority): string {
   return `${inc}.${peerId}`
 }

@@ -3,6 +3,7 @@ import { MAX_RELAY_TARGETS } from '../../rpc/callee/broadcast-relay.ts'
 import type { Registry } from '../core/registry/registry.ts'
 import type { ActorRecord } from '../records/record.ts'
 import { select, type Selection } from './selection.ts'
+import type { Directory } from '../shell/discovery.ts'
 
 /** Maximum recipients of one broadcast. */
 export const MAX_BROADCAST_ACTORS = 10_000
@@ -15,7 +16,7 @@ export interface Part {
 }
 
 /** The recipients of a broadcast, oldest first. @throws LimitExceeded when there are too many */
-export function recipientsOf(registry: Registry, selection: Selection): readonly ActorRecord[] {
+export function recipientsOf(registry: Directory, selection: Selection): readonly ActorRecord[] {
   const records = select(registry, selection)
   if (records.length <= MAX_BROADCAST_ACTORS) return records
   throw new LimitExceeded(

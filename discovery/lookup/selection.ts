@@ -6,7 +6,7 @@ import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes, showGiven } from '../../node/input/read-options.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
 import { type ActorInfo, infoOf } from '../records/actor-info.ts'
-import type { Registry } from '../core/registry/registry.ts'
+import type { Directory } from '../shell/discovery.ts'
 import { compareAge } from '../core/registry/version.ts'
 import { checkGroup, checkTags, MAX_GROUPS } from '../records/metadata.ts'
 import { type ActorRecord, recordLimits } from '../records/record.ts'
@@ -85,7 +85,7 @@ export function inGroup(selection: Selection, group: string): Selection {
 }
 
 /** The matching actors that are up, oldest first. */
-export function select(registry: Registry, { name, group, matches }: Selection): ActorRecord[] {
+export function select(registry: Directory, { name, group, matches }: Selection): ActorRecord[] {
   if (name !== undefined) return registry.find(name).filter(matches)
   if (group !== undefined) return registry.members(group).filter(matches)
   const found: ActorRecord[] = []

@@ -53,7 +53,7 @@ export function watchSelection({ matches }: Selection): AsyncGenerator<ActorChan
         push({ type: 'down', actor: infoOf(record), ...(change.type === 'down' ? { why: change.why } : {}) })
     }
     const present: ActorChange[] = []
-    for (const record of [...discovery.state.registry.actors()].sort(compareAge)) {
+    for (const record of [...discovery.directory.actors()].sort(compareAge)) {
       if (!isUp(record) || !matches(record)) continue
       selected.add(record.peerId)
       present.push({ type: 'up', actor: infoOf(record) })

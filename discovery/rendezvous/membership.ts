@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { GreenroomError } from '../../node/errors/errors.ts'
@@ -12,6 +13,7 @@ import {
   replacePrivateFile,
 } from './private-files.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
+import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
 export const MAX_MEMBERSHIP_BYTES = 64 * 1024
 const FOUNDED = 'founded:'
@@ -60,6 +62,22 @@ export async function saveMembership(
   await replacePrivateFile(paths.membership, encode(membership))
 }
 
+/** The invitation by which this machine is a guest of a mesh. A membership takes precedence. */
+export async function storedGuestInvitation(mesh: string): Promise<string | undefined> {
+  const paths = meshPaths(mesh)
+  if (!existsSync(paths.guest) || existsSync(paths.membership)) return undefined
+  const bytes = await readPrivateFile(paths.guest, MAX_MEMBERSHIP_BYTES)
+  const text = bytes && decodeText(bytes, paths.guest)
+  if (text === undefined || isGuestInvitation(text)) return text
+  throw new GreenroomError('RENDEZVOUS_UNUSABLE', `${paths.guest} is damaged: run 'greenroom join <invitation>' again`)
+}
+
+export async function saveGuestInvitation(mesh: string, invitation: string): Promise<void> {
+  const paths = meshPaths(mesh)
+  await openStateDirectory(paths)
+  await replacePrivateFile(paths.guest, `${invitation}\n`)
+}
+
 /**
  * Saves a founder's membership, unless another process is first. Returns the one that was saved, or undefined if the
  * state directory is not writable.
@@ -78,7 +96,8 @@ export async function foundMembership(paths: MeshPaths, secret: Uint8Array): Pro
 /** Removes the durable files of a mesh. */
 export async function forgetMembership(paths: MeshPaths): Promise<void> {
   if ((await readFormerFile(paths)) !== undefined) await rm(formerFile(paths))
-  for (const path of [paths.ledger, paths.kept, paths.membership]) await rm(path, { recursive: true, force: true })
+  for (const path of [paths.guest, paths.ledger, paths.kept, paths.membership])
+    await rm(path, { recursive: true, force: true })
 }
 
 async function openStateDirectory({ state }: MeshPaths): Promise<void> {

@@ -21,6 +21,8 @@ export interface MeshPaths {
   readonly state: string
   readonly membership: string
   readonly ledger: string
+  /** A guest's invitation. The first release ignores this file. */
+  readonly guest: string
   /** The folder of identities, addresses and invitation counts. */
   readonly kept: string
   /** A second folder in which running programs register, the same whatever their runtime directory is. */
@@ -50,6 +52,7 @@ export function meshPaths(mesh: string): MeshPaths {
     // 'x.ledger.json' is the ledger of mesh 'x'.
     membership: join(state, mesh.endsWith('.ledger') ? `${mesh}.member` : `${mesh}.json`),
     ledger: join(state, `${mesh}.ledger.json`),
+    guest: join(state, `${mesh}.guest`),
     kept,
     // Hosts and containers may share a state directory, and it outlives a boot. Their pids mean nothing here.
     running: join(kept, 'running', createHash('sha256').update(pidScope()).digest('hex').slice(0, 16)),

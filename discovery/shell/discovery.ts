@@ -17,6 +17,7 @@ import type { LeadershipHistory } from './leadership-history.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
 import type { VoteFile } from './vote-file.ts'
+import type { Registry } from '../core/registry/registry.ts'
 
 export interface DiscoveryOptions {
   readonly host: Host
@@ -51,6 +52,9 @@ export interface DiscoveryOptions {
   readonly join?: readonly PeerHint[] | undefined
 }
 
+/** The actors that look-ups find. */
+export type Directory = Pick<Registry, 'get' | 'find' | 'members' | 'actors'>
+
 /** The discovery layer of one actor: the pure core with libp2p, timers and the rendezvous around it. */
 export interface Discovery {
   readonly self: Target
@@ -69,6 +73,8 @@ export interface Discovery {
   readonly inc: number
   /** The core's state. Do not modify it. */
   readonly state: CoreState
+  /** The registry, except in a guest, which adds the actors that its gateway shows. */
+  directory: Directory
   /** Counts of refused messages. */
   readonly refusals: Refusals
   readonly traffic: DiscoveryTraffic
@@ -123,6 +129,20 @@ export function currentDiscovery(): Discovery {
       'no actor is running in this process: call it inside run() or after joinMesh()',
     )
   return current
+}
+
+/**
+ * For elections and claims. A guest would hold them in its own private mesh, where they exclude nobody.
+ *
+ * @throws GreenroomError `NO_ACTOR`, `ONLY_A_GUEST`
+ */
+export function memberDiscovery(): Discovery {
+  const discovery = currentDiscovery()
+  if (discovery.directory === discovery.state.registry) return discovery
+  throw new GreenroomError(
+    'ONLY_A_GUEST',
+    "a guest has no part in claims or the arbiter: ask for a member's invitation",
+  )
 }
 
 /** Registers the discovery of an actor. Returns a function that unregisters it. */

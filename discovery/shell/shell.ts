@@ -13,7 +13,7 @@ import { encodeMessage } from '../core/state/messages.ts'
 import { declareQuorum, type PersistedVotes } from '../core/state/quorum.ts'
 import { createCore, type CoreState } from '../core/state/state.ts'
 import { isSecretRefused, outcomeOf } from './dial-outcome.ts'
-import { type Discovery, type DiscoveryOptions, makeCurrent } from './discovery.ts'
+import { type Directory, type Discovery, type DiscoveryOptions, makeCurrent } from './discovery.ts'
 import { followLiveness } from './follow-liveness.ts'
 import { onAbsenceTimeout } from './absence-timeout.ts'
 import { Inbox, type Refusals } from './inbox.ts'
@@ -55,6 +55,7 @@ class Shell implements Discovery {
   readonly root: string
   readonly inc: number
   readonly state: CoreState
+  directory: Directory
   readonly metadata: OwnMetadata
   readonly traffic = newTraffic()
   readonly #options: DiscoveryOptions
@@ -88,6 +89,7 @@ class Shell implements Discovery {
     this.inc = Math.max(Date.now(), options.parentInc ?? 0)
     const { profile, quorum } = options
     this.state = createCore({ profile, quorum: quorum === undefined ? undefined : declareQuorum(quorum) })
+    this.directory = this.state.registry
     const onTimer = followLiveness(options.host.liveness, this)
     this.#core = new CoreLoop(this.state, (effect) => this.#perform(effect), onTimer)
     this.#handlers = new EventHandlers(this.state, options)

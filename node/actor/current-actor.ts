@@ -21,6 +21,8 @@ export interface Actor {
   readonly version: string | undefined
   /** The Prometheus URL for this actor and its descendants, if `run` or `joinMesh` was given `metrics`. */
   readonly metricsUrl: string | undefined
+  /** Where guests connect, if `run` or `joinMesh` was given `gateway`. */
+  readonly gatewayAddresses?: readonly string[]
   /** Aborts when the actor is cancelled. */
   readonly signal: AbortSignal
   readonly log: Log

@@ -40,6 +40,8 @@ const EXTENSIONS: readonly ((context: ExtensionContext) => Promise<Extension | f
     (await import('./shared-port.ts')).useSharedPort(files.rendezvous, inherits),
   async ({ config }) => config.mdns && (await import('./mdns.ts')).mdns(),
   async ({ config }) => config.hosting && (await import('./hosting.ts')).hosting(config.hosting),
+  async ({ config, files }) =>
+    config.gateway && files && (await import('../gateway/gateway-extension.ts')).gateway(config.gateway, files),
   async ({ config }) =>
     config.debug && { afterJoin: async (runtime) => await (await loadDebugger(runtime)).openTerminal() },
 ]

@@ -10,6 +10,7 @@ import * as option from '../../node/input/option-types.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { isGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
 /**
  * Redeems an invitation and stores the membership. From then on, this user's programs on this machine join the mesh by
@@ -17,7 +18,7 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
  *
  * @param invitation the text from `invite` or `greenroom invite`
  * @param expected `mesh`: the mesh that the invitation must be for; default any
- * @returns the name of the mesh
+ * @returns the name of the mesh and, for a guest, its rights and their expiry in milliseconds since the epoch
  * @throws InvalidArgument when the invitation is for another mesh than expected
  * @throws GreenroomError `BAD_INVITATION` when it is malformed; `INVITATION_REFUSED` when the mesh rejects it;
  *   `MESH_UNREACHABLE` when no root answers; `MESH_NAME_IN_USE` when this machine founded another mesh of that name
@@ -31,27 +32,28 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 export async function acceptInvitation(
   invitation: string,
   expected: { readonly mesh?: string } = {},
-): Promise<{ readonly mesh: string }> {
+): Promise<{ readonly mesh: string; readonly guest?: { readonly can: readonly string[]; readonly expires: number } }> {
   const wanted = readOptions('acceptInvitation', expected, { mesh: option.string() })
   if (typeof invitation !== 'string')
     throw new InvalidArgument(`the invitation must be a string, got a value of type ${typeof invitation}`)
-  const { mesh } = await redeemOnce(invitation, wanted.mesh)
+  const mesh = meshOfInvitation(invitation, wanted.mesh)
+  if (isGuestInvitation(invitation))
+    return { mesh, guest: await (await import('../guest/accept-as-guest.ts')).acceptAsGuest(invitation) }
+  await redeemOnce(invitation)
   return { mesh }
 }
 
-/**
- * Redeems an invitation and stores the membership, unless this machine has already redeemed it.
- *
- * @param expected the mesh that the invitation must be for, if any
- */
-export async function redeemOnce(
-  text: string,
-  expected?: string,
-): Promise<{ readonly mesh: string; readonly membership: Membership }> {
+/** @throws InvalidArgument if it is not the expected one; GreenroomError `BAD_INVITATION` */
+export function meshOfInvitation(text: string, expected: string | undefined): string {
+  const { mesh } = isGuestInvitation(text) ? readGuestInvitation(text) : readInvitation(text)
+  if (expected === undefined || expected === mesh) return mesh
+  throw new InvalidArgument(`the invitation is to mesh '${mesh}', and mesh '${expected}' was asked for`)
+}
+
+/** Redeems a member's invitation and stores the membership, unless this machine has already redeemed it. */
+export async function redeemOnce(text: string): Promise<{ readonly mesh: string; readonly membership: Membership }> {
   const invitation = readInvitation(text)
   const { mesh, id, addresses, doorKey } = invitation
-  if (expected !== undefined && expected !== mesh)
-    throw new InvalidArgument(`the invitation is to mesh '${mesh}', and mesh '${expected}' was asked for`)
   const known = await readMembership(mesh)
   if (known?.invitation === id) return { mesh, membership: known }
   // Check for a name conflict before spending a use of the invitation.

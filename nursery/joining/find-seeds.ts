@@ -1,7 +1,6 @@
 import type { PeerHint } from '../../discovery/core/state/input.ts'
-import { readInvitation } from '../../discovery/admission/invitation-format.ts'
 import { readJoinAddresses, readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
-import { type Membership, readMembership } from '../../discovery/rendezvous/membership.ts'
+import { type Membership, readMembership, storedGuestInvitation } from '../../discovery/rendezvous/membership.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { readEnv } from '../../node/input/environment.ts'
@@ -9,7 +8,8 @@ import { isInvitation } from '../../node/input/find-invitation.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
 import { splitList } from '../../node/input/unquote.ts'
-import { redeemOnce } from './accept-invitation.ts'
+import { meshOfInvitation, redeemOnce } from './accept-invitation.ts'
+import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
 /** The roots of a mesh to contact first. */
 export interface MeshSeeds {
@@ -39,11 +39,17 @@ export function readJoinTarget(
   mesh: string | undefined = readEnv('GREENROOM_MESH'),
   join: JoinTarget['join'] = readJoin(readEnv('GREENROOM_JOIN') ?? [], 'GREENROOM_JOIN'),
 ): JoinTarget {
-  if (typeof join === 'string') return { mesh: mesh ?? readInvitation(join).mesh, join }
+  if (typeof join === 'string') return { mesh: meshOfInvitation(join, mesh), join }
   if (mesh !== undefined || join.length === 0) return { mesh, join }
   throw new InvalidArgument(
     "joining by address needs a named mesh: give run() or joinMesh() a 'mesh' as well as 'join', or join by an invitation",
   )
+}
+
+/** The given or stored invitation by which a program is a guest; undefined for a member. */
+export async function guestInvitationOf({ mesh, join }: JoinTarget): Promise<string | undefined> {
+  if (typeof join === 'string') return isGuestInvitation(join) ? join : undefined
+  return mesh === undefined || join.length > 0 ? undefined : await storedGuestInvitation(mesh)
 }
 
 /**
@@ -53,7 +59,7 @@ export function readJoinTarget(
  */
 export async function findSeeds({ mesh, join }: JoinTarget): Promise<MeshSeeds> {
   let membership: Membership | undefined
-  if (typeof join === 'string') membership = (await redeemOnce(join, mesh)).membership
+  if (typeof join === 'string') membership = (await redeemOnce(join)).membership
   else if (join.length > 0) return { mesh, ...readJoinSeeds(join) }
   else if (mesh !== undefined) membership = await readMembership(mesh)
   return { mesh, hints: readJoinAddresses(membership?.addresses ?? []), places: [] }

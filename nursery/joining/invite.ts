@@ -8,13 +8,21 @@ import {
 import { INVITATION_LIMITS, type InvitationLimits } from '../../discovery/admission/invitations.ts'
 import { readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
 import { openMesh } from '../../discovery/admission/mesh-files.ts'
-import { secretHere } from '../../discovery/admission/stored-mesh.ts'
+import { onlyAGuest, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { isExternalAddress, relayIn } from '../../node/network/connections/multiaddrs.ts'
+import { parseRights } from '../../rpc/access/rights.ts'
+import { GUEST_LIMITS, type GuestLimits } from '../gateway/gateway-options.ts'
+import { storedGuestInvitation } from '../../discovery/rendezvous/membership.ts'
 
-export interface InviteOptions extends InvitationLimits {
+export interface InviteOptions extends InvitationLimits, GuestLimits {
+  /**
+   * Invites a guest with these rights, such as `['call shop#price', 'subscribe prices']`. It connects to this machine's
+   * gateway and never gets the mesh secret. The invitation expires after 7 days by default.
+   */
+  readonly can?: string | readonly string[]
   /**
    * At most 16 addresses (`host:port` or multiaddrs) at which a joiner can reach a root on this machine. Default the
    * non-loopback addresses of all roots of the mesh here.
@@ -24,6 +32,8 @@ export interface InviteOptions extends InvitationLimits {
 
 const INVITE_OPTIONS: OptionTypes<InviteOptions> = {
   ...INVITATION_LIMITS,
+  ...GUEST_LIMITS,
+  can: parseRights,
   addresses: (value, path) => readAddresses(value, path, 'announce'),
 }
 
@@ -35,14 +45,25 @@ const INVITE_OPTIONS: OptionTypes<InviteOptions> = {
  * a root sends over an encrypted connection after it has verified the invitation.
  *
  * @throws InvalidArgument when a limit or an address is invalid
- * @throws GreenroomError `NO_OPEN_ROOT` when no root here is reachable from other machines
+ * @throws GreenroomError `NO_OPEN_ROOT` when no root here is reachable from other machines; `NO_GATEWAY` when
+ *   `can` is given and no gateway runs here
  * @example
  * ```ts
  * console.log(await invite('studio', { expiresInMs: 3_600_000, uses: 5 }))
  * ```
  */
 export async function invite(mesh: string, options: InviteOptions = {}): Promise<string> {
+  const unread = options
   options = readOptions('invite', options, INVITE_OPTIONS)
+  if ((await storedGuestInvitation(mesh)) !== undefined) throw onlyAGuest(mesh, 'inviting')
+  // Even `can: undefined` means a guest. A missing value must not hand out the mesh secret.
+  if ('can' in unread) {
+    if (options.uses !== undefined)
+      throw new InvalidArgument('uses are not counted for guests: limit them with maxConnections (--max-connections)')
+    return await (await import('../gateway/invite-guest.ts')).inviteGuest(mesh, options)
+  }
+  if ((options.maxConnections ?? options.maxCalls ?? options.maxBytesPerSecond) !== undefined)
+    throw new InvalidArgument('limits on connections, calls and bytes are for guests: give can (--can) as well')
   // Opening an unknown mesh would found it.
   if ((await secretHere(mesh)) === undefined) throw noOpenRoot(mesh)
   const { rendezvous, ledger, invitations } = await openMesh(mesh)

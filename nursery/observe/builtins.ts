@@ -119,7 +119,8 @@ export function serveBuiltins(runtime: ActorRuntime): void {
       return await runtime.drain.prepare(DRAIN_OPTIONS.drainMs(ms, 'drainMs'))
     },
     useService: (peer) => runtime.drain.addCaller(peer),
-    memberDraining: async (peer) => await runtime.drain.onMemberDraining?.(peer),
+    memberDraining: async (peer) =>
+      void (await Promise.all(runtime.drain.onMemberDraining.values().map((release) => release(peer)))),
     ...debugBuiltins(runtime),
     witness: (peer, act) => events.keep(readAuditCopy(peer, act)),
     call: (peer, functionId, as, ...args) => perform(peer, functionId, 'value', as, args),

@@ -18,10 +18,12 @@ import type { Target } from '../../rpc/caller/target.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
 import { type ActorRuntime, currentRuntime } from '../runtime/actor-runtime.ts'
-import { findSeeds, JOIN_OPTIONS, readJoinTarget } from '../joining/find-seeds.ts'
+import { findSeeds, guestInvitationOf, JOIN_OPTIONS, readJoinTarget } from '../joining/find-seeds.ts'
 import type { MeshObserver } from './mesh-observer.ts'
 import { ObserverConnection } from './observer-connection.ts'
 import { ConnectedObserver } from './connected-observer.ts'
+import type { GatewayLink } from '../guest/gateway-link.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
 
 /** Maximum roots that an observer dials concurrently. The first to answer becomes its gate. */
 export const MAX_GATES_TRIED = 3
@@ -58,6 +60,7 @@ export async function observeMesh(options: ObserveOptions = {}): Promise<MeshObs
   options = readOptions('observeMesh', options, OBSERVE_OPTIONS)
   const { name = operatorName() } = options
   const runtime = options.mesh === undefined && options.join === undefined ? runtimeHere() : undefined
+  if (runtime?.gatewayLink !== undefined) return guestObserver(runtime.gatewayLink, async () => {})
   if (runtime !== undefined) return new ConnectedObserver(new ObserverConnection(connectionOptionsOf(runtime)))
   return await outsideScopes(async () => await observeFromOutside(options, name))
 }
@@ -85,7 +88,10 @@ function connectionOptionsOf({
 }
 
 async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: string): Promise<MeshObserver> {
-  const { mesh, hints, places } = await findSeeds(readJoinTarget(named, join))
+  const joinTarget = readJoinTarget(named, join)
+  const invitation = await guestInvitationOf(joinTarget)
+  if (invitation !== undefined) return await observeAsGuest(invitation, name)
+  const { mesh, hints, places } = await findSeeds(joinTarget)
   if (mesh === undefined)
     throw new InvalidArgument("no mesh to observe: pass 'mesh' to observeMesh(), or set GREENROOM_MESH")
   // Opening an unknown mesh would create it, and this machine could then not join the real one.
@@ -145,6 +151,25 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
     await close()
     throw error
   }
+}
+
+async function observeAsGuest(invitation: string, name: string): Promise<MeshObserver> {
+  const link = await (await import('../guest/gateway-link.ts')).openGatewayLink(invitation, name)
+  try {
+    await link.connect()
+    return guestObserver(link, () => link.close())
+  } catch (error) {
+    await link.close()
+    throw error
+  }
+}
+
+function guestObserver(
+  { invitation: { mesh }, self, gateway, rpc }: GatewayLink,
+  close: () => Promise<void>,
+): MeshObserver {
+  const portal = (target: Target): Portal => rpc.portal(target)
+  return new ConnectedObserver(new ObserverConnection({ mesh, self, gate: gateway, isGuest: true, portal, close }))
 }
 
 /** Observers are not notified of a secret rotation, so reread the stored secrets when a dial fails or a member asks. */

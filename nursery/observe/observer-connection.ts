@@ -18,6 +18,8 @@ export interface ObserverConnectionOptions {
   readonly gate: Target
   /** Fallback roots. */
   readonly others?: readonly Target[]
+  /** A guest's gate is its gateway, and it has no other. */
+  readonly isGuest?: boolean
   portal(target: Target): Portal
   /** Closes any connections that the observer owns. */
   close(): Promise<void>
@@ -108,6 +110,10 @@ export class ObserverConnection {
   }
 
   #failOver(cause: unknown): void {
+    if (this.#options.isGuest === true) {
+      if (!isSilence(cause) && !isEnding(cause)) throw cause
+      throw new GreenroomError('MESH_UNREACHABLE', `the gateway of mesh '${this.mesh}' does not answer`, { cause })
+    }
     const [next] = this.#others.values()
     if (next === undefined)
       throw new GreenroomError('MESH_UNREACHABLE', `no root of mesh '${this.mesh}' answers any more`, { cause })

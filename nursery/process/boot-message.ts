@@ -63,6 +63,8 @@ export interface BootMessage {
   /** Whether another actor placed this one, or one of its ancestors, on this host. */
   readonly isHosted?: boolean | undefined
   readonly allowChaos?: boolean | undefined
+  /** The invitation, if the actor's tree is a guest of a mesh. */
+  readonly guest?: string | undefined
   readonly linkRule?: LinkRule | undefined
   readonly startMethod: StartMethod
   readonly warmActors: number

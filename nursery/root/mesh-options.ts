@@ -13,6 +13,7 @@ import { addressesType, portMappingType, type RelayOption, relayType } from '../
 import { type HostingOptions, hostingSettings } from '../placement/hosting-options.ts'
 import { checkPreload } from '../process/preload.ts'
 import { warmActorsType } from '../process/warm-pool.ts'
+import { type GatewayOptions, gatewayType } from '../gateway/gateway-options.ts'
 
 /** Options for starting a root with `run` or `joinMesh`. */
 export interface MeshOptions extends MetadataOptions {
@@ -138,6 +139,11 @@ export interface MeshOptions extends MetadataOptions {
    * default false. A freeze or kill of the root hits its whole process.
    */
   readonly allowChaos?: boolean
+  /**
+   * Accepts guests at these addresses, such as `0.0.0.0:4002`; default none. It needs a named mesh, and a machine has
+   * one gateway for each. `invite` with `can` makes the invitations.
+   */
+  readonly gateway?: string | readonly string[] | GatewayOptions
 }
 
 export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
@@ -164,6 +170,7 @@ export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
   debug: option.flag,
   allowDebug: option.flag,
   allowChaos: option.flag,
+  gateway: gatewayType,
   allowSpawn: option.checkedBy(hostingSettings),
   history: option.flag,
 }

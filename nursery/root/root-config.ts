@@ -7,13 +7,15 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { splitHostPort } from '../../node/network/read-addresses.ts'
 import { isExternalAddress, relaysIn } from '../../node/network/connections/multiaddrs.ts'
 import type { EndpointAddress } from '../../telemetry/endpoint.ts'
-import { type JoinTarget, readJoinTarget } from '../joining/find-seeds.ts'
+import { guestInvitationOf, type JoinTarget, readJoinTarget } from '../joining/find-seeds.ts'
 import type { RelayOption } from '../joining/network-options.ts'
 import { type HostingOptions, hostingSettings } from '../placement/hosting-options.ts'
 import { WARM_ACTORS } from '../process/warm-pool.ts'
 import type { NetworkSettings, RuntimeOptions } from '../runtime/runtime-options.ts'
 import type { MeshOptions } from './mesh-options.ts'
 import { readEnvSwitch } from '../../node/input/environment.ts'
+import { onlyAGuest } from '../../discovery/admission/stored-mesh.ts'
+import { type GatewayConfig, gatewayType } from '../gateway/gateway-options.ts'
 
 /** The settings of a root: checked, with defaults and environment variables filled in. See {@link MeshOptions}. */
 export interface RootConfig extends JoinTarget {
@@ -32,6 +34,7 @@ export interface RootConfig extends JoinTarget {
     | 'drainMs'
     | 'allowDebug'
     | 'allowChaos'
+    | 'guest'
   >
   /** Without `listen`, the libp2p node picks free local addresses. */
   readonly network: NetworkSettings & { readonly listen: readonly string[] | undefined }
@@ -42,12 +45,16 @@ export interface RootConfig extends JoinTarget {
   /** Where votes are stored, if this root can be a declared elector. */
   readonly voteFile: Parameters<typeof openVoteFile>[0] | undefined
   readonly relay: RelayConfig | undefined
+  readonly gateway: GatewayConfig | undefined
   readonly mdns: boolean
   readonly history: boolean
   readonly debug: boolean
   readonly metrics: EndpointAddress | undefined
   readonly hosting: Required<HostingOptions> | undefined
 }
+
+/** Options that offer something to the mesh, which cannot reach a guest. */
+const MEMBER_OPTIONS = ['listen', 'announce', 'relay', 'mdns', 'identity', 'arbiter', 'allowSpawn', 'gateway'] as const
 
 /** The relays through which a root is reached. */
 export interface RelayConfig {
@@ -82,7 +89,14 @@ export async function loadRootConfig(options: MeshOptions, isHostPeer = false): 
   if (options.logLevel !== undefined) setLogLevel(options.logLevel)
   for (const url of preload) await import(url)
 
-  const { mesh, join } = readJoinTarget(options.mesh, options.join)
+  const target = readJoinTarget(options.mesh, options.join)
+  const guest = await guestInvitationOf(target)
+  const ofMember = MEMBER_OPTIONS.find((option) => options[option] && options[option] !== 'fresh')
+  if (guest !== undefined && ofMember !== undefined) throw onlyAGuest(target.mesh!, `the option '${ofMember}'`)
+  // A guest's own tree is a private mesh.
+  const { mesh, join } = guest === undefined ? target : { mesh: undefined, join: [] }
+  if (mesh === undefined && options.gateway !== undefined)
+    throw new InvalidArgument("a gateway needs a named mesh: give run() or joinMesh() a 'mesh' as well as 'gateway'")
   if (mesh === undefined && mdns)
     throw new InvalidArgument("mdns needs a named mesh: give run() or joinMesh() a 'mesh' as well as 'mdns'")
   if (mesh === undefined && identity === 'kept')
@@ -106,6 +120,7 @@ export async function loadRootConfig(options: MeshOptions, isHostPeer = false): 
       drainMs: options.drainMs,
       allowDebug: options.allowDebug,
       allowChaos: options.allowChaos,
+      guest,
     },
     ...resolveNetwork(options),
     keepsIdentity: identity === 'kept',
@@ -115,6 +130,7 @@ export async function loadRootConfig(options: MeshOptions, isHostPeer = false): 
       profile: !isHostPeer && options.profile === undefined,
     },
     voteFile: mesh !== undefined && mayVote(quorum, name) ? { mesh, name, stateDir: arbiter.stateDir } : undefined,
+    gateway: options.gateway === undefined ? undefined : gatewayType(options.gateway, 'gateway'),
     mdns,
     debug: options.debug ?? readEnvSwitch('GREENROOM_DEBUG') === 'on',
     history: options.history ?? false,

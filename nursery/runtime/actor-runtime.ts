@@ -17,6 +17,7 @@ import type { NurseryRecorder } from '../events/report.ts'
 import type { Drain } from './drain.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
+import type { GatewayLink } from '../guest/gateway-link.ts'
 
 /** An open nursery. */
 export interface LiveNursery {
@@ -40,6 +41,8 @@ export interface ActorRuntime {
   readonly scope: CancelScope
   readonly host: Host
   readonly rpc: Rpc
+  /** Set in a guest. */
+  readonly gatewayLink: GatewayLink | undefined
   readonly discovery: Discovery
   readonly carriers: CarrierStarter
   readonly children: Children

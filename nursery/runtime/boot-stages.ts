@@ -26,6 +26,7 @@ import type { Teardown } from './teardown.ts'
 import { findTracing, watchElections } from './telemetry.ts'
 import { HistoryWriter, historyWriters } from '../../node/history/history-writer.ts'
 import { recordActorEvents, recordDiscoveryEvents } from '../history/record-events.ts'
+import type { GuestBoot } from '../guest/guest-actor.ts'
 
 /** The context that all stages share. `start-runtime.ts` runs them in order. */
 export interface Boot {
@@ -50,6 +51,7 @@ export interface LocalActor extends Pick<
 export interface Calls {
   readonly rpc: Rpc
   readonly cancels: CancelRequests
+  readonly guest: GuestBoot | undefined
   /** The namespaces that are known before any module is loaded. */
   readonly namespaces: readonly string[]
 }
@@ -153,7 +155,11 @@ export async function serveCalls({ options, scope, teardown }: Boot, local: Loca
     onCancelActor: (request, peer) => cancels.receive(rpc, request, peer),
   })
   teardown.add(() => rpc.close())
-  return { rpc, cancels, namespaces }
+  const guest =
+    options.guest === undefined
+      ? undefined
+      : await (await import('../guest/guest-actor.ts')).bootGuest({ options, scope, teardown, stats }, rpc)
+  return { rpc: guest?.rpc ?? rpc, guest, cancels, namespaces }
 }
 
 /** Dials a child's parent and owner without waiting. A failed dial is repeated when the connection is needed. */
@@ -177,7 +183,7 @@ export async function loadModules({ options }: Boot, { self }: LocalActor, calls
 export async function announceActor(
   { options, scope, teardown }: Boot,
   { host, self, root, metadata, history }: LocalActor,
-  { rpc, cancels }: Calls,
+  { rpc, cancels, guest }: Calls,
   namespaces: readonly string[],
   early: EarlyStream | undefined,
 ): Promise<Discovery> {
@@ -203,6 +209,7 @@ export async function announceActor(
     rendezvous: options.files?.rendezvous,
     join: options.join,
     onCreated: (created) => {
+      guest?.attach(created)
       if (options.isWarmUp !== true) teardown.add(watchElections(created))
       if (history !== undefined) teardown.add(recordDiscoveryEvents(history, created, options.parent === undefined))
     },

@@ -24,7 +24,7 @@ const RELEASE_MS = 200
 export function createRuntime(
   { options, extensions, scope, teardown }: Boot,
   local: LocalActor,
-  { rpc, cancels }: Calls,
+  { rpc, cancels, guest }: Calls,
   discovery: Discovery,
 ): ActorRuntime {
   const { host, actor, self, root, events, observation, meter, stats, exits } = local
@@ -59,6 +59,7 @@ export function createRuntime(
     scope,
     host,
     rpc,
+    gatewayLink: guest?.link,
     discovery,
     carriers,
     events,

@@ -26,8 +26,8 @@ const POLL_MS = 10
  * 4. It refuses new calls, and waits for those that began in the meantime.
  */
 export class Drain {
-  /** Set by this actor's services. Stops calling a draining member, and resolves when it has no calls from here. */
-  onMemberDraining: ((peer: string) => Promise<void>) | undefined
+  /** Added by services and the gateway. Each stops calling a draining member, and resolves when its calls have ended. */
+  readonly onMemberDraining = new Set<(peer: string) => Promise<void>>()
   readonly #discovery: Discovery
   readonly #rpc: Rpc
   readonly #children: Children

@@ -16,7 +16,7 @@ export interface Extension {
   /** The address of the relay at which new children listen, if this extension chooses one. */
   relayForChildren?(): string | undefined
   /** Properties of the public actor. */
-  readonly actor?: Partial<Pick<Actor, 'metricsUrl'>>
+  readonly actor?: Partial<Pick<Actor, 'metricsUrl' | 'gatewayAddresses'>>
   /** The folder of the history that the root and its descendants write to. */
   readonly history?: string
   /** Runs when calls and discovery are up, before the root waits for its first sync with the mesh. */

@@ -48,6 +48,7 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): Bo
     allowDebug: own.allowDebug,
     isHosted: request.owner !== undefined || own.isHosted,
     allowChaos: own.allowChaos,
+    guest: own.guest,
     linkRule: linkRuleOf(runtime),
     history: runtime.history?.directory,
     trace: request.trace,

@@ -57,6 +57,8 @@ export interface RuntimeOptions {
   readonly isHosted?: boolean | undefined
   /** Whether members may inject faults into this actor. */
   readonly allowChaos?: boolean | undefined
+  /** The invitation, if the actor's tree is a guest of a mesh. */
+  readonly guest?: string | undefined
   /** The injected partition or delay that was in force when the parent started this actor. */
   readonly linkRule?: LinkRule | undefined
   /** The default start method of children. */

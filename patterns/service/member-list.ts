@@ -58,7 +58,7 @@ export class MemberList {
 
   #read(): Member[] {
     const listed = new Set<Member>()
-    for (const record of this.#runtime.discovery.state.registry.members(this.#group)) {
+    for (const record of this.#runtime.discovery.directory.members(this.#group)) {
       const key = `${record.peerId} ${record.inc}`
       const member = this.#known.get(key) ?? new Member(this.#runtime, record)
       member.update(record)

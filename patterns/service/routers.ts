@@ -12,7 +12,7 @@ export class Routers {
 
   constructor(runtime: ActorRuntime) {
     this.#runtime = runtime
-    runtime.drain.onMemberDraining = async (peer) => await this.#release(peer)
+    runtime.drain.onMemberDraining.add(async (peer) => await this.#release(peer))
     runtime.atEnd(runtime.discovery.onEvent(() => this.#changed()))
   }
 

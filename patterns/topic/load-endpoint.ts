@@ -4,35 +4,56 @@ import { provideTopicBuiltins } from '../../nursery/runtime/topic-builtins.ts'
 import type { Endpoint } from './endpoint.ts'
 
 /** An actor's endpoint, whose code is imported at the first use of a topic. */
-interface LazyEndpoint {
+interface LazyEndpoint<E = Endpoint> {
   /** Resolves when the endpoint can serve other actors. */
-  readonly created: Promise<Endpoint>
+  readonly created: Promise<E>
   /** Resolves when the subscribers in the mesh are known. */
-  readonly ready: Promise<Endpoint>
+  readonly ready: Promise<E>
   /** Set just before the callbacks of `ready` run, so no message overtakes those that wait there. */
-  endpoint?: Endpoint
+  endpoint?: E
 }
 
 const endpoints = new WeakMap<ActorRuntime, LazyEndpoint>()
+const guestEndpoints = new WeakMap<ActorRuntime, LazyEndpoint<OwnEndpoint>>()
 
-export function loadEndpoint(runtime: ActorRuntime): LazyEndpoint {
-  return endpoints.get(runtime) ?? outsideScopes(() => start(runtime))
+/** The part of an endpoint that an actor uses for its own messages. */
+type OwnEndpoint = Pick<Endpoint, 'publish' | 'flush' | 'flushAtExit' | 'subscribe'> & Partial<Pick<Endpoint, 'router'>>
+
+export function loadOwnEndpoint(runtime: ActorRuntime): LazyEndpoint<OwnEndpoint> {
+  if (runtime.gatewayLink === undefined) return loadEndpoint(runtime)
+  return guestEndpoints.get(runtime) ?? outsideScopes(() => start(runtime, guestEndpoints, createGuestEndpoint))
 }
 
-function start(runtime: ActorRuntime): LazyEndpoint {
+export function loadEndpoint(runtime: ActorRuntime): LazyEndpoint {
+  return endpoints.get(runtime) ?? outsideScopes(() => start(runtime, endpoints, createEndpoint))
+}
+
+async function createEndpoint(runtime: ActorRuntime, scope: CancelScope): Promise<Endpoint> {
+  return new (await import('./endpoint.ts')).Endpoint(runtime, scope)
+}
+
+async function createGuestEndpoint(runtime: ActorRuntime, scope: CancelScope): Promise<OwnEndpoint> {
+  return new (await import('./guest-endpoint.ts')).GuestEndpoint(runtime, runtime.gatewayLink!, scope)
+}
+
+function start<E extends OwnEndpoint>(
+  runtime: ActorRuntime,
+  started: WeakMap<ActorRuntime, LazyEndpoint<E>>,
+  create: (runtime: ActorRuntime, scope: CancelScope) => Promise<E>,
+): LazyEndpoint<E> {
   // A stopping actor may have run its exit handlers. Its endpoint flushes every message instead.
   if (!runtime.scope.cancelled) runtime.actor.onExit(async () => await (await ready).flushAtExit())
   // Sending goes on during the actor's clean-up.
   const scope = CancelScope.beside(runtime.scope)
   runtime.discovery.life.onCancel((reason) => scope.cancel(reason))
-  const created = scope.run(async () => new (await import('./endpoint.ts')).Endpoint(runtime, scope))
+  const created = scope.run(create, runtime, scope)
   const ready = created.then(async (endpoint) => {
-    await endpoint.router.ready
+    await endpoint.router?.ready
     return endpoint
   })
-  const lazy: LazyEndpoint = { created, ready }
+  const lazy: LazyEndpoint<E> = { created, ready }
   ready.then((endpoint) => (lazy.endpoint = endpoint)).catch(() => {})
-  endpoints.set(runtime, lazy)
+  started.set(runtime, lazy)
   return lazy
 }
 

@@ -42,6 +42,7 @@ export class TopicSubscription {
   readonly #budget: TurnBudget
   readonly #backlog: Backlog
   readonly #buffer: number
+  #failure: Error | undefined
   readonly #onLag: NonNullable<TopicSubscribeOptions['onLag']>
   readonly #scope = currentScope()
 
@@ -72,6 +73,12 @@ export class TopicSubscription {
     this.reader.wake()
   }
 
+  /** Makes reads throw once the backlog is empty. */
+  fail(error: Error): void {
+    this.#failure = error
+    this.reader.wake()
+  }
+
   #take(): IteratorResult<unknown, undefined> | undefined {
     const turn = this.#budget.check()
     if (turn !== undefined) {
@@ -80,6 +87,7 @@ export class TopicSubscription {
     }
     const missed = this.#backlog.takeGap()
     if (missed > 0) this.#report(missed)
+    if (this.#backlog.size === 0 && this.#failure !== undefined) throw this.#failure
     if (this.#backlog.size === 0) return undefined
     this.#topic.delivered += 1
     return { done: false, value: this.#backlog.shift() }

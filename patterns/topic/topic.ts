@@ -2,7 +2,7 @@ import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { copyValue } from '../../rpc/codec/codec.ts'
 import type { Subscription } from '../../rpc/streams/fan-out.ts'
-import { loadEndpoint } from './load-endpoint.ts'
+import { loadOwnEndpoint } from './load-endpoint.ts'
 import type { TopicSubscribeOptions } from './subscription.ts'
 import { readTopicName } from './topic-name.ts'
 
@@ -56,14 +56,14 @@ export function topic<T = unknown>(name: string): Topic<T> {
     name,
     publish: (message) => publish(name, message),
     flush: async () => {
-      const { ready } = loadEndpoint(currentRuntime())
+      const { ready } = loadOwnEndpoint(currentRuntime())
       await untilCancelled(
         currentScope(),
         ready.then((endpoint) => endpoint.flush()),
       )
     },
     subscribe: async (options = {}) => {
-      const endpoint = await untilCancelled(currentScope(), loadEndpoint(currentRuntime()).ready)
+      const endpoint = await untilCancelled(currentScope(), loadOwnEndpoint(currentRuntime()).ready)
       return (await endpoint.subscribe(name, options)) as Subscription<T>
     },
   }
@@ -72,7 +72,7 @@ export function topic<T = unknown>(name: string): Topic<T> {
 async function publish(name: string, message: unknown): Promise<void> {
   const scope = currentScope()
   if (scope.cancelled) await scope.checkpoint()
-  const { endpoint, ready } = loadEndpoint(currentRuntime())
+  const { endpoint, ready } = loadOwnEndpoint(currentRuntime())
   let room: Promise<void> | undefined
   if (endpoint === undefined) {
     // The caller may change the message while the endpoint starts.

@@ -237,7 +237,7 @@ export class Callee {
   }
 
   #admit(functionId: string, kind: CallKind, peer: string): ExposedFunction {
-    const exposed = this.#exposed(functionId) ?? this.#options.builtins.find(functionId, peer)
+    const exposed = this.#exposed(functionId) ?? this.#options.builtins.find(functionId, peer, kind)
     if (exposed === undefined) throw this.#notExposedError(functionId)
     if (this.#isRefusing && !isBuiltin(functionId)) throw this.#drainingError(functionId)
     if ((kind === 'stream') === (exposed.kind === 'stream')) return debugHooks?.wrap(exposed) ?? exposed

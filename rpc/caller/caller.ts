@@ -82,6 +82,11 @@ export class Caller {
     host.duplicates.moveBy([LANE_PROTOCOL], ({ remotePeer }) => move(remotePeer.toString()))
   }
 
+  /** The function id to send. A guest adds the actor to it, because its one lane leads to a gateway. */
+  wireId(_target: Target, functionId: string): string {
+    return functionId
+  }
+
   /** Calls a function that returns one value. Supports streaming arguments. */
   async call(target: Target, functionId: string, args: readonly unknown[], scope: CancelScope): Promise<unknown> {
     const call = await startCall(args, {
@@ -89,7 +94,7 @@ export class Caller {
       scope,
       start: async (values, streams) => {
         const lane = await this.laneTo(target, scope)
-        return await lane.start(functionId, values, 'value', scope, streams)
+        return await lane.start(this.wireId(target, functionId), values, 'value', scope, streams)
       },
       openPart: async () => await this.openPart(target, scope),
     })

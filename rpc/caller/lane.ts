@@ -1,6 +1,13 @@
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { ActorDied, type ActorRef, Cancelled, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
+import {
+  ActorDied,
+  type ActorRef,
+  Cancelled,
+  LimitExceeded,
+  ProtocolError,
+  type RemoteActorError,
+} from '../../node/errors/errors.ts'
 import { tracing } from '../../node/scopes/tracing.ts'
 import { noteSource } from '../streams/argument-pumps.ts'
 import { MAX_RELAYS_PER_PEER } from '../callee/broadcast-relay.ts'
@@ -71,6 +78,8 @@ export class Lane implements CallLane {
   readonly openings: Semaphore
   /** Limits concurrent broadcast relays on the peer. */
   readonly relays: Semaphore
+  /** Replaces the errors that the peer sends. */
+  mapFailure: ((error: RemoteActorError) => unknown) | undefined
   readonly #peerAuth: PeerAuth
   readonly stats: Stats
   readonly #nextId: () => number
@@ -333,7 +342,7 @@ export class Lane implements CallLane {
     const error = decodeFailure(failure)
     if (source !== undefined) noteSource(error, source)
     if (refused) noteRefusal(error)
-    this.#take(id)?.reject(error)
+    this.#take(id)?.reject(this.mapFailure?.(error) ?? error)
   }
 
   #fetch(call: PendingCall): void {

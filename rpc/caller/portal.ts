@@ -34,6 +34,10 @@ import { debugHooks } from '../debug-hooks.ts'
 /** Milliseconds within which an actor acknowledges that it was cancelled. */
 export const CANCEL_ACTOR_ACK_MS = 1_000
 
+/** Keys of the methods with which a gateway forwards calls of functions that it has not imported. */
+export const CALL_BY_ID: unique symbol = Symbol('call by id')
+export const OPEN_CONTEXT: unique symbol = Symbol('open context')
+
 /**
  * A handle for calling another actor's exposed functions.
  *
@@ -112,7 +116,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     this.#assertNoRetry('a stream')
     const scope = this.#open(functionId)
     const open = (events?: ChannelEvents): Promise<OpenedCall> =>
-      openCall(this.#caller, this.#target, functionId, args, 'stream', scope, events)
+      openCall(this.#caller, this.#target, this.#caller.wireId(this.#target, functionId), args, 'stream', scope, events)
     const opened =
       tracing === undefined || isBuiltin(functionId)
         ? open()
@@ -136,18 +140,26 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     ...args: Args
   ): Promise<RemoteContext<Receive, Send, Started, R>> {
     const { id } = exposedFunction(fn as AnyFunction)
+    return (await this[OPEN_CONTEXT](id, args)) as RemoteContext<Receive, Send, Started, R>
+  }
+
+  [CALL_BY_ID](functionId: string, args: readonly unknown[]): Promise<unknown> {
+    return this.#call(functionId, args)
+  }
+
+  async [OPEN_CONTEXT](id: string, args: readonly unknown[]): Promise<RemoteContext> {
     this.#assertNoRetry('a context')
     const scope = this.#open(id)
     const end = this.#tracked(scope)
     try {
       const open = async (): Promise<OpenedContext> =>
-        await openRemoteContext(this.#caller, this.#target, id, args, scope)
+        await openRemoteContext(this.#caller, this.#target, this.#caller.wireId(this.#target, id), args, scope)
       const { context, ended } = await scope.translate(
         tracing === undefined ? open() : openContextInSpan(this.#span(tracing, id, 'context'), scope, open),
         false,
       )
       void ended.then(end)
-      return context as RemoteContext<Receive, Send, Started, R>
+      return context
     } catch (error) {
       end()
       throw atCallSite(error)
@@ -295,7 +307,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
       const lane = stepwise ? undefined : this.#caller.laneNow(this.#target)
       if (lane === undefined) return this.#callInSteps(functionId, args)
       const values = transferableArguments(args)
-      const call = new PendingCall(functionId, values, 'value', scope)
+      const call = new PendingCall(this.#caller.wireId(this.#target, functionId), values, 'value', scope)
       if (tracing !== undefined && !isBuiltin(functionId)) {
         call.span = this.#span(tracing, functionId, 'value')
         call.trace = call.span.trace

@@ -1,5 +1,6 @@
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { BUILTIN_NAMESPACE, type ExposedFunction, type FunctionKind } from './exposed.ts'
+import type { CallKind } from '../wire/protocol.ts'
 
 /** Concurrent built-in calls per peer, streams included. */
 export const MAX_BUILTIN_CALLS = 64
@@ -79,7 +80,7 @@ export class Builtins {
   }
 
   /** Looks up a built-in and binds it to the calling peer. */
-  find(functionId: string, peer: string): ExposedFunction | undefined {
+  find(functionId: string, peer: string, _calledAs?: CallKind): ExposedFunction | undefined {
     if (!isBuiltin(functionId)) return undefined
     const name = functionId.slice(PREFIX.length)
     if (!isName(name)) return undefined

@@ -1,0 +1,127 @@
+import { ActorDied, InvalidArgument, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
+import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import type { Task } from '../../rpc/callee/task.ts'
+import { wasRefused } from '../../rpc/caller/refusals.ts'
+import { Builtins, isBuiltin } from '../../rpc/functions/builtins.ts'
+import { BUILTIN_NAMESPACE, type ExposedFunction } from '../../rpc/functions/exposed.ts'
+import { GATEWAY_FUNCTIONS, readRouted } from '../../rpc/guest/guest-protocol.ts'
+import type { CallKind } from '../../rpc/wire/protocol.ts'
+import { type GuestRequest, type GuestSession, type Plan, planRequest } from './plan-request.ts'
+import type { Usage } from './upstream.ts'
+
+/** Fits the longest function id and the longest escaped actor name. */
+const MAX_ROUTED_ID = 2_048
+const CACHED_FUNCTIONS = 256
+const MODULE = { namespace: BUILTIN_NAMESPACE, url: 'greenroom:' }
+
+/** A request, with the plan of its last call. */
+interface CachedRequest extends GuestRequest {
+  plan?: Plan
+  /** The registry version for which the plan holds. */
+  version?: number
+}
+
+/** Stands in for a callee's built-ins, and so receives every call of one guest connection. */
+export class GuestFunctions extends Builtins {
+  readonly #session: GuestSession
+  readonly #values = new Map<string, ExposedFunction>()
+  #directory: Task | undefined
+
+  constructor(session: GuestSession) {
+    super()
+    this.#session = session
+  }
+
+  override find(id: string, _peer: string, kind: CallKind): ExposedFunction {
+    const cached = kind === 'value' ? this.#values.get(id) : undefined
+    if (cached !== undefined) return cached
+    if (id.length > MAX_ROUTED_ID) throw new InvalidArgument(`a function id has ${id.length} characters`)
+    const request: CachedRequest = { ...readRouted(id), kind }
+    const common = { id, namespace: BUILTIN_NAMESPACE, module: MODULE }
+    if (kind === 'stream') return { ...common, kind, call: (...args: unknown[]) => this.#stream(request, args) }
+    const found: ExposedFunction = { ...common, kind: 'value', call: (...args: unknown[]) => this.#call(request, args) }
+    if (this.#values.size >= CACHED_FUNCTIONS) this.#values.clear()
+    if (kind === 'value') this.#values.set(id, found)
+    return found
+  }
+
+  async #call(request: CachedRequest, args: unknown[]): Promise<unknown> {
+    const task = currentScope() as Task
+    const plan = this.#plan(request, args)
+    const usage = this.#begin(task, plan)
+    try {
+      const { refilled } = this.#session.account.bytes
+      if (refilled !== undefined) await untilCancelled(task, refilled)
+      return await plan.run(args)
+    } catch (error) {
+      throw this.#explain(task, error)
+    } finally {
+      this.#end(task, plan, usage)
+    }
+  }
+
+  async *#stream(request: CachedRequest, args: unknown[]): AsyncGenerator<unknown> {
+    const { account } = this.#session
+    const task = currentScope() as Task
+    const plan = this.#plan(request, args)
+    // Every guest program follows the directory, so one such stream is not counted as a call.
+    if (request.functionId === GATEWAY_FUNCTIONS.directory) this.#directory ??= task
+    const usage = this.#begin(task, plan)
+    try {
+      if (account.bytes.refilled !== undefined) await untilCancelled(task, account.bytes.refilled)
+      yield* plan.run(args) as AsyncIterable<unknown>
+    } catch (error) {
+      throw this.#explain(task, error)
+    } finally {
+      this.#end(task, plan, usage)
+      // A cancel between two items closes this generator without an error.
+      account.throwIfEnded()
+    }
+  }
+
+  /** The plan for an exposed function does not depend on the arguments, so it is reused. */
+  #plan(request: CachedRequest, args: readonly unknown[]): Plan {
+    const { account, upstreams } = this.#session
+    account.throwIfEnded()
+    if (request.version === upstreams.version && Date.now() < account.invitation.expires) return request.plan!
+    const plan = planRequest(this.#session, request, args)
+    if (!isBuiltin(request.functionId)) Object.assign(request, { plan, version: upstreams.version })
+    return plan
+  }
+
+  #begin(task: Task, plan: Plan): Usage {
+    const { account, services } = this.#session
+    const { upstream } = plan
+    const usage = plan.isBuiltin ? 'builtin' : upstream !== undefined && services.has(upstream) ? 'service' : 'plain'
+    if (task !== this.#directory) account.beginCall(task)
+    try {
+      upstream?.begin(usage)
+    } catch (error) {
+      account.endCall(task)
+      throw error
+    }
+    return usage
+  }
+
+  #end(task: Task, { upstream }: Plan, usage: Usage): void {
+    if (task === this.#directory) this.#directory = undefined
+    this.#session.account.endCall(task)
+    upstream?.end(usage)
+  }
+
+  /** Rewrites the errors whose text or cause would show addresses, or what else an actor serves. */
+  #explain(task: Task, error: unknown): unknown {
+    this.#session.account.throwIfEnded()
+    // The guest's services may then try another member.
+    if (wasRefused(error)) task.started = false
+    if (error instanceof ActorDied) {
+      const { actor, mayHaveRun, lost } = error
+      const how = `the gateway has lost it; the call ${mayHaveRun ? 'may have run' : 'was not sent'}`
+      return new ActorDied(actor, how, { mayHaveRun, lost })
+    }
+    if (!(error instanceof RemoteActorError && error.cause instanceof NotExposed)) return error
+    const { functionName } = error.cause
+    const cause = new NotExposed(functionName, `${error.origin.name} does not expose ${functionName}`)
+    return new RemoteActorError(error.origin, error.path, cause, '')
+  }
+}

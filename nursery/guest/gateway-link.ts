@@ -1,0 +1,118 @@
+import { randomBytes } from 'node:crypto'
+import type { Connection } from '@libp2p/interface'
+import { ActorDied, GreenroomError } from '../../node/errors/errors.ts'
+import { HANDSHAKE_TIMEOUT_MS } from '../../node/network/connections/inbound-handshakes.ts'
+import { type CallingHost, startCallingHost } from '../../node/network/host.ts'
+import { type Identity, openIdentity } from '../../node/network/security/identity.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { negotiate } from '../../rpc/caller/open-stream.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import { gatewayIdOf, type GuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
+import { greet, GUEST_PROTOCOL, type Welcome } from '../../rpc/guest/guest-protocol.ts'
+import { type Rpc, startRpc } from '../../rpc/rpc.ts'
+import type { Stats } from '../../rpc/stats/stats.ts'
+import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
+import { libp2pWire } from '../../rpc/wire/wire.ts'
+import { callerThrough } from './guest-caller.ts'
+import { covers, type Right } from '../../rpc/access/rights.ts'
+
+/** A guest has no failure detector. It probes its gateway this often, and waits this long for the answer. */
+export const GATEWAY_PROBE_MS = 30_000
+
+/** A guest's connection to its gateway. After a loss, the next call dials again. */
+export interface GatewayLink {
+  readonly invitation: GuestInvitation
+  readonly self: Target
+  readonly gateway: Target
+  /** Its portals reach actors through the gateway. */
+  readonly rpc: Rpc
+  /** @throws GreenroomError `INVITATION_REFUSED`, `GATEWAY_BUSY`, `MESH_UNREACHABLE` */
+  connect(): Promise<Welcome>
+  /** Whether the gateway is known to refuse a right. */
+  lacks(right: Right): boolean
+  close(): Promise<void>
+}
+
+/** @param actor the key and counters of the guest, if it is an actor */
+export async function openGatewayLink(
+  text: string,
+  name: string,
+  actor?: { readonly identity: Identity; readonly stats: Stats },
+): Promise<GatewayLink> {
+  const invitation = readGuestInvitation(text)
+  const identity = actor?.identity ?? (await openIdentity())
+  const self = { name, id: identity.peerId, addresses: [] }
+  const gateway = { name: 'gateway', id: gatewayIdOf(invitation), addresses: invitation.addresses }
+  const host = await startCallingHost({ identity, secret: invitation.key })
+  const greetings = new WeakMap<Connection, Promise<Welcome>>()
+  let welcome: Welcome | undefined
+  const reach: CallingHost['reach'] = async (...to) => {
+    const connection = await host.reach(...to)
+    if (!greetings.has(connection)) greetings.set(connection, present(connection, invitation, name))
+    welcome = await greetings.get(connection)
+    return connection
+  }
+  const rpc = await startRpc({
+    host: { ...host, reach },
+    self,
+    scope: new CancelScope(),
+    serves: false,
+    namespaces: [],
+    onCancelActor: () => {},
+    treeKey: randomBytes(TREE_KEY_BYTES),
+    stacks: 'none',
+    callerClass: callerThrough(gateway),
+    ...(actor && { stats: actor.stats }),
+  })
+  const probe = setInterval(() => void host.abortUnresponsive(gateway.id, GATEWAY_PROBE_MS), GATEWAY_PROBE_MS).unref()
+  return {
+    invitation,
+    self,
+    gateway,
+    rpc,
+    connect: async () => {
+      await rpc.reach(gateway).catch((error: unknown) => {
+        throw error instanceof ActorDied ? unreachable(invitation, error.cause) : error
+      })
+      return welcome!
+    },
+    lacks: (right) => welcome?.can.some((held) => covers(held as Right, right)) === false,
+    close: async () => {
+      clearInterval(probe)
+      await rpc.close(0)
+      await host.stop()
+    },
+  }
+}
+
+/** Asks the gateway what an invitation allows. @throws as {@link GatewayLink.connect} */
+export async function checkInvitation(text: string, name: string): Promise<Welcome> {
+  const link = await openGatewayLink(text, name)
+  try {
+    return await link.connect()
+  } finally {
+    await link.close()
+  }
+}
+
+async function present(connection: Connection, invitation: GuestInvitation, name: string): Promise<Welcome> {
+  const timer = new LoopTimer(HANDSHAKE_TIMEOUT_MS, () => connection.abort(new Error('the gateway did not answer')))
+  try {
+    return await greet(libp2pWire(await negotiate(connection, GUEST_PROTOCOL, () => false)), invitation, name)
+  } catch (error) {
+    connection.abort(error as Error)
+    throw error
+  } finally {
+    timer.stop()
+  }
+}
+
+function unreachable({ mesh, addresses }: GuestInvitation, cause: unknown): GreenroomError {
+  const places = addresses.map((address) => address.replace(/\/p2p\/\w+$/, '')).join(', ')
+  return new GreenroomError(
+    'MESH_UNREACHABLE',
+    `the gateway of mesh '${mesh}' does not answer at ${places}: check that it is running, and that its port is reachable`,
+    { cause },
+  )
+}

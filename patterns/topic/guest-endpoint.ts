@@ -1,0 +1,96 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import type { GatewayLink } from '../../nursery/guest/gateway-link.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
+import { encodeInPlace } from '../../rpc/codec/codec.ts'
+import { transferable } from '../../rpc/codec/transferable.ts'
+import { builtinId } from '../../rpc/functions/builtins.ts'
+import type { Subscription } from '../../rpc/streams/fan-out.ts'
+import { type Batch, BatchWriter } from './batch.ts'
+import { LocalTopics } from './local-topics.ts'
+import { Outbox } from './outbox.ts'
+import { type TopicSubscribeOptions, TopicSubscription } from './subscription.ts'
+import { TurnBudget } from './turn-budget.ts'
+
+/** A guest's publishing and subscribing. The gateway's root does both on its behalf. */
+export class GuestEndpoint {
+  readonly #actorScope: CancelScope
+  readonly #scope: CancelScope
+  readonly #link: GatewayLink
+  readonly #gateway: Portal
+  readonly #topics: LocalTopics
+  readonly #outbox: Outbox
+  readonly #readBudget = new TurnBudget()
+
+  /** @param scope the scope of background work, which is cancelled after the actor's clean-up */
+  constructor(runtime: ActorRuntime, link: GatewayLink, scope: CancelScope) {
+    this.#actorScope = runtime.scope
+    this.#scope = scope
+    this.#link = link
+    this.#gateway = link.rpc.portal(link.gateway)
+    this.#topics = new LocalTopics(runtime.patterns)
+    this.#outbox = new Outbox((publications) => this.#send(publications))
+  }
+
+  /** Returns a promise if the publisher has to wait. */
+  publish(name: string, message: unknown): Promise<void> | undefined {
+    // Sent alone, so that its refusal reaches this publisher and does not fail other messages.
+    if (this.#link.lacks(`publish ${name}`)) return this.#send([[name, batchOf(message)]])
+    const room = this.#outbox.add(name, message)
+    this.#topics.get(name).published += 1
+    return this.#actorScope.cancelled ? this.flush() : room
+  }
+
+  async flush(): Promise<void> {
+    await this.#outbox.flush()
+    await this.#send([], true)
+  }
+
+  async flushAtExit(): Promise<void> {
+    await this.#outbox.flush().catch((error: Error) => areaLog('actor').warn(error.message))
+  }
+
+  /** The subscription fails when the gateway is lost, because nobody could count the missed messages. */
+  async subscribe(name: string, options: TopicSubscribeOptions): Promise<Subscription<unknown>> {
+    const scope = currentScope()
+    // This actor's earlier messages must not reach the new subscription.
+    await untilCancelled(scope, this.#outbox.sent())
+    const topic = this.#topics.get(name)
+    const reading = CancelScope.beside(this.#scope)
+    const subscription: TopicSubscription = new TopicSubscription(topic, options, this.#readBudget, () => {
+      this.#topics.remove(topic, subscription)
+      reading.cancel('the subscription was closed')
+    })
+    this.#topics.add(topic, subscription)
+    subscription.reader.closeWith(scope)
+    subscription.reader.closeWith(this.#scope)
+    const subscribed = Promise.withResolvers<void>()
+    const read = async (): Promise<void> => {
+      for await (const item of this.#gateway.stream(builtinId('subscribe'), name) as AsyncIterable<[unknown] | number>)
+        if (item === 0) subscribed.resolve()
+        else subscription.push(typeof item === 'number' ? item : batchOf(item[0]))
+    }
+    reading.run(read).catch((error: Error) => {
+      subscribed.reject(error)
+      subscription.fail(error)
+    })
+    try {
+      await untilCancelled(scope, subscribed.promise)
+    } catch (error) {
+      await subscription.reader.return()
+      throw error
+    }
+    return subscription.reader
+  }
+
+  async #send(...args: unknown[]): Promise<void> {
+    await this.#scope.run(async () => await this.#gateway.call(builtinId('publish'), ...args))
+  }
+}
+
+function batchOf(message: unknown): Batch {
+  const writer = new BatchWriter(false)
+  writer.add(encodeInPlace(transferable(message, 'message')))
+  return writer.finish()
+}
