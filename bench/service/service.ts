@@ -1,14 +1,12 @@
 // Compares calls through a service with calls through portals to the same replicas, which take turns.
 import { openNursery, type Portal, run, service } from '../../index.ts'
-import { type Reading, serve } from '../driver.ts'
+import { serve } from '../driver.ts'
 import { ARGUMENT } from '../subject.ts'
-import { ratePerSecond } from '../timing/load.ts'
+import { compareRates } from '../timing/load.ts'
 import { echo, handle, replica } from './replica.ts'
 
 /** Milliseconds that each replica takes for `handle`. */
 const HANDLE_MS = [2, 2, 20]
-
-type Call = () => Promise<unknown>
 
 await run(() =>
   openNursery(async (nursery) => {
@@ -28,13 +26,13 @@ await run(() =>
       let turn = 0
       const next = (): Portal => portals[turn++ % count]!
       if (group === 'uneven')
-        return await compare(
+        return await compareRates(
           inFlight,
           windowMs,
           () => balanced.run(handle),
           () => next().run(handle),
         )
-      return await compare(
+      return await compareRates(
         inFlight,
         windowMs,
         () => balanced.run(echo, ARGUMENT),
@@ -44,12 +42,3 @@ await run(() =>
     nursery.cancel()
   }),
 )
-
-/** The order of the four turns cancels a steady change in the machine's speed. */
-async function compare(inFlight: number, windowMs: number, balanced: Call, direct: Call): Promise<Reading> {
-  const rates: number[] = []
-  for (const call of [balanced, direct, direct, balanced])
-    rates.push((await ratePerSecond(inFlight, windowMs / 2, call)).rate)
-  const rate = (rates[0]! + rates[3]!) / 2
-  return { rate, times: rate / ((rates[1]! + rates[2]!) / 2) }
-}

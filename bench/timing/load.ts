@@ -32,3 +32,17 @@ export async function roundTrips(
   const ms = performance.now() - start
   return { rate: (us.length * 1_000) / ms, ms, us }
 }
+
+/** The rate of one kind of call, and its ratio to another's. The order of the turns cancels a steady change in speed. */
+export async function compareRates(
+  inFlight: number,
+  windowMs: number,
+  measured: () => Promise<unknown>,
+  base: () => Promise<unknown>,
+): Promise<{ rate: number; times: number }> {
+  const rates: number[] = []
+  for (const call of [measured, base, base, measured])
+    rates.push((await ratePerSecond(inFlight, windowMs / 2, call)).rate)
+  const rate = (rates[0]! + rates[3]!) / 2
+  return { rate, times: rate / ((rates[1]! + rates[2]!) / 2) }
+}

@@ -83,6 +83,8 @@ function summaryOf(entry: HistoryEntry): string {
       return `${by} ${entry.type} ${subject}`
     case 'rotated':
       return `${by} rotated the mesh secret`
+    case 'guest':
+      return `${by} ${what === 'connected' ? what : `used ${what} on ${subject}`}, invitation ${detail('id')}`
     case 'conflict':
       return `another process has the identity of ${actor}`
     case 'gap':
