@@ -6,6 +6,7 @@ import type { Measure, RowPlan, Target } from './runner/measure.ts'
 import { SERVICE_MEASURES } from './service/service-measures.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
 import { HISTORY_MEASURES } from './history/history-measures.ts'
+import { TRANSPORT_MEASURES } from './transport/transport-measures.ts'
 
 const BYTE_FLOORS = ['libp2p', 'tcp', 'tls'] as const
 const FLOORS = [...BYTE_FLOORS, 'ipc'] as const
@@ -134,6 +135,7 @@ export const MEASURES: readonly Measure[] = [
   ...POOL_MEASURES,
   ...TOPIC_MEASURES,
   ...SERVICE_MEASURES,
+  ...TRANSPORT_MEASURES,
   ...HOSTS_MEASURES,
   ...HISTORY_MEASURES,
   {

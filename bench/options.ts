@@ -23,7 +23,7 @@ const PAIR_NAMES = [...Object.keys(PAIRS), 'grpc']
 const USAGE = `npm run bench                                   both tables
 npm run bench -- --only=network                 two hosts: ${LINKS.map(({ id }) => id).join(', ')}
 npm run bench -- --only=calls,stream            some measures: calls (calls-1, calls-64, calls-256), stream, bulk,
-                                                beside, cold, spawn, discovery, pool, hosts, topic, allocation, step, metrics, values
+                                                beside, cold, spawn, discovery, pool, hosts, topic, transport, allocation, step, metrics, values
 npm run bench -- --pairs=greenroom,libp2p       some columns: ${PAIR_NAMES.join(', ')}
 npm run bench -- --rounds=9 --window=1000       more rounds (default 5), longer windows (default 400 ms)
 npm run bench -- --json                         as JSON, with the number of every round

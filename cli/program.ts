@@ -9,6 +9,7 @@ import { declareSetup } from './declare/setup.ts'
 import { declareTopics } from './declare/topics.ts'
 import { EXIT_CODES_HELP } from './exit-code.ts'
 import { declareDebug } from './declare/debug.ts'
+import { declareNng } from './declare/nng.ts'
 
 /**
  * Builds the command. Each subcommand's implementation is imported only when it runs.
@@ -29,6 +30,7 @@ export function greenroomCommand(
     .addHelpText('after', EXIT_CODES_HELP)
   declareInspect(new Declaration(program, 'Inspect a mesh:', act))
   declareControl(new Declaration(program, 'Call and control actors:', act))
+  declareNng(new Declaration(program, 'Call and control actors:', act))
   declareDebug(new Declaration(program, 'Debug actors:', act))
   declareTopics(new Declaration(program, 'Use topics:', act))
   declareMembership(new Declaration(program, 'Manage membership:', act))

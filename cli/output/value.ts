@@ -10,14 +10,21 @@ export const MAX_VALUE_DEPTH = 200
  *
  * @throws CommandError `NO_JSON` when the value is circular or nested deeper than 200 levels
  */
-export function toJson(value: unknown, depth = 0): unknown {
+export function toJson(value: unknown): unknown {
+  return toPlain(value, () => undefined)
+}
+
+/** Like {@link toJson}, for a richer format. @param convert returns undefined for the values that it leaves to JSON's rules */
+export function toPlain(value: unknown, convert: (value: unknown) => unknown, depth = 0): unknown {
   if (depth > MAX_VALUE_DEPTH)
     throw new CommandError(
       'NO_JSON',
       EXIT.failed,
       `the value contains itself, or is nested more than ${MAX_VALUE_DEPTH} levels deep: JSON has no such values; leave --json out`,
     )
-  const inner = (part: unknown): unknown => toJson(part, depth + 1)
+  const converted = convert(value)
+  if (converted !== undefined) return converted
+  const inner = (part: unknown): unknown => toPlain(part, convert, depth + 1)
   switch (typeof value) {
     case 'bigint':
       return String(value)

@@ -34,6 +34,7 @@ import { nearbyAddresses, announcedAddresses } from './connections/announced-add
 import { skipProtocolWrites } from './libp2p-internals/skip-protocol-writes.ts'
 import { upgradeSocket } from './libp2p-internals/tcp-sockets.ts'
 import { HANDOFF_ACCEPTED } from './handoff/handoff-request.ts'
+import { isSp } from './transports/transport-addresses.ts'
 
 const LOOPBACK = '/ip4/127.0.0.1/tcp/0'
 const UNIX = '/unix/'
@@ -313,7 +314,7 @@ function localAddresses(): string[] {
 function withSocketAnnounced(options: HostOptions): HostOptions {
   const { announce = [], listen = localAddresses() } = options
   if (announce.length === 0 || listen === 'near' || process.platform !== 'linux') return options
-  const socket = listen.find((address) => address.startsWith(UNIX)) ?? abstractSocket()
+  const socket = listen.find((address) => address.startsWith(UNIX) && !isSp(address)) ?? abstractSocket()
   return { ...options, listen: [...new Set([...listen, socket])], announce: [...announce, socket] }
 }
 

@@ -29,7 +29,7 @@ const SPAWNING = ['cold', 'spawn']
 const LIVES = ['warm', 'thread', 'many', 'threads', 'cancel', 'reap', 'idle']
 const MESH = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('discovery-'))
 const HOSTS = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('hosts-'))
-const FAMILIES = ['network', 'values', 'pool', 'service', 'topic', 'history']
+const FAMILIES = ['network', 'values', 'pool', 'service', 'topic', 'transport', 'history']
   .map((family) =>
     MEASURES.filter((one) => one.id.startsWith(family) && one.whyNot?.() === undefined).map(({ id }) => id),
   )
@@ -56,12 +56,13 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
               pair === 'metrics' ||
               pair === 'pool' ||
               pair === 'topic' ||
+              pair === 'roots-tcp' ||
               pair === 'service' ||
               pair === 'hosts'
                 ? 'greenroom'
                 : pair,
             )
-            .filter((pair) => pair !== 'stock' && pair !== 'unmetered')
+            .filter((pair) => !/^(roots|bare)-/.test(pair) && pair !== 'stock' && pair !== 'unmetered')
             .toSorted(),
           targets: targets?.length ?? 0,
         })),

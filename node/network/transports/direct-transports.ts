@@ -16,6 +16,7 @@ interface OptionalTransport {
 
 const OPTIONAL: readonly OptionalTransport[] = [
   { name: 'websocket', matches: isWebSocket, load: async () => (await import('./websocket.ts')).webSocketTransport },
+  { name: 'nanomsg', matches: isSp, load: async () => (await import('./sp/pair-transport.ts')).pairTransport },
 ]
 
 /** The transports for direct connections. All but TCP are loaded when an address first needs them. */

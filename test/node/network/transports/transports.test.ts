@@ -13,7 +13,7 @@ import { echoHost, expectEcho, socketTo } from './support/echo-hosts.ts'
 const directory = useRuntimeDir()
 expectNothingLeft()
 
-describe.each(['tcp', 'ws'])('%s', (scheme) => {
+describe.each(['tcp', 'ws', 'sp+tcp', 'sp+ipc'])('%s', (scheme) => {
   const url = (): string => `${scheme}://${scheme === 'sp+ipc' ? `${directory.path}/a b.ipc` : '127.0.0.1:0'}`
 
   test.each(['on', 'off'] as const)('carries concurrent streams of any size, fast path %s', async (fastPath) => {

@@ -1,0 +1,128 @@
+import { once } from 'node:events'
+import { secretHere } from '../../discovery/admission/stored-mesh.ts'
+import { currentSignal, type ProfileName, run, topic } from '../../index.ts'
+import type { SpEndpoint } from '../../node/network/transports/transport-addresses.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { readTopicName } from '../../patterns/topic/topic-name.ts'
+import { parseRights, type Right } from '../../rpc/access/rights.ts'
+import { CommandError } from '../command-error.ts'
+import { EXIT } from '../exit-code.ts'
+import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
+import { answerRequest, requireRight } from '../nng/answer-request.ts'
+import type { Format } from '../nng/formats.ts'
+import { MAX_NNG_REQUEST_BYTES, NNG_CALL_MS } from '../nng/limits.ts'
+import { listenLocally, type LocalServer, readLocalEndpoint } from '../nng/local-endpoint.ts'
+import { PubSocket } from '../nng/pub-socket.ts'
+import { RepSocket } from '../nng/rep-socket.ts'
+import { openOutput } from '../output/output.ts'
+import { visible } from '../output/text.ts'
+
+export interface NngOptions extends MeshChoice {
+  readonly rep?: string
+  readonly pub?: string
+  readonly can?: string[]
+  readonly topic?: string[]
+  readonly format: Format
+  /** Milliseconds that one call may take. */
+  readonly timeout?: number
+  readonly name: string
+  readonly profile?: ProfileName
+  readonly json?: boolean
+}
+
+interface Plan {
+  readonly rep: SpEndpoint | undefined
+  readonly pub: SpEndpoint | undefined
+  readonly can: readonly Right[]
+  readonly topics: readonly string[]
+}
+
+/** Serves nanomsg clients until a signal arrives. It joins as a root, so it outlasts every other member's restart. */
+export async function nng(options: NngOptions): Promise<void> {
+  const plan = readPlan(options)
+  const mesh = chooseMesh(options)
+  // Joining an unknown mesh would found it.
+  if ((await secretHere(mesh)) === undefined) {
+    const why = `this machine is not in mesh '${mesh}': run 'greenroom up --mesh ${mesh}' or 'greenroom join <invitation>'`
+    throw new CommandError('NOBODY_THERE', EXIT.unreachable, why, { mesh })
+  }
+  const { name, profile } = options
+  await run(async () => await serve(plan, options), { mesh, name, ...(profile === undefined ? {} : { profile }) })
+}
+
+async function serve(
+  { rep, pub, can, topics }: Plan,
+  { format, json, timeout = NNG_CALL_MS }: NngOptions,
+): Promise<void> {
+  const output = openOutput(json === true)
+  const scope = currentScope()
+  const stopped = once(currentSignal(), 'abort')
+  const warn = (text: string): void => output.note(visible(text))
+  const onViolation = ({ message }: Error): void => warn(`closed a connection: ${message}`)
+  const replies = new RepSocket(
+    async (request) => await scope.run(async () => await answerRequest(request, can, timeout)),
+  )
+  const publisher = new PubSocket(format, warn)
+  const subscriptions = await Promise.all(
+    topics.map(
+      async (name) =>
+        await topic(name).subscribe({ onLag: (missed) => warn(`${missed} messages of ${name} were lost`) }),
+    ),
+  )
+  const servers: { rep?: LocalServer; pub?: LocalServer } = {}
+  try {
+    if (rep !== undefined)
+      servers.rep = await listenLocally(rep, {
+        protocol: 'REP',
+        maxBytes: MAX_NNG_REQUEST_BYTES,
+        onPipe: (pipe) => replies.add(pipe),
+        onViolation,
+      })
+    if (pub !== undefined)
+      servers.pub = await listenLocally(pub, {
+        protocol: 'PUB',
+        maxBytes: 0,
+        onPipe: (pipe) => publisher.add(pipe),
+        onViolation,
+      })
+    if (output.json) await output.item({ rep: servers.rep?.url, pub: servers.pub?.url, can, topics })
+    else {
+      if (servers.rep) await output.line(`answering requests on ${servers.rep.url}`)
+      if (servers.pub) await output.line(`publishing ${visible(topics.join(', '))} on ${servers.pub.url}`)
+    }
+    await scope.checkpoint()
+    await Promise.all([stopped, ...topics.map(async (name, i) => await publisher.forward(name, subscriptions[i]!))])
+  } finally {
+    await servers.rep?.close()
+    await servers.pub?.close()
+  }
+}
+
+function readPlan(options: NngOptions): Plan {
+  const rep = options.rep === undefined ? undefined : readLocalEndpoint(options.rep, '--rep')
+  const pub = options.pub === undefined ? undefined : readLocalEndpoint(options.pub, '--pub')
+  if ((rep ?? pub) === undefined) throw badOption('give --rep, --pub or both, as in --rep tcp://127.0.0.1:5555')
+  if (options.can === undefined)
+    throw badOption(
+      "--can is required, because nanomsg has no authentication: say what clients may do, as in --can 'call shop#price'",
+    )
+  const can = parseRights(options.can, '--can')
+  if (rep !== undefined && !can.some((right) => right.startsWith('call ')))
+    throw badOption("--rep needs a right to call, as in --can 'call shop#price'")
+  if (pub === undefined && options.topic !== undefined) throw badOption('--topic requires --pub')
+  return { rep, pub, can, topics: pub === undefined ? [] : readTopics(options.topic, can) }
+}
+
+function readTopics(given: readonly string[] | undefined, can: readonly Right[]): string[] {
+  const allowed = can.flatMap((right) => /^subscribe (.+)/.exec(right)?.[1] ?? [])
+  if (allowed.length === 0) throw badOption("--pub needs a right to subscribe, as in --can 'subscribe prices'")
+  if (given === undefined && allowed.some((name) => name.endsWith('*')))
+    throw badOption('a wildcard cannot be subscribed to: name each topic with --topic')
+  const topics = [...new Set((given ?? allowed).map(readTopicName))]
+  for (const name of topics) requireRight(can, `subscribe ${name}`)
+  return topics
+}
+
+function badOption(message: string): CommandError {
+  return new CommandError('BAD_OPTION', EXIT.usage, message)
+}

@@ -1,0 +1,24 @@
+import { Option } from 'commander'
+import { profiles } from '../../discovery/records/profile.ts'
+import { readTimeout } from '../input/read-option.ts'
+import type { Declaration } from './declaration.ts'
+
+/** Declares the bridge to nanomsg. */
+export function declareNng(declaration: Declaration): void {
+  declaration
+    .ofMesh('nng', 'lets nanomsg and nng programs on this machine call actors and read topics', [
+      "greenroom nng --rep tcp://127.0.0.1:5555 --can 'call shop#price'",
+      "greenroom nng --pub ipc:///run/shop/prices.sock --can 'subscribe prices'",
+    ])
+    .option('--rep <url>', 'answers REQ sockets on this loopback tcp:// or ipc:// address')
+    .option('--pub <url>', 'forwards topics to SUB sockets on this loopback tcp:// or ipc:// address')
+    .option('--can <rights...>', "required: what clients may do, such as 'call shop#*' or 'subscribe prices'")
+    .option('--topic <names...>', 'topics for --pub; default those that --can names')
+    .addOption(new Option('--format <format>', 'encoding for --pub').choices(['json', 'msgpack']).default('json'))
+    .option('--timeout <time>', 'time limit of each call; default 10m', readTimeout)
+    .option('--name <name>', 'actor name of the bridge', 'nng')
+    .addOption(
+      new Option('--profile <profile>', "network type; default that of 'greenroom up'").choices(Object.keys(profiles)),
+    )
+    .action(declaration.act(async (options) => await (await import('../commands/nng.ts')).nng(options)))
+}

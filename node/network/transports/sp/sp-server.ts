@@ -1,0 +1,81 @@
+import { once } from 'node:events'
+import { lstat, rm } from 'node:fs/promises'
+import { connect, createServer, isIPv6, type Socket } from 'node:net'
+import { LoopTimer } from '../../../scopes/loop-timer.ts'
+import { HANDSHAKE_TIMEOUT_MS } from '../../connections/inbound-handshakes.ts'
+import type { SpEndpoint } from '../transport-addresses.ts'
+import { SpPipe, type SpPipeOptions } from './sp-pipe.ts'
+
+/** Maximum connections to one nanomsg socket. Further ones are closed. */
+export const MAX_SP_PIPES = 4_096
+/** Node 22 silently truncates a longer socket path. */
+const MAX_PATH_BYTES = process.platform === 'linux' ? 107 : 103
+
+export interface SpServerOptions extends Omit<SpPipeOptions, 'isIpc'> {
+  /** Called for each peer that has sent the right header. */
+  readonly onPipe: (pipe: SpPipe) => void
+  /** Called when a peer is disconnected for breaking the protocol. */
+  readonly onViolation?: (error: Error) => void
+}
+
+export interface SpServer {
+  /** The bound port; undefined for IPC. */
+  readonly port: number | undefined
+  /** Closes all pipes, and removes the socket file. */
+  close(): Promise<void>
+}
+
+/** Accepts nanomsg pipes. It replaces a socket file that a killed process has left. */
+export async function listenSp(endpoint: SpEndpoint, options: SpServerOptions): Promise<SpServer> {
+  const isIpc = 'path' in endpoint
+  const sockets = new Set<Socket>()
+  const server = createServer((socket) => {
+    const pipe = new SpPipe(socket, { ...options, isIpc })
+    const timer = new LoopTimer(HANDSHAKE_TIMEOUT_MS, () => socket.destroy()).unref()
+    sockets.add(socket)
+    socket.once('close', () => {
+      timer.stop()
+      sockets.delete(socket)
+      if (socket.errored !== null && !('code' in socket.errored)) options.onViolation?.(socket.errored)
+    })
+    pipe.onOpen = () => {
+      timer.stop()
+      options.onPipe(pipe)
+    }
+  })
+  server.maxConnections = MAX_SP_PIPES
+  const place = netOptionsOf(endpoint)
+  if (isIpc) await removeIfStale(endpoint.path)
+  await once(server.listen({ ...place, exclusive: true, ipv6Only: !isIpc && isIPv6(endpoint.host) }), 'listening')
+  // A failed accept, as when descriptors run out, must not end the process.
+  server.on('error', () => {})
+  const address = server.address()
+  return {
+    port: typeof address === 'string' ? undefined : address?.port,
+    close: async () => {
+      for (const socket of sockets) socket.destroy()
+      await new Promise((resolve) => server.close(resolve))
+    },
+  }
+}
+
+/** The options of `node:net` for an endpoint. On Windows, IPC is a named pipe. */
+export function netOptionsOf(endpoint: SpEndpoint): SpEndpoint {
+  if (!('path' in endpoint)) return endpoint
+  if (process.platform === 'win32') return { path: `\\\\.\\pipe\\${endpoint.path}` }
+  if (Buffer.byteLength(endpoint.path) <= MAX_PATH_BYTES) return endpoint
+  throw new Error(`a socket's path has at most ${MAX_PATH_BYTES} bytes: choose a shorter one`)
+}
+
+async function removeIfStale(path: string): Promise<void> {
+  const file = await lstat(path).catch(() => undefined)
+  if (file?.isSocket() !== true) return
+  const probe = connect(path)
+  try {
+    await once(probe, 'connect')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED') await rm(path, { force: true })
+  } finally {
+    probe.destroy()
+  }
+}

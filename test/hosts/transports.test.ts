@@ -1,0 +1,147 @@
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import { WEBSOCKET_PING_MS } from '../../node/network/transports/websocket.ts'
+import { hasLibnng, startForwarder } from '../node/network/transports/support/forwarder.ts'
+import { eventually } from '../support/eventually.ts'
+import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { execute, INSTALL_MS } from '../support/installed.ts'
+import { releasedBuild } from '../support/released.ts'
+import { hasTools, startTool, type Tool } from '../support/tool.ts'
+import { type Machines, startMachines } from './support/machines.ts'
+import { type Host, whyNoNetwork } from './support/network.ts'
+import { firewalledHosts, PORT, startRoot, startUp } from './support/routes.ts'
+
+const reason = whyNoNetwork()
+const mesh = ['--mesh', 'routes']
+const PROXY_TIMEOUT_MS = 1.5 * WEBSOCKET_PING_MS
+
+/** Runs nginx in one process, with the server block of the guide. */
+async function startNginx({ directory }: Machines, host: Host): Promise<Tool> {
+  const guide = readFileSync(new URL('../../docs/websocket.md', import.meta.url), 'utf8')
+  const folders = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`)
+  writeFileSync(
+    join(directory, 'nginx.conf'),
+    `daemon off; master_process off; pid nginx.pid; error_log stderr notice; events {}
+    http { access_log off; ${folders.join(' ')} proxy_read_timeout ${PROXY_TIMEOUT_MS}ms; ${/```nginx([^`]+)/.exec(guide)![1]} }`,
+  )
+  const nginx = startTool(...host.command, 'nginx', '-p', directory, '-c', 'nginx.conf', '-e', 'stderr')
+  await nginx.waitFor(/getrlimit/)
+  return nginx
+}
+
+describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === undefined ? '' : `: ${reason}`}`, () => {
+  expectNothingLeft(10_000)
+  afterEach(() => void vi.unstubAllEnvs())
+
+  test.each(['ws', 'sp+tcp'])(
+    '%s carries invitations, commands, and calls between children',
+    async (scheme) => {
+      using machines = startMachines(2)
+      const [one, two] = machines.hosts as [Host, Host]
+      const options = { listen: [`${scheme}://:${PORT}`], profile: 'lan' } as const
+      const server = await startRoot(machines, one, { ...options, name: 'server', allowSpawn: true })
+      const invitation = await machines.greenroom(one, 'invite', ...mesh)
+      const client = await startRoot(machines, two, { ...options, name: 'client', join: invitation })
+      const near = await client.spawn('client', 'near')
+      await client.call('server', 'pid')
+      const far = await client.spawn('client', 'far', { on: 'server' })
+      expect([await client.call('near', 'pidOf', 'far'), await server.call('far', 'pidOf', 'near')]).toEqual([
+        far,
+        near,
+      ])
+      expect(await machines.greenroom(two, 'call', 'far', 'routes#pid', ...mesh)).toBe(`${far}`)
+      for (const name of ['server', 'client', 'near', 'far'])
+        expect((await client.call(name, 'addresses')).join()).not.toMatch(/\/tcp\/\d+\/p2p/)
+      await client.stop()
+      await server.stop()
+      expect([...server.program.stderr, ...client.program.stderr]).toEqual([])
+    },
+    90_000,
+  )
+
+  test('WebSocket passes nginx with TLS, through an idle period and a restart', async ({ skip }) => {
+    if (!hasTools('nginx', 'openssl')) skip('needs nginx and openssl')
+    using machines = startMachines(2)
+    const [one, two] = machines.hosts as [Host, Host]
+    for (const host of machines.hosts) machines.network.name(host, 'mesh.example', [one.address])
+    const certify =
+      'req -x509 -newkey ed25519 -nodes -keyout mesh.key -out mesh.crt -subj /CN=mesh.example -addext subjectAltName=DNS:mesh.example'
+    await execute('openssl', certify.split(' '), machines.directory)
+    await using nginx = await startNginx(machines, one)
+    await using _up = await startUp(
+      machines,
+      one,
+      '--listen',
+      'ws://127.0.0.1:4002',
+      '--announce',
+      'wss://mesh.example/berlin',
+    )
+    const invitation = await machines.greenroom(one, 'invite', ...mesh)
+    await expect(machines.greenroom(two, 'join', invitation)).rejects.toThrow('self-signed certificate')
+    vi.stubEnv('NODE_EXTRA_CA_CERTS', join(machines.directory, 'mesh.crt'))
+    await machines.greenroom(two, 'join', invitation)
+
+    // Roots probe each other. A subscriber's connection is really idle, and the command fails if it closes.
+    await using subscriber = await machines.start(two, 'cli/index.ts', { args: ['subscribe', 'news', ...mesh] })
+    await subscriber.waitForLine('subscribed', 20_000)
+    const idle = delay(PROXY_TIMEOUT_MS + 1_000)
+    const server = await startRoot(machines, one, { name: 'server' })
+    const child = await server.spawn('server', 'child')
+    const client = await startRoot(machines, two, {
+      name: 'client',
+      join: ['wss://mesh.example/berlin'],
+      profile: 'lan',
+    })
+    expect(await client.call('child', 'pid')).toBe(child)
+    await idle
+    await machines.greenroom(one, 'publish', 'news', 'still here', ...mesh)
+    await subscriber.waitForLine('still here')
+
+    await nginx[Symbol.asyncDispose]()
+    await using _nginx = await startNginx(machines, one)
+    await eventually('calls work again', async () => (await client.call('child', 'pid')) === child, 30_000)
+    await client.stop()
+    await server.stop()
+  }, 120_000)
+
+  test('two actors meet through an nng forwarder, also after one was killed', async ({ skip }) => {
+    if (!hasLibnng) skip('needs libnng-dev')
+    using machines = firewalledHosts(skip)
+    const [one, two] = machines.hosts as [Host, Host]
+    const [front, back] = [`ipc://${machines.directory}/front`, `ipc://${machines.directory}/back`]
+    const options = { name: 'server', listen: [`sp+${back}`], announce: [`sp+${front}`], profile: 'lan' } as const
+    const server = await startRoot(machines, one, options)
+    await using _ = await startForwarder(machines.directory, 'pair', front, back)
+    expect((await server.call('server', 'addresses')).join()).not.toContain('%2Fback')
+    for (const name of ['first', 'second']) {
+      const client = await startRoot(machines, two, { name, join: [`sp+${front}`], profile: 'lan' })
+      expect([await client.call('server', 'pid'), await server.call(name, 'pid')]).toEqual([
+        server.program.pid,
+        client.program.pid,
+      ])
+      await client.program[Symbol.asyncDispose]()
+    }
+    await server.stop()
+  }, 90_000)
+
+  test(
+    'the first release calls actors whose records also have WebSocket and nanomsg addresses',
+    async ({ skip }) => {
+      const released = await releasedBuild()
+      using machines = firewalledHosts(skip)
+      const [one, two] = machines.hosts as [Host, Host]
+      const listen = ['ws://:4002', 'sp+tcp://:4003', `sp+ipc://${machines.directory}/sp`, `:${PORT}`]
+      const server = await startRoot(machines, one, { name: 'server', listen, profile: 'lan' })
+      const child = await server.spawn('server', 'child')
+      const addresses = await server.call('server', 'addresses')
+      const old = await startRoot(machines, two, { name: 'old', join: addresses, profile: 'lan' }, released)
+      expect([await old.call('server', 'pid'), await old.call('child', 'pid')]).toEqual([server.program.pid, child])
+      await old.stop()
+      await server.stop()
+      expect([...server.program.stderr, ...old.program.stderr]).toEqual([])
+    },
+    INSTALL_MS,
+  )
+})
