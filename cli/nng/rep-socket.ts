@@ -44,18 +44,12 @@ export class RepSocket {
     const key = hash('sha256', message.subarray(start - ID_BYTES), 'base64')
     const waiting = this.#running.get(key)
     const finished = this.#finished.get(key)
-    const refuse = (code: string, why: string): Buffer => errorReply(request, new CommandError(code, EXIT.failed, why))
     if (waiting !== undefined) waiting.set(pipe, route)
-    else if (finished !== undefined)
-      send(
-        pipe,
-        route,
-        finished.reply ?? refuse('REPLY_DROPPED', 'the request has run, but its reply is no longer kept'),
-      )
+    else if (finished !== undefined) send(pipe, route, finished.reply ?? droppedReply(request))
     else if (this.#running.size < MAX_NNG_RUNNING && this.#runningBytes + request.length <= MAX_NNG_RUNNING_BYTES)
       void this.#run(key, request, new Map([[pipe, route]]))
     else {
-      const reply = refuse('LIMIT_EXCEEDED', 'too many requests are in progress, so this one did not run: try later')
+      const reply = busyReply(request)
       // A resend that crosses this reply must not run either.
       this.#finished.add(key, reply)
       send(pipe, route, reply)
@@ -71,6 +65,16 @@ export class RepSocket {
     this.#finished.add(key, reply)
     for (const [pipe, route] of waiting) send(pipe, route, reply)
   }
+}
+
+function droppedReply(request: Buffer): Buffer {
+  const why = 'the request has run, but its reply is no longer kept'
+  return errorReply(request, new CommandError('REPLY_DROPPED', EXIT.failed, why))
+}
+
+function busyReply(request: Buffer): Buffer {
+  const why = 'too many requests are in progress, so this one did not run: try later'
+  return errorReply(request, new CommandError('LIMIT_EXCEEDED', EXIT.failed, why))
 }
 
 function send(pipe: SpPipe, route: Buffer, reply: Buffer): void {

@@ -5,7 +5,7 @@ import type { MeshSecrets } from './security/mesh-secrets.ts'
 import type { InboundFilter } from './handoff/handoff-listener.ts'
 
 type HostMetrics = NonNullable<Libp2pOptions['metrics']>
-export type Transport = NonNullable<Libp2pOptions['transports']>[number]
+type Transport = NonNullable<Libp2pOptions['transports']>[number]
 
 /** How an actor's libp2p node is started. */
 export interface HostOptions {
@@ -27,7 +27,7 @@ export interface HostOptions {
   readonly portMapping?: boolean | readonly string[] | undefined
   /** Run gossipsub, as roots do; default true. */
   readonly gossips?: boolean | undefined
-  /** The transport for direct connections; default TCP. */
+  /** The transport for direct connections; default TCP, WebSocket and nanomsg, by address. */
   readonly transport?: Transport | undefined
   /** Collects libp2p's metrics; default none. */
   readonly metrics?: HostMetrics | undefined

@@ -1,5 +1,6 @@
+import { once } from 'node:events'
 import { existsSync, statSync, writeFileSync } from 'node:fs'
-import { connect, type Socket } from 'node:net'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { describe, expect, test } from 'vitest'
 import { MAX_NNG_REMEMBERED, MAX_NNG_REPLY_BYTES, NNG_REMEMBER_MS } from '../../../cli/nng/limits.ts'
 import { readLocalEndpoint } from '../../../cli/nng/local-endpoint.ts'
@@ -143,6 +144,25 @@ describe.skipIf(!hasTools('nngcat'))('with nngcat (needs nng-utils)', () => {
         async () => (await nngcat(forwarder.url, request('echo', 1))) === '{"result":1}',
       )
       for (const result of [1, 2]) expect(await ask(forwarder.url, request('order'))).toEqual({ result })
+    })
+  })
+
+  test('resends after a lost reply, and the function has run once', async () => {
+    state.orders = 0
+    await inShop(async () => {
+      await using bridge = await startBridge('--rep', TCP, '--can', 'call shop#order')
+      let replies = 0
+      await using proxy = createServer((front) => {
+        const back = connect(Number(new URL(bridge.rep).port), '127.0.0.1').on('error', () => {})
+        front
+          .on('error', () => {})
+          .on('close', () => back.destroy())
+          .pipe(back)
+        back.on('data', (bytes) => (bytes.includes('result') && ++replies === 1 ? front.destroy() : front.write(bytes)))
+      })
+      await once(proxy.listen(0, '127.0.0.1'), 'listening')
+      const reply = await ask(`tcp://127.0.0.1:${(proxy.address() as AddressInfo).port}`, request('order'))
+      expect({ reply, replies, orders: state.orders }).toEqual({ reply: { result: 1 }, replies: 2, orders: 1 })
     })
   })
 

@@ -22,9 +22,10 @@ beforeEach(() => {
 })
 
 // This comes first, because each field warns only once in a process.
-test('the installed libp2p has every private field that we use', async () => {
+test.each(['', '/ws', '/sni/nanomsg'])('libp2p has every private field that we use on /tcp%s', async (suffix) => {
+  const listen = [`/ip4/127.0.0.1/tcp/0${suffix}`]
   const secret = randomBytes(32)
-  const root = await startHost({ identity: await openIdentity(), secret, relays: true })
+  const root = await startHost({ identity: await openIdentity(), secret, listen, relays: true })
   const relay = relayAddress(root.addresses())!
   const child = await startHost({ identity: await openIdentity(), secret, relay })
   const caller = await startHost({ identity: await openIdentity(), secret })
@@ -64,7 +65,9 @@ test('exactly the libp2p packages whose internals we use are pinned, and install
   const { dependencies } = read('package.json') as { dependencies: Record<string, string> }
   const { packages } = read('package-lock.json') as { packages: object }
   const pinned = Object.keys(dependencies).filter((name) => name.includes('libp2p') && /^\d/.test(dependencies[name]!))
-  const scoped = ['circuit-relay-v2', 'gossipsub', 'noise', 'tcp', 'utils', 'yamux'].map((name) => `@libp2p/${name}`)
+  const scoped = ['circuit-relay-v2', 'gossipsub', 'noise', 'tcp', 'utils', 'websockets', 'yamux'].map(
+    (name) => `@libp2p/${name}`,
+  )
   expect(pinned).toEqual([...scoped, 'libp2p'])
   expect(Object.keys(packages).filter((path) => /\/node_modules\/@?libp2p/.test(path))).toEqual([])
 })
