@@ -1,18 +1,16 @@
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
-import { ActorDied, Cancelled, GreenroomError, type RemoteActorError } from '../../node/errors/errors.ts'
+import { ActorDied, GreenroomError } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { Caller } from '../../rpc/caller/caller.ts'
 import type { Lane } from '../../rpc/caller/lane.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { GATEWAY_FUNCTIONS, routed } from '../../rpc/guest/guest-protocol.ts'
+import { GATEWAY_FUNCTIONS, routed, unwrapFailuresOf } from '../../rpc/guest/guest-protocol.ts'
 import type { FunctionDescription } from '../../rpc/wire/protocol.ts'
 import type { Wire } from '../../rpc/wire/wire.ts'
 
 /** Returns a caller class that reaches every actor through one lane to a gateway. */
 export function callerThrough(gateway: Target): typeof Caller {
-  // The gateway reports what a member would have noticed by itself, such as a death. Calls handle cancels as usual.
-  const unwrap = (error: RemoteActorError): unknown =>
-    error.origin.id === gateway.id && !(error.cause instanceof Cancelled) ? error.cause : error
+  const unwrap = unwrapFailuresOf(gateway.id)
 
   return class GuestCaller extends Caller {
     #last = { id: '', functionId: '', routed: '' }

@@ -1,5 +1,5 @@
 // What a guest and its gateway add to the call protocol; see docs/protocol.md. Browsers run this file too.
-import { GreenroomError, ProtocolError } from '../../node/errors/errors.ts'
+import { Cancelled, GreenroomError, ProtocolError, type RemoteActorError } from '../../node/errors/errors.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
 import type { Wire } from '../wire/wire.ts'
 import type { GuestInvitation } from './guest-invitation.ts'
@@ -41,6 +41,11 @@ export function readRouted(text: string): { readonly functionId: string; readonl
     functionId,
     to: to.startsWith(BY_NAME) ? { name: decodeURIComponent(to.slice(BY_NAME.length)) } : { id: to },
   }
+}
+
+/** A gateway reports what a member would have noticed by itself, such as a death. Calls handle cancels as usual. */
+export function unwrapFailuresOf(gatewayId: string): (error: RemoteActorError) => unknown {
+  return (error) => (error.origin.id === gatewayId && !(error.cause instanceof Cancelled) ? error.cause : error)
 }
 
 /**
