@@ -22,6 +22,7 @@ const WITHOUT_EXAMPLE = new Set([
   'rotate',
   'ban',
   'unban',
+  'nng',
   'bans',
   'banned',
 ])

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import type { AbortOptions } from '@libp2p/interface'
 import { AbstractMultiaddrConnection, type AbstractMultiaddrConnectionInit, type SendResult } from '@libp2p/utils'
 import type { ByteList } from '../../libp2p-internals/fast-path/private-fields.ts'
@@ -10,6 +11,8 @@ import type { SpPipe } from './sp-pipe.ts'
  */
 export const KIND = { open: 1, data: 2, close: 3 } as const
 const HEAD_BYTES = 5
+/** Milliseconds that a close waits, unless its caller sets a limit. */
+const CLOSE_MS = 1_000
 const EMPTY = new Uint8Array()
 
 /** A libp2p connection as one session on a PAIR pipe. */
@@ -40,21 +43,22 @@ export class PairConnection extends AbstractMultiaddrConnection {
   receive(message: Buffer): void {
     if (sessionOf(message) !== this.session) return
     if (message[0] === KIND.data) this.onData(message.subarray(HEAD_BYTES))
-    else if (message[0] === KIND.close) this.onTransportClosed()
+    else if (message[0] === KIND.close) {
+      if (this.direction === 'inbound') sendControl(this.#pipe, KIND.close, this.session)
+      this.onTransportClosed()
+    }
   }
 
   sendData(data: ByteList): SendResult {
     return this.socket.writeAll(data)
   }
 
-  async sendClose({ signal }: AbortOptions = {}): Promise<void> {
-    signal?.throwIfAborted()
-    const { promise, resolve } = Promise.withResolvers<unknown>()
-    signal?.addEventListener('abort', resolve)
-    this.#pipe.send(headOf(KIND.close, this.session), EMPTY, resolve)
-    await promise
-    signal?.removeEventListener('abort', resolve)
-    signal?.throwIfAborted()
+  /** A dialler waits for confirmation, because a forwarder drops the last messages of a pipe that has closed. */
+  async sendClose({ signal = AbortSignal.timeout(CLOSE_MS) }: AbortOptions = {}): Promise<void> {
+    if (this.status !== 'closing') return
+    const onWritten = this.direction === 'inbound' ? () => this.onTransportClosed() : undefined
+    this.#pipe.send(headOf(KIND.close, this.session), EMPTY, onWritten)
+    await once(this, 'close', { signal }).catch(() => {})
   }
 
   sendReset(): void {
