@@ -1,6 +1,7 @@
 // A guided demo: programs join a mesh by name, actors call each other, values stream, the arbiter is killed and
 // replaced, an actor fails, and no process is left behind.
 //   npm start
+//   npm start -- --web    a live mesh in the dashboard instead
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -241,7 +242,8 @@ if (import.meta.main) {
           process.exitCode = code
           scope.cancel(signal)
         })
-      await premiere()
+      if (process.argv.includes('--web')) await (await import('./premiere/web.ts')).showInBrowser()
+      else await premiere()
     })
   } catch (error) {
     // A terminal sends Ctrl-C to the child programs too. Ignore the errors that this causes.

@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { writeBootBundle } from './boot-bundle.ts'
+import { writeDashboardPage } from './dashboard-page.ts'
 import { writeRequireEntries } from './require-entries.ts'
 import { root } from './run-command.ts'
 
@@ -16,3 +17,4 @@ if (process.argv[2] === undefined) rmSync(dist, { recursive: true, force: true }
 execFileSync(process.execPath, [tsc, '-p', join(root, 'tsconfig.build.json'), '--outDir', dist], { stdio: 'inherit' })
 writeRequireEntries(dist)
 await writeBootBundle(dist, '.js', join(dist, 'boot'))
+await writeDashboardPage(join(dist, 'boot', 'dashboard'))

@@ -46,7 +46,7 @@ const quickOnly = values.long !== true && values.all !== true && positionals.len
 const results: Report['testResults'] = []
 
 const checks: Record<string, () => Promise<CommandResult>> = {
-  types: () => runCommand('tsc', ['-p', 'tsconfig.json'], toolLimit),
+  types: checkTypes,
   lint: () => runCommand('oxlint', [], toolLimit),
   format: () => runCommand('oxfmt', ['--check'], toolLimit),
   unused: () => runCommand('knip', ['--no-progress'], toolLimit),
@@ -101,6 +101,12 @@ for (const failure of counts.failures) console.log(failure)
 if (failed.length > 0) console.log(`failed: ${failed.join(', ')}`)
 if (selection.includes('tests')) console.log(`${counts.passed} passed, ${counts.failed} failed`)
 process.exitCode = interrupted ? 130 : failed.length > 0 ? 1 : 0
+
+/** The dashboard's page is a project of its own, with the browser's types instead of Node's. */
+async function checkTypes(): Promise<CommandResult> {
+  const library = await runCommand('tsc', ['-p', 'tsconfig.json'], toolLimit)
+  return library.ok ? await runCommand('tsc', ['-p', 'cli/dashboard/page'], toolLimit) : library
+}
 
 async function build(): Promise<CommandResult> {
   return await runCommand('node', ['scripts/build.ts'], toolLimit)

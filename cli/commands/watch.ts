@@ -13,18 +13,25 @@ export const MIN_WATCH_INTERVAL_MS = 250
 export interface WatchOptions extends MeshChoice {
   readonly interval?: number
   readonly demo?: boolean
+  /** The address of the web dashboard, or true for any free port. */
+  readonly web?: string | true
+  readonly act?: boolean
 }
 
-/** Shows the full-screen dashboard until the user quits. Returns the exit code. */
+/** Shows the dashboard, in the terminal or in a browser, until the user quits. Returns the exit code. */
 export async function watch(options: WatchOptions): Promise<number> {
-  const { interval = WATCH_INTERVAL_MS, demo = false } = options
-  checkTerminal()
+  const { interval = WATCH_INTERVAL_MS, demo = false, web } = options
+  if (web === undefined && options.act === true)
+    throw new CommandError('BAD_OPTION', EXIT.usage, '--act requires --web')
+  if (web === undefined) checkTerminal()
   if (interval < MIN_WATCH_INTERVAL_MS)
     throw new CommandError(
       'TOO_OFTEN',
       EXIT.usage,
       `--interval must be at least ${MIN_WATCH_INTERVAL_MS} ms, got ${interval} ms`,
     )
+  if (web !== undefined)
+    return await (await import('./watch-web.ts')).watchWeb(web === true ? ':0' : web, interval, options)
   const see = demo ? async () => await (await import('../watch/demo/open-demo.ts')).openDemo() : openMeshView
   const code = await withMesh(
     options,

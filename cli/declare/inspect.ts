@@ -111,9 +111,12 @@ export function declareInspect(declaration: Declaration): void {
   declaration
     .screenOf('watch', 'shows a live, interactive dashboard of the mesh', [
       'greenroom watch --demo',
+      'greenroom watch --web --act',
       'greenroom watch --mesh studio --interval 5s',
     ])
     .option('-i, --interval <time>', 'refresh interval, at least 250ms; default 1s', readTimeout)
+    .option('--web [address]', 'serves it to a browser, on a loopback port such as :7070; default any free port')
+    .option('--act', 'with --web: lets the page cancel, drain and kill actors and set log levels')
     .option('--demo', 'shows a demo mesh that runs in this process')
     .action(act(async (options) => await (await import('../commands/watch.ts')).watch(options)))
   look('arbiter', 'shows the arbiter of a mesh and its electors', [

@@ -14,8 +14,14 @@ class DemoView extends MeshView {
   }
 }
 
-/** Starts a busy demo mesh, which runs until this process exits. */
+/** Starts the demo mesh and connects to it. */
 export async function openDemo(): Promise<MeshView> {
+  const connect = await startDemo()
+  return await connect()
+}
+
+/** Starts a busy demo mesh, which runs until this process exits. Returns a function that connects to it. */
+export async function startDemo(): Promise<() => Promise<MeshView>> {
   const mesh = await openTestMesh()
   const roots: TestActor[] = []
   for (const name of ['globe', 'rose', 'swan'])
@@ -29,8 +35,10 @@ export async function openDemo(): Promise<MeshView> {
   ]
   // Stopping an actor from the dashboard may fail its whole tree, which the demo should show.
   for (const part of parts) part.catch(() => {})
-  const observer = await mesh.act(async () => await observeMesh())
-  return new DemoView(observer, await observer.snapshot({ limit: 0 }), await observer.members())
+  return async () => {
+    const observer = await mesh.act(async () => await observeMesh())
+    return new DemoView(observer, await observer.snapshot({ limit: 0 }), await observer.members())
+  }
 }
 
 /** Starts supervised actors, and keeps calling them and another root. */

@@ -1,0 +1,130 @@
+// Turns the model's actors into the rows that a page shows. Control characters are escaped here.
+import type { ActorRef, ActorVitals, FunctionDescription } from '../../index.ts'
+import type { ActorView, MeshModel } from '../model/mesh-model.ts'
+import { patternKey } from '../model/rates.ts'
+import { shortId, showMs, visible } from '../output/text.ts'
+import { healthOf } from '../watch/health.ts'
+import type { ActorDetail, ActorRow, Link, Reading, Ref, Tone } from './messages.ts'
+
+/** The terminal's labels are cut to fit a column. */
+const HEALTH_WORDS: Readonly<Record<string, string>> = { unasked: 'not polled', drains: 'draining', late: 'lagging' }
+
+const rows = new WeakMap<ActorView, ActorRow>()
+
+export function refOf({ name, id }: ActorRef): Ref {
+  return { name: visible(name) || shortId(id), id }
+}
+
+/** Returns the same object for the same view. */
+export function actorRow(actor: ActorView): ActorRow {
+  const known = rows.get(actor)
+  if (known !== undefined) return known
+  const { member, silent, vitals } = actor
+  const { text, tone } = healthOf(actor)
+  const row: ActorRow = {
+    ...refOf(member),
+    parent: member.parent,
+    root: member.root,
+    startedAt: member.incarnation,
+    tags: member.tags.map(visible),
+    groups: member.groups.map(visible),
+    health: HEALTH_WORDS[text] ?? text.toLowerCase(),
+    tone: tone as Tone,
+    silent,
+    reading: vitals && readingOf(actor, vitals),
+  }
+  rows.set(actor, row)
+  return row
+}
+
+function readingOf({ rates, askedAt }: ActorView, vitals: ActorVitals): Reading {
+  return {
+    at: askedAt,
+    machine: visible(vitals.host),
+    isThread: vitals.startMethod === 'thread',
+    cpu: vitals.cpu.share,
+    rss: vitals.memory.rssBytes,
+    heap: vitals.memory.heapUsedBytes,
+    served: rates?.served,
+    made: rates?.made,
+    failed: rates?.failed,
+    ...latencyOf(rates?.latency),
+    patterns: (vitals.patterns ?? []).map((one) => ({
+      ...one,
+      name: visible(one.name),
+      rate: rates?.patterns[patternKey(one)],
+    })),
+  }
+}
+
+function latencyOf(
+  latency: { count: number; p50Us: number; p99Us: number } | null | undefined,
+): Pick<Reading, 'p50Ms' | 'p99Ms'> {
+  if (!latency?.count) return { p50Ms: undefined, p99Ms: undefined }
+  return { p50Ms: latency.p50Us / 1_000, p99Ms: latency.p99Us / 1_000 }
+}
+
+/** The traffic between trees, busiest first. Both ends count it; the end that has seen more is taken. */
+export function linksOf(model: MeshModel): Link[] {
+  const ends = new Map<string, { own: string; other: string; calls: number; sent: number; received: number }>()
+  for (const { member, rates } of model.actors)
+    for (const { root, calls, bytesSent, bytesReceived } of rates?.traffic ?? []) {
+      if (model.actor(root) === undefined) continue
+      const end = ends.get(member.root + root) ?? { own: member.root, other: root, calls: 0, sent: 0, received: 0 }
+      end.calls += calls
+      end.sent += bytesSent
+      end.received += bytesReceived
+      ends.set(member.root + root, end)
+    }
+  const links = new Map<string, Link>()
+  for (const { own, other, calls, sent, received } of ends.values()) {
+    const pair = own < other ? own + other : other + own
+    const bytes = Math.round(sent + received)
+    const [from, to] = sent >= received ? [own, other] : [other, own]
+    if (bytes > (links.get(pair)?.bytes ?? 0)) links.set(pair, { from, to, calls, bytes })
+  }
+  return [...links.values()].sort((a, b) => b.bytes - a.bytes)
+}
+
+export function actorDetail(
+  { member, rttMs }: ActorView,
+  vitals: ActorVitals,
+  exposed: readonly FunctionDescription[],
+): ActorDetail {
+  const { stats, versions, eventLoop } = vitals
+  const called = new Map(stats.functions.map((one) => [one.id, one]))
+  const facts = Object.entries({
+    'Peer id': member.id,
+    Machine: `${vitals.host} (${vitals.platform}, ${vitals.arch})`,
+    Process: `${vitals.pid}${vitals.startMethod === 'thread' ? ', as a thread' : ''}`,
+    Version: versions.program,
+    Runtime: `greenroom ${versions.greenroom}, Node ${versions.node}`,
+    'Loop delay': eventLoop.delayMs && `${showMs(eventLoop.delayMs.p99)} (p99)`,
+    'Round trip': rttMs === undefined ? null : showMs(rttMs),
+    'Child restarts': vitals.children.restarts > 0 ? String(vitals.children.restarts) : null,
+  })
+  return {
+    id: member.id,
+    logLevel: vitals.logLevel,
+    facts: facts.flatMap(([label, value]) => (value === null ? [] : [[label, visible(value)] as const])),
+    functions: [...stats.functions, ...exposed.filter(({ id }) => !called.has(id))].map(({ id, kind }) => {
+      const { started = 0, failed = 0, inFlight = 0, latency } = called.get(id) ?? {}
+      return { id: visible(id), kind, started, failed, inFlight, ...latencyOf(latency) }
+    }),
+    streams: vitals.streams.map(({ functionId, peer, role, itemsSent, itemsReceived, credit, queued }) => ({
+      functionId: visible(functionId),
+      peer: refOf(peer),
+      role,
+      sent: itemsSent,
+      received: itemsReceived,
+      credit,
+      queued,
+    })),
+    connections: vitals.connections.map(({ peer, address, relayed }) => ({
+      peer: refOf(peer),
+      address: visible(address.replace(/\/p2p\/\w+$/, '')),
+      relayed,
+    })),
+    leftOut: vitals.leftOut,
+  }
+}

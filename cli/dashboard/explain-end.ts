@@ -1,0 +1,37 @@
+import { explainActor, GreenroomError } from '../../index.ts'
+import { showHistoryGap } from '../output/show-entry.ts'
+import { refOf } from './actor-rows.ts'
+import type { Ref, TimelineRow, Why } from './messages.ts'
+import { entryRow } from './timeline-rows.ts'
+
+const HOW_TO_RECORD = "causes need a history, which 'greenroom up' and programs with history: true record"
+
+/**
+ * Explains an actor's end from the history, or else from the live events.
+ *
+ * @param mesh undefined if it has no history
+ */
+export async function explainEnd(
+  mesh: string | undefined,
+  events: readonly TimelineRow[],
+  given: string,
+): Promise<Why> {
+  const recorded = mesh === undefined ? undefined : await fromHistory(mesh, given)
+  const chain = events.filter(({ ended }) => ended === given).reverse()
+  if (recorded !== undefined && (recorded.state !== 'unknown' || chain.length === 0)) return recorded
+  const named = chain
+    .flatMap(({ parts }) => parts)
+    .find((part): part is Ref => typeof part !== 'string' && part.id === given)
+  const actor = named ?? refOf({ name: given, id: given })
+  return { actor, state: chain.length > 0 ? 'ended' : 'unknown', chain, complete: false, gaps: [HOW_TO_RECORD] }
+}
+
+async function fromHistory(mesh: string, given: string): Promise<Why | undefined> {
+  try {
+    const { actor, state, chain, complete, gaps } = await explainActor(given, { mesh })
+    return { actor: refOf(actor), state, chain: chain.map(entryRow), complete, gaps: gaps.map(showHistoryGap) }
+  } catch (error) {
+    if (error instanceof GreenroomError && error.code === 'NOT_IN_HISTORY') return undefined
+    throw error
+  }
+}

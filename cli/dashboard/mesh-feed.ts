@@ -1,0 +1,169 @@
+import { type FunctionDescription, type MeshEvent, type MeshObserver, sleep } from '../../index.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { describeFailure } from '../command-error.ts'
+import { askAll } from '../mesh/ask-all.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
+import { MAX_MODEL_EVENTS, MeshModel } from '../model/mesh-model.ts'
+import { MAX_ASKED_A_ROUND, MeshReader } from '../model/mesh-reader.ts'
+import { actorDetail } from './actor-rows.ts'
+import type { ActorDetail, Focus, MeshStatus, TimelineRow } from './messages.ts'
+import { raceTasks } from './race-tasks.ts'
+import { eventRow } from './timeline-rows.ts'
+import { Wakeup } from './wakeup.ts'
+
+/** Milliseconds before another attempt to reach the mesh. */
+const RECONNECT_MS = 2_000
+/** The shortest pause between two rounds, however often pages change their focus. */
+const MIN_PAUSE_MS = 200
+/** One round in this many polls the actors that no page shows. Visible ones would use up their host's budget. */
+const UNSEEN_ROUND = 4
+/** Milliseconds within which two roots' reports count as the same event. */
+const SAME_EVENT_MS = 2_000
+/** Milliseconds of events that are read again after a change of gate. */
+const RECOVERED_MS = 10_000
+
+/** An open page. */
+export interface Viewer {
+  readonly focus: Omit<Focus, 'page'>
+  /** Called when the feed has changed. */
+  notify(): void
+}
+
+/** Reads the mesh for all open pages with one reader, so that its bounds on polling hold. Reconnects until stopped. */
+export class MeshFeed {
+  status: MeshStatus = { state: 'connecting' }
+  model: MeshModel = new MeshModel()
+  observer: MeshObserver | undefined
+  readonly details: Map<string, ActorDetail> = new Map()
+  readonly #functions = new Map<string, readonly FunctionDescription[]>()
+  readonly #viewers: ReadonlyMap<string, Viewer>
+  readonly #intervalMs: number
+  readonly #nextRound = new Wakeup()
+  readonly #newGate = new Wakeup()
+  readonly #scope = new CancelScope()
+  readonly #stopped: Promise<void>
+
+  constructor(connect: () => Promise<MeshView>, intervalMs: number, viewers: ReadonlyMap<string, Viewer>) {
+    this.#viewers = viewers
+    this.#intervalMs = intervalMs
+    // The loop ends only by its cancel.
+    this.#stopped = this.#scope.run(async () => await this.#run(connect)).catch(() => {})
+  }
+
+  /** The recent events, oldest first. */
+  events(): TimelineRow[] {
+    return this.model.events.map((event) => eventRow(event, this.model.repeat(event)))
+  }
+
+  pollSoon(): void {
+    this.#nextRound.set()
+  }
+
+  async stop(): Promise<void> {
+    this.#scope.cancel('no page is open')
+    await this.#stopped
+    this.#scope.close()
+  }
+
+  async #run(connect: () => Promise<MeshView>): Promise<never> {
+    for (;;) {
+      try {
+        await using meshView = await connect()
+        currentScope().throwIfCancelled()
+        const reader = new MeshReader(meshView, () => this.#notify())
+        this.model = reader.model
+        this.model.takeMembers(meshView.members(), meshView.arbiter(), Date.now())
+        this.#setStatus({ state: 'live' }, meshView.observer)
+        await raceTasks(
+          async () => await this.#poll(meshView, reader),
+          async () => await this.#takeEvents(meshView.observer.events({ recent: MAX_MODEL_EVENTS }), reader),
+          async () => await this.#recoverEvents(meshView.observer, reader),
+        )
+      } catch (error) {
+        currentScope().throwIfCancelled()
+        this.#setStatus({ state: 'unreachable', why: describeFailure(error).split('\n')[0]! }, undefined)
+      }
+      await sleep(RECONNECT_MS)
+    }
+  }
+
+  async #poll(meshView: MeshView, reader: MeshReader): Promise<never> {
+    let gate = meshView.observer.gate.id
+    for (let round = 1; ; round++) {
+      const started = performance.now()
+      const focuses = Array.from(this.#viewers.values(), ({ focus }) => focus)
+      const opened = [...new Set(focuses.flatMap(({ actor }) => actor ?? []))]
+      for (const kept of [this.details, this.#functions])
+        for (const id of kept.keys()) if (!opened.includes(id)) kept.delete(id)
+      // Open actors take turns, so that more pages do not cause more polls.
+      const detailId = opened[round % opened.length]
+      const { actors } = this.model
+      const roots = actors.flatMap(({ member }) => (member.parent === null ? member.id : []))
+      const seen = round % UNSEEN_ROUND === 0 ? [] : [...roots, ...focuses.flatMap(({ visible }) => visible)]
+      await reader.read(actors.length > MAX_ASKED_A_ROUND ? { detailId, seen } : { detailId })
+      if (detailId !== undefined) await this.#readDetail(meshView, detailId)
+      if (gate !== meshView.observer.gate.id) this.#newGate.set()
+      gate = meshView.observer.gate.id
+      this.#notify()
+      await sleep(MIN_PAUSE_MS)
+      await this.#nextRound.wait(Math.max(1, this.#intervalMs - (performance.now() - started)))
+    }
+  }
+
+  async #readDetail(meshView: MeshView, id: string): Promise<void> {
+    const actor = this.model.actor(id)
+    if (actor?.vitals === undefined || actor.silent !== undefined) return
+    // Vitals list only the functions that have been called.
+    if (!this.#functions.has(id)) {
+      const [answer] = await askAll([actor.member], async (member) => await meshView.portal(member).describe())
+      if (answer?.value !== undefined) this.#functions.set(id, answer.value)
+    }
+    this.details.set(id, actorDetail(actor, actor.vitals, this.#functions.get(id) ?? []))
+  }
+
+  /** The gate is often the arbiter. When it dies, the election may be over before the observer has another gate. */
+  async #recoverEvents(observer: MeshObserver, reader: MeshReader): Promise<never> {
+    for (;;) {
+      await this.#newGate.wait()
+      const since = Date.now() - this.#intervalMs - RECOVERED_MS
+      const isMissed = (event: MeshEvent): boolean => event.at > since && membershipKey(event) !== undefined
+      await this.#takeEvents(observer.events({ recent: MAX_MODEL_EVENTS, follow: false }), reader, isMissed)
+    }
+  }
+
+  async #takeEvents(
+    events: AsyncIterable<MeshEvent>,
+    reader: MeshReader,
+    isWanted: (event: MeshEvent) => boolean = () => true,
+  ): Promise<void> {
+    for await (const event of events) {
+      if ('seenBy' in event || event.type === 'silent') reader.expectChange()
+      if (!isWanted(event) || this.#isKnown(event)) continue
+      this.model.takeEvent(event)
+      if (event.type === 'arbiter' || event.type === 'silent') this.pollSoon()
+      this.#notify()
+    }
+  }
+
+  #isKnown(event: MeshEvent): boolean {
+    const key = membershipKey(event)
+    if (key === undefined) return false
+    return this.model.events.some((one) => Math.abs(one.at - event.at) < SAME_EVENT_MS && membershipKey(one) === key)
+  }
+
+  #setStatus(status: MeshStatus, observer: MeshObserver | undefined): void {
+    this.status = status
+    this.observer = observer
+    this.#notify()
+  }
+
+  #notify(): void {
+    for (const viewer of this.#viewers.values()) viewer.notify()
+  }
+}
+
+/** Identifies an election or a departure, which every root reports. */
+function membershipKey(event: MeshEvent): string | undefined {
+  if (event.type === 'arbiter') return `${event.term} ${event.actor?.id} ${event.provisional}`
+  return event.type === 'down' ? event.actor.id : undefined
+}

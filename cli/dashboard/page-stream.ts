@@ -1,0 +1,109 @@
+import { randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import type { ServerResponse } from 'node:http'
+import { currentSignal, failAfter, sleep } from '../../index.ts'
+import { actorRow, linksOf, refOf } from './actor-rows.ts'
+import { LogFollower } from './log-follower.ts'
+import type { MeshFeed, Viewer } from './mesh-feed.ts'
+import { type ActorRow, type Focus, PAGE_HEARTBEAT_MS, type Update } from './messages.ts'
+import { raceTasks } from './race-tasks.ts'
+import { Wakeup } from './wakeup.ts'
+
+/** Milliseconds after which a page that reads nothing is disconnected. */
+export const PAGE_STALL_MS = 60_000
+/** The shortest time between two updates, in milliseconds. */
+const UPDATE_MS = 200
+/** Events beside the map. The timeline has the others, and the minor ones. */
+const LATEST_EVENTS = 30
+const MINOR_EVENTS = new Set(['linkUp', 'linkDown', 'updated', 'joined'])
+
+/** Streams a snapshot to one page, then changes. They are computed when the page has room, so nothing queues up. */
+export class PageStream implements Viewer {
+  readonly id: string = randomUUID()
+  focus: Viewer['focus'] = { visible: [] }
+  readonly #feed: MeshFeed
+  readonly #response: ServerResponse
+  readonly #changed = new Wakeup()
+  readonly #log = new LogFollower(() => this.notify())
+  /** The JSON that was last sent for each field. */
+  readonly #sent = new Map<string, string>()
+  #sentActors: Map<string, ActorRow> | undefined
+
+  constructor(feed: MeshFeed, response: ServerResponse) {
+    this.#feed = feed
+    this.#response = response
+  }
+
+  notify(): void {
+    this.#changed.set()
+  }
+
+  focusOn(focus: Focus): void {
+    if (focus.actor !== undefined && focus.actor !== this.focus.actor) this.#feed.pollSoon()
+    this.focus = focus
+    this.notify()
+  }
+
+  /** Runs until it is cancelled. */
+  async run(mesh: string, mayAct: boolean): Promise<void> {
+    this.#response.writeHead(200, { 'content-type': 'application/x-ndjson' })
+    await this.#write({ now: Date.now(), hello: { page: this.id, mesh, mayAct } })
+    await raceTasks(
+      async () => await this.#log.run(),
+      async () => {
+        for (;;) {
+          this.#log.follow(this.#feed.observer, this.focus.actor)
+          await this.#write(this.#update())
+          await sleep(UPDATE_MS)
+          await this.#changed.wait(PAGE_HEARTBEAT_MS)
+        }
+      },
+    )
+  }
+
+  async #write(update: Update): Promise<void> {
+    if (this.#response.write(`${JSON.stringify(update)}\n`)) return
+    await failAfter(PAGE_STALL_MS, async () => await once(this.#response, 'drain', { signal: currentSignal() }))
+  }
+
+  #update(): Update {
+    const { status, model, details } = this.#feed
+    if (status.state !== 'live') return this.#changesIn({ status })
+    const { arbiter } = model
+    const events = this.#feed.events().filter(({ type }) => !MINOR_EVENTS.has(type))
+    return {
+      ...this.#changesIn({
+        status,
+        arbiter: arbiter && { ...refOf(arbiter), term: arbiter.term, provisional: arbiter.provisional },
+        links: linksOf(model),
+        events: events.slice(-LATEST_EVENTS).reverse(),
+        detail: details.get(this.focus.actor ?? '') ?? null,
+      }),
+      ...this.#changedActors(),
+      ...this.#log.take(),
+    }
+  }
+
+  #changesIn(fields: Partial<Update>): Update {
+    const update = { now: Date.now() }
+    for (const [name, value] of Object.entries(fields)) {
+      const json = JSON.stringify(value)
+      if (json !== this.#sent.get(name)) Object.assign(update, { [name]: value })
+      this.#sent.set(name, json)
+    }
+    return update
+  }
+
+  #changedActors(): Pick<Update, 'actors'> {
+    const before = this.#sentActors
+    const rows = new Map(this.#feed.model.actors.map((actor) => [actor.member.id, actorRow(actor)]))
+    this.#sentActors = rows
+    const set = [...rows.values()].filter((row) => {
+      const sent = before?.get(row.id)
+      return sent !== row && JSON.stringify(sent) !== JSON.stringify(row)
+    })
+    const remove = [...(before?.keys() ?? [])].filter((id) => !rows.has(id))
+    const reset = before === undefined
+    return reset || set.length + remove.length > 0 ? { actors: { reset, set, remove } } : {}
+  }
+}

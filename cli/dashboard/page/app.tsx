@@ -1,0 +1,168 @@
+import type { FunctionComponent, VNode } from 'preact'
+import { useEffect, useErrorBoundary } from 'preact/hooks'
+import { clock } from './format.ts'
+import { KEYS, overlay } from './keys.ts'
+import { Badge, Empty } from './parts/basics.tsx'
+import { Dialog } from './parts/dialog.tsx'
+import { Icon } from './parts/icon.tsx'
+import { SearchDialog } from './parts/search-dialog.tsx'
+import { Toasts } from './parts/toasts.tsx'
+import { Explanation } from './parts/explanation.tsx'
+import { choose, href, route, VIEWS } from './route.ts'
+import { actors, connection, hello, now, refusal, status } from './state.ts'
+import { toggleTheme } from './stored.ts'
+import { ActorList } from './views/actor-list.tsx'
+import { ActorPage } from './views/actor-page.tsx'
+import { History } from './views/history.tsx'
+import { Locked, NoMesh } from './views/no-data.tsx'
+import { Overview } from './views/overview.tsx'
+import { Patterns } from './views/patterns.tsx'
+
+const PAGES = new Map<string, FunctionComponent>([
+  ['', Overview],
+  ['actors', ActorList],
+  ['actor', ActorPage],
+  ['pools', Patterns],
+  ['history', History],
+])
+
+export function App(): VNode {
+  const { view, choices } = route.value
+  const isLocked = connection.value === 'locked'
+  const close = (): void => (overlay.value = undefined)
+  return (
+    <>
+      <Header />
+      {isLocked ? (
+        <main>
+          <Locked />
+        </main>
+      ) : (
+        <Main key={view} view={view} />
+      )}
+      {overlay.value === 'search' && <SearchDialog onClose={close} />}
+      {overlay.value === 'help' && (
+        <Dialog title="Keyboard" onClose={close}>
+          <dl class="facts">
+            {KEYS.map(([keys, what]) => (
+              <div>
+                <dt>
+                  {keys.split(' ').map((key) => (
+                    <kbd>{key}</kbd>
+                  ))}
+                </dt>
+                <dd>{what}</dd>
+              </div>
+            ))}
+          </dl>
+        </Dialog>
+      )}
+      {choices['why'] && !isLocked && (
+        <Dialog title="Why it ended" onClose={() => choose({ why: undefined })}>
+          <Explanation key={choices['why']} actor={choices['why']} />
+        </Dialog>
+      )}
+      <Toasts />
+    </>
+  )
+}
+
+function Header(): VNode {
+  const mesh = hello.value?.mesh
+  const current = route.value.view === 'actor' ? 'actors' : route.value.view
+  useEffect(() => {
+    document.title = mesh === undefined ? 'greenroom' : `${mesh} · greenroom`
+  }, [mesh])
+  const [tone, text] = (
+    {
+      live: ['good', 'Live'],
+      connecting: ['dim', 'Connecting'],
+      unreachable: ['warn', 'No mesh'],
+      lost: ['bad', 'Disconnected'],
+      locked: ['dim', 'Locked'],
+    } as const
+  )[connection.value === 'open' ? status.value.state : connection.value]
+  return (
+    <header class="top">
+      <a class="brand" href="#/">
+        <img src="/icon.svg" alt="" width="26" height="26" />
+        <b>greenroom</b>
+        {mesh && <span class="clip">{mesh}</span>}
+      </a>
+      <nav aria-label="Views">
+        {VIEWS.map(([view, label]) => (
+          <a href={href(view)} aria-current={view === current && 'page'}>
+            {label}
+          </a>
+        ))}
+      </nav>
+      <button class="search" aria-label="Search" onClick={() => (overlay.value = 'search')}>
+        <Icon name="search" />
+        <span>Search</span>
+        <kbd>/</kbd>
+      </button>
+      <span role="status" aria-label="Connection">
+        <Badge tone={tone}>{text}</Badge>
+      </span>
+      <button class="plain" aria-label="Light or dark" title="Light or dark" onClick={toggleTheme}>
+        <Icon name="theme" />
+      </button>
+      <button class="plain wide-only" aria-label="Keyboard" title="Keyboard" onClick={() => (overlay.value = 'help')}>
+        <Icon name="keyboard" />
+      </button>
+    </header>
+  )
+}
+
+function Main({ view }: { view: string }): VNode {
+  const [error, retry] = useErrorBoundary()
+  const Page = PAGES.get(view)
+  // This machine's history can be read without a running mesh.
+  const hasHistory = view === 'history' && connection.value === 'open'
+  if (error)
+    return (
+      <main>
+        <Empty icon="alert" title="This view cannot be drawn">
+          <p>{String(error)}</p>
+          <button onClick={retry}>Try again</button>
+        </Empty>
+      </main>
+    )
+  if (Page === undefined)
+    return (
+      <main>
+        <Empty icon="search" title="There is no such page">
+          <a class="button" href="#/">
+            Go to the map
+          </a>
+        </Empty>
+      </main>
+    )
+  if (actors.value.size === 0 && !hasHistory)
+    return (
+      <main>
+        <NoMesh />
+      </main>
+    )
+  const trouble = hasHistory ? undefined : troubleNow()
+  return (
+    <>
+      {trouble && (
+        <p class="banner" role="alert">
+          <Icon name="alert" />
+          <span>
+            <b>{trouble}.</b> This is the state at {clock(now.value)}. Reconnecting…
+          </span>
+        </p>
+      )}
+      <main class={trouble && 'stale'}>
+        <Page />
+      </main>
+    </>
+  )
+}
+
+function troubleNow(): string | undefined {
+  if (connection.value === 'lost') return refusal.value ?? 'The dashboard’s server does not answer'
+  return status.value.state === 'unreachable' ? `No host answers: ${status.value.why}` : undefined
+}

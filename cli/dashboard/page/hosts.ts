@@ -1,0 +1,71 @@
+import type { ActorRow, Reading } from '../messages.ts'
+
+export interface TreeRow {
+  readonly actor: ActorRow
+  readonly depth: number
+}
+
+/** A root and its descendants. */
+export interface Host {
+  readonly root: ActorRow
+  /** The root first, and each actor below its parent. */
+  readonly tree: readonly TreeRow[]
+  readonly totals: Totals
+}
+
+export interface Totals {
+  /** Actors whose rates are known. */
+  measured: number
+  unhealthy: number
+  served: number
+  failed: number
+  cpu: number
+  rss: number
+}
+
+const collator = new Intl.Collator('en', { numeric: true })
+
+export function byName(a: { name: string }, b: { name: string }): number {
+  return collator.compare(a.name, b.name)
+}
+
+/** Sorted by name, so that a restarted host or actor keeps its place. */
+export function hostsOf(actors: readonly ActorRow[]): Host[] {
+  const ids = new Set(actors.map(({ id }) => id))
+  const children = Map.groupBy(actors, ({ parent }) => (parent !== null && ids.has(parent) ? parent : ''))
+  const below = (id: string): ActorRow[] => children.get(id)?.sort(byName) ?? []
+  const walk = (actor: ActorRow, depth: number): TreeRow[] => [
+    { actor, depth },
+    ...below(actor.id).flatMap((child) => walk(child, depth + 1)),
+  ]
+  return below('').map((root) => {
+    const tree = walk(root, 0)
+    return { root, tree, totals: totalsOf(tree.map(({ actor }) => actor)) }
+  })
+}
+
+export function totalsOf(actors: readonly ActorRow[]): Totals {
+  const totals = { measured: 0, unhealthy: 0, served: 0, failed: 0, cpu: 0, rss: 0 }
+  for (const actor of actors) {
+    const { reading } = actor
+    if (isUnhealthy(actor)) totals.unhealthy += 1
+    if (reading === undefined) continue
+    if (reading.served !== undefined) totals.measured += 1
+    totals.served += reading.served ?? 0
+    totals.failed += reading.failed ?? 0
+    // A thread is included in the figures of its process.
+    if (reading.isThread) continue
+    totals.cpu += reading.cpu
+    totals.rss += reading.rss
+  }
+  return totals
+}
+
+export function isUnhealthy({ tone }: ActorRow): boolean {
+  return tone === 'bad' || tone === 'warn'
+}
+
+/** The resident memory of a process, or the heap of a thread. */
+export function memoryOf(reading: Reading | undefined): number | undefined {
+  return reading?.isThread ? reading.heap : reading?.rss
+}

@@ -1,0 +1,45 @@
+import { signal } from '@preact/signals'
+import { href, VIEWS } from './route.ts'
+import { toggleTheme } from './stored.ts'
+
+export const overlay = signal<'search' | 'help'>()
+
+export const KEYS = [
+  ['/', 'Search the mesh'],
+  ['1 2 3 4', 'Change the view'],
+  ['f', 'Filter this view'],
+  ['j k', 'Next or previous row'],
+  ['Enter', 'Open the row'],
+  ['t', 'Light or dark'],
+  ['Esc', 'Close, or leave a field'],
+  ['?', 'Show these keys'],
+] as const
+
+const ACTIONS = new Map<string, () => void>([
+  ['/', () => (overlay.value = 'search')],
+  ['?', () => (overlay.value = 'help')],
+  ['f', () => document.querySelector<HTMLElement>('main input')?.focus()],
+  ['j', () => moveFocus(1)],
+  ['k', () => moveFocus(-1)],
+  ['t', toggleTheme],
+  ...VIEWS.map(([view], index) => [String(index + 1), () => location.assign(href(view))] as const),
+])
+
+export function listenToKeys(): void {
+  addEventListener('keydown', (event) => {
+    if (event.ctrlKey || event.metaKey || event.altKey || document.querySelector('dialog[open]')) return
+    const { target, key } = event
+    const isField = target instanceof HTMLInputElement || target instanceof HTMLSelectElement
+    const action = isField ? key === 'Escape' && (() => target.blur()) : ACTIONS.get(key)
+    if (!action) return
+    event.preventDefault()
+    action()
+  })
+}
+
+function moveFocus(step: number): void {
+  const rows = [...document.querySelectorAll('main :is(tbody tr, li):has(a)')]
+  const row = rows[Math.max(0, rows.findIndex((one) => one.contains(document.activeElement)) + step)]
+  const link = row?.querySelector<HTMLElement>('.why') ?? row?.querySelector('a')
+  link?.focus()
+}

@@ -1,0 +1,54 @@
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { connection, events } from './state.ts'
+import { token } from './stored.ts'
+
+/** The shortest time between two runs of a query, in milliseconds. History is sealed each second. */
+const REFRESH_MS = 1_500
+/** Entries that come with no live event appear after at most this many milliseconds. */
+const IDLE_REFRESH_MS = 15_000
+/** Milliseconds to wait for more typing. */
+const TYPING_MS = 200
+
+export async function request(path: string, init: RequestInit): Promise<Response> {
+  return await fetch(path, { ...init, headers: { authorization: `Bearer ${token.peek()}` } })
+}
+
+/** @throws Error with the server's message */
+export async function post<T>(path: string, body: object, signal: AbortSignal | null = null): Promise<T> {
+  const response = await request(path, { method: 'POST', body: JSON.stringify(body), signal })
+  if (!response.ok) throw new Error(await response.text())
+  return (await response.json()) as T
+}
+
+/** Runs a query, and again after new events. The last answer stays until the next arrives. */
+export function useQuery<T>(path: string, body: object): { readonly value?: T; readonly error?: string } {
+  const [result, setResult] = useState<{ value?: T; error?: string }>({})
+  const isFirst = useRef(true)
+  const isOpen = connection.value === 'open'
+  useEffect(() => {
+    if (!isOpen) return undefined
+    const stop = new AbortController()
+    let last = { at: -Infinity, events: events.peek() }
+    const run = async (): Promise<void> => {
+      const started = performance.now()
+      if (events.peek() !== last.events || started - last.at > IDLE_REFRESH_MS) {
+        last = { at: started, events: events.peek() }
+        const next = await post<T>(path, body, stop.signal).then(
+          (value) => ({ value }),
+          (error: Error) => ({ error: error.message }),
+        )
+        if (stop.signal.aborted) return
+        setResult(next)
+      }
+      // A long history is read less often.
+      timer = setTimeout(() => void run(), Math.max(REFRESH_MS, 5 * (performance.now() - started)))
+    }
+    let timer = setTimeout(() => void run(), isFirst.current ? 0 : TYPING_MS)
+    isFirst.current = false
+    return () => {
+      stop.abort()
+      clearTimeout(timer)
+    }
+  }, [path, JSON.stringify(body), isOpen])
+  return result
+}

@@ -1,0 +1,117 @@
+import type { VNode } from 'preact'
+import type { ActorRow } from '../../messages.ts'
+import { bytes, count, duration, percent, plural, rate } from '../format.ts'
+import { isUnhealthy, memoryOf, type TreeRow } from '../hosts.ts'
+import { ActorLink, ArbiterBadge, ChosenActor, Filter, Segments } from '../parts/basics.tsx'
+import { Sparkline } from '../parts/sparkline.tsx'
+import { type Column, numeric, Table } from '../parts/table.tsx'
+import { href, route } from '../route.ts'
+import { actorMatcher } from '../search.ts'
+import { actors, hosts, now, readings, totals } from '../state.ts'
+
+const ACTORS_A_PAGE = 50
+/** Figures older than this many milliseconds are faded. */
+const STALE_MS = 30_000
+
+const COLUMNS: readonly Column<TreeRow>[] = [
+  {
+    title: 'Actor',
+    cell: ({ actor, depth }) => (
+      <span class="branch" data-depth={depth} style={{ '--depth': depth }}>
+        <ActorLink actor={actor} />
+        <ArbiterBadge id={actor.id} />
+      </span>
+    ),
+  },
+  {
+    title: 'State',
+    cell: ({ actor }) => (
+      <span class={`toned ${actor.tone}`} title={actor.silent}>
+        {actor.health}
+      </span>
+    ),
+  },
+  {
+    title: 'Host',
+    cell: ({ actor }) => (
+      <a class="muted" href={href('actors', { host: actor.root })}>
+        {actors.value.get(actor.root)?.name}
+      </a>
+    ),
+  },
+  { title: 'Groups and tags', cell: ({ actor }) => <Labels actor={actor} /> },
+  {
+    title: 'Trend',
+    cell: ({ actor }) => <Sparkline values={readings.get(actor.id)?.map(({ served }) => served) ?? []} />,
+  },
+  numeric('Served/s', ({ actor }) => actor.reading?.served, rate),
+  numeric('Made/s', ({ actor }) => actor.reading?.made, rate),
+  numeric('Failed/s', ({ actor }) => actor.reading?.failed, rate, true),
+  numeric('p99', ({ actor }) => actor.reading?.p99Ms, duration),
+  numeric('CPU', ({ actor }) => actor.reading?.cpu, percent),
+  numeric('Memory', ({ actor }) => memoryOf(actor.reading), bytes),
+  numeric('Age', ({ actor }) => now.value - actor.startedAt, duration),
+]
+
+export function ActorList(): VNode {
+  const { q, host, only, sort } = route.value.choices
+  const matches = actorMatcher(q)
+  const isWanted = ({ actor }: TreeRow): boolean =>
+    matches(actor) &&
+    (only !== 'unhealthy' || isUnhealthy(actor)) &&
+    (only !== 'failing' || Boolean(actor.reading?.failed)) &&
+    (only !== 'hosts' || actor.parent === null)
+  const all = hosts.value.flatMap(({ root, tree }) => (!host || root.id === host ? tree : []))
+  const rows = q || only || sort ? all.filter(isWanted).map(({ actor }) => ({ actor, depth: 0 })) : all
+  const { size } = actors.value
+  const { measured } = totals.value
+  return (
+    <>
+      <div class="toolbar">
+        <h1>
+          Actors{' '}
+          <small>
+            {rows.length < size && `${count(rows.length)} of `}
+            {plural(size, 'actor')}
+            {measured < size && `; ${count(measured)} measured so far`}
+          </small>
+        </h1>
+        <ChosenActor name="host" />
+        <Filter label="Filter by name, id, tag or group" />
+        <Segments
+          name="only"
+          options={[
+            ['', 'All'],
+            ['hosts', 'Hosts'],
+            ['unhealthy', 'Unhealthy'],
+            ['failing', 'Failing'],
+          ]}
+        />
+      </div>
+      <section class="card">
+        <Table
+          columns={COLUMNS}
+          rows={rows}
+          size={ACTORS_A_PAGE}
+          empty="No actor matches."
+          keyOf={({ actor }) => actor.id}
+          classOf={({ actor: { reading, silent } }) =>
+            silent || (reading && now.value - reading.at > STALE_MS) ? 'old' : ''
+          }
+        />
+      </section>
+    </>
+  )
+}
+
+export function Labels({ actor: { groups, tags } }: { actor: ActorRow }): VNode {
+  return (
+    <>
+      {[...groups.map((group) => `@${group}`), ...tags].map((q) => (
+        <a class="tag" href={href('actors', { q })}>
+          {q}
+        </a>
+      ))}
+    </>
+  )
+}

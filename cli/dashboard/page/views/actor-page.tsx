@@ -1,0 +1,254 @@
+import type { VNode } from 'preact'
+import type { ActorDetail, ActorRow, Reading } from '../../messages.ts'
+import { bytes, clock, count, duration, percent, rate } from '../format.ts'
+import { memoryOf } from '../hosts.ts'
+import { StopButton } from '../parts/acts.tsx'
+import { ActorLink, ArbiterBadge, Badge, Card, Figure } from '../parts/basics.tsx'
+import { Explanation } from '../parts/explanation.tsx'
+import { Plot, type PlotKind } from '../parts/plot.tsx'
+import { type Column, numeric, Table } from '../parts/table.tsx'
+import { href } from '../route.ts'
+import { actors, departed, detail, hello, log, now, openedId, readings } from '../state.ts'
+import { ActorList, Labels } from './actor-list.tsx'
+import { ActorLog } from './actor-log.tsx'
+
+const PLOTS: readonly PlotKind[] = [
+  {
+    title: 'Calls per second',
+    show: rate,
+    series: [
+      ['served', 'served', 'green'],
+      ['made', 'made', 'blue'],
+      ['failed', 'failed', 'red'],
+    ],
+  },
+  {
+    title: 'Latency',
+    show: duration,
+    series: [
+      ['median', 'p50Ms', 'blue'],
+      ['p99', 'p99Ms', 'amber'],
+    ],
+  },
+  {
+    title: 'Memory',
+    show: bytes,
+    series: [
+      ['process', 'rss', 'violet'],
+      ['heap', 'heap', 'blue'],
+    ],
+  },
+  { title: 'CPU', show: percent, series: [['of one core', 'cpu', 'green']] },
+]
+const FUNCTIONS: readonly Column<ActorDetail['functions'][number]>[] = [
+  {
+    title: 'Function',
+    cell: ({ id, kind }) => (
+      <>
+        <code>{id}</code> {kind !== 'value' && <span class="tag">{kind}</span>}
+      </>
+    ),
+  },
+  numeric('Calls', ({ started }) => started, count),
+  numeric('Running', ({ inFlight }) => inFlight, count),
+  numeric('Failed', ({ failed }) => failed, count, true),
+  numeric('Median', ({ p50Ms }) => p50Ms, duration),
+  numeric('p99', ({ p99Ms }) => p99Ms, duration),
+]
+const STREAMS: readonly Column<ActorDetail['streams'][number]>[] = [
+  {
+    title: 'Function',
+    cell: ({ functionId, role }) => (
+      <>
+        <span class="tag">{role}</span> <code>{functionId}</code>
+      </>
+    ),
+  },
+  { title: 'With', cell: ({ peer }) => <ActorLink actor={peer} /> },
+  {
+    title: 'Credit',
+    cell: ({ credit }) =>
+      credit.items > 0 && credit.bytes > 0 ? (
+        `${count(credit.items)} items, ${bytes(credit.bytes)}`
+      ) : (
+        <span class="warn toned">none</span>
+      ),
+  },
+  numeric('Sent', ({ sent }) => sent, count),
+  numeric('Received', ({ received }) => received, count),
+  numeric('Queued', ({ queued }) => queued, count),
+]
+const CONNECTIONS: readonly Column<ActorDetail['connections'][number]>[] = [
+  { title: 'Peer', cell: ({ peer }) => <ActorLink actor={peer} /> },
+  {
+    title: 'Through',
+    cell: ({ address, relayed }) => (
+      <span class="muted" title={address}>
+        {relayed ? 'a relay' : address.startsWith('/unix') ? 'a local socket' : address}
+      </span>
+    ),
+  },
+]
+const CHILDREN: readonly Column<ActorRow>[] = [
+  { title: 'Actor', cell: (actor) => <ActorLink actor={actor} /> },
+  numeric('Served/s', ({ reading }) => reading?.served, rate),
+  numeric('Memory', ({ reading }) => memoryOf(reading), bytes),
+]
+
+export function ActorPage(): VNode {
+  const id = openedId.value
+  if (id === undefined) return <ActorList />
+  const actor = actors.value.get(id)
+  return actor === undefined ? <Ended key={id} id={id} /> : <Running key={id} actor={actor} />
+}
+
+function Running({ actor }: { actor: ActorRow }): VNode {
+  const { id, name, tone, health, silent, startedAt, reading } = actor
+  const known = detail.value?.id === id ? detail.value : undefined
+  const children = [...actors.value.values()].filter(({ parent }) => parent === id)
+  const empty = (text: string): string => (known ? text : 'Waiting for the actor’s answer…')
+  return (
+    <>
+      <Path actor={actor} />
+      <div class="toolbar">
+        <div class="title">
+          <h1>{name}</h1>
+          <Badge tone={tone}>{health}</Badge>
+          <ArbiterBadge id={id} />
+          <span>
+            <Labels actor={actor} />
+          </span>
+        </div>
+        {!hello.value?.mayAct && (
+          <small>
+            Read-only: <code>--act</code> adds controls
+          </small>
+        )}
+        <a class="button" href={href('history', { actor: id, span: 'all' })}>
+          Its history
+        </a>
+        <StopButton actor={actor} how="drain" />
+        <StopButton actor={actor} how="cancel" />
+        <StopButton actor={actor} how="kill" />
+      </div>
+      {silent && (
+        <p class="note" role="alert">
+          {name} is busy or out of reach: {silent}
+        </p>
+      )}
+      <Plots samples={readings.get(id)} />
+      <div class="split">
+        <div class="stack">
+          <Card title="Functions">
+            <Table
+              name="functions"
+              columns={FUNCTIONS}
+              rows={known?.functions ?? []}
+              empty={empty('It exposes no functions.')}
+            />
+          </Card>
+          <ActorLog id={id} level={known?.logLevel} />
+          <Card title="Streams">
+            <Table name="streams" columns={STREAMS} rows={known?.streams ?? []} empty={empty('No stream is open.')} />
+          </Card>
+          {Boolean(known?.leftOut) && (
+            <p class="note">The actor has {count(known?.leftOut)} more streams and connections than it lists.</p>
+          )}
+        </div>
+        <div class="stack">
+          <Card title="About">
+            <dl class="facts">
+              <Figure label="Started">
+                {clock(startedAt)}, {duration(now.value - startedAt)} ago
+              </Figure>
+              {known?.facts.map(([label, value]) => (
+                <Figure label={label}>{value}</Figure>
+              ))}
+              {Boolean(reading?.patterns.length) && (
+                <Figure label="Uses">
+                  {reading?.patterns
+                    .map((one) => `${one.kind} ${one.name}`)
+                    .map((q) => (
+                      <a class="tag" href={href('pools', { q })}>
+                        {q}
+                      </a>
+                    ))}
+                </Figure>
+              )}
+            </dl>
+          </Card>
+          {children.length > 0 && (
+            <Card title="Children">
+              <Table name="children" columns={CHILDREN} rows={children} empty="" keyOf={(child) => child.id} />
+            </Card>
+          )}
+          <Card title="Connections">
+            <Table
+              name="connections"
+              columns={CONNECTIONS}
+              rows={known?.connections ?? []}
+              empty={empty('It has no connections.')}
+            />
+          </Card>
+        </div>
+      </div>
+    </>
+  )
+}
+
+function Ended({ id }: { id: string }): VNode {
+  const last = departed.value.find((one) => one.id === id)
+  const successor =
+    last &&
+    [...actors.value.values()].findLast(
+      ({ name, parent, startedAt }) => name === last.name && parent === last.parent && startedAt > last.startedAt,
+    )
+  return (
+    <>
+      <Path actor={last} />
+      <div class="toolbar">
+        <div class="title">
+          <h1>{last?.name ?? id}</h1>
+          <Badge tone="bad">not in the mesh</Badge>
+        </div>
+        {successor && (
+          <a class="button" href={href('actor', { id: successor.id })}>
+            Open the newest of this name
+          </a>
+        )}
+        <a class="button" href={href('history', { actor: id, span: 'all' })}>
+          Its history
+        </a>
+      </div>
+      <Card title="Why it ended">
+        <Explanation actor={id} />
+      </Card>
+      {readings.has(id) && <Plots samples={readings.get(id)} />}
+      {log.value.actor === id && log.value.lines.length > 0 && <ActorLog id={id} level={undefined} />}
+    </>
+  )
+}
+
+function Plots({ samples = [] }: { samples: readonly Reading[] | undefined }): VNode {
+  return (
+    <div class="cards plots">
+      {PLOTS.map((kind) => (
+        <Plot kind={kind} samples={samples} />
+      ))}
+    </div>
+  )
+}
+
+/** Links to an actor's ancestors. */
+function Path({ actor }: { actor: ActorRow | undefined }): VNode {
+  const above = new Set<ActorRow>()
+  for (let one = actor; (one = actors.value.get(one?.parent ?? '')) && !above.has(one);) above.add(one)
+  return (
+    <nav class="path" aria-label="Ancestors">
+      <a href={href('actors')}>Actors</a>
+      {[...above].reverse().map(({ id, name }) => (
+        <a href={href('actor', { id })}>{name}</a>
+      ))}
+    </nav>
+  )
+}

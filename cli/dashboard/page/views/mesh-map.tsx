@@ -1,0 +1,190 @@
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import type { Link } from '../../messages.ts'
+import { bytes, count, plural, rate } from '../format.ts'
+import { Card } from '../parts/basics.tsx'
+import { ICONS } from '../parts/icon.tsx'
+import { useWidth } from '../parts/use-width.ts'
+import { href } from '../route.ts'
+import { arbiter, departedHosts, hosts, links } from '../state.ts'
+import { curveBetween, layOut, type MapLayout, type PlacedHost, type Point, TREE_WIDTH } from './map-layout.ts'
+
+const MAX_DRAWN_LINKS = 150
+/** Links are labelled and animated only when there are few. */
+const MAX_LABELLED_LINKS = 8
+const ROW_HEIGHT = 26
+const LETTER_WIDTH = 7
+
+/** Hosts with their trees, and the traffic between them. Pointing at a host shows only its links. */
+export function MeshMap(): VNode {
+  const [box, width] = useWidth()
+  const [pointed, setPointed] = useState<string>()
+  const layout = layOut([...hosts.value, ...departedHosts.value], width)
+  const places = new Map(layout.hosts.map((host) => [host.root.id, host]))
+  const only = places.has(pointed ?? '') ? pointed : undefined
+  const all = links.value.filter(
+    ({ from, to }) => places.has(from) && places.has(to) && (!only || only === from || only === to),
+  )
+  const drawn = all.slice(0, MAX_DRAWN_LINKS).map((link) => {
+    const [from, to] = [places.get(link.from)!, places.get(link.to)!]
+    return { ...link, ...curveBetween(from, to), title: `${from.root.name} and ${to.root.name}` }
+  })
+  // A fixed order, because moving an element restarts its animation.
+  drawn.sort((a, b) => (a.path < b.path ? -1 : 1))
+  const isFew = drawn.length <= MAX_LABELLED_LINKS
+  const traffic = all.length === 0 ? 'no traffic' : `${bytes(all.reduce((sum, link) => sum + link.bytes, 0))}/s`
+  const cut = all.length > drawn.length ? `; the busiest ${drawn.length} of ${count(all.length)} links are drawn` : ''
+  return (
+    <Card
+      title="Mesh"
+      aside={
+        <small>
+          {traffic} between hosts{cut}
+        </small>
+      }
+    >
+      <div class="map" ref={box}>
+        <svg height={layout.height} viewBox={`${-width / 2} ${-layout.height / 2} ${width} ${layout.height}`}>
+          {drawn.map((link) => (
+            <g key={link.from + link.to} class="link">
+              <title>{`${link.title}: ${rate(link.calls)} calls/s, ${bytes(link.bytes)}/s`}</title>
+              <path d={link.path} stroke-width={1 + (isFew ? 8 : 1.5) * Math.sqrt(link.bytes / all[0]!.bytes)} />
+              {isFew && <path class="flow" d={link.path} />}
+            </g>
+          ))}
+          {isFew && width > 500 && drawn.map((link) => <LinkLabel link={link} at={link.label} />)}
+          {layout.hosts.map((host) => (
+            <g key={host.root.id} transform={`translate(${host.x} ${host.y})`}>
+              {layout.treeRows > 0 && <Tree host={host} rows={layout.treeRows} />}
+              <HostNode host={host} layout={layout} onPoint={setPointed} />
+            </g>
+          ))}
+        </svg>
+      </div>
+    </Card>
+  )
+}
+
+function LinkLabel({ link, at }: { link: Link; at: Point }): VNode {
+  const text = link.calls >= 1 ? `${rate(link.calls)} calls/s` : `${bytes(link.bytes)}/s`
+  const width = text.length * 5.6 + 16
+  return (
+    <g class="label" transform={`translate(${at.x} ${at.y})`}>
+      <rect x={-width / 2} y={-10} width={width} height={20} rx={10} />
+      <text>{text}</text>
+    </g>
+  )
+}
+
+interface HostNodeProps {
+  readonly host: PlacedHost
+  readonly layout: MapLayout
+  readonly onPoint: (id: string | undefined) => void
+}
+
+function HostNode({ host, layout: { radius, labels }, onPoint }: HostNodeProps): VNode {
+  const { root, tree, totals, angle } = host
+  const isArbiter = arbiter.value?.id === root.id && root.tone !== 'bad'
+  const isGone = root.health === 'gone'
+  const tone = isArbiter ? 'arbiter' : root.tone !== 'bad' && totals.unhealthy > 0 ? 'warn' : root.tone
+  const role = isArbiter ? `arbiter, term ${arbiter.value?.term}` : plural(tree.length, 'actor')
+  const note = root.tone === 'bad' ? root.health : role
+  const isLeft = Math.cos(angle) < 0
+  // Names go on the outer side, away from the links.
+  const nameY = host.y < -1 ? -radius - 35 : radius + 20
+  return (
+    <a
+      class={`node ${tone} ${isGone ? 'gone' : ''}`}
+      href={href('actor', { id: root.id })}
+      onMouseEnter={() => onPoint(root.id)}
+      onMouseLeave={() => onPoint(undefined)}
+      onFocus={() => onPoint(root.id)}
+      onBlur={() => onPoint(undefined)}
+    >
+      <title>{`${root.name}: ${note}`}</title>
+      {isArbiter && <circle class="pulse" r={radius} />}
+      <circle class="halo" r={radius * 1.28} />
+      <circle class="disc" r={radius} />
+      {radius >= 10 && (
+        <path
+          class="icon"
+          d={ICONS[isGone ? 'close' : isArbiter ? 'crown' : 'host']}
+          transform={`scale(${radius / 17}) translate(-8 -8)`}
+        />
+      )}
+      {labels === 'below' && (
+        <>
+          <text class="name" y={nameY}>
+            {fit(root.name, 16)}
+          </text>
+          <text class="role" y={nameY + 16}>
+            {note}
+          </text>
+        </>
+      )}
+      {labels === 'radial' && (
+        <text
+          class="radial"
+          transform={`rotate(${(angle * 180) / Math.PI + (isLeft ? 180 : 0)})`}
+          x={(radius + 7) * (isLeft ? -1 : 1)}
+          text-anchor={isLeft ? 'end' : 'start'}
+        >
+          {fit(root.name, 11)}
+        </text>
+      )}
+    </a>
+  )
+}
+
+/** A host's descendants, fanned out on its outer side. Deeper actors hang below their parents. */
+function Tree({ host: { root, tree, x: hostX }, rows }: { host: PlacedHost; rows: number }): VNode {
+  const side = hostX < -1 ? -1 : 1
+  const shown = tree.slice(1, tree.length - 1 > rows ? rows : undefined)
+  const more = tree.length - 1 - shown.length
+  const place = (index: number, depth: number): Point => ({
+    x: side * (78 + 18 * Math.min(depth, 4)),
+    y: (index - (shown.length + Math.sign(more) - 1) / 2) * ROW_HEIGHT,
+  })
+  const places = new Map(shown.map(({ actor, depth }, index) => [actor.id, place(index, depth)]))
+  const twig = ({ x, y }: Point, parent?: Point): VNode => (
+    <path
+      class="twig"
+      d={
+        parent
+          ? `M${parent.x} ${parent.y + 5}V${y - 8}q0 8 ${side * 8} 8H${x}`
+          : `M${side * 25} 0C${x * 0.75} 0 ${x * 0.6} ${y} ${x} ${y}`
+      }
+    />
+  )
+  const leaf = ({ x, y }: Point, text: string): VNode => (
+    <>
+      <circle cx={x} cy={y} r={4.5} />
+      <text x={x + side * 12} y={y} text-anchor={side < 0 ? 'end' : 'start'}>
+        {fit(text, Math.floor((TREE_WIDTH - 16 - Math.abs(x)) / LETTER_WIDTH))}
+      </text>
+    </>
+  )
+  return (
+    <>
+      {shown.map(({ actor }) => twig(places.get(actor.id)!, places.get(actor.parent ?? '')))}
+      {shown.map(({ actor: { id, name, tone, health } }) => (
+        <a key={id} class={`leaf ${tone}`} href={href('actor', { id })} data-actor={id}>
+          <title>{`${name}: ${health}`}</title>
+          {leaf(places.get(id)!, name)}
+        </a>
+      ))}
+      {more > 0 && (
+        <a class="leaf dim" href={href('actors', { host: root.id })}>
+          {twig(place(shown.length, 1))}
+          {leaf(place(shown.length, 1), `${count(more)} more`)}
+        </a>
+      )}
+    </>
+  )
+}
+
+/** Shortens a name in the middle, because names of hosts and workers often differ only at the end. */
+function fit(text: string, most: number): string {
+  const letters = Array.from(text)
+  return letters.length <= most ? text : `${letters.slice(0, most - 5).join('')}…${letters.slice(-4).join('')}`
+}

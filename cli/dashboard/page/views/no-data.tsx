@@ -1,0 +1,51 @@
+import type { VNode } from 'preact'
+import { Empty } from '../parts/basics.tsx'
+import { href } from '../route.ts'
+import { connection, hello, refusal, status } from '../state.ts'
+import { takeToken, token } from '../stored.ts'
+
+export function Locked(): VNode {
+  const unlock = (event: SubmitEvent): void => {
+    event.preventDefault()
+    takeToken(new FormData(event.target as HTMLFormElement).get('token') as string)
+  }
+  return (
+    <Empty icon="lock" title={token.value === '' ? 'This dashboard needs its token' : 'The token is not valid'}>
+      <p>Paste the address that the command printed. Its token changes at each start.</p>
+      <form class="toolbar" onSubmit={unlock}>
+        <input
+          type="password"
+          name="token"
+          aria-label="Address or token"
+          placeholder="Address or token"
+          autocomplete="off"
+          required
+        />
+        <button>Unlock</button>
+      </form>
+    </Empty>
+  )
+}
+
+export function NoMesh(): VNode {
+  if (connection.value === 'lost')
+    return (
+      <Empty icon="alert" title="Disconnected">
+        <p>
+          {refusal.value ?? 'The dashboard’s server does not answer. Check that its command is running'}. Reconnecting…
+        </p>
+      </Empty>
+    )
+  if (status.value.state !== 'unreachable') return <p class="nothing">Connecting…</p>
+  const mesh = hello.value?.mesh
+  return (
+    <Empty icon="host" title={`No host of “${mesh}” answers`}>
+      <p>Start a program in this mesh, or a host peer. It will appear here.</p>
+      <code>greenroom up --mesh {mesh}</code>
+      <a class="button" href={href('history', { span: 'all' })}>
+        Read this machine’s history
+      </a>
+      <small>{status.value.why}</small>
+    </Empty>
+  )
+}

@@ -1,0 +1,121 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { cancelScope, failAfter } from '../../index.ts'
+import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { type MeshView, openMeshView } from '../mesh/mesh-view.ts'
+import { explainEnd } from './explain-end.ts'
+import { HttpError } from './guard.ts'
+import { MeshFeed } from './mesh-feed.ts'
+import type { ActRequest, Focus, TimelineQuery } from './messages.ts'
+import { PageStream } from './page-stream.ts'
+import { performAct } from './perform-act.ts'
+import { ACT, FOCUS, readBody, TIMELINE, WHY } from './read-request.ts'
+import { readTimeline } from './read-timeline.ts'
+
+/** Pages that are visible at once. */
+export const MAX_DASHBOARD_PAGES = 32
+/** History queries and acts that run at once. */
+export const MAX_DASHBOARD_TASKS = 16
+/** Milliseconds that a history query may take. */
+export const DASHBOARD_QUERY_MS = 60_000
+
+export interface DashboardOptions {
+  readonly mesh: string
+  /** Whether pages may stop actors and set log levels. */
+  readonly act: boolean
+  /** Milliseconds between two polls. */
+  readonly intervalMs: number
+  /** Connects to a mesh that has no files on this machine, and so no history. Default: by the name of the mesh. */
+  readonly connect?: (() => Promise<MeshView>) | undefined
+}
+
+/** Answers the requests that have passed the guard. None of them takes a URL, a path or a module. */
+export class Routes {
+  readonly #options: DashboardOptions
+  readonly #pages = new Map<string, PageStream>()
+  #feed: MeshFeed | undefined
+  #tasks = 0
+
+  constructor(options: DashboardOptions) {
+    this.#options = options
+  }
+
+  /** Returns the JSON to send, unless it has streamed the response. @throws HttpError */
+  async answer(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
+    const { mesh, act, connect } = this.#options
+    const stored = connect === undefined ? mesh : undefined
+    switch (`${request.method} ${request.url}`) {
+      case 'GET /live':
+        return await this.#stream(response)
+      case 'POST /focus': {
+        const focus = await readBody<Focus>(request, FOCUS, 'page', 'visible')
+        return this.#pages.get(focus.page)?.focusOn(focus)
+      }
+      case 'POST /history': {
+        const query = await readBody<TimelineQuery>(request, TIMELINE)
+        return await this.#query(response, async () => await readTimeline(stored, this.#feed?.events() ?? [], query))
+      }
+      case 'POST /why': {
+        const { actor } = await readBody<{ actor: string }>(request, WHY, 'actor')
+        return await this.#query(response, async () => await explainEnd(stored, this.#feed?.events() ?? [], actor))
+      }
+      case 'POST /act':
+        if (!act) throw new HttpError(403, 'this dashboard is read-only: start it with --act')
+        return await this.#act(await readBody<ActRequest>(request, ACT, 'act', 'actor'))
+      default:
+        throw new HttpError(404, 'there is no such route')
+    }
+  }
+
+  /** The first page starts the feed, and the last one stops it. */
+  async #stream(response: ServerResponse): Promise<void> {
+    if (this.#pages.size >= MAX_DASHBOARD_PAGES)
+      throw new HttpError(503, `${MAX_DASHBOARD_PAGES} pages are open already: close one`)
+    const { mesh, act, intervalMs } = this.#options
+    const feed = (this.#feed ??= new MeshFeed(async () => await this.#connect(), intervalMs, this.#pages))
+    const page = new PageStream(feed, response)
+    this.#pages.set(page.id, page)
+    try {
+      await whileOpen(response, async () => await page.run(mesh, act))
+    } finally {
+      this.#pages.delete(page.id)
+      if (this.#pages.size === 0) {
+        this.#feed = undefined
+        await feed.stop()
+      }
+    }
+  }
+
+  /** An act has its own connection, so that it goes on when its page is hidden. */
+  async #act(request: ActRequest): Promise<unknown> {
+    return await this.#task(async () => {
+      await using meshView = await this.#connect()
+      return { message: await performAct(meshView, request) }
+    })
+  }
+
+  async #query(response: ServerResponse, read: () => Promise<unknown>): Promise<unknown> {
+    return await this.#task(() => whileOpen(response, () => failAfter(DASHBOARD_QUERY_MS, read)))
+  }
+
+  async #task(body: () => Promise<unknown>): Promise<unknown> {
+    if (this.#tasks >= MAX_DASHBOARD_TASKS)
+      throw new HttpError(503, `${MAX_DASHBOARD_TASKS} queries and acts are running: try again later`)
+    this.#tasks += 1
+    return await body().finally(() => (this.#tasks -= 1))
+  }
+
+  /** Not cancellable, because a cancelled attempt would leave its observer connected. */
+  async #connect(): Promise<MeshView> {
+    const { mesh, connect = async () => await openMeshView(mesh) } = this.#options
+    return await outsideScopes(connect)
+  }
+}
+
+/** Cancels the body when the browser closes the request. */
+async function whileOpen(response: ServerResponse, body: () => Promise<unknown>): Promise<unknown> {
+  const { value } = await cancelScope(async (scope) => {
+    response.once('close', () => scope.cancel('the page has closed'))
+    return response.destroyed ? undefined : await body()
+  })
+  return value
+}

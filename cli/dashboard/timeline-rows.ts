@@ -1,0 +1,92 @@
+// Turns live events and history entries into rows of the timeline.
+import type { HistoryEntry, MeshEvent } from '../../index.ts'
+import { isRef } from '../../nursery/events/observed.ts'
+import type { Repeat } from '../model/repeats.ts'
+import { describeEntry } from '../output/show-entry.ts'
+import { showEvent } from '../output/show-event.ts'
+import { showRef, visible } from '../output/text.ts'
+import { refOf } from './actor-rows.ts'
+import type { Ref, TimelineRow, Tone } from './messages.ts'
+
+/** A row's kind is its type, or its type and main detail. */
+const KINDS: Readonly<Record<Exclude<Tone, 'dim'>, readonly string[]>> = {
+  bad: ['error', 'lost', 'forced', 'restarting', 'breach', 'conflict', 'down dead', 'ended failed', 'act kill'],
+  warn: ['act', 'suspected', 'accused', 'silent', 'lagged', 'gap', 'claimLost', 'banned', 'electorate', 'seedLost'],
+  good: ['up', 'started', 'spawned', 'refuted'],
+  arbiter: ['arbiter', 'stands'],
+}
+const TONES = new Map(Object.entries(KINDS).flatMap(([tone, kinds]) => kinds.map((kind) => [kind, tone as Tone])))
+const ENDINGS = new Set([
+  'ended',
+  'down',
+  'lost',
+  'restarting',
+  'forced',
+  'cancel',
+  'stopping',
+  'act kill',
+  'act cancel',
+  'act drain',
+])
+
+const rows = new WeakMap<MeshEvent, TimelineRow>()
+let serial = 0
+
+export function entryRow(entry: HistoryEntry): TimelineRow {
+  const { id, at, type, subject, act, what, data } = entry
+  const parts = withLinks(describeEntry(entry), entry)
+  return { id, at, parts, ...classify(type, act ?? what, subject, Number(data?.['term'])) }
+}
+
+export function eventRow(event: MeshEvent, repeat: Repeat | undefined): TimelineRow {
+  let row = rows.get(event)
+  if (row === undefined) {
+    const { act, outcome, why, child, target, actor, term } = event as unknown as Record<string, unknown>
+    row = {
+      id: `${Math.round(event.at)}-${String(serial++).padStart(12, '0')}`,
+      at: event.at,
+      parts: withLinks(sentenceOf(event), event),
+      ...classify(event.type, String(act ?? outcome ?? why), [child, target, actor].find(isRef), Number(term)),
+    }
+    rows.set(event, row)
+  }
+  return repeat === undefined ? row : { ...row, parts: [...row.parts, ` (${repeat.times} times)`] }
+}
+
+function sentenceOf(event: MeshEvent): string {
+  if (event.type !== 'arbiter') return showEvent(event)
+  if (event.actor === undefined) return `there is no arbiter after term ${event.term}`
+  return `${showRef(event.actor)} is the ${event.provisional ? 'provisional ' : ''}arbiter in term ${event.term}`
+}
+
+function classify(
+  type: string,
+  detail: string | undefined,
+  subject: Ref | undefined,
+  term: number,
+): Omit<TimelineRow, 'id' | 'at' | 'parts'> {
+  const kind = `${type} ${detail}`
+  return {
+    type: visible(type),
+    tone: TONES.get(kind) ?? TONES.get(type) ?? 'dim',
+    // Tasks, and actors that never started, have no id.
+    ended: ENDINGS.has(kind) || ENDINGS.has(type) ? subject?.id || subject?.name : undefined,
+    elected: type === 'arbiter' && subject !== undefined ? { ...refOf(subject), term } : undefined,
+  }
+}
+
+/** Splits a sentence at the actors that the fields of its source name. */
+function withLinks(sentence: string, source: MeshEvent | HistoryEntry): TimelineRow['parts'] {
+  let parts: (string | Ref)[] = [sentence]
+  for (const [field, ref] of Object.entries(source)) {
+    if (!isRef(ref) || ref.id === '') continue
+    // An operator is no member, and so has no page.
+    const link = source.type === 'act' && field === 'by' ? refOf(ref).name : refOf(ref)
+    parts = parts.flatMap((part) =>
+      typeof part === 'string'
+        ? part.split(showRef(ref)).flatMap((text, i) => (i === 0 ? [text] : [link, text]))
+        : [part],
+    )
+  }
+  return parts.filter((part) => part !== '')
+}
