@@ -1,0 +1,163 @@
+import { Cancelled, type NotGranted } from '../../node/errors/errors.ts'
+import { decide, type Decision, type Permit, type Principal, refusal, shellQuote } from '../../rpc/access/decide.ts'
+import type { Guard } from '../../rpc/access/guard.ts'
+import { type Need, needsOfCall } from '../../rpc/access/needs.ts'
+import { covers, type Right } from '../../rpc/access/rights.ts'
+import type { Task } from '../../rpc/callee/task.ts'
+import { exposedAs } from '../../rpc/functions/exposed.ts'
+import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import { requesterOf } from '../runtime/requester.ts'
+import type { RuntimeOptions } from '../runtime/runtime-options.ts'
+import type { Chain } from './format/chain.ts'
+import { verifyShown } from './format/shown-grants.ts'
+import type { Authority, GrantPolicy, GrantState } from './grant-state.ts'
+import { hostedOwners } from './hosted-owners.ts'
+import { recordRefusal } from './record-access.ts'
+
+interface KnownPeer {
+  readonly isOwnTree: boolean
+  readonly chains: readonly Chain[]
+  /** Allowed calls of exposed functions, so that the hot path is two look-ups and a clock read. */
+  readonly calls: Map<string, { readonly needs: readonly Need[]; readonly expires: number }>
+}
+
+const OWN_TREE: Principal = { role: 'own tree', permits: [] }
+
+/** Knows what each peer of one actor has shown, and asks `decide` about its requests. */
+export class GrantGuard implements Guard {
+  /** Set once the actor has booted. Requests can arrive earlier. */
+  runtime: ActorRuntime | undefined
+  /** Called when a peer may have gained or lost a right. */
+  onChange: () => void = () => {}
+  /** An open root guards only the topics that it holds grants for, or any member could use those through it. */
+  topicRights: readonly Right[] = []
+  readonly revoked: Map<string, string>
+  readonly #options: RuntimeOptions
+  readonly #state: GrantState
+  readonly #authorities: readonly Authority[]
+  readonly #peers = new Map<string, KnownPeer>()
+  #reviewedAt = Date.now()
+
+  /** @param authorities the keys to honour, which an open root has too */
+  constructor(options: RuntimeOptions, state: GrantState, authorities: readonly Authority[]) {
+    this.#options = options
+    this.#state = state
+    this.#authorities = authorities
+    this.revoked = new Map(state.revoked)
+  }
+
+  get isRequired(): boolean {
+    return this.#state.authorities.length > 0
+  }
+
+  greet(peer: string, isOwnTree: boolean, grants: unknown): void {
+    const before = this.#peers.get(peer)
+    isOwnTree ||= before?.isOwnTree === true
+    const chains = isOwnTree ? [] : verifyShown(grants, peer, this.#options.mesh, this.#authorities)
+    this.#peers.set(peer, { isOwnTree, chains, calls: new Map() })
+    if (chains.length + (before?.chains.length ?? 0) > 0) this.review()
+  }
+
+  admit(task: Task, functionId: string, args: readonly unknown[]): void {
+    const calls = this.#peers.get(task.peer)?.calls
+    let call = calls?.get(functionId)
+    if (call === undefined || (call.expires !== Infinity && call.expires <= Date.now())) {
+      const needs = [...new Set(needsOfCall(functionId, args))]
+      const expires = needs.reduce((first, need) => Math.min(first, this.require(task.peer, need)), Infinity)
+      call = { needs, expires }
+      if (exposedAs(functionId) !== undefined) calls?.set(functionId, call)
+    }
+    task.needs = call.needs
+  }
+
+  /** Returns when the right expires. */
+  require(peer: string, need: Need): number {
+    const decision = this.#decide(peer, need)
+    if (!decision.allowed) throw this.#refuse(peer, need, decision)
+    return decision.permit?.expires ?? Infinity
+  }
+
+  allows(peer: string, need: Need): boolean {
+    return this.#decide(peer, need).allowed
+  }
+
+  /** Like {@link require}, but returns the refusal. */
+  check(peer: string, need: Need): NotGranted | undefined {
+    const decision = this.#decide(peer, need)
+    return decision.allowed ? undefined : this.#refuse(peer, need, decision)
+  }
+
+  revoke(revoked: GrantPolicy['revoked']): void {
+    for (const [id, why] of revoked) this.revoked.set(id, why)
+  }
+
+  /** Decides again on all running calls. One that another grant covers goes on. */
+  review(): void {
+    this.#reviewedAt = Date.now()
+    for (const [peer, { isOwnTree, calls }] of this.#peers) {
+      if (isOwnTree) continue
+      calls.clear()
+      for (const task of this.runtime?.rpc.tasksOf(peer) ?? [])
+        for (const need of task.needs ?? []) {
+          const cause = task.cancelled ? undefined : this.check(peer, need)
+          if (cause !== undefined) task.cancel(new Cancelled(this.#options.name, cause.message, { cause }))
+        }
+    }
+    this.onChange()
+  }
+
+  /** Ends the calls of expired grants, and forgets departed peers. Topics and placements outlive a lane. */
+  sweep({ rpc, discovery }: ActorRuntime): void {
+    const hasJustExpired = ({ expires }: Chain): boolean => expires > this.#reviewedAt && expires <= Date.now()
+    let hasChanged = false
+    for (const [peer, { chains }] of this.#peers) {
+      const isGone = discovery.state.registry.get(peer) === undefined && rpc.tasksOf(peer) === undefined
+      if (isGone) this.#peers.delete(peer)
+      hasChanged ||= chains.some((chain) => isGone || hasJustExpired(chain))
+    }
+    if (hasChanged) this.review()
+  }
+
+  #decide(peer: string, need: Need): Decision {
+    const isGuarded = this.isRequired || this.topicRights.some((right) => covers(right, need as Right))
+    return isGuarded ? decide(this.#principal(peer), need, Date.now()) : { allowed: true }
+  }
+
+  #principal(peer: string): Principal {
+    const { identity, owner, root, allowDebug } = this.#options
+    if (this.#peers.get(peer)?.isOwnTree === true || peer === identity.peerId || peer === owner?.id) return OWN_TREE
+    if (peer === root && this.#state.trustsRoot) return OWN_TREE
+    const permits = this.#permitsOf(peer)
+    const imply = (...can: Right[]): void => void permits.push({ id: '', can, expires: Infinity })
+    // A host passes its injected faults on to the actors that it hosts.
+    if (peer === root) imply('chaos')
+    const child = this.runtime?.children.find(peer)
+    if (child?.host !== undefined) imply('call *')
+    // A placed actor that stops in the debugger holds its owner's timers. With allowDebug this right would be a login.
+    if (child?.host !== undefined && allowDebug !== true) imply('debug')
+    const hostedFor = child && hostedOwners.get(child)
+    if (hostedFor === identity.peerId || this.#peers.get(hostedFor ?? '')?.isOwnTree === true) return OWN_TREE
+    return { role: 'member', permits: hostedFor === undefined ? permits : [...permits, ...this.#permitsOf(hostedFor)] }
+  }
+
+  #permitsOf(peer: string): Permit[] {
+    return (this.#peers.get(peer)?.chains ?? []).map(({ links, can, expires }) => {
+      const revoked = links.find(({ id }) => this.revoked.has(id))
+      // Users know the ids of the links that they signed, not of those that a holder adds to show a grant.
+      const { id } = revoked ?? links.find((link) => link.expires === expires)!
+      const why = this.revoked.get(id)
+      return { id, can, expires, ended: revoked && `was revoked${why ? `: ${why}` : ''}` }
+    })
+  }
+
+  #refuse(peer: string, need: Need, decision: Decision): NotGranted {
+    const root = this.runtime?.discovery.state.registry.get(peer)?.root
+    const at = shellQuote(this.#authorities[0]!.name)
+    const machine = "the id that 'greenroom can' prints on the caller's machine"
+    const error = refusal(need, decision, (right) =>
+      `on the machine of ${at}, run: greenroom grant ${root ?? 'ID'} ${right} --at ${at} --mesh ${this.#options.mesh} ` +
+      (root === undefined ? `(ID is ${machine})` : `(unless the caller keeps its identity, use ${machine})`))
+    recordRefusal(this.runtime?.history, requesterOf(this.runtime?.discovery, peer, 'an observer'), error)
+    return error
+  }
+}

@@ -1,0 +1,37 @@
+import type { ActorRef } from '../../node/errors/errors.ts'
+import type { GrantInfo } from './grant-info.ts'
+
+/** Options that all grant functions take. */
+export interface GrantMeshOptions {
+  /** Default: the current actor's mesh, or `GREENROOM_MESH` outside an actor. */
+  readonly mesh?: string
+}
+
+/** Options for `issueGrant`. */
+export interface GrantOptions extends GrantMeshOptions {
+  /** The holder: a machine's id, for all its programs and commands; a root's peer id, for its tree; or one actor's. */
+  readonly to: string
+  /** Rights such as `'call shop#price'`, `'call shop#*'`, `'subscribe prices'` or `'see'`. */
+  readonly can: string | readonly string[]
+  /** Up to ten years. Default 30 days. A grant that is passed on ends with its source at the latest. */
+  readonly expiresInMs?: number
+  /** The name of the root that honours it, or `'*'` for all on this machine. Default: the current root, or else `'*'`. */
+  readonly at?: string
+  /** The id or text of a grant that is held here. The new grant passes on part of it. */
+  readonly from?: string
+}
+
+/** The result of `issueGrant`. */
+export interface IssuedGrant extends GrantInfo {
+  /** One line for `acceptGrant`. It is no secret, because only its holder can use it. */
+  readonly text: string
+  /** Whether the holder was running and has received it. */
+  readonly delivered: boolean
+}
+
+/** The result of `revokeGrant`. */
+export interface RevokedGrants {
+  readonly revoked: readonly GrantInfo[]
+  /** Running roots that did not confirm. They fetch the revocation later. */
+  readonly untold: readonly ActorRef[]
+}

@@ -1,0 +1,30 @@
+/** A key whose grants a tree honours, and the root name that they may be limited to. */
+export interface Authority {
+  readonly key: string
+  readonly name: string
+}
+
+/** Whom an actor answers. A placed actor has its owner's policy as well as its host's. */
+export interface GrantPolicy {
+  /** Empty in an open tree. */
+  readonly authorities: readonly Authority[]
+  readonly revoked: readonly (readonly [id: string, why: string])[]
+}
+
+/** What an actor inherits from its parent. */
+export interface GrantState extends GrantPolicy {
+  /** The tree's grants, each passed on to the tree's signing key. */
+  readonly held: readonly Uint8Array[]
+  /** Whether the root requires grants. An open host relays anybody's calls, so its actors cannot trust it. */
+  readonly trustsRoot: boolean
+}
+
+export const NO_GRANTS: GrantState = { authorities: [], revoked: [], held: [], trustsRoot: false }
+
+/** Adds an owner's policy to a host's. The host's own grants stay with it. */
+export function hostedState(host: GrantState | undefined, owner: GrantPolicy | undefined): GrantState | undefined {
+  const policies = [host ?? NO_GRANTS, owner ?? NO_GRANTS]
+  const authorities = policies.flatMap((policy) => policy.authorities)
+  if (authorities.length === 0) return undefined
+  return { authorities, revoked: policies.flatMap(({ revoked }) => revoked), held: [], trustsRoot: host?.trustsRoot === true }
+}

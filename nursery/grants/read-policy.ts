@@ -1,0 +1,23 @@
+import { MAX_NAME_BYTES } from '../../node/input/actor-name.ts'
+import * as option from '../../node/input/option-types.ts'
+import type { OptionType } from '../../node/input/read-options.ts'
+import type { GrantPolicy } from './grant-state.ts'
+
+const text = option.string(MAX_NAME_BYTES)
+
+export const revokedType: OptionType<GrantPolicy['revoked']> = option.list((entry, path) => {
+  const [id, why] = option.list(text, 2)(entry, path)
+  return [text(id, path), text(why, path)] as const
+})
+
+/** Validates the policy in a spawn order. @throws InvalidArgument */
+export function readPolicy(given: unknown): GrantPolicy {
+  const { authorities, revoked } = option.record(given, 'grants') ?? {}
+  return {
+    authorities: option.list((entry, path) => {
+      const { key, name } = option.record(entry, path) ?? {}
+      return { key: text(key, path), name: text(name, path) }
+    }, 256)(authorities, 'grants.authorities'),
+    revoked: revokedType(revoked, 'grants.revoked'),
+  }
+}
