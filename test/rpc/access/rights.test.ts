@@ -1,0 +1,82 @@
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { InvalidArgument } from '../../../index.ts'
+import { decide, type Principal, refusal } from '../../../rpc/access/decide.ts'
+import { BUILTIN_NEEDS, FRAME_NEEDS, needsOfCall } from '../../../rpc/access/needs.ts'
+import { isRights, parseRights } from '../../../rpc/access/rights.ts'
+import { BUILTINS } from '../../../rpc/functions/builtins.ts'
+import * as protocol from '../../../rpc/wire/protocol.ts'
+
+test.each([
+  [' Call  shop#price ', ['call shop#price']],
+  ["'call @acme/shop/api#*', 'see',", ['call @acme/shop/api#*', 'see']],
+  ['observe\r\npublish a,b', ['see', 'logs', 'publish a,b']],
+  ['call shop#price,call shop#*', ['call shop#*']],
+  ['subscribe cafe\u0301', ['subscribe caf\u00e9']],
+])('reads the rights %j', (text, rights) => {
+  expect(parseRights(text)).toEqual(rights)
+})
+
+test.each([
+  ['', 'at least one right'],
+  ['kill', 'level, end'],
+  ['call', 'quote both words'],
+  ['call shop', 'name one function'],
+  ['call shop#a,shop#b', 'name one function'],
+  ['call *#price', 'may only come last'],
+  ['end till', 'takes no target'],
+  ['call greenroom#kill', 'built-in'],
+  [7, 'must be rights'],
+])('explains why %j is not a right', (text, advice) => {
+  expect(() => parseRights(text)).toThrow(advice)
+})
+
+test('any text gives canonical rights or InvalidArgument', () => {
+  const unit = fc.constantFrom('call ', 'publish ', 'see', 'all', 'a', '#', '*', ',', ' ', '\n', "'", '\ud800', '\u0301')
+  const isHandled = (verb: string, text: string): boolean => {
+    try {
+      return isRights(parseRights(verb + text))
+    } catch (error) {
+      return error instanceof InvalidArgument
+    }
+  }
+  expect(fc.check(fc.property(unit, fc.string({ unit, maxLength: 6 }), isHandled), { seed: 29, numRuns: 2_000 }).counterexample).toBeNull()
+})
+
+function typesKnownTo(parse: (frame: unknown) => unknown): number[] {
+  return Array.from({ length: 256 }, (_, type) => type).filter((type) => {
+    try {
+      return parse([type, 1]) !== undefined
+    } catch (error) {
+      return !String(error).includes('unknown to this version')
+    }
+  })
+}
+
+test('every frame type has a right, or belongs to a call that was checked', () => {
+  const { RESULT, FAILURE, LARGE_OUTCOME, REFUSAL, KINSHIP_BACK } = protocol
+  const { HELLO, ITEM, CREDIT, END, STARTED, PIECE, BROKEN, ITEMS, PING, PONG, RECLAIM, RETURN } = protocol
+  expect(typesKnownTo(protocol.parseRequest)).toEqual(Object.keys(FRAME_NEEDS).map(Number))
+  expect(typesKnownTo(protocol.parseReply)).toEqual([RESULT, FAILURE, LARGE_OUTCOME, REFUSAL, KINSHIP_BACK])
+  expect(typesKnownTo(protocol.parseStreamFrame)).toEqual([HELLO, ITEM, CREDIT, END, STARTED, PIECE, BROKEN, ITEMS, PING, PONG, RECLAIM, RETURN])
+})
+
+test('every built-in has a right, and only these need no grant', () => {
+  const names = Object.keys(BUILTINS).sort()
+  const openTo = (role: Principal['role'], needsOf: (id: string) => ReturnType<typeof needsOfCall>): string[] =>
+    names.filter((name) => needsOf(`greenroom#${name}`).every((need) => decide({ role, permits: [] }, need, 0).allowed))
+  expect(Object.keys(BUILTIN_NEEDS).sort()).toEqual(names)
+  expect(openTo('guest', (id) => needsOfCall(id, [['x']]))).toEqual(['ping'])
+  expect(openTo('member', (id) => needsOfCall('greenroom#call', [id, 'me', ['x']]))).toEqual([])
+  expect(openTo('member', (id) => needsOfCall(id, [['x']]))).toEqual(['bans', 'debugEnrol', 'drainTree', 'grantOffer', 'grantRevocations', 'grantUpdate', 'historyCopy', 'look', 'memberDraining', 'ping', 'topicDeliver', 'topicInterest', 'witness'])
+})
+
+test('the right to see does not include log lines', () => {
+  expect(needsOfCall('greenroom#observe', [{ events: true, level: 'silent' }])).toEqual(['see'])
+  expect(needsOfCall('greenroom#observe', [{ events: true, level: 'info' }])).toEqual(['see', 'logs'])
+})
+
+test('a refusal says when the nearest grant expired', () => {
+  const decision = decide({ role: 'member', permits: [{ id: 'g', can: ['end'], expires: 0 }] }, 'end', 0)
+  expect(refusal('end', decision, (right) => `ask for ${right}`).message).toBe("the right 'end' is missing (grant g expired at 1970-01-01T00:00:00.000Z): ask for 'end'")
+})
