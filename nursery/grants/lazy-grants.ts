@@ -1,8 +1,6 @@
 import type { NotGranted } from '../../node/errors/errors.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { Need } from '../../rpc/access/needs.ts'
-import type { Target } from '../../rpc/caller/target.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { RuntimeOptions } from '../runtime/runtime-options.ts'
 import type { ActorGrants } from './actor-grants.ts'
@@ -49,11 +47,6 @@ export class LazyGrants {
   /** Returns and records the refusal if a peer lacks a right. For what is not one request on a lane. */
   check(peer: string, need: Need): NotGranted | undefined {
     return this.loaded?.guard.check(peer, need)
-  }
-
-  /** Resolves when a peer has seen this actor's grants, which travel on the lane. */
-  async showTo({ rpc }: ActorRuntime, peer: Target): Promise<void> {
-    if (this.loaded?.holdsAny === true) await rpc.portal(peer).call(builtinId('ping'))
   }
 
   async #open(options: RuntimeOptions): Promise<ActorGrants> {
