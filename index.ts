@@ -129,6 +129,9 @@ export type {
   MeshTrees,
   Silence,
 } from './nursery/observe/mesh-observer.ts'
+export { acceptGrant, issueGrant, listGrants, machineId, revokeGrant } from './nursery/grants/grants.ts'
+export type { GrantInfo } from './nursery/grants/grant-info.ts'
+export type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokedGrants } from './nursery/grants/grant-options.ts'
 export { observeMesh, type ObserveOptions } from './nursery/observe/observe-mesh.ts'
 export type { MeshOptions } from './nursery/root/mesh-options.ts'
 export { run, type RunOptions } from './nursery/root/run.ts'

@@ -9,6 +9,7 @@ import type { RunResult } from '../rpc/caller/call-types.ts'
 import type { Portal } from '../rpc/caller/portal.ts'
 import { UNSENDABLE } from '../rpc/codec/unsupported-values.ts'
 import { RemoteStream } from '../rpc/caller/remote-stream.ts'
+import { isPortal } from '../rpc/access/loans.ts'
 import { isStream } from '../rpc/streams/stream-sources.ts'
 import { transferable } from '../rpc/codec/transferable.ts'
 import type { ActorExit, ActorProcess } from './process/actor-process.ts'
@@ -282,7 +283,7 @@ class NurseryBlock implements Nursery, LiveNursery {
   ): Promise<Portal<RunResult<F>>> {
     const { module } = exposedFunction(fn)
     const { name, ...options } = oneShotOptions(nameOrOptions)
-    for (const [i, arg] of args.entries()) if (!isStream(arg)) transferable(arg, `args[${i}]`)
+    for (const [i, arg] of args.entries()) if (!isStream(arg) && !isPortal(arg)) transferable(arg, `args[${i}]`)
     if (options.on !== undefined) await loadPlacement()
     if (this.scope.cancelled) await this.scope.checkpoint()
     this.#group.assertOpen()

@@ -5,6 +5,9 @@ import type { ActorDied, ActorRef, Cancelled, ProtocolError } from '../node/erro
 import type { CallingHost } from '../node/network/host.ts'
 import { type Outcome, BroadcastRelay, type RelayedCall } from './callee/broadcast-relay.ts'
 import { Builtins, type BuiltinTable } from './functions/builtins.ts'
+import type { Guard } from './access/guard.ts'
+import type { Borrowing } from './access/loans.ts'
+import type { Task } from './callee/task.ts'
 import { Callee } from './callee/callee.ts'
 import { Caller } from './caller/caller.ts'
 import type { Target } from './caller/target.ts'
@@ -32,6 +35,8 @@ export interface RpcOptions {
   readonly stacks: StackPolicy
   /** Whether the actor accepts calls. Default: true. */
   readonly serves?: boolean
+  /** Default: every peer is served. */
+  readonly guard?: Guard | undefined
   /** Default: new counters. */
   readonly stats?: Stats
   /** Default: a caller that dials each actor. */
@@ -62,6 +67,11 @@ export interface Rpc {
   onUnacknowledgedCancel(listener: (actor: ActorRef, why: string) => Promise<void>): void
   /** Whether a child of this process was asked to end through a portal of this process. */
   hasCancelled(id: string): boolean
+  setGuard(guard: Guard): void
+  /** A peer's unanswered calls, or undefined if it has no lane. */
+  tasksOf(peer: string): Task[] | undefined
+  /** Replaces the grants that every lane shows to its callee. */
+  showGrants(grants: readonly Uint8Array[]): void
   /** Adds a namespace to the allow-list. */
   allow(namespace: string): void
   /** Treats a peer of another tree as part of this one, using a key that only this actor and that tree know. */
@@ -115,11 +125,29 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     refused: () => void (stats.callsRefused += 1),
   })
   const builtins = new Builtins()
-  const callee = new Callee({ ...options, treeAuth, violations, stats, relays, builtins, isAlive })
+  const borrow = (id: string, loan: Borrowing): Portal =>
+    new Portal(
+      caller,
+      { name: `the lender of ${loan.name}`, id, addresses: [] },
+      undefined,
+      undefined,
+      {},
+      { can: ['call *'], loan },
+    )
+  const callee: Callee = new Callee({ ...options, treeAuth, violations, stats, relays, builtins, isAlive, borrow })
+  if (options.guard !== undefined) callee.setGuard(options.guard)
   for (const namespace of options.namespaces) callee.allow(namespace)
-  const caller: Caller = new (options.callerClass ?? Caller)(options.host, options.self, callee, treeAuth, owners, stats)
+  const caller: Caller = new (options.callerClass ?? Caller)(
+    options.host,
+    options.self,
+    callee,
+    treeAuth,
+    owners,
+    stats,
+  )
   // Register the protocols even when not serving, because registration also sets the outbound stream limit.
   const serves = options.serves !== false
+  caller.canLend = serves
   const refuse = (stream: Stream): void => stream.abort(new Error('this peer does not serve calls'))
   await options.host.handle(LANE_PROTOCOL, (stream, peer) =>
     serves ? callee.acceptLane(libp2pWire(stream, owners.of(peer)), peer) : refuse(stream),
@@ -138,6 +166,9 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     perform: (peer, functionId, kind, args) => callee.perform(peer, functionId, kind, args),
     onUnacknowledgedCancel: (listener) => void (caller.onUnacknowledgedCancel = listener),
     hasCancelled: (id) => caller.hasCancelled(id),
+    setGuard: (guard) => callee.setGuard(guard),
+    tasksOf: (peer) => callee.tasksOf(peer),
+    showGrants: (grants) => caller.showGrants(grants),
     allow: (namespace) => callee.allow(namespace),
     addPeerKey: (peer, key) => treeAuth.addPeerKey(peer, key),
     removePeerKey: (peer) => treeAuth.removePeerKey(peer),

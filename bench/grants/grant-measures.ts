@@ -9,7 +9,14 @@ export const GRANT_MEASURES: readonly Measure[] = [
     command: (windowMs) => ({ type: 'calls', inFlight: 64, windowMs }),
     rows: [
       { ...common, id: 'grants-call', name: 'granted calls, 64 in flight', unit: 'calls/s', metric: 'rate' },
-      { ...common, id: 'grants-call-times', name: '  over calls to an open root', unit: '×', metric: 'times', targets: [{ of: 'value', atLeast: 0.95 }] },
+      {
+        ...common,
+        id: 'grants-call-times',
+        name: '  over calls to an open root',
+        unit: '×',
+        metric: 'times',
+        targets: [{ of: 'value', atLeast: 0.95 }],
+      },
     ],
   },
 ]

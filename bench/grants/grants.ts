@@ -55,10 +55,15 @@ async function start(name: string): Promise<Portal> {
 }
 
 async function compare(granted: Portal, open: Portal, inFlight: number, windowMs: number): Promise<Reading> {
-  const rates = new Map<Portal, number[]>([[granted, []], [open, []]])
+  const rates = new Map<Portal, number[]>([
+    [granted, []],
+    [open, []],
+  ])
   for (let turn = 0; turn < TURNS; turn++)
     for (const portal of turn % 2 === 0 ? [granted, open] : [open, granted])
-      rates.get(portal)!.push((await ratePerSecond(inFlight, (2 * windowMs) / TURNS, () => portal.run(echo, ARGUMENT))).rate)
+      rates
+        .get(portal)!
+        .push((await ratePerSecond(inFlight, (2 * windowMs) / TURNS, () => portal.run(echo, ARGUMENT))).rate)
   const ours = rates.get(granted)!
   return { rate: median(ours), times: median(ours.map((rate, turn) => rate / rates.get(open)![turn]!)) }
 }

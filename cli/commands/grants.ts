@@ -19,14 +19,22 @@ export interface GrantCommandOptions extends MeshCommandOptions {
 }
 
 /** Issues a grant and prints its text, or accepts one. */
-export async function grant(holder: string | undefined, rights: readonly string[], options: GrantCommandOptions): Promise<number> {
+export async function grant(
+  holder: string | undefined,
+  rights: readonly string[],
+  options: GrantCommandOptions,
+): Promise<number> {
   const { at, expires, from, accept } = options
   if (accept !== undefined && holder === undefined) {
     const text = accept === '-' ? await (process.stdin.isTTY ? readInputLine() : readInput()) : accept
     return await withMeshName(options, async (_mesh, output) => await printAccepted(await acceptGrant(text), output))
   }
   if (accept !== undefined || holder === undefined || rights.length === 0)
-    throw new CommandError('BAD_OPTION', EXIT.usage, "give a holder and rights, as in greenroom grant ID 'call shop#price', or only --accept")
+    throw new CommandError(
+      'BAD_OPTION',
+      EXIT.usage,
+      "give a holder and rights, as in greenroom grant ID 'call shop#price', or only --accept",
+    )
   const can = parseRights(rights, 'a grant')
   return await withMeshName(options, async (mesh, output) => {
     const issued = await issueGrant({
@@ -40,7 +48,11 @@ export async function grant(holder: string | undefined, rights: readonly string[
     if (output.json) return await output.document(issued)
     await output.line(issued.text)
     output.note(`issued ${describe(issued)}`)
-    output.note(issued.delivered ? 'the holder has received it' : "on the holder's machine, pass that line to 'greenroom grant --accept -'")
+    output.note(
+      issued.delivered
+        ? 'the holder has received it'
+        : "on the holder's machine, pass that line to 'greenroom grant --accept -'",
+    )
   })
 }
 
@@ -78,7 +90,9 @@ async function peerIdOf(mesh: string, given: string): Promise<string> {
 
 function describe({ id, to, can: rights, at, issuer, expires }: GrantInfo): string {
   const where = (at === '*' ? 'all roots' : at) + (issuer === undefined ? '' : ` of machine ${shortId(issuer)}`)
-  return visible(`${id} for ${to ?? 'guests'}: ${rights.join(', ')} at ${where}, until ${new Date(expires).toISOString()}`)
+  return visible(
+    `${id} for ${to ?? 'guests'}: ${rights.join(', ')} at ${where}, until ${new Date(expires).toISOString()}`,
+  )
 }
 
 function columnsFor(machine: string): Column<GrantInfo>[] {
@@ -87,7 +101,11 @@ function columnsFor(machine: string): Column<GrantInfo>[] {
     { title: 'ID', cell: ({ id }) => visible(id) },
     { title: 'HOLDER', cell: ({ kind, to }) => (kind === 'guest' ? `guest ${show(to)}` : show(to)) },
     { title: 'AT', cell: ({ at, issuer }) => visible(at) + (issuer === undefined ? '' : ` on ${show(issuer)}`) },
-    { title: 'UNTIL', cell: ({ revoked, expires }) => (revoked ? 'revoked' : expires <= Date.now() ? 'expired' : new Date(expires).toISOString()) },
+    {
+      title: 'UNTIL',
+      cell: ({ revoked, expires }) =>
+        revoked ? 'revoked' : expires <= Date.now() ? 'expired' : new Date(expires).toISOString(),
+    },
     { title: 'CAN', cell: ({ can: rights }) => visible(rights.join(', ')) },
   ]
 }

@@ -34,6 +34,7 @@ export interface UpOptions extends MeshChoice {
   readonly allowSpawn?: string | true
   readonly allowDebug?: boolean
   readonly allowChaos?: boolean
+  readonly grants?: 'open' | 'required'
   readonly gateway?: string[]
   readonly gatewayAnnounce?: string[]
   /** Limits on hosted actors, in total and per requester. */
@@ -125,6 +126,7 @@ async function upHere(mesh: string, founded: boolean, options: UpOptions): Promi
     ...(options.metrics === undefined ? {} : { metrics: options.metrics }),
     ...(options.tag === undefined ? {} : { tags: options.tag }),
     allowDebug: options.allowDebug === true,
+    grants: options.grants ?? 'open',
     allowChaos: options.allowChaos === true,
     ...(options.allowSpawn === undefined ? {} : { allowSpawn: hosting(options) }),
     ...(options.gateway && { gateway: { listen: options.gateway, announce: options.gatewayAnnounce } }),

@@ -50,6 +50,12 @@ export function declareMembership(declaration: Declaration): void {
     .option('--allow-debug', 'lets mesh members debug this peer and its actors, and so run any code here')
     .option('--gateway <address...>', 'accepts guests at host:port, :port or, for browsers, ws://host:port')
     .option('--gateway-announce <address...>', "addresses for guests' invitations, such as wss://host behind a proxy")
+    .addOption(
+      new Option(
+        '--grants <mode>',
+        "required: answers only members with a grant, see 'greenroom grant'; default open",
+      ).choices(['open', 'required']),
+    )
     .option('--no-history', 'records no history, and keeps no copies for other hosts')
     .option('--detach', 'runs in the background once started')
     .action(act(async (options) => await (await import('../commands/up.ts')).up(options)))

@@ -81,6 +81,11 @@ function summaryOf(entry: HistoryEntry): string {
     case 'banned':
     case 'unbanned':
       return `${by} ${entry.type} ${subject}`
+    case 'granted':
+    case 'revoked':
+      return `${by} ${entry.type} ${what} for ${entry.subject === undefined ? 'guests' : subject}, grant ${detail('id')}`
+    case 'refused':
+      return `${actor} refused a request of ${subject}${what && `, which lacks the right ${what}`}`
     case 'rotated':
       return `${by} rotated the mesh secret`
     case 'guest':

@@ -10,6 +10,8 @@ import { atMost, checkRelayed, type Outcome, type RelayedCall, settled } from '.
 import { traced } from '../../rpc/tracing/call-span.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
 import { DEADLINE_SKEW_MS } from '../../rpc/caller/pending-call.ts'
+import { isNotGranted } from '../../rpc/access/decide.ts'
+import { wasRefused } from '../../rpc/caller/refusals.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import { targetOf } from '../records/actor-info.ts'
 import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
@@ -119,10 +121,12 @@ async function perform(
   call: RelayedCall,
   outcomes: Map<string, Outcome>,
 ): Promise<void> {
-  if (root === undefined) {
-    for (const actor of actors) outcomes.set(actor.peerId, await settled(rpc.callThrottled(targetOf(actor), call)))
-    return
+  const callDirectly = async (some: Part['actors']): Promise<void> => {
+    await Promise.all(
+      some.map(async (actor) => outcomes.set(actor.peerId, await settled(rpc.callThrottled(targetOf(actor), call)))),
+    )
   }
+  if (root === undefined) return await callDirectly(actors)
   const ids = actors.map(({ peerId }) => peerId)
   const { timeoutMs } = call
   try {
@@ -135,6 +139,12 @@ async function perform(
     const reason = late ? new DeadlineExceeded(timeoutMs, `calling ${call.functionId} through ${root.name}`) : error
     for (const id of ids) outcomes.set(id, { status: 'rejected', reason })
   }
+  // A placed actor honours its owner's grants, which its host does not know.
+  await callDirectly(actors.filter(({ peerId }) => lacksGrant(outcomes.get(peerId))))
+}
+
+function lacksGrant(outcome: Outcome | undefined): boolean {
+  return outcome?.status === 'rejected' && wasRefused(outcome.reason) && isNotGranted(outcome.reason)
 }
 
 function readTo(to: string | BroadcastTo): { readonly selection: Selection; readonly timeoutMs: number } {

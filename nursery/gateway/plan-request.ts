@@ -1,7 +1,7 @@
 import type { SnapshotOptions } from '../../discovery/lookup/snapshot.ts'
 import { type ActorRef, InvalidArgument } from '../../node/errors/errors.ts'
 import { FRAME_NEEDS, type Need, needsOfCall } from '../../rpc/access/needs.ts'
-import { CALL_BY_ID, type Portal } from '../../rpc/caller/portal.ts'
+import { CALL_BY_ID, OPEN_CONTEXT, type Portal } from '../../rpc/caller/portal.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { builtinId, isBuiltin } from '../../rpc/functions/builtins.ts'
 import { GATEWAY_FUNCTIONS, type Route } from '../../rpc/guest/guest-protocol.ts'
@@ -10,7 +10,7 @@ import { type CallKind, CANCEL_ACTOR, DESCRIBE, STATS } from '../../rpc/wire/pro
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { readReason } from '../runtime/requester.ts'
 import { topicBuiltins } from '../runtime/topic-builtins.ts'
-import { forwardContext } from './forward-context.ts'
+import { forwardContext } from '../../rpc/streams/forward-context.ts'
 import type { GuestAccount } from './guest-account.ts'
 import type { GuestView } from './guest-view.ts'
 import type { Upstream, Upstreams } from './upstream.ts'
@@ -138,7 +138,9 @@ function forwarded(session: GuestSession, { functionId, kind }: GuestRequest, up
 }
 
 function plainCall(portal: Portal, functionId: string, kind: CallKind): Plan['run'] {
-  if (kind === 'context') return ([context, ...args]) => forwardContext(context as Context, portal, functionId, args)
+  if (kind === 'context')
+    return async ([context, ...args]) =>
+      await forwardContext(context as Context, await portal[OPEN_CONTEXT](functionId, args))
   if (kind === 'stream') return (args) => portal.stream(functionId, ...args)
   return (args) => portal[CALL_BY_ID](functionId, args)
 }

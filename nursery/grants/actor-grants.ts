@@ -44,9 +44,11 @@ export class ActorGrants {
     const keys = store && [store.machine, tree].map(({ peerId: key }) => ({ key, name }))
     this.#options = options
     this.#tree = tree
-    this.#state = grants === 'required' ? { ...NO_GRANTS, authorities: keys!, trustsRoot: true } : (grantState ?? NO_GRANTS)
+    this.#state =
+      grants === 'required' ? { ...NO_GRANTS, authorities: keys!, trustsRoot: true } : (grantState ?? NO_GRANTS)
     this.guard = new GrantGuard(options, this.#state, keys ?? this.#state.authorities)
-    this.keeper = store && new GrantKeeper(store, options.identity, tree.peerId, (revoked, held) => this.#update(revoked, held))
+    this.keeper =
+      store && new GrantKeeper(store, options.identity, tree.peerId, (revoked, held) => this.#update(revoked, held))
   }
 
   static async open(options: RuntimeOptions): Promise<ActorGrants> {
@@ -148,6 +150,9 @@ export class ActorGrants {
         update.state = state
       }
     }
-    return (update.sending ??= scope.run(send).catch(() => {}).finally(() => (update.sending = undefined)))
+    return (update.sending ??= scope
+      .run(send)
+      .catch(() => {})
+      .finally(() => (update.sending = undefined)))
   }
 }

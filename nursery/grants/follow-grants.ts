@@ -9,7 +9,13 @@ import { usesGrants } from './grant-folders.ts'
 const POLL_MS = 2_000
 
 /** Shows an observer's grants, also those that arrive later, until `scope` is cancelled. */
-export async function followGrants(mesh: string, files: MeshFiles, rpc: Rpc, id: string, scope: CancelScope): Promise<void> {
+export async function followGrants(
+  mesh: string,
+  files: MeshFiles,
+  rpc: Rpc,
+  id: string,
+  scope: CancelScope,
+): Promise<void> {
   let show: (() => Promise<void>) | undefined
   const poll = async (): Promise<void> => {
     if (!usesGrants(files)) return
@@ -17,7 +23,8 @@ export async function followGrants(mesh: string, files: MeshFiles, rpc: Rpc, id:
     await show()
   }
   await poll()
-  const logFailure = (error: unknown): void => areaLog('nursery').debug(`could not read the grants: ${describeError(error)}`)
+  const logFailure = (error: unknown): void =>
+    areaLog('nursery').debug(`could not read the grants: ${describeError(error)}`)
   const timer = setInterval(() => void poll().catch(logFailure), POLL_MS).unref()
   scope.onCancel(() => clearInterval(timer))
 }

@@ -30,7 +30,9 @@ export function grantBuiltins(runtime: ActorRuntime): GrantBuiltins {
     grantList: async () => {
       // An open root would tell every member what its machine's other programs have granted.
       const store = grants.isRequired ? (await keeperInUse())?.store : undefined
-      const issued = [...(store?.grants.values() ?? [])].filter(({ issuer, at }) => issuer === store!.machine.peerId && (at ?? options.name) === options.name)
+      const issued = [...(store?.grants.values() ?? [])].filter(
+        ({ issuer, at }) => issuer === store!.machine.peerId && (at ?? options.name) === options.name,
+      )
       return [...issued.map((chain) => store!.infoOf(chain)), ...((await guestLists.get(runtime)?.list()) ?? [])]
     },
     grantRevokeGuest: async (peer, id, why, as) => {

@@ -154,9 +154,13 @@ export class GrantGuard implements Guard {
     const root = this.runtime?.discovery.state.registry.get(peer)?.root
     const at = shellQuote(this.#authorities[0]!.name)
     const machine = "the id that 'greenroom can' prints on the caller's machine"
-    const error = refusal(need, decision, (right) =>
-      `on the machine of ${at}, run: greenroom grant ${root ?? 'ID'} ${right} --at ${at} --mesh ${this.#options.mesh} ` +
-      (root === undefined ? `(ID is ${machine})` : `(unless the caller keeps its identity, use ${machine})`))
+    const error = refusal(
+      need,
+      decision,
+      (right) =>
+        `on the machine of ${at}, run: greenroom grant ${root ?? 'ID'} ${right} --at ${at} --mesh ${this.#options.mesh} ` +
+        (root === undefined ? `(ID is ${machine})` : `(unless the caller keeps its identity, use ${machine})`),
+    )
     recordRefusal(this.runtime?.history, requesterOf(this.runtime?.discovery, peer, 'an observer'), error)
     return error
   }

@@ -53,7 +53,10 @@ export class GrantKeeper {
       }),
     )
     let turn = 0
-    const timer = setInterval(() => void this.#pull(runtime, roots()[turn++ % roots().length]), REVOCATION_SYNC_MS).unref()
+    const timer = setInterval(
+      () => void this.#pull(runtime, roots()[turn++ % roots().length]),
+      REVOCATION_SYNC_MS,
+    ).unref()
     runtime.atEnd(() => clearInterval(timer))
   }
 
@@ -66,7 +69,10 @@ export class GrantKeeper {
     const held = store.heldBy(this.#holders).slice(0, MAX_SHOWN_GRANTS)
     for (const { chain, holder } of held)
       if (!this.#passedOn.has(chain)) this.#passedOn.set(chain, passOn(chain, holder, this.#tree))
-    await this.#apply(revoked, held.map(({ chain }) => this.#passedOn.get(chain)!))
+    await this.#apply(
+      revoked,
+      held.map(({ chain }) => this.#passedOn.get(chain)!),
+    )
   }
 
   topicRights(): Right[] {
@@ -78,7 +84,11 @@ export class GrantKeeper {
   poll(): void {
     if (this.#isPolling) return
     this.#isPolling = true
-    void this.store.refresh().then(() => this.apply()).catch(logFailure).finally(() => (this.#isPolling = false))
+    void this.store
+      .refresh()
+      .then(() => this.apply())
+      .catch(logFailure)
+      .finally(() => (this.#isPolling = false))
   }
 
   /** Takes a grant or revocation from any member. Returns whether it was stored. */
@@ -119,17 +129,32 @@ export class GrantKeeper {
     if (store.revocations.has(chain.id)) return
     // Separate quotas, so that nobody can use up the room for another holder's revocations.
     const quotaOf = (one: Chain): string => (this.#isOwn(one) ? one.links[0]!.id : '')
-    if (this.#revocations().filter((other) => quotaOf(other.chain) === quotaOf(chain)).length >= MAX_RECEIVED_REVOCATIONS)
-      throw new LimitExceeded('MAX_RECEIVED_REVOCATIONS', `${MAX_RECEIVED_REVOCATIONS} revocations are stored: revoke the grant on the machine that first issued it`)
+    if (
+      this.#revocations().filter((other) => quotaOf(other.chain) === quotaOf(chain)).length >= MAX_RECEIVED_REVOCATIONS
+    )
+      throw new LimitExceeded(
+        'MAX_RECEIVED_REVOCATIONS',
+        `${MAX_RECEIVED_REVOCATIONS} revocations are stored: revoke the grant on the machine that first issued it`,
+      )
     await store.addRevocation(revocation)
     if (this.#isOwn(chain))
-      recordGrant(this.#runtime?.history, 'revoked', store.infoOf(chain), requesterOf(this.#runtime?.discovery, by, 'a holder'), why)
+      recordGrant(
+        this.#runtime?.history,
+        'revoked',
+        store.infoOf(chain),
+        requesterOf(this.#runtime?.discovery, by, 'a holder'),
+        why,
+      )
   }
 
   async #pull({ rpc, scope, self }: ActorRuntime, root: ActorRecord | undefined): Promise<void> {
     if (root === undefined || root.peerId === self.id) return
     const known = this.#revocations().flatMap(({ chain }) => (this.#isOwn(chain) ? [chain.id] : []))
-    const call = { functionId: builtinId('grantRevocations'), args: [this.store.machine.peerId, known], timeoutMs: REVOCATION_SYNC_MS }
+    const call = {
+      functionId: builtinId('grantRevocations'),
+      args: [this.store.machine.peerId, known],
+      timeoutMs: REVOCATION_SYNC_MS,
+    }
     const missed = await scope.run(() => rpc.callThrottled(targetOf(root), call)).catch(logFailure)
     for (const bytes of Array.isArray(missed) ? missed.slice(0, MAX_RECEIVED_REVOCATIONS) : [])
       if (!scope.cancelled) await this.offer('revocation', bytes).catch(logFailure)

@@ -41,7 +41,9 @@ export async function openSession(named: string | undefined): Promise<GrantSessi
   if (files === undefined) {
     // Opening an unknown mesh would found it.
     if ((await secretHere(mesh)) === undefined)
-      throw new InvalidArgument(`grants need a named mesh, and this machine is not a member of '${mesh}': join it, or name another mesh`)
+      throw new InvalidArgument(
+        `grants need a named mesh, and this machine is not a member of '${mesh}': join it, or name another mesh`,
+      )
     files = await openMesh(mesh)
     await files.rendezvous.close()
   }
@@ -49,21 +51,29 @@ export async function openSession(named: string | undefined): Promise<GrantSessi
   const keys = [...(await store.keys()), ...(runtime === undefined ? [] : [runtime.options.identity])]
   const by = runtime?.self ?? { name: operatorName(), id: store.machine.peerId }
   const folder = historyIn(dirname(files.addresses))
-  const history = runtime?.history ?? (existsSync(folder) ? new HistoryWriter(folder, by, new CancelScope()) : undefined)
+  const history =
+    runtime?.history ?? (existsSync(folder) ? new HistoryWriter(folder, by, new CancelScope()) : undefined)
   return { store, keys, runtime, by, history }
 }
 
 export type Answer = Outcome & { readonly actor: ActorRef }
 
 /** Calls a built-in in every running root, and in the actor `also`. A mesh that is not running gives no answers. */
-export async function askRoots({ store, runtime }: GrantSession, name: BuiltinName, args: readonly unknown[], also?: string): Promise<Answer[]> {
+export async function askRoots(
+  { store, runtime }: GrantSession,
+  name: BuiltinName,
+  args: readonly unknown[],
+  also?: string,
+): Promise<Answer[]> {
   let opened: MeshObserver | undefined
   try {
     const observer = (opened = await observeMesh(runtime === undefined ? { mesh: store.mesh } : {}))
     const asked = (await observer.members()).filter(({ id, parent }) => parent === null || id === also)
     const answers = await mapConcurrently(asked, ROOTS_AT_ONCE, async (member) => ({
       actor: { name: member.name, id: member.id },
-      ...(await settled(failAfterLoopTime(GRANT_TELL_MS, () => observer.portal(member).call(builtinId(name), ...args)))),
+      ...(await settled(
+        failAfterLoopTime(GRANT_TELL_MS, () => observer.portal(member).call(builtinId(name), ...args)),
+      )),
     }))
     currentScope().throwIfCancelled()
     return answers

@@ -26,5 +26,10 @@ export function hostedState(host: GrantState | undefined, owner: GrantPolicy | u
   const policies = [host ?? NO_GRANTS, owner ?? NO_GRANTS]
   const authorities = policies.flatMap((policy) => policy.authorities)
   if (authorities.length === 0) return undefined
-  return { authorities, revoked: policies.flatMap(({ revoked }) => revoked), held: [], trustsRoot: host?.trustsRoot === true }
+  return {
+    authorities,
+    revoked: policies.flatMap(({ revoked }) => revoked),
+    held: [],
+    trustsRoot: host?.trustsRoot === true,
+  }
 }

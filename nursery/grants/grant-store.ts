@@ -1,7 +1,13 @@
 import { rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
-import { isDenied, namesIn, openPrivateDirectory, readPrivateFile, replacePrivateFile } from '../../discovery/rendezvous/private-files.ts'
+import {
+  isDenied,
+  namesIn,
+  openPrivateDirectory,
+  readPrivateFile,
+  replacePrivateFile,
+} from '../../discovery/rendezvous/private-files.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'

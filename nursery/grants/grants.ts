@@ -42,7 +42,10 @@ export async function acceptGrant(text: string): Promise<GrantInfo> {
  * await revokeGrant(id, { why: 'the contract has ended' })
  * ```
  */
-export async function revokeGrant(grant: string, options: GrantMeshOptions & { readonly why?: string } = {}): Promise<RevokedGrants> {
+export async function revokeGrant(
+  grant: string,
+  options: GrantMeshOptions & { readonly why?: string } = {},
+): Promise<RevokedGrants> {
   return await (await import('./manage-grants.ts')).revoke(grant, options)
 }
 

@@ -32,14 +32,18 @@ export async function issue(given: GrantOptions): Promise<IssuedGrant> {
   const options = readOptions('issueGrant', given, GRANT_OPTIONS)
   const to = unquote(text(options.to, 'to'))
   if (!isPeerId(to))
-    throw new InvalidArgument(`${showGiven(to)} is not a peer id: give an actor's id, or the one that 'greenroom can' prints on the holder's machine`)
+    throw new InvalidArgument(
+      `${showGiven(to)} is not a peer id: give an actor's id, or the one that 'greenroom can' prints on the holder's machine`,
+    )
   const can = parseRights(options.can)
   const session = await openSession(options.mesh)
   const { store } = session
   const at = options.at ?? (options.from === undefined ? rootName(session) : '*')
   const expires = Math.ceil(Date.now() + (options.expiresInMs ?? GRANT_MS))
   const terms: Terms = { mesh: store.mesh, to, at: at === '*' ? null : at, can, expires }
-  const chain = readChain(options.from === undefined ? signLink(store.machine, terms) : narrow(session, options.from, terms))
+  const chain = readChain(
+    options.from === undefined ? signLink(store.machine, terms) : narrow(session, options.from, terms),
+  )
   await store.addGrant(chain)
   recordGrant(session.history, 'granted', store.infoOf(chain), session.by)
   return { ...store.infoOf(chain), text: grantText(chain), delivered: await deliver(session, chain) }
@@ -57,12 +61,17 @@ export async function accept(given: string): Promise<GrantInfo> {
   return store.infoOf(chain)
 }
 
-export async function revoke(given: string, options: GrantMeshOptions & { readonly why?: string }): Promise<RevokedGrants> {
+export async function revoke(
+  given: string,
+  options: GrantMeshOptions & { readonly why?: string },
+): Promise<RevokedGrants> {
   const { mesh, why = '' } = readOptions('revokeGrant', options, { mesh: text, why: option.string(MAX_REVOKE_REASON) })
   const wanted = unquote(text(given, 'a grant'))
   const session = await openSession(mesh)
   const { store, keys, by } = session
-  const chains = wanted.includes(GRANT_PREFIX) ? [readGrantText(wanted, store.mesh)] : [...store.grants.values()].filter(({ id, to }) => id === wanted || to === wanted)
+  const chains = wanted.includes(GRANT_PREFIX)
+    ? [readGrantText(wanted, store.mesh)]
+    : [...store.grants.values()].filter(({ id, to }) => id === wanted || to === wanted)
   const revocations = chains.flatMap((chain) => {
     const signer = keys.find(({ peerId }) => chain.links.some((link) => link.by === peerId))
     return signer === undefined ? [] : [readRevocation(signRevocation(signer, chain, why), store.mesh)]
@@ -77,14 +86,19 @@ export async function revoke(given: string, options: GrantMeshOptions & { readon
   const guests = chains.length > 0 ? [] : await askRoots(session, 'grantRevokeGuest', [wanted, why, by.name])
   const revoked = [...revocations.map(({ chain }) => store.infoOf(chain)), ...infosIn(guests)]
   if (revoked.length === 0)
-    throw unknownGrant(`nothing that can be revoked from here matches ${showGiven(wanted)}: revoke a grant on a machine that signed it, and a guest on its gateway's`)
+    throw unknownGrant(
+      `nothing that can be revoked from here matches ${showGiven(wanted)}: revoke a grant on a machine that signed it, and a guest on its gateway's`,
+    )
   return { revoked, untold: untoldIn(answers) }
 }
 
 export async function list(options: GrantMeshOptions): Promise<GrantInfo[]> {
   const session = await openSession(readOptions('listGrants', options, { mesh: text }).mesh)
   const { store } = session
-  const all = [...store.grants.values().map((chain) => store.infoOf(chain)), ...infosIn(await askRoots(session, 'grantList', []))]
+  const all = [
+    ...store.grants.values().map((chain) => store.infoOf(chain)),
+    ...infosIn(await askRoots(session, 'grantList', [])),
+  ]
   return [...Map.groupBy(all, ({ id, to }) => `${id} ${to}`).values()]
     .map((copies) => ({ ...copies[0]!, revoked: copies.some(({ revoked }) => revoked) }))
     .sort((a, b) => a.expires - b.expires)
@@ -127,12 +141,16 @@ async function deliver(session: GrantSession, { bytes, to }: Chain): Promise<boo
 
 /** A build without grants has nothing to revoke. */
 function untoldIn(answers: readonly Answer[]): ActorRef[] {
-  const failed = answers.filter((answer) => answer.status === 'rejected' && !((answer.reason as Error).cause instanceof NotExposed))
+  const failed = answers.filter(
+    (answer) => answer.status === 'rejected' && !((answer.reason as Error).cause instanceof NotExposed),
+  )
   return [...new Map(failed.map(({ actor }) => [actor.id, actor])).values()]
 }
 
 function infosIn(answers: readonly Answer[]): GrantInfo[] {
-  return answers.flatMap((answer) => (answer.status === 'fulfilled' && Array.isArray(answer.value) ? answer.value.filter(isInfo) : []))
+  return answers.flatMap((answer) =>
+    answer.status === 'fulfilled' && Array.isArray(answer.value) ? answer.value.filter(isInfo) : [],
+  )
 }
 
 function isInfo(value: unknown): value is GrantInfo {

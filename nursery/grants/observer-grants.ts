@@ -8,7 +8,12 @@ import { GrantStore } from './grant-store.ts'
  * An observer acts for its machine's user: with every right on that machine, and elsewhere with the grants that the
  * machine and its kept identities hold. Returns a function that shows the current ones.
  */
-export async function observerGrants(mesh: string, files: MeshFiles, rpc: Rpc, id: string): Promise<() => Promise<void>> {
+export async function observerGrants(
+  mesh: string,
+  files: MeshFiles,
+  rpc: Rpc,
+  id: string,
+): Promise<() => Promise<void>> {
   const store = await GrantStore.open(mesh, files)
   let shown: string | undefined
   return async () => {

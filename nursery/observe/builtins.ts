@@ -32,6 +32,7 @@ import {
 import { encodeAct } from '../events/wire-acts.ts'
 import { readVitalsOf, VITALS_OPTIONS } from './read-vitals.ts'
 import { readAuditCopy, sendAuditCopies } from '../runtime/audit-copies.ts'
+import { grantBuiltins } from '../grants/grant-builtins.ts'
 import { historyBuiltins } from '../history/history-builtins.ts'
 import { debugBuiltins } from '../debug/load-debugger.ts'
 
@@ -101,6 +102,7 @@ export function serveBuiltins(runtime: ActorRuntime): void {
       setTimeout(() => process.kill(process.pid, 'SIGKILL'), EVENT_FLUSH_MS)
     },
     ...historyBuiltins(runtime),
+    ...grantBuiltins(runtime),
     ...chaosBuiltins(runtime),
     drain: async (peer, ms, why, as) => {
       const drainMs = ms === undefined ? undefined : DRAIN_OPTIONS.drainMs(ms, 'drainMs')

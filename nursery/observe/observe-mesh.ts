@@ -18,6 +18,7 @@ import type { Target } from '../../rpc/caller/target.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
 import { type ActorRuntime, currentRuntime } from '../runtime/actor-runtime.ts'
+import { followGrants } from '../grants/follow-grants.ts'
 import { findSeeds, guestInvitationOf, JOIN_OPTIONS, readJoinTarget } from '../joining/find-seeds.ts'
 import type { MeshObserver } from './mesh-observer.ts'
 import { ObserverConnection } from './observer-connection.ts'
@@ -135,6 +136,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
     await host.stop()
   }
   try {
+    await followGrants(mesh, files, rpc, self.id, scope)
     const others = [...entries, ...elsewhere]
     const gate = await firstToAnswer(rpc, others, mesh)
     const connection = new ObserverConnection({

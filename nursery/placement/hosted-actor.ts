@@ -9,6 +9,7 @@ import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ChildMessage, ParentRequest } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents } from '../process/carrier.ts'
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
+import { hostedOwners } from '../grants/hosted-owners.ts'
 import { makeBootMessage } from '../runtime/make-boot-message.ts'
 import { HostedOutput } from './hosted-output.ts'
 import { LOST_GRACE_MS, SILENCE_CAUSES } from './placement-times.ts'
@@ -100,6 +101,7 @@ export class HostedActor {
         onGone: (id) => runtime.discovery.childEnded(id),
       },
     )
+    hostedOwners.set(this.#process, this.owner)
     recorder.spawned(this.#process)
     log.info(`starting '${name}' for ${owner.name} (…${this.owner.slice(-8)}), process ${this.#process.pid ?? 'none'}`)
     this.#stream = stream

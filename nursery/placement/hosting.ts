@@ -74,9 +74,15 @@ class Hosting {
     this.#settings = settings
   }
 
-  /** Stops hosted actors when their owner dies or this root is cancelled. */
+  /** Stops hosted actors when their owner dies or loses its grant, or this root is cancelled. */
   watch(): void {
-    const { discovery, scope } = this.#runtime
+    const { discovery, scope, grants } = this.#runtime
+    grants.onChange.push(() => {
+      for (const hosted of this.#running) {
+        const denial = grants.check(hosted.owner, 'spawn')
+        if (denial !== undefined) hosted.giveUp(denial.message, undefined, denial)
+      }
+    })
     const unlisten = discovery.onEvent((event) => {
       if (event.type !== 'down' && event.type !== 'up') return
       for (const hosted of this.#placements.values()) if (hosted.owner === event.record.peerId) hosted.checkOwner()
@@ -138,6 +144,8 @@ class Hosting {
     const { maxActors, maxActorsPerPeer, directory } = this.#settings
     const { scope, actor } = this.#runtime
     const refuseHere = (code: RefusalCode, why: string): undefined => refuse(stream, code, why)
+    const denial = this.#runtime.grants.check(peer, 'spawn')
+    if (denial !== undefined) return refuseHere('denied', denial.message)
     if (scope.cancelled) return refuseHere('leaving', 'it is leaving the mesh')
     if (this.#placements.has(placement)) return refuseHere('invalid', 'this placement id is already in use')
     if (this.#running.size >= maxActors) return refuseHere('full', `it already hosts ${maxActors} actors (maxActors)`)

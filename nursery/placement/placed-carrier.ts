@@ -3,7 +3,17 @@ import { PassThrough } from 'node:stream'
 import { type ActorRecord, recordLimits } from '../../discovery/records/record.ts'
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import { profiles } from '../../discovery/records/profile.ts'
-import { type ActorRef, type Cancelled, LimitExceeded, ProtocolError, showActor } from '../../node/errors/errors.ts'
+import {
+  type ActorRef,
+  type Cancelled,
+  LimitExceeded,
+  NotExposed,
+  ProtocolError,
+  showActor,
+} from '../../node/errors/errors.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import { builtinId } from '../../rpc/functions/builtins.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { MAX_FRAME_BYTES } from '../../rpc/wire/frame-reader.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
@@ -158,6 +168,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
         lostEndMs: lostEndMs(order.graceMs),
         openWire: async (signal) => {
           if (host.id === runtime.self.id) return await (await import('./hosting.ts')).wireToOwnHosting(runtime)
+          if (this.#host?.id !== host.id) await exchangeGrants(runtime, host, signal)
           return await openSpawnWire(runtime.host, host, signal, (error) => runtime.rpc.reportViolation(host.id, error))
         },
         isBusy: () => runtime.host.liveness.isAlive(host.id) && runtime.host.hasRoute(host.id),
@@ -276,6 +287,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
       warmActors: boot.warmActors,
       trace: boot.trace,
       debug: boot.debug,
+      grants: runtime.grants.loaded?.policy,
       ...placementTimes(profiles[runtime.options.profile]),
     }
     const bytes = encode(order).byteLength
@@ -285,6 +297,18 @@ export class PlacedCarrier implements Carrier, Shutdown {
         `${bytes} bytes is too large for a spawn on another host: pass large data in a call instead`,
       )
     return order
+  }
+}
+
+/** Shows the host this actor's grants, and makes sure that it will guard the new actor if this tree requires grants. */
+async function exchangeGrants({ grants, rpc, scope }: ActorRuntime, host: Target, signal: AbortSignal): Promise<void> {
+  if (grants.loaded === undefined) return
+  const probe = builtinId(grants.isRequired ? 'grantRevocations' : 'ping')
+  try {
+    await CancelScope.beside(scope).run(() => rpc.portal(host).with({ signal }).call(probe))
+  } catch (cause) {
+    if (!((cause as Error).cause instanceof NotExposed)) throw cause
+    throw new Error('its build cannot require grants: upgrade greenroom there', { cause })
   }
 }
 

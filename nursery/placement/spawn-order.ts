@@ -6,6 +6,7 @@ import { showGiven } from '../../node/input/read-options.ts'
 import { checkLogLevel } from '../../node/actor/log.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { stackPolicyType, TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
+import { readPolicy } from '../grants/read-policy.ts'
 import { BOOT_TIMEOUT_MS } from '../process/actor-process.ts'
 import { LIMIT_OPTIONS } from '../process/limits.ts'
 import { startMethodType } from '../events/start-method.ts'
@@ -53,6 +54,7 @@ export function checkOrder(wire: unknown): SpawnOrder {
     startMethod: startMethodType(startMethod, 'startMethod'),
     warmActors: warmActorsType(warmActors, 'warmActors'),
     ...(order.debug === true && { debug: true }),
+    ...(order.grants !== undefined && { grants: readPolicy(order.grants) }),
     trace: order.trace === undefined ? undefined : text('trace', order.trace),
     beatMs,
     lostAfterMs: ms('lostAfterMs', order.lostAfterMs, 2 * beatMs, MAX_LOST_AFTER_MS),

@@ -5,6 +5,7 @@ import type { EncodedFailure } from '../../rpc/codec/error-codec.ts'
 import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
 import { MAX_REASON_CHARS } from '../../rpc/wire/protocol.ts'
 import { type ChildMessage, isParentRequest, type ParentRequest } from '../process/boot-message.ts'
+import type { GrantPolicy } from '../grants/grant-state.ts'
 import type { ActorLimits } from '../process/limits.ts'
 import type { StepName } from '../events/report.ts'
 import type { StartMethod } from '../events/start-method.ts'
@@ -70,16 +71,25 @@ export interface SpawnOrder {
   readonly trace: string | undefined
   /** Whether the owner will attach its terminal to the actor. */
   readonly debug?: boolean | undefined
+  /** Set if the owner's tree requires grants. */
+  readonly grants?: GrantPolicy | undefined
   readonly beatMs: number
   readonly lostAfterMs: number
 }
 
 /**
- * Why a host refuses. After `full` or `leaving`, try another host. `module` and `invalid` are faults in the request.
+ * Why a host refuses. After `full`, `leaving` or `denied`, try another host. `module` and `invalid` are faults in the request.
  * `unknown` means that the host has no such placement.
  */
-export type RefusalCode = 'full' | 'leaving' | 'module' | 'invalid' | 'unknown'
-const REFUSAL_CODES: readonly string[] = ['full', 'leaving', 'module', 'invalid', 'unknown'] satisfies RefusalCode[]
+export type RefusalCode = 'full' | 'leaving' | 'denied' | 'module' | 'invalid' | 'unknown'
+const REFUSAL_CODES: readonly string[] = [
+  'full',
+  'leaving',
+  'denied',
+  'module',
+  'invalid',
+  'unknown',
+] satisfies RefusalCode[]
 
 /** A hosted actor's lifecycle event. Events are numbered, and replayed after a reconnect. */
 export type PlacementEvent =

@@ -1,3 +1,4 @@
+import type { GrantState } from '../grants/grant-state.ts'
 import type { LinkRule } from '../chaos/fault.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
 import type { Observed, RecallBounds, ObserveFilter } from '../events/observed.ts'
@@ -65,6 +66,7 @@ export interface BootMessage {
   readonly allowChaos?: boolean | undefined
   /** The invitation, if the actor's tree is a guest of a mesh. */
   readonly guest?: string | undefined
+  readonly grantState?: GrantState | undefined
   readonly linkRule?: LinkRule | undefined
   readonly startMethod: StartMethod
   readonly warmActors: number

@@ -4,6 +4,8 @@ import type { Observation } from '../events/observation.ts'
 
 /** An actor's running children, across all its nurseries. */
 export class Children {
+  /** Called for each new child, hosted ones included. */
+  onAdd: ((process: ActorProcess) => void) | undefined
   readonly #all = new Set<ActorProcess>()
   /** Actors hosted for remote owners. This process can stop them, but their owners observe them. */
   readonly #hosted = new Set<ActorProcess>()
@@ -16,6 +18,7 @@ export class Children {
   /** Tracks a running child until it exits. */
   add(process: ActorProcess): void {
     this.#all.add(process)
+    this.onAdd?.(process)
     const forget = this.#observation.add(process)
     const passing = temporaryLogLevel()
     if (passing !== undefined) process.setLogLevel(passing.level, passing.forMs)
@@ -28,6 +31,7 @@ export class Children {
   /** Tracks a hosted actor until it exits. */
   addHosted(process: ActorProcess): void {
     this.#hosted.add(process)
+    this.onAdd?.(process)
     void process.exited.then(() => this.#hosted.delete(process))
   }
 

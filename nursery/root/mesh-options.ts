@@ -140,6 +140,11 @@ export interface MeshOptions extends MetadataOptions {
    */
   readonly allowChaos?: boolean
   /**
+   * With `'required'`, this root and its descendants answer only each other, this user's commands on this machine, and
+   * peers that show a grant from `issueGrant` or `greenroom grant`. It needs a named mesh. Default `'open'`.
+   */
+  readonly grants?: 'open' | 'required'
+  /**
    * Accepts guests at these addresses, such as `0.0.0.0:4002`; default none. It needs a named mesh, and a machine has
    * one gateway for each. `invite` with `can` makes the invitations.
    */
@@ -170,6 +175,7 @@ export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
   debug: option.flag,
   allowDebug: option.flag,
   allowChaos: option.flag,
+  grants: option.oneOf(['open', 'required']),
   gateway: gatewayType,
   allowSpawn: option.checkedBy(hostingSettings),
   history: option.flag,

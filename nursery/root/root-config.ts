@@ -34,6 +34,7 @@ export interface RootConfig extends JoinTarget {
     | 'drainMs'
     | 'allowDebug'
     | 'allowChaos'
+    | 'grants'
     | 'guest'
   >
   /** Without `listen`, the libp2p node picks free local addresses. */
@@ -101,6 +102,8 @@ export async function loadRootConfig(options: MeshOptions, isHostPeer = false): 
     throw new InvalidArgument("mdns needs a named mesh: give run() or joinMesh() a 'mesh' as well as 'mdns'")
   if (mesh === undefined && identity === 'kept')
     throw new InvalidArgument("a kept identity is stored in a named mesh: give run() or joinMesh() a 'mesh' as well")
+  if (mesh === undefined && options.grants === 'required')
+    throw new InvalidArgument("grants need a named mesh: give run() or joinMesh() a 'mesh' as well as 'grants'")
   const quorum = checkArbiterOptions(arbiter, mesh)
   const metadata = checkMetadata(options)
   return {
@@ -120,6 +123,7 @@ export async function loadRootConfig(options: MeshOptions, isHostPeer = false): 
       drainMs: options.drainMs,
       allowDebug: options.allowDebug,
       allowChaos: options.allowChaos,
+      grants: options.grants,
       guest,
     },
     ...resolveNetwork(options),

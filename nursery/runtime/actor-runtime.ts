@@ -14,6 +14,7 @@ import type { CarrierStarter } from '../process/carriers.ts'
 import type { Children } from '../process/children.ts'
 import type { Observation } from '../events/observation.ts'
 import type { NurseryRecorder } from '../events/report.ts'
+import type { LazyGrants } from '../grants/lazy-grants.ts'
 import type { Drain } from './drain.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
@@ -47,6 +48,7 @@ export interface ActorRuntime {
   readonly carriers: CarrierStarter
   readonly children: Children
   readonly drain: Drain
+  readonly grants: LazyGrants
   /** This actor's own events. */
   readonly events: ActorEvents
   /** Events and logs of this actor and its descendants, for observers. */

@@ -17,6 +17,7 @@ import { type CancelScope, setProcessScope, shareProcess } from '../../node/scop
 import type { Target } from '../../rpc/caller/target.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
 import { Stats } from '../../rpc/stats/stats.ts'
+import { LazyGrants } from '../grants/lazy-grants.ts'
 import { Observation } from '../events/observation.ts'
 import { type ActorRuntime, setCurrentRuntime } from './actor-runtime.ts'
 import { CancelRequests, escalateUnacknowledgedCancels } from './cancel-requests.ts'
@@ -51,6 +52,7 @@ export interface LocalActor extends Pick<
 export interface Calls {
   readonly rpc: Rpc
   readonly cancels: CancelRequests
+  readonly grants: LazyGrants
   readonly guest: GuestBoot | undefined
   /** The namespaces that are known before any module is loaded. */
   readonly namespaces: readonly string[]
@@ -144,7 +146,10 @@ export async function serveCalls({ options, scope, teardown }: Boot, local: Loca
   const { treeKey, stacks } = options
   const namespaces = options.modules.flatMap(({ namespace }) => namespace ?? [])
   const cancels = new CancelRequests({ options, scope, self, events, observation })
+  const grants = new LazyGrants()
+  await grants.boot(options)
   const rpc: Rpc = await startRpc({
+    guard: grants.loaded?.guard,
     host,
     self,
     scope,
@@ -155,11 +160,12 @@ export async function serveCalls({ options, scope, teardown }: Boot, local: Loca
     onCancelActor: (request, peer) => cancels.receive(rpc, request, peer),
   })
   teardown.add(() => rpc.close())
+  grants.loaded?.showOn(rpc)
   const guest =
     options.guest === undefined
       ? undefined
       : await (await import('../guest/guest-actor.ts')).bootGuest({ options, scope, teardown, stats }, rpc)
-  return { rpc: guest?.rpc ?? rpc, guest, cancels, namespaces }
+  return { rpc: guest?.rpc ?? rpc, guest, cancels, grants, namespaces }
 }
 
 /** Dials a child's parent and owner without waiting. A failed dial is repeated when the connection is needed. */

@@ -24,7 +24,7 @@ const RELEASE_MS = 200
 export function createRuntime(
   { options, extensions, scope, teardown }: Boot,
   local: LocalActor,
-  { rpc, cancels, guest }: Calls,
+  { rpc, cancels, guest, grants }: Calls,
   discovery: Discovery,
 ): ActorRuntime {
   const { host, actor, self, root, events, observation, meter, stats, exits } = local
@@ -68,6 +68,7 @@ export function createRuntime(
     history: local.history,
     patterns: new PatternRegistry(),
     children,
+    grants,
     drain: new Drain(discovery, children, options.drainMs),
     startedAt: stats.since,
     get relay() {
@@ -107,6 +108,7 @@ export function createRuntime(
         () => (stopping ??= stopRuntime(runtime, why, { nurseries, cancels, exits, teardown })),
       ),
   }
+  grants.loaded?.attach(runtime)
   return runtime
 }
 

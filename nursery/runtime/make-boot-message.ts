@@ -1,6 +1,7 @@
 import { encode } from '../../rpc/codec/codec.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
 import { linkRuleOf } from '../chaos/chaos-builtins.ts'
+import { type GrantPolicy, hostedState } from '../grants/grant-state.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import type { BootMessage } from '../process/boot-message.ts'
 
@@ -10,6 +11,8 @@ export type BootRequest = Pick<
   'name' | 'modules' | 'metadata' | 'logLevel' | 'graceMs' | 'drainMs' | 'limits'
 > & {
   readonly statespace: Record<string, unknown>
+  /** The policy of a hosted actor's owner. */
+  readonly grants?: GrantPolicy | undefined
 } & Partial<
     Pick<BootMessage, 'treeKey' | 'stacks' | 'startMethod' | 'warmActors' | 'owner' | 'trace' | 'debug' | 'answer'>
   >
@@ -49,6 +52,7 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): Bo
     isHosted: request.owner !== undefined || own.isHosted,
     allowChaos: own.allowChaos,
     guest: own.guest,
+    grantState: request.owner === undefined ? runtime.grants.state : hostedState(runtime.grants.state, request.grants),
     linkRule: linkRuleOf(runtime),
     history: runtime.history?.directory,
     trace: request.trace,

@@ -13,6 +13,7 @@ import type { Identity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
+import type { GrantState } from '../grants/grant-state.ts'
 import type { StartMethod } from '../events/start-method.ts'
 import type { CarrierStarter } from '../process/carriers.ts'
 
@@ -55,6 +56,9 @@ export interface RuntimeOptions {
   readonly allowDebug?: boolean | undefined
   /** Whether another actor placed this one, or one of its ancestors, on this host. */
   readonly isHosted?: boolean | undefined
+  /** A root's option. Children get `grantState`. */
+  readonly grants?: 'open' | 'required' | undefined
+  readonly grantState?: GrantState | undefined
   /** Whether members may inject faults into this actor. */
   readonly allowChaos?: boolean | undefined
   /** The invitation, if the actor's tree is a guest of a mesh. */

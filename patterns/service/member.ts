@@ -4,6 +4,7 @@ import { NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
+import { isNotGranted } from '../../rpc/access/decide.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
 import { MemberLoad } from './balancer.ts'
@@ -74,8 +75,8 @@ export class Member extends MemberLoad {
     try {
       if ((await this.portal.call(builtinId('useService'))) !== true) this.isDraining = true
     } catch (error) {
-      // An older build lacks the built-in, and never drains.
-      if (!(error instanceof RemoteActorError && error.cause instanceof NotExposed)) throw error
+      // An older build lacks the built-in, and never drains. Without a grant, the call itself names the missing right.
+      if (!(error instanceof RemoteActorError && error.cause instanceof NotExposed) && !isNotGranted(error)) throw error
     }
     this.isRegistered = true
     this.avoidedUntil = 0

@@ -16,6 +16,7 @@ import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { CallScope } from '../../rpc/caller/call-scope.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
+import { isNotGranted } from '../../rpc/access/decide.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import { MAX_CALL_ATTEMPTS } from '../../rpc/caller/retry.ts'
 import type { ServiceFigures } from '../../telemetry/pattern-figures.ts'
@@ -231,6 +232,7 @@ function isLoss(error: unknown, { record }: Member): error is ActorDied | Remote
 
 /** Whether the member would refuse the call again, because it does not serve the function. */
 function isLastingRefusal(error: unknown): boolean {
+  if (isNotGranted(error)) return true
   return (
     error instanceof RemoteActorError && (error.cause instanceof NotExposed || error.cause instanceof InvalidArgument)
   )

@@ -10,9 +10,8 @@ import type { RunResult } from '../../rpc/caller/call-types.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
-import { transferableArguments } from '../../rpc/caller/request.ts'
+import { copyArguments } from '../../rpc/caller/request.ts'
 import { atCallSite } from '../../rpc/codec/call-site.ts'
-import { decode, encode } from '../../rpc/codec/codec.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { type AnyFunction, checkFunctionId, exposedFunction } from '../../rpc/functions/exposed.ts'
 import { leaveArguments } from '../../rpc/streams/argument-pumps.ts'
@@ -140,7 +139,7 @@ export class Service {
     try {
       const runtime = currentRuntime()
       // The call may wait, and must send the values that it was given.
-      const values = isRepeatable ? (decode(encode(transferableArguments(args))) as unknown[]) : args
+      const values = isRepeatable ? copyArguments(args) : args
       const attempt = (portal: Portal): Promise<unknown> => {
         wasSent = true
         return scope.run(invoke, portal, values)

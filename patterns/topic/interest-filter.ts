@@ -8,7 +8,10 @@ export class InterestFilter {
   readonly #apply: (peerId: string, interests: readonly Interest[]) => void
   readonly #peers = new Map<string, Map<string, { readonly id: number; isAllowed: boolean }>>()
 
-  constructor(allows: (peerId: string, topic: string) => boolean, apply: (peerId: string, interests: readonly Interest[]) => void) {
+  constructor(
+    allows: (peerId: string, topic: string) => boolean,
+    apply: (peerId: string, interests: readonly Interest[]) => void,
+  ) {
     this.#allows = allows
     this.#apply = apply
   }

@@ -59,8 +59,12 @@ function start<E extends OwnEndpoint>(
 
 provideTopicBuiltins((runtime) => ({
   publish: async (_peer, batches, flush) => await (await loadEndpoint(runtime).ready).publishForPeer(batches, flush),
-  async *subscribe(_peer, name) {
-    yield* (await loadEndpoint(runtime).ready).subscribeForPeer(name)
+  async *subscribe(peer, name) {
+    for await (const item of (await loadEndpoint(runtime).ready).subscribeForPeer(name)) {
+      // An open root may have received its first grant since the call began.
+      runtime.grants.loaded?.guard.require(peer, `subscribe ${String(name).normalize()}`)
+      yield item
+    }
   },
   topicInterest: async (peer, role, interests) => {
     // A root whose tree uses no topic loads nothing. It greets the other roots when that changes.

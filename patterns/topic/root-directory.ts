@@ -61,6 +61,11 @@ export class RootDirectory {
     this.#onInterests(peerId, interests)
   }
 
+  /** Makes a call to each root, so that it has a lane on which it sees this root's grants. */
+  callAll(): void {
+    for (const { announcer } of this.#roots.values()) announcer.send()
+  }
+
   forget(peerId: string): void {
     this.#roots.get(peerId)?.announcer.peer.close()
   }

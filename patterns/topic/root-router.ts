@@ -4,6 +4,7 @@ import { type CancelScope, currentScope, untilCancelled } from '../../node/scope
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
 import { Inbound } from './inbound.ts'
+import { InterestFilter } from './interest-filter.ts'
 import { type Interest, type Publication, readDeliveries, readInterests, type Receipt } from './messages.ts'
 import { Outbound } from './outbound.ts'
 import { Peer } from './peer.ts'
@@ -24,9 +25,23 @@ export class RootRouter implements Router {
   readonly #toRoots: Outbound
   readonly #toChildren: Outbound
   readonly #deliverInTree: Deliver
+  readonly #runtime: ActorRuntime
+  readonly #rootInterests: InterestFilter
+  /** For children that do not have the tree key, such as hosted actors. */
+  readonly #childInterests: InterestFilter
 
   constructor(runtime: ActorRuntime, scope: CancelScope, deliver: Deliver) {
-    const { host, self } = runtime
+    const { host, self, grants } = runtime
+    this.#runtime = runtime
+    const maySubscribe = (peerId: string, topic: string): boolean =>
+      grants.check(peerId, `subscribe ${topic}`) === undefined
+    this.#rootInterests = new InterestFilter(maySubscribe, (...args) => this.#toRoots.update(...args))
+    this.#childInterests = new InterestFilter(maySubscribe, (...args) => this.#toChildren.update(...args))
+    grants.onChange.push(
+      () => this.#rootInterests.review(),
+      () => this.#childInterests.review(),
+    )
+    grants.onShow.push(() => this.#directory.callAll())
     const connect = (peerId: string): Peer => new Peer(runtime, scope, peerId)
     const gossip = new TopicGossip(host.gossip!, self.id, (topic, message) =>
       this.#inbound.receiveGossip(topic, message),
@@ -39,7 +54,8 @@ export class RootRouter implements Router {
     this.#inbound = new Inbound(
       this.#deliverInTree,
       async (topic, id) => {
-        gossip.join(topic)
+        // Any member can read and forge gossip.
+        if (!grants.isRequired) gossip.join(topic)
         return await this.#directory.announce(topic, id)
       },
       (topic, id) => {
@@ -48,13 +64,14 @@ export class RootRouter implements Router {
       },
     )
     this.#directory = new RootDirectory(this.#inbound, connect, (peerId, interests) => {
-      this.#toRoots.update(peerId, interests)
+      if (grants.isRequired) this.#rootInterests.update(peerId, interests)
+      else this.#toRoots.update(peerId, interests)
       if (interests.length > 0) host.introduce(peerId)
     })
     this.#toRoots = new Outbound({
       stallMs: TOPIC_ROOT_STALL_MS,
       connect,
-      gossip: (...args) => gossip.publish(...args),
+      gossip: (...args) => !grants.isRequired && gossip.publish(...args),
     })
     this.#toChildren = new Outbound({
       stallMs: TOPIC_CHILD_STALL_MS,
@@ -95,19 +112,36 @@ export class RootRouter implements Router {
   async onInterest(peer: string, role: unknown, received: unknown): Promise<readonly Interest[]> {
     const interests = readInterests(received)
     if (role === 'child') {
-      this.#toChildren.update(peer, interests)
+      if (this.#runtime.rpc.isSameTree(peer)) this.#toChildren.update(peer, interests)
+      else this.#childInterests.update(peer, interests)
       await untilCancelled(currentScope(), Promise.all(interests.map(([topic]) => this.#inbound.announced(topic))))
     } else this.#directory.receive(peer, interests)
-    return role === 'greeting' ? this.#inbound.interests() : []
+    if (role !== 'greeting') return []
+    // The peer may publish as soon as it has this reply. If it cannot be reached, the announcer keeps trying.
+    const { grants, rpc } = this.#runtime
+    if (grants.loaded?.holdsAny === true)
+      await rpc
+        .portal({ name: peer, id: peer, addresses: [] })
+        .ping()
+        .catch(() => {})
+    return this.#inbound.interests()
   }
 
   async onDeliver(peer: string, received: unknown): Promise<Receipt[]> {
     const deliveries = readDeliveries(received)
-    const positions = deliveries.map((delivery) => this.#inbound.receive(peer, delivery))
+    // Refused messages are confirmed, or the sender would repeat them.
+    const positions = deliveries.map((delivery) =>
+      this.#mayPublish(peer, delivery[0]) ? this.#inbound.receive(peer, delivery) : delivery[5],
+    )
     // A late reply slows the sender to the pace of the children.
     const congested = this.#toChildren.congested(deliveries.map(([topic]) => topic))
     if (congested.length > 0) await waitAtMost(TOPIC_CHILD_STALL_MS, Promise.all(congested.map((link) => link.room())))
     return positions
+  }
+
+  #mayPublish(peer: string, topic: string): boolean {
+    const { grants } = this.#runtime
+    return !grants.isRequired || grants.check(peer, `publish ${topic}`) === undefined
   }
 
   /** Only the publisher knew how many messages it had queued, so this loss has no count. */
@@ -122,6 +156,8 @@ export class RootRouter implements Router {
     const { registry } = discovery.state
     const forget = (peerId: string): void => {
       this.#directory.forget(peerId)
+      this.#rootInterests.forget(peerId)
+      this.#childInterests.forget(peerId)
       this.#toRoots.forget(peerId)
       this.#toChildren.forget(peerId)
       // A root that has announced its leave may still be sending.

@@ -1,4 +1,4 @@
-import { NotGranted } from '../../node/errors/errors.ts'
+import { NotGranted, RemoteActorError } from '../../node/errors/errors.ts'
 import { MAX_FUNCTION_ID } from '../functions/exposed.ts'
 import type { Need } from './needs.ts'
 import { covers, type Right } from './rights.ts'
@@ -30,6 +30,7 @@ export function decide<P extends Permit>({ role, permits }: Principal<P>, need: 
   if (role === 'own tree' || need === 'nothing') return { allowed: true }
   if (need === 'own tree') return { allowed: false }
   if (need === 'membership') return { allowed: role === 'member' }
+  if (need === 'membership or see') return role === 'member' ? { allowed: true } : decide({ role, permits }, 'see', now)
   const matching = permits
     .filter(({ can }) => can.some((right) => (need === 'any call' ? right.startsWith('call ') : covers(right, need))))
     .sort((a, b) => b.expires - a.expires)
@@ -47,11 +48,21 @@ export function refusal(need: Need, { permit }: Decision, cure: (quotedRight: st
     const who = need === 'own tree' ? "the actor's own tree" : 'members of the mesh'
     return new NotGranted(undefined, `only ${who} may make this request, and no grant allows it`)
   }
+  if (need === 'membership or see') need = 'see'
   const right = need === 'any call' ? 'call *' : need.slice(0, 'subscribe '.length + MAX_FUNCTION_ID)
-  const quoted = `'${right.replaceAll("'", String.raw`'\''`)}'`
+  const quoted = shellQuote(right)
   const nearest =
     permit === undefined
       ? ''
       : ` (grant ${permit.id} ${permit.ended ?? `expired at ${new Date(permit.expires).toISOString()}`})`
   return new NotGranted(right, `the right ${quoted} is missing${nearest}: ${cure(quoted)}`)
+}
+
+export function shellQuote(text: string): string {
+  return `'${text.replaceAll("'", String.raw`'\''`)}'`
+}
+
+/** Whether a call failed for lack of a right, here or in the callee. */
+export function isNotGranted(error: unknown): boolean {
+  return (error instanceof RemoteActorError ? error.cause : error) instanceof NotGranted
 }

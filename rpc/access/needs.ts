@@ -1,6 +1,7 @@
 // What each request needs. `decide` compares it with what the sender holds.
 import { builtinId, type BuiltinName, isBuiltin } from '../functions/builtins.ts'
 import { CALL, CANCEL, CANCEL_ACTOR, DESCRIBE, KINSHIP, type LaneRequest, STATS } from '../wire/protocol.ts'
+import { readBorrowedId } from './loan-ids.ts'
 import type { Right } from './rights.ts'
 
 /**
@@ -8,10 +9,11 @@ import type { Right } from './rights.ts'
  *
  * - `nothing`: any connected peer, guests included
  * - `membership`: any member, for the mesh's own upkeep
+ * - `membership or see`: discovery's state, which every member receives anyway
  * - `any call`: the right to call at least one function
  * - `own tree`: cannot be granted
  */
-export type Need = Right | 'nothing' | 'membership' | 'any call' | 'own tree'
+export type Need = Right | 'nothing' | 'membership' | 'membership or see' | 'any call' | 'own tree'
 
 /** Requests on a lane. Replies and stream frames belong to a call, and have no effect without one. */
 export const FRAME_NEEDS = {
@@ -30,8 +32,8 @@ export const BUILTIN_NEEDS: Readonly<Record<BuiltinName, Need | ((args: readonly
   ping: 'nothing',
   tree: 'see',
   vitals: 'see',
-  look: 'see',
-  bans: 'see',
+  look: 'membership or see',
+  bans: 'membership or see',
   observe: ([request]) => needsOfObserver(request),
   openJournal: 'own tree',
   batch: 'own tree',
@@ -39,14 +41,16 @@ export const BUILTIN_NEEDS: Readonly<Record<BuiltinName, Need | ((args: readonly
   endChild: 'end',
   kill: 'end',
   drain: 'end',
-  drainTree: 'own tree',
   useService: 'any call',
   // These two only report on the sender itself.
   memberDraining: 'membership',
   witness: 'membership',
+  // These three answer only a parent, owner or child, which may be on another host.
+  drainTree: 'membership',
+  debugEnrol: 'membership',
+  grantUpdate: 'membership',
   debug: 'debug',
   debugChild: 'debug',
-  debugEnrol: 'debug',
   debugHold: 'debug',
   historyList: 'see',
   historyRead: 'see',
@@ -56,19 +60,27 @@ export const BUILTIN_NEEDS: Readonly<Record<BuiltinName, Need | ((args: readonly
   chaosFault: 'chaos',
   chaosLinks: 'chaos',
   // Roots send many topics in one call, so the router decides on each topic.
-  topicInterest: ([role]) => [role === 'child' ? 'own tree' : 'membership'],
+  topicInterest: 'membership',
   topicDeliver: 'membership',
   publish: ([publications]) =>
     Array.isArray(publications) && publications.length > 0
       ? Array.from(publications, (one): Need => `publish ${targetOf(Array.isArray(one) ? one[0] : undefined)}`)
       : ['membership'],
   subscribe: ([topic]) => [`subscribe ${targetOf(topic).normalize()}`],
+  // Grants and revocations are signed, so anyone may carry them.
+  grantOffer: 'membership',
+  grantRevocations: 'membership',
+  grantList: 'see',
+  grantRevokeGuest: () => ['membership', 'end'],
+  checkCall: ([functionId]) => [`call ${targetOf(functionId)}`],
   call: needsOfWrappedCall,
   stream: needsOfWrappedCall,
 }
 
 /** Everything that a CALL of any kind needs. It does not depend on whether the function exists. */
 export function needsOfCall(functionId: string, args: readonly unknown[]): Need[] {
+  // The lent portal makes its own decision.
+  if (readBorrowedId(functionId) !== undefined) return ['membership']
   if (!isBuiltin(functionId)) return [`call ${functionId}`]
   const name = functionId.slice(functionId.indexOf('#') + 1)
   const need = Object.hasOwn(BUILTIN_NEEDS, name) ? BUILTIN_NEEDS[name as BuiltinName] : 'own tree'
@@ -80,12 +92,12 @@ function needsOfWrappedCall([functionId, _as, ...args]: readonly unknown[]): Nee
   if (isNested) return ['own tree']
   const needs = needsOfCall(targetOf(functionId), args)
   // The wrapper emits an event, which a peer without rights must not be able to cause.
-  return needs.map((need) => (need === 'nothing' || need === 'membership' ? 'own tree' : need))
+  return needs.map((need) => (need === 'nothing' || need.startsWith('membership') ? 'own tree' : need))
 }
 
 function needsOfObserver(request: unknown): Need[] {
   const { events, level, discovery } = (request ?? {}) as Record<string, unknown>
-  if (level === 'silent') return ['see']
+  if (level === 'silent') return [events === false ? 'membership or see' : 'see']
   return events === false && discovery !== true ? ['logs'] : ['see', 'logs']
 }
 

@@ -11,6 +11,8 @@ import { failAfter } from '../../node/scopes/timeouts.ts'
 import { decodeFailure, encodeFailure } from '../codec/error-codec.ts'
 import type { ReadyRequest } from '../streams/large-values.ts'
 import { MAX_VALUE_DEPTH, transferable } from '../codec/transferable.ts'
+import { noteRefusal, wasRefused } from '../caller/refusals.ts'
+import { checkFunctionId } from '../functions/exposed.ts'
 import { isBuiltin } from '../functions/builtins.ts'
 
 /** Targets per relay request. A larger tree needs several requests. */
@@ -69,6 +71,8 @@ export class BroadcastRelay {
       this.#options.refused()
       throw new NotExposed(call.functionId, `${call.functionId} is built in, and cannot be relayed: call it directly`)
     }
+    // Nor may the peer lend or borrow portals in this root's name.
+    checkFunctionId(call.functionId)
     const running = this.#running.get(peer) ?? 0
     if (running >= MAX_RELAYS_PER_PEER) {
       this.#options.refused()
@@ -119,9 +123,13 @@ export function readOutcomes(value: unknown, count: number): Outcome[] {
   if (!Array.isArray(value) || value.length !== count)
     throw new ProtocolError('a relay did not return one outcome for each actor')
   return value.map((item: unknown): Outcome => {
-    const [kind, content] = Array.isArray(item) ? (item as unknown[]) : []
+    const [kind, content, isRefusal] = Array.isArray(item) ? (item as unknown[]) : []
     if (kind === DONE) return { status: 'fulfilled', value: content }
-    if (kind === RAISED) return { status: 'rejected', reason: decodeFailure(content) }
+    if (kind === RAISED) {
+      const reason = decodeFailure(content)
+      if (isRefusal === true) noteRefusal(reason)
+      return { status: 'rejected', reason }
+    }
     if (kind === NOT_CALLED) return { status: 'rejected', reason: decodeFailure(content).cause }
     throw new ProtocolError('a relay returned an outcome of an unknown kind')
   })
@@ -150,7 +158,11 @@ const NOT_CALLED = 2
 function encodeOutcome(outcome: Outcome, self: ActorRef, stacks: boolean): unknown[] {
   if (outcome.status === 'rejected') {
     const { reason } = outcome
-    return [reason instanceof RemoteActorError ? RAISED : NOT_CALLED, encodeFailure(reason, self, stacks)]
+    return [
+      reason instanceof RemoteActorError ? RAISED : NOT_CALLED,
+      encodeFailure(reason, self, stacks),
+      wasRefused(reason),
+    ]
   }
   try {
     // Check each result separately, so that one that is too deep does not fail the others.

@@ -10,6 +10,8 @@ import {
   NotExposed,
 } from '../../node/errors/errors.ts'
 import { describeLookalike } from '../../node/input/names.ts'
+import type { Guard } from '../access/guard.ts'
+import { findLent } from '../access/loans.ts'
 import { waitAtMost } from '../queues/wait-at-most.ts'
 import type { BroadcastRelay } from './broadcast-relay.ts'
 import { type Builtins, isBuiltin } from '../functions/builtins.ts'
@@ -47,6 +49,7 @@ export interface CalleeOptions {
   readonly stats: Stats
   readonly relays: BroadcastRelay
   readonly builtins: Builtins
+  readonly borrow?: Dispatcher['borrow']
   readonly isAlive?: (peer: string) => boolean
   /** A peer asked the whole actor to end. */
   readonly onCancelActor: (reason: Cancelled, peer: string) => void
@@ -75,6 +78,8 @@ export class Callee {
       scope: options.scope,
       arrivals: this.#arrivals,
       relays: options.relays,
+      guard: undefined,
+      borrow: options.borrow,
       admit: (functionId, kind, peer) => this.#admit(functionId, kind, peer),
       refused: () => void (options.stats.callsRefused += 1),
       malformedTrace: () => void (options.stats.tracesMalformed += 1),
@@ -92,6 +97,18 @@ export class Callee {
   /** Adds a namespace to the allow-list: nothing else can be called, whatever was imported. */
   allow(namespace: string): void {
     this.#allowed.add(namespace)
+  }
+
+  /** From now on, the guard decides on every request. */
+  setGuard(guard: Guard): void {
+    this.#dispatcher.guard = guard
+    for (const lanes of this.#lanes.values()) for (const lane of lanes) lane.greetGuard()
+  }
+
+  /** A peer's unanswered calls, or undefined if it has no lane. */
+  tasksOf(peer: string): Task[] | undefined {
+    const lanes = this.#lanes.get(peer)
+    return lanes && [...lanes].flatMap((lane) => [...lane.tasks()])
   }
 
   /** Lists the functions on the allow-list. */
@@ -238,7 +255,11 @@ export class Callee {
 
   #admit(functionId: string, kind: CallKind, peer: string): ExposedFunction {
     const exposed = this.#exposed(functionId) ?? this.#options.builtins.find(functionId, peer, kind)
-    if (exposed === undefined) throw this.#notExposedError(functionId)
+    if (exposed === undefined) {
+      const lent = findLent(functionId, kind, peer)
+      if (lent === undefined) throw this.#notExposedError(functionId, peer)
+      return lent
+    }
     if (this.#isRefusing && !isBuiltin(functionId)) throw this.#drainingError(functionId)
     if ((kind === 'stream') === (exposed.kind === 'stream')) return debugHooks?.wrap(exposed) ?? exposed
     this.#options.stats.callsRefused += 1
@@ -255,8 +276,11 @@ export class Callee {
     )
   }
 
-  #notExposedError(functionId: string): NotExposed {
+  #notExposedError(functionId: string, peer: string): NotExposed {
     this.#options.stats.callsRefused += 1
+    // The hints below name other functions.
+    if (this.#dispatcher.guard?.allows(peer, 'call *') === false)
+      return new NotExposed(functionId, `${this.#options.self.name} does not expose ${functionId}`)
     const difference = describeLookalike(
       functionId,
       this.describe().map(({ id }) => id),

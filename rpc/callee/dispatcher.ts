@@ -1,6 +1,8 @@
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
+import type { Guard } from '../access/guard.ts'
+import type { Borrowing } from '../access/loans.ts'
 import type { BroadcastRelay } from './broadcast-relay.ts'
 import type { ExposedFunction } from '../functions/exposed.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
@@ -17,6 +19,9 @@ export interface Dispatcher {
   readonly arrivals: StreamArrivals
   /** Forwards broadcasts to this actor's descendants. */
   readonly relays: BroadcastRelay
+  guard?: Guard | undefined
+  /** Opens a portal that a peer has lent. */
+  readonly borrow?: ((lender: string, loan: Borrowing) => unknown) | undefined
   /** Looks up a function. @throws NotExposed, InvalidArgument if it is not served or has another kind */
   admit(functionId: string, kind: CallKind, peer: string): ExposedFunction
   /** Counts a call that was rejected without running. */

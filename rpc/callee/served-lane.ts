@@ -1,5 +1,9 @@
 import { Cancelled, describeError, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import { isTrace, type TraceSpan, tracing } from '../../node/scopes/tracing.ts'
+import { LENDS_PORTALS } from '../access/loan-ids.ts'
+import { borrowPortals, LOAN_OVER } from '../access/loans.ts'
+import { FRAME_NEEDS, type Need } from '../access/needs.ts'
+import { encodeFailure } from '../codec/error-codec.ts'
 import { withArguments } from '../streams/argument-streams.ts'
 import { isBuiltin, isDebugBuiltin } from '../functions/builtins.ts'
 import { servedSpan } from '../tracing/call-span.ts'
@@ -15,6 +19,7 @@ import {
   CANCEL,
   CANCEL_ACTOR,
   DESCRIBE,
+  FAILURE,
   KINSHIP,
   MAX_REASON_CHARS,
   KINSHIP_BACK,
@@ -56,6 +61,8 @@ export class ServedLane {
   readonly #waiting = new Fifo<WaitingTask>()
   readonly #replies: Replies
   readonly #slice: TimeSlice
+  /** The grants that the peer has shown, not yet verified. */
+  #grants: unknown
 
   /** @param onClose called once, just before the peer's tasks are cancelled */
   constructor(
@@ -103,6 +110,14 @@ export class ServedLane {
       if (began !== undefined) yield { functionId, peer: this.#peer, since: began.at }
   }
 
+  tasks(): Iterable<Task> {
+    return this.#tasks.values()
+  }
+
+  greetGuard(): void {
+    this.#dispatcher.guard?.greet(this.#peer, this.sameTree, this.#grants)
+  }
+
   close(): void {
     this.#frames.close()
   }
@@ -121,8 +136,10 @@ export class ServedLane {
 
   #onFrame(frame: unknown): void {
     const request = parseRequest(frame)
+    if (request.type !== CALL && this.#refuses(request.id, FRAME_NEEDS[request.type])) return
     switch (request.type) {
       case CALL: {
+        if (request.functionId.endsWith(LENDS_PORTALS) && this.#performWithPortals(request)) return
         // A relayed call counts towards its function only in the actors that run it.
         const what = request.kind === 'relay' ? `a relay of ${request.functionId}` : request.functionId
         const task = this.#begin(request.id, what, request.timeoutMs, request.kind, request.trace)
@@ -138,15 +155,49 @@ export class ServedLane {
         this.#frames.send([RESULT, request.id, undefined])
         this.#dispatcher.cancelActor(new Cancelled(request.by, request.why), this.#peer)
         return
-      case DESCRIBE:
-        this.#frames.send([RESULT, request.id, this.#dispatcher.describe()])
+      case DESCRIBE: {
+        const { guard } = this.#dispatcher
+        const visible = this.#dispatcher.describe().filter(({ id }) => guard?.allows(this.#peer, `call ${id}`) ?? true)
+        this.#frames.send([RESULT, request.id, visible])
         return
+      }
       case STATS:
         this.#frames.send([RESULT, request.id, this.#dispatcher.stats()])
         return
       case KINSHIP:
         this.#authenticate(request.proof)
+        this.#grants = request.grants
+        this.greetGuard()
     }
+  }
+
+  /** Answers a request with FAILURE if the peer lacks the right for it. */
+  #refuses(id: number, need: Need): boolean {
+    try {
+      this.#dispatcher.guard?.require(this.#peer, need)
+      return false
+    } catch (error) {
+      this.#frames.send([FAILURE, id, encodeFailure(error, this.#dispatcher.self, false), null, true])
+      return true
+    }
+  }
+
+  /** Starts a call that lends portals. Returns false if it is an ordinary call, as of a function named `portals`. */
+  #performWithPortals(request: CallRequest): boolean {
+    const { borrow } = this.#dispatcher
+    const functionId = request.functionId.slice(0, -LENDS_PORTALS.length)
+    if (borrow === undefined || request.kind === 'relay' || !functionId.includes('#')) return false
+    const task = this.#begin(request.id, functionId, request.timeoutMs, request.kind, request.trace)
+    void this.#performStreaming(task, { ...request, functionId }, async (ready) => {
+      const life = new CancelScope()
+      try {
+        const args = borrowPortals(ready.args, life, (loan) => borrow(this.#peer, loan))
+        return await this.#performReady(task, { ...ready, args })
+      } finally {
+        life.cancel(LOAN_OVER)
+      }
+    })
+    return true
   }
 
   /** Answers a valid same-tree proof with this actor's own. */
@@ -206,6 +257,7 @@ export class ServedLane {
     let later: boolean
     try {
       this.#assertStartable(task)
+      this.#dispatcher.guard?.admit(task, task.functionId, args)
       const { call } = this.#dispatcher.admit(task.functionId, 'value', this.#peer)
       task.started = true
       value = task.run(call, ...args)
@@ -228,12 +280,15 @@ export class ServedLane {
   }
 
   /** A call whose data or arguments have streams of their own. */
-  async #performStreaming(task: Task, request: CallRequest): Promise<void> {
+  async #performStreaming(
+    task: Task,
+    request: CallRequest,
+    perform = async (ready: ReadyRequest): Promise<unknown> => await this.#performReady(task, ready),
+  ): Promise<void> {
     try {
       this.#assertStartable(task)
       this.#tasks.set(task.id, task)
       const { arrivals } = this.#dispatcher
-      const perform = async (ready: ReadyRequest): Promise<unknown> => await this.#performReady(task, ready)
       const run = async (): Promise<unknown> => await withArguments(request, arrivals, this.#peer, task, perform)
       this.#replies.succeed(task, await (task.span === undefined ? run() : task.span.run(run)))
     } catch (error) {
@@ -244,10 +299,13 @@ export class ServedLane {
   async #performReady(task: Task, request: ReadyRequest): Promise<unknown> {
     const dispatcher = this.#dispatcher
     if (request.kind === 'relay') {
+      // The targets see this root as their caller.
+      dispatcher.guard?.admit(task, request.functionId, [])
       task.started = true
       return await dispatcher.relays.perform(this.#peer, request, task, this.#peerAuth.seesStacks)
     }
     const admit = ({ functionId, kind }: CallRequest): ExposedFunction => {
+      dispatcher.guard?.admit(task, functionId, request.args)
       const exposed = dispatcher.admit(functionId, kind, this.#peer)
       task.started = true
       return exposed

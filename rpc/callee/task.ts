@@ -3,6 +3,7 @@ import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/c
 import { type ActorRef, Cancelled, DeadlineExceeded } from '../../node/errors/errors.ts'
 import type { TraceSpan } from '../../node/scopes/tracing.ts'
 import type { CallCounter, BatchTime } from '../stats/stats.ts'
+import type { Need } from '../access/needs.ts'
 import { postpone } from '../../node/scopes/holds.ts'
 
 /** An incoming call, and the cancel scope that it runs in. */
@@ -17,6 +18,8 @@ export class Task extends CancelScope {
   began: BatchTime | undefined
   /** Whether the function was entered. Until then, the caller may safely send the call elsewhere. */
   started = false
+  /** Set by the guard, which cancels the task if the caller loses one of them. */
+  needs: readonly Need[] | undefined
   #timer: NodeJS.Timeout | ClockTimer | undefined
 
   constructor(parent: CancelScope, id: number, functionId: string, peer: string, span?: TraceSpan) {

@@ -54,6 +54,8 @@ export class Caller {
   readonly #preopened: PreopenedWires
   /** Called when an actor does not acknowledge its cancel. Resolves once the shutdown has been handed over. */
   onUnacknowledgedCancel: ((actor: ActorRef, why: string) => Promise<void>) | undefined
+  /** False for an observer or a guest, which a borrower could not call back. */
+  canLend = true
   readonly #connecting = new Semaphore(
     MAX_CONNECTING,
     MAX_CALLS_WAITING,
@@ -242,6 +244,10 @@ export class Caller {
 
   callsTo(id: string): PendingCall[] {
     return this.#lanes.callsTo(id)
+  }
+
+  showGrants(grants: readonly Uint8Array[]): void {
+    this.#lanes.showGrants(grants)
   }
 
   close(): void {

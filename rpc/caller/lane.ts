@@ -1,5 +1,5 @@
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
-import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import {
   ActorDied,
   type ActorRef,
@@ -9,6 +9,8 @@ import {
   type RemoteActorError,
 } from '../../node/errors/errors.ts'
 import { tracing } from '../../node/scopes/tracing.ts'
+import { LENDS_PORTALS } from '../access/loan-ids.ts'
+import { isPortal, lendPortals, LOAN_OVER } from '../access/loans.ts'
 import { noteSource } from '../streams/argument-pumps.ts'
 import { MAX_RELAYS_PER_PEER } from '../callee/broadcast-relay.ts'
 import { CallQueue, MAX_CALLS_WAITING } from './call-queue.ts'
@@ -98,6 +100,7 @@ export class Lane implements CallLane {
   /** A newer lane shares the semaphores, so closing this one must not wake their waiters. */
   #replaced = false
   #retired = false
+  #grants: readonly Uint8Array[] = []
 
   constructor({
     peer,
@@ -153,9 +156,15 @@ export class Lane implements CallLane {
     })
     this.#frames = frames
     this.#traffic = wire.traffic
-    frames.sendSoon([KINSHIP, 0, this.#peerAuth.proof])
+    this.showGrants(this.#grants)
     this.#opened.resolve()
     this.#pump()
+  }
+
+  /** Replaces the grants that the peer sees, ahead of any later call. */
+  showGrants(grants: readonly Uint8Array[]): void {
+    this.#grants = grants
+    if (this.live) this.#frames?.sendSoon([KINSHIP, 0, this.#peerAuth.proof, ...(grants.length > 0 ? [grants] : [])])
   }
 
   /** Rejects the queued calls because the stream could not be opened. */
@@ -201,6 +210,13 @@ export class Lane implements CallLane {
     scope: CancelScope,
     streams?: readonly StreamArgument[],
   ): Promise<PendingCall> {
+    if (args.some(isPortal)) {
+      const life = new CancelScope()
+      const sent = this.start(functionId + LENDS_PORTALS, lendPortals(args, this.peer.id, life), kind, scope, streams)
+      const endLoans = (): void => life.cancel(LOAN_OVER)
+      sent.then(({ outcome }) => outcome).then(endLoans, endLoans)
+      return await sent
+    }
     const values = transferableArguments(args)
     scope.throwIfCancelled()
     const call = new PendingCall(functionId, values, kind, scope, streams)

@@ -28,6 +28,7 @@ export class Lanes {
   readonly #lanes = new Map<string, Lane>()
   /** Replaced lanes that still have calls. */
   readonly #former = new Set<Lane>()
+  #grants: readonly Uint8Array[] = []
   #lastId = 0
   readonly #nextId = (): number => ++this.#lastId
 
@@ -85,6 +86,11 @@ export class Lanes {
     else lane.open(wire)
   }
 
+  showGrants(grants: readonly Uint8Array[]): void {
+    this.#grants = grants
+    for (const lane of [...this.#lanes.values(), ...this.#former]) lane.showGrants(grants)
+  }
+
   close(): void {
     for (const lane of [...this.#lanes.values(), ...this.#former]) lane.close()
     this.#lanes.clear()
@@ -114,6 +120,7 @@ export class Lanes {
       openPart: async (scope) => await openPart(target, scope),
       explainLoss: () => explainLoss(id),
     })
+    lane.showGrants(this.#grants)
     this.#lanes.set(id, lane)
     return lane
   }

@@ -7,6 +7,20 @@ import { filterByName } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { type TraceSpan, type Tracing, tracing } from '../../node/scopes/tracing.ts'
+import { isNotGranted } from '../access/decide.ts'
+import { borrowedId } from '../access/loan-ids.ts'
+import {
+  type Borrowing,
+  DESCRIBE_LOAN,
+  isPortal,
+  LEND,
+  type LentPortal,
+  loanOverError,
+  portalAllows,
+  requireOfPortal,
+} from '../access/loans.ts'
+import { type Need, needsOfCall } from '../access/needs.ts'
+import { parseRights, type Right } from '../access/rights.ts'
 import { builtinId, isBuiltin } from '../functions/builtins.ts'
 import { CallGroup } from './call-group.ts'
 import { CALL_OPTIONS, type CallOptions } from './call-options.ts'
@@ -17,7 +31,6 @@ import type { ContextFunction, Invoked, RunResult } from './call-types.ts'
 import type { Caller } from './caller.ts'
 import type { Target } from './target.ts'
 import type { ChannelEvents } from '../streams/channel.ts'
-import { decode, encode } from '../codec/codec.ts'
 import { type AnyFunction, checkFunctionId, exposedFunction, type KnownFunction } from '../functions/exposed.ts'
 import { DRAIN_OPTIONS, type DrainOptions, type DrainOutcome } from './drain-options.ts'
 import { openCall, type OpenedCall } from './open-call.ts'
@@ -26,7 +39,7 @@ import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import { type OpenedContext, openRemoteContext, type RemoteContext } from './remote-context.ts'
 import { UNSENDABLE } from '../codec/unsupported-values.ts'
 import { RemoteStream } from './remote-stream.ts'
-import { transferableArguments } from './request.ts'
+import { copyArguments, transferableArguments } from './request.ts'
 import { retrying } from './retry.ts'
 import { isStream } from '../streams/stream-sources.ts'
 import { debugHooks } from '../debug-hooks.ts'
@@ -38,10 +51,18 @@ export const CANCEL_ACTOR_ACK_MS = 1_000
 export const CALL_BY_ID: unique symbol = Symbol('call by id')
 export const OPEN_CONTEXT: unique symbol = Symbol('open context')
 
+/** What a narrowed or borrowed portal may do. The target of a borrowed one is its lender. */
+interface Restriction {
+  readonly can: readonly Right[]
+  readonly loan?: Borrowing | undefined
+}
+
 /**
  * A handle for calling another actor's exposed functions.
  *
  * Disposing a portal cancels its calls that are still in flight. The actor keeps running.
+ *
+ * A portal that is passed as an argument is lent: the callee may call through it until that call ends.
  *
  * @example
  * ```ts
@@ -58,9 +79,18 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   /** The signal and timeout of the options, if there are any. */
   readonly #limits: CallLimits | undefined
   readonly #calls: CallGroup
+  readonly #restriction: Restriction | undefined
 
   /** @param result returns the outcome of a one-shot's main task */
-  constructor(caller: Caller, target: Target, result?: () => Result, shared?: Portal<Result>, options?: CallOptions) {
+  constructor(
+    caller: Caller,
+    target: Target,
+    result?: () => Result,
+    shared?: Portal<Result>,
+    options?: CallOptions,
+    restriction?: Restriction,
+  ) {
+    this.#restriction = restriction
     this.#caller = caller
     this.#target = target
     this.#result = result
@@ -72,16 +102,16 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 
   /** Error text for an attempt to send a portal as a value. */
   get [UNSENDABLE](): string {
-    return 'a Portal (send its name and call findActor(name) there; among several of that name, find it by its id)'
+    return 'a Portal (send its name and call findActor(name) there, or lend it as a top-level argument of a call to one actor)'
   }
 
   get name(): string {
-    return this.#target.name
+    return (this.#restriction?.loan ?? this.#target).name
   }
 
   /** The actor's peer id. After a restart, this is the id of the latest incarnation. */
   get id(): string {
-    return this.#target.id
+    return (this.#restriction?.loan ?? this.#target).id
   }
 
   /**
@@ -114,9 +144,10 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   stream(functionId: string, ...args: unknown[]): RemoteStream<unknown> {
     checkFunctionId(functionId)
     this.#assertNoRetry('a stream')
+    const sentId = this.#authorise(functionId, args)
     const scope = this.#open(functionId)
     const open = (events?: ChannelEvents): Promise<OpenedCall> =>
-      openCall(this.#caller, this.#target, this.#caller.wireId(this.#target, functionId), args, 'stream', scope, events)
+      openCall(this.#caller, this.#target, this.#caller.wireId(this.#target, sentId), args, 'stream', scope, events)
     const opened =
       tracing === undefined || isBuiltin(functionId)
         ? open()
@@ -149,11 +180,12 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 
   async [OPEN_CONTEXT](id: string, args: readonly unknown[]): Promise<RemoteContext> {
     this.#assertNoRetry('a context')
+    const sentId = this.#authorise(id, args)
     const scope = this.#open(id)
     const end = this.#tracked(scope)
     try {
       const open = async (): Promise<OpenedContext> =>
-        await openRemoteContext(this.#caller, this.#target, this.#caller.wireId(this.#target, id), args, scope)
+        await openRemoteContext(this.#caller, this.#target, this.#caller.wireId(this.#target, sentId), args, scope)
       const { context, ended } = await scope.translate(
         tracing === undefined ? open() : openContextInSpan(this.#span(tracing, id, 'context'), scope, open),
         false,
@@ -179,7 +211,49 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    */
   with(options: CallOptions): Portal<Result> {
     const checked = readOptions('portal.with', options, CALL_OPTIONS)
-    return new Portal(this.#caller, this.#target, this.#result, this, { ...this.#options, ...checked })
+    return new Portal(
+      this.#caller,
+      this.#target,
+      this.#result,
+      this,
+      { ...this.#options, ...checked },
+      this.#restriction,
+    )
+  }
+
+  /**
+   * Returns a portal that can call only these functions, usually to lend it. Anything else fails with `NotGranted`.
+   *
+   * @param functions exposed functions, or ids such as `'shop#price'` and `'shop#*'`
+   * @throws NotGranted if this portal is already narrower
+   * @example
+   * ```ts
+   * await plugin.run(report, shop.only(price))
+   * ```
+   */
+  only(...functions: readonly (AnyFunction | string)[]): Portal {
+    const ids = functions.map((one) => (typeof one === 'string' ? one : exposedFunction(one).id))
+    const can = parseRights(
+      ids.map((id) => `call ${id}`),
+      'portal.only',
+    )
+    for (const right of can) {
+      requireOfPortal(['call *'], right)
+      this.#require(right)
+    }
+    return new Portal(this.#caller, this.#target, undefined, this, this.#options, { ...this.#restriction, can })
+  }
+
+  /** Internal: the lender's side of a loan. */
+  [LEND](): LentPortal {
+    const portal = this.#restriction === undefined ? this.only('*') : this
+    return {
+      name: this.name,
+      id: this.id,
+      call: (id, args) => (id === DESCRIBE_LOAN ? portal.describe() : portal.#call(id, args)),
+      stream: (id, args) => portal.stream(id, ...args),
+      openContext: (id, args) => portal[OPEN_CONTEXT](id, args),
+    }
   }
 
   /**
@@ -227,7 +301,13 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     if (!Array.isArray(args)) throw new InvalidArgument(`args must be an array, got ${inspect(args, { depth: 0 })}`)
     const known = await this.describe()
     const [found] = filterByName(known, functionId, ({ id }) => id)
-    if (found === undefined) throw unknownFunction(this.name, functionId, known)
+    if (found === undefined) {
+      // The list leaves out what was not granted.
+      await this.#call(builtinId('checkCall'), [functionId]).catch((error: unknown) => {
+        if (isNotGranted(error)) throw error
+      })
+      throw unknownFunction(this.name, functionId, known)
+    }
     const as = this.#caller.self.name
     if (found.kind === 'stream')
       return { kind: 'stream', items: this.stream(builtinId('stream'), found.id, as, ...args) }
@@ -242,6 +322,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    */
   async cancelActor(options: { readonly reason?: string } = {}): Promise<void> {
     const { reason } = readOptions('portal.cancelActor', options, { reason: option.string() })
+    this.#require('end')
     await this.#caller.cancelActor(this.#target, CANCEL_ACTOR_ACK_MS, reason)
   }
 
@@ -272,7 +353,12 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 
   /** The functions that the actor serves, with their kind. */
   async describe(): Promise<FunctionDescription[]> {
-    return await this.#caller.describe(this.#target)
+    if (this.#restriction === undefined) return await this.#caller.describe(this.#target)
+    const { can, loan } = this.#restriction
+    const all = await (loan === undefined
+      ? this.#caller.describe(this.#target)
+      : this.#caller.call(this.#target, borrowedId(DESCRIBE_LOAN, loan.token), [], currentScope()))
+    return (all as FunctionDescription[]).filter(({ id }) => portalAllows(can, `call ${id}`))
   }
 
   /**
@@ -285,6 +371,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    * ```
    */
   async stats(): Promise<ActorStats> {
+    this.#require('see')
     return await this.#caller.stats(this.#target)
   }
 
@@ -303,7 +390,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
         noteInterrupted(scope.reason, this.#calling(functionId))
         return scope.checkpoint()
       }
-      const stepwise = hasStream(args) || this.#options.retry !== undefined
+      const stepwise = hasStreamOrPortal(args) || this.#restriction !== undefined || this.#options.retry !== undefined
       const lane = stepwise ? undefined : this.#caller.laneNow(this.#target)
       if (lane === undefined) return this.#callInSteps(functionId, args)
       const values = transferableArguments(args)
@@ -324,6 +411,21 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     }
   }
 
+  #require(need: Need): void {
+    if (this.#restriction !== undefined) requireOfPortal(this.#restriction.can, need)
+  }
+
+  /** Returns the function id to send. @throws NotGranted if this portal does not allow the call */
+  #authorise(functionId: string, args: readonly unknown[]): string {
+    if (!this.#caller.canLend && args.some(isPortal))
+      throw new InvalidArgument('only a member can lend a portal: make the call inside run() or after joinMesh()')
+    if (this.#restriction === undefined) return functionId
+    const { loan } = this.#restriction
+    if (loan?.life.cancelled === true) throw loanOverError()
+    for (const need of needsOfCall(functionId, args)) this.#require(need)
+    return loan === undefined ? functionId : borrowedId(functionId, loan.token)
+  }
+
   #span(by: Tracing, functionId: string, kind: CallKind): TraceSpan {
     return callSpan(by, functionId, kind, this.#caller.self, this.#target)
   }
@@ -334,12 +436,13 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     return traced(this.#span(tracing, functionId, 'value'), perform)
   }
 
-  /** The slow path, for streaming arguments, retries and actors that may be restarting. */
+  /** The slow path, for streaming arguments, loans, retries and actors that may be restarting. */
   async #performInSteps(functionId: string, args: readonly unknown[]): Promise<unknown> {
-    if (hasStream(args)) this.#assertNoRetry('a call whose arguments stream')
+    if (args.some(isStream)) this.#assertNoRetry('a call whose arguments stream')
+    const sentId = this.#authorise(functionId, args)
     const scope = this.#open(functionId)
     try {
-      return await this.#track(scope.translate(this.#attempt(functionId, args, scope)))
+      return await this.#track(scope.translate(this.#attempt(sentId, args, scope)))
     } catch (error) {
       throw atCallSite(error)
     }
@@ -348,8 +451,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   async #attempt(functionId: string, args: readonly unknown[], scope: CancelScope): Promise<unknown> {
     const target = this.#target
     if (this.#options.retry === undefined) return await this.#caller.call(target, functionId, args, scope)
-    // Copy the arguments, so that every attempt sends their original values.
-    const copy = decode(encode(transferableArguments(args))) as readonly unknown[]
+    const copy = copyArguments(args)
     return await retrying(
       scope,
       async () => await this.#caller.call(target, functionId, copy, scope),
@@ -392,8 +494,8 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   }
 }
 
-function hasStream(args: readonly unknown[]): boolean {
-  for (let i = 0; i < args.length; i++) if (isStream(args[i])) return true
+function hasStreamOrPortal(args: readonly unknown[]): boolean {
+  for (let i = 0; i < args.length; i++) if (isStream(args[i]) || isPortal(args[i])) return true
   return false
 }
 

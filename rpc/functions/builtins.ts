@@ -9,7 +9,7 @@ const PREFIX = `${BUILTIN_NAMESPACE}#`
 const MODULE = { namespace: BUILTIN_NAMESPACE, url: 'greenroom:' } as const
 
 /** The built-in functions, with their kinds. */
-const BUILTINS = {
+export const BUILTINS = {
   ping: 'value',
   tree: 'value',
   vitals: 'value',
@@ -41,6 +41,12 @@ const BUILTINS = {
   topicDeliver: 'value',
   publish: 'value',
   subscribe: 'stream',
+  grantOffer: 'value',
+  grantRevocations: 'value',
+  grantUpdate: 'value',
+  grantList: 'value',
+  grantRevokeGuest: 'value',
+  checkCall: 'value',
   call: 'value',
   stream: 'stream',
 } as const satisfies Record<string, FunctionKind>

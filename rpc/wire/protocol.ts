@@ -91,7 +91,7 @@ export type LaneRequest =
     }
   | { readonly type: typeof CANCEL_ACTOR; readonly id: number; readonly by: string; readonly why: string }
   | { readonly type: typeof DESCRIBE | typeof STATS; readonly id: number }
-  | { readonly type: typeof KINSHIP; readonly id: number; readonly proof: unknown }
+  | { readonly type: typeof KINSHIP; readonly id: number; readonly proof: unknown; readonly grants: unknown }
 
 export type LaneReply =
   | { readonly type: typeof RESULT; readonly id: number; readonly value: unknown }
@@ -145,7 +145,7 @@ export function parseRequest(frame: unknown): LaneRequest {
     case STATS:
       return { type, id }
     case KINSHIP:
-      return { type, id, proof: a }
+      return { type, id, proof: a, grants: b }
     default:
       throw new ProtocolError(`lane frames of type ${showType(type)} are unknown to this version`)
   }

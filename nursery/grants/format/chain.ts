@@ -94,13 +94,25 @@ export function readChain(bytes: unknown, mesh?: string): Chain {
 }
 
 function narrows(link: Terms, before: Terms): boolean {
-  return isSubset(link.can, before.can) && link.expires <= before.expires && (before.at === null || link.at === before.at)
+  return (
+    isSubset(link.can, before.can) && link.expires <= before.expires && (before.at === null || link.at === before.at)
+  )
 }
 
 function parseLink(signed: Signed): Link {
   const [mesh, by, to, at, can, expires, parent] = signed.fields
   // An unknown field could be a restriction, so none is ignored.
-  if (signed.fields.length !== 8 || typeof mesh !== 'string' || !isPeerId(by) || !isPeerId(to) || !isTextOrNull(at) || !isRights(can) || !isCount(expires) || expires > LATEST_EXPIRY || !isTextOrNull(parent))
+  if (
+    signed.fields.length !== 8 ||
+    typeof mesh !== 'string' ||
+    !isPeerId(by) ||
+    !isPeerId(to) ||
+    !isTextOrNull(at) ||
+    !isRights(can) ||
+    !isCount(expires) ||
+    expires > LATEST_EXPIRY ||
+    !isTextOrNull(parent)
+  )
     throw badGrant('it is damaged')
   const hash = createHash('sha256').update(signed.body).digest('hex')
   return { id: hash.slice(0, 24), mesh, by, to, at, can, expires, parent, hash, signed }

@@ -1,9 +1,17 @@
 import { readFileSync } from 'node:fs'
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { type Chain, MAX_GRANT_LINKS, parseChain, passOn, readChain, signLink, type Terms } from '../../../nursery/grants/format/chain.ts'
+import {
+  type Chain,
+  MAX_GRANT_LINKS,
+  parseChain,
+  passOn,
+  readChain,
+  signLink,
+  type Terms,
+} from '../../../nursery/grants/format/chain.ts'
 import { grantText, readGrantText } from '../../../nursery/grants/format/grant-text.ts'
 import { readRevocation, signRevocation } from '../../../nursery/grants/format/revocation.ts'
 import { verifyShown } from '../../../nursery/grants/format/shown-grants.ts'
@@ -37,14 +45,19 @@ const ALLOWS = new Map<Right, readonly Right[]>([
 
 test('no chain allows what one of its links does not', () => {
   const change = fc.record(
-    { can: fc.subarray([...ALLOWS.keys()], { minLength: 1, maxLength: 2 }), expires: fc.constantFrom(50, 100, 150), at: fc.constantFrom(null, 'shop', 'bank') },
+    {
+      can: fc.subarray([...ALLOWS.keys()], { minLength: 1, maxLength: 2 }),
+      expires: fc.constantFrom(50, 100, 150),
+      at: fc.constantFrom(null, 'shop', 'bank'),
+    },
     { requiredKeys: [] },
   )
   let allowed = 0
   fc.assert(
     fc.property(fc.array(change, { minLength: 2, maxLength: 4 }), (changes) => {
       let chain: Chain | undefined
-      for (const one of changes) chain = parseChain(signLink(chain ? holder : issuer, { ...(chain ?? terms), ...one }, chain))
+      for (const one of changes)
+        chain = parseChain(signLink(chain ? holder : issuer, { ...(chain ?? terms), ...one }, chain))
       const permits = permitsOf(chain!.bytes, holder.peerId)
       for (const need of new Set([...ALLOWS.values()].flat()))
         for (const now of [49, 50, 100, 150]) {
@@ -73,11 +86,23 @@ test('a grant or revocation with a changed byte is refused', () => {
 
 test('a grant is honoured only for its peer, mesh, root and time, and only from the right signers', () => {
   const mostly = <T>(right: T, wrong: T): fc.Arbitrary<T> => fc.constantFrom(right, right, right, wrong)
-  const cases = fc.tuple(mostly(issuer, holder), mostly(holder, other), mostly(other, holder), mostly('m', 'n'), mostly('shop', 'bank'), mostly(99, 100))
+  const cases = fc.tuple(
+    mostly(issuer, holder),
+    mostly(holder, other),
+    mostly(other, holder),
+    mostly('m', 'n'),
+    mostly('shop', 'bank'),
+    mostly(99, 100),
+  )
   fc.assert(
     fc.property(cases, (given) => {
       const [signer, passer, peer, mesh, name, now] = given
-      const permits = permitsOf(passOn(parseChain(signLink(signer, terms)), passer, other.peerId), peer.peerId, mesh, name)
+      const permits = permitsOf(
+        passOn(parseChain(signLink(signer, terms)), passer, other.peerId),
+        peer.peerId,
+        mesh,
+        name,
+      )
       const isGenuine = [issuer, holder, other, 'm', 'shop', 99].every((right, i) => given[i] === right)
       expect(decide({ role: 'member', permits }, 'call a#x', now).allowed).toBe(isGenuine)
     }),
@@ -99,14 +124,21 @@ test('only the signers of a grant can revoke it', () => {
 
 test('the parsers answer any input with BAD_GRANT or a well-formed grant', () => {
   const { fields } = first.links[0]!.signed
-  const signedGarbage = fc.tuple(fc.nat(7), fc.jsonValue()).map(([at, value]) => writeSigned('greenroom/grant', fields.with(at, value), issuer))
+  const signedGarbage = fc
+    .tuple(fc.nat(7), fc.jsonValue())
+    .map(([at, value]) => writeSigned('greenroom/grant', fields.with(at, value), issuer))
   const cut = fc.nat(second.bytes.length).map((end) => second.bytes.subarray(0, end))
   fc.assert(
-    fc.property(fc.oneof(fc.anything(), fc.uint8Array({ size: 'medium' }), signedGarbage, cut), fc.string(), (input, text) => {
-      for (const chain of unlessBad(() => readChain(input, 'm'))) expect(chain).toMatchObject({ issuer: issuer.peerId, can: terms.can })
-      expect(unlessBad(() => readRevocation(input, 'm'))).toEqual([])
-      expect(unlessBad(() => readGrantText(`greenroom-grant:${text}`))).toEqual([])
-    }),
+    fc.property(
+      fc.oneof(fc.anything(), fc.uint8Array({ size: 'medium' }), signedGarbage, cut),
+      fc.string(),
+      (input, text) => {
+        for (const chain of unlessBad(() => readChain(input, 'm')))
+          expect(chain).toMatchObject({ issuer: issuer.peerId, can: terms.can })
+        expect(unlessBad(() => readRevocation(input, 'm'))).toEqual([])
+        expect(unlessBad(() => readGrantText(`greenroom-grant:${text}`))).toEqual([])
+      },
+    ),
     { ...seeded, numRuns: 600 },
   )
 })
@@ -116,12 +148,25 @@ test('a grant is found in a mail that wraps and quotes it', () => {
 })
 
 test('stored grants and revocations of format 1 are read, and a later format asks for an upgrade', () => {
-  const stored = JSON.parse(readFileSync(new URL('fixtures/format-1.json', import.meta.url), 'utf8')) as Record<'id' | 'text' | 'grant' | 'revoked', string>
-  const expected = { id: stored.id, issuer: issuer.peerId, to: other.peerId, at: 'shop', can: ['call shop#price'], expires: 4e12 }
+  const stored = JSON.parse(readFileSync(new URL('fixtures/format-1.json', import.meta.url), 'utf8')) as Record<
+    'id' | 'text' | 'grant' | 'revoked',
+    string
+  >
+  const expected = {
+    id: stored.id,
+    issuer: issuer.peerId,
+    to: other.peerId,
+    at: 'shop',
+    can: ['call shop#price'],
+    expires: 4e12,
+  }
   const bytes = Buffer.from(stored.grant, 'base64')
   expect(readGrantText(stored.text, 'market')).toMatchObject(expected)
   expect(readChain(bytes, 'market')).toMatchObject(expected)
-  expect(readRevocation(Buffer.from(stored.revoked, 'base64'), 'market')).toMatchObject({ chain: expected, why: 'unpaid' })
+  expect(readRevocation(Buffer.from(stored.revoked, 'base64'), 'market')).toMatchObject({
+    chain: expected,
+    why: 'unpaid',
+  })
   bytes.write(',2,', bytes.indexOf(',1,'))
   expect(() => readChain(bytes)).toThrow('newer format')
 })

@@ -1,5 +1,20 @@
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
-import { broadcast, currentActor, type GrantOptions, type IssuedGrant, issueGrant, type JoinedMesh, joinMesh, listGrants, machineId, openNursery, type Portal, service, topic, waitForActor } from '../../../index.ts'
+import {
+  broadcast,
+  currentActor,
+  type GrantOptions,
+  type IssuedGrant,
+  issueGrant,
+  type JoinedMesh,
+  joinMesh,
+  listGrants,
+  machineId,
+  openNursery,
+  type Portal,
+  service,
+  topic,
+  waitForActor,
+} from '../../../index.ts'
 import { BUILTIN_NEEDS } from '../../../rpc/access/needs.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
@@ -65,7 +80,8 @@ test('without a grant, every kind of request is refused, and the own tree is ser
     expect(await portal.describe()).toEqual([])
   }
   for (const [name, need] of Object.entries(BUILTIN_NEEDS))
-    if (typeof need === 'string' && !/^(?:nothing|membership)/.test(need)) await refusalOf(root.call(`greenroom#${name}`))
+    if (typeof need === 'string' && !/^(?:nothing|membership)/.test(need))
+      await refusalOf(root.call(`greenroom#${name}`))
   expect(await owner.ask('priceAt', 'till')).toBe('9 at till')
 })
 

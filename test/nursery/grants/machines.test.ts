@@ -53,7 +53,9 @@ test('the command grants, accepts, lists and revokes, across restarts, and the h
   await writeFile(join(a.XDG_STATE_HOME, 'greenroom/market.kept/grants', `${id}.revoked`), 'damaged')
   await using owner = await startMember(a, options)
   expect(await call(owner.address, 5)).toContain('was revoked')
-  expect(await command(a, 0, 'history')).toMatch(/lacks the right call shop#price.*granted call shop#price.*revoked call shop#price/s)
+  expect(await command(a, 0, 'history')).toMatch(
+    /lacks the right call shop#price.*granted call shop#price.*revoked call shop#price/s,
+  )
 })
 
 test('a tree that was down learns of a revocation from a third machine', async () => {
@@ -70,7 +72,11 @@ test('a tree that was down learns of a revocation from a third machine', async (
     await holder.ask('revokeGrant', id)
   }
   await using _restarted = await startMember(machine('a'), { ...options, ...seeds })
-  await eventually('it is refused', async () => (await witness.ask('priceAt', 'shop').catch(String)).includes('was revoked'), 20_000)
+  await eventually(
+    'it is refused',
+    async () => (await witness.ask('priceAt', 'shop').catch(String)).includes('was revoked'),
+    20_000,
+  )
 })
 
 test('spawning and pools need the right spawn, and its end stops the actors', async () => {
@@ -101,7 +107,11 @@ test('spawning and pools need the right spawn, and its end stops the actors', as
 test("actors on an open host keep their owner's policy, and expiry cancels their calls", async () => {
   await using host = await startMember(machine('c'), { name: 'host', allowSpawn })
   await using owner = await startMember(machine('a'), { name: 'shop', grants: 'required', join: [host.address] })
-  await Promise.all([owner.ask('start', 'placed', 'host'), owner.ask('start', 'placed', 'host'), owner.ask('start', 'till')])
+  await Promise.all([
+    owner.ask('start', 'placed', 'host'),
+    owner.ask('start', 'placed', 'host'),
+    owner.ask('start', 'till'),
+  ])
   moveTo(machine('b'))
   await using _joined = await joinMesh({ join: [owner.address], profile: 'lan' })
   await eventually('both are known', async () => (await findActors('placed')).length === 2)
@@ -135,7 +145,8 @@ test('the first release shares the mesh, but cannot call, borrow or host for a t
   const old = await waitForActor('old')
   const [exposed] = await old.describe()
   await expect(old.call(exposed!.id, old)).rejects.toThrow(`does not expose ${exposed!.id}#portals`)
-  const place = (): Promise<unknown> => openNursery((nursery) => nursery.startActor('placed', { modules: [shop], on: 'old' }))
+  const place = (): Promise<unknown> =>
+    openNursery((nursery) => nursery.startActor('placed', { modules: [shop], on: 'old' }))
   await eventually('it is refused', async () => String(await place().catch(String)).includes('cannot require grants'))
   await using cancel = await startProgram(cli, { env, args: ['cancel', 'shop'], fromModules: true })
   await cancel.waitForLine("the right 'end' is missing", 30_000)

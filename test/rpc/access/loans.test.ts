@@ -104,7 +104,8 @@ test('the lender itself refuses another peer, a built-in and a late call', async
   const life = new CancelScope()
   const [[, token]] = lendPortals([shop], borrower.id, life).at(-1) as [[number, string]]
   const [lender, ...peers] = mesh.actors
-  const send = (peer: number, id: string): Promise<unknown> => peers[peer]!.portalTo(lender!)[CALL_BY_ID](borrowedId(id, token), [1])
+  const send = (peer: number, id: string): Promise<unknown> =>
+    peers[peer]!.portalTo(lender!)[CALL_BY_ID](borrowedId(id, token), [1])
   expect(await send(0, 'loans#double')).toBe(2)
   await refusalOf(send(1, 'loans#double'))
   await refusalOf(send(0, 'greenroom#kill'))

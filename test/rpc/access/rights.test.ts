@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { InvalidArgument } from '../../../index.ts'
 import { decide, type Principal, refusal } from '../../../rpc/access/decide.ts'
@@ -32,7 +32,21 @@ test.each([
 })
 
 test('any text gives canonical rights or InvalidArgument', () => {
-  const unit = fc.constantFrom('call ', 'publish ', 'see', 'all', 'a', '#', '*', ',', ' ', '\n', "'", '\ud800', '\u0301')
+  const unit = fc.constantFrom(
+    'call ',
+    'publish ',
+    'see',
+    'all',
+    'a',
+    '#',
+    '*',
+    ',',
+    ' ',
+    '\n',
+    "'",
+    '\ud800',
+    '\u0301',
+  )
   const isHandled = (verb: string, text: string): boolean => {
     try {
       return isRights(parseRights(verb + text))
@@ -40,7 +54,10 @@ test('any text gives canonical rights or InvalidArgument', () => {
       return error instanceof InvalidArgument
     }
   }
-  expect(fc.check(fc.property(unit, fc.string({ unit, maxLength: 6 }), isHandled), { seed: 29, numRuns: 2_000 }).counterexample).toBeNull()
+  expect(
+    fc.check(fc.property(unit, fc.string({ unit, maxLength: 6 }), isHandled), { seed: 29, numRuns: 2_000 })
+      .counterexample,
+  ).toBeNull()
 })
 
 function typesKnownTo(parse: (frame: unknown) => unknown): number[] {
@@ -58,7 +75,20 @@ test('every frame type has a right, or belongs to a call that was checked', () =
   const { HELLO, ITEM, CREDIT, END, STARTED, PIECE, BROKEN, ITEMS, PING, PONG, RECLAIM, RETURN } = protocol
   expect(typesKnownTo(protocol.parseRequest)).toEqual(Object.keys(FRAME_NEEDS).map(Number))
   expect(typesKnownTo(protocol.parseReply)).toEqual([RESULT, FAILURE, LARGE_OUTCOME, REFUSAL, KINSHIP_BACK])
-  expect(typesKnownTo(protocol.parseStreamFrame)).toEqual([HELLO, ITEM, CREDIT, END, STARTED, PIECE, BROKEN, ITEMS, PING, PONG, RECLAIM, RETURN])
+  expect(typesKnownTo(protocol.parseStreamFrame)).toEqual([
+    HELLO,
+    ITEM,
+    CREDIT,
+    END,
+    STARTED,
+    PIECE,
+    BROKEN,
+    ITEMS,
+    PING,
+    PONG,
+    RECLAIM,
+    RETURN,
+  ])
 })
 
 test('every built-in has a right, and only these need no grant', () => {
@@ -68,7 +98,21 @@ test('every built-in has a right, and only these need no grant', () => {
   expect(Object.keys(BUILTIN_NEEDS).sort()).toEqual(names)
   expect(openTo('guest', (id) => needsOfCall(id, [['x']]))).toEqual(['ping'])
   expect(openTo('member', (id) => needsOfCall('greenroom#call', [id, 'me', ['x']]))).toEqual([])
-  expect(openTo('member', (id) => needsOfCall(id, [['x']]))).toEqual(['bans', 'debugEnrol', 'drainTree', 'grantOffer', 'grantRevocations', 'grantUpdate', 'historyCopy', 'look', 'memberDraining', 'ping', 'topicDeliver', 'topicInterest', 'witness'])
+  expect(openTo('member', (id) => needsOfCall(id, [['x']]))).toEqual([
+    'bans',
+    'debugEnrol',
+    'drainTree',
+    'grantOffer',
+    'grantRevocations',
+    'grantUpdate',
+    'historyCopy',
+    'look',
+    'memberDraining',
+    'ping',
+    'topicDeliver',
+    'topicInterest',
+    'witness',
+  ])
 })
 
 test('the right to see does not include log lines', () => {
@@ -78,5 +122,7 @@ test('the right to see does not include log lines', () => {
 
 test('a refusal says when the nearest grant expired', () => {
   const decision = decide({ role: 'member', permits: [{ id: 'g', can: ['end'], expires: 0 }] }, 'end', 0)
-  expect(refusal('end', decision, (right) => `ask for ${right}`).message).toBe("the right 'end' is missing (grant g expired at 1970-01-01T00:00:00.000Z): ask for 'end'")
+  expect(refusal('end', decision, (right) => `ask for ${right}`).message).toBe(
+    "the right 'end' is missing (grant g expired at 1970-01-01T00:00:00.000Z): ask for 'end'",
+  )
 })

@@ -164,10 +164,9 @@ describe('what cannot travel', () => {
     )
   })
 
-  test('a portal is refused wherever it is, with what to send in its stead', async () => {
+  test('a portal inside a value or a result is refused, with advice', async () => {
     const portal = a.portalTo(b)
     const advice = 'is a Portal (send its name and call findActor(name) there'
-    await expect(portal.run(echo<unknown>, portal)).rejects.toThrow(`args[0] ${advice}`)
     await expect(portal.run(echo<unknown>, { to: [portal.with({})] })).rejects.toThrow(`args[0].to[0] ${advice}`)
     portals.set('a', b.portalTo(a))
     await expect(portal.run(givePortal, 'a')).rejects.toThrow(`the result of stage#givePortal ${advice}`)

@@ -17,11 +17,19 @@ export function machineIn(directory: string, name: string): Machine {
   const folder = join(directory, name)
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   writeFileSync(join(folder, 'secret'), secret, { mode: 0o600 })
-  return { XDG_RUNTIME_DIR: folder, XDG_STATE_HOME: join(folder, 'state'), GREENROOM_SECRET_FILE: join(folder, 'secret'), GREENROOM_MESH: mesh }
+  return {
+    XDG_RUNTIME_DIR: folder,
+    XDG_STATE_HOME: join(folder, 'state'),
+    GREENROOM_SECRET_FILE: join(folder, 'secret'),
+    GREENROOM_MESH: mesh,
+  }
 }
 
 type Commands = typeof commands
-type Ask = <Name extends keyof Commands>(name: Name, ...args: Parameters<Commands[Name]>) => Promise<Awaited<ReturnType<Commands[Name]>>>
+type Ask = <Name extends keyof Commands>(
+  name: Name,
+  ...args: Parameters<Commands[Name]>
+) => Promise<Awaited<ReturnType<Commands[Name]>>>
 
 export interface Member extends AsyncDisposable {
   readonly id: string
@@ -31,7 +39,10 @@ export interface Member extends AsyncDisposable {
 }
 
 export async function startMember(env: Machine, options: RunOptions): Promise<Member> {
-  const program = await startProgram(new URL('../fixtures/member.ts', import.meta.url), { env, args: [JSON.stringify(options)] })
+  const program = await startProgram(new URL('../fixtures/member.ts', import.meta.url), {
+    env,
+    args: [JSON.stringify(options)],
+  })
   let asked = 0
   const ask: Ask = async (name, ...args): Promise<never> => {
     const number = ++asked

@@ -1,0 +1,13 @@
+import type { Task } from '../callee/task.ts'
+import type { Need } from './needs.ts'
+
+/** Applies `decide` to the requests that an actor serves. An actor without a guard serves every member. */
+export interface Guard {
+  /** Takes a peer's KINSHIP frame. `grants` is untrusted. */
+  greet(peer: string, isOwnTree: boolean, grants: unknown): void
+  /** Checks a call, and notes its needs in the task. @throws NotGranted */
+  admit(task: Task, functionId: string, args: readonly unknown[]): void
+  /** @throws NotGranted */
+  require(peer: string, need: Need): void
+  allows(peer: string, need: Need): boolean
+}
