@@ -3,6 +3,7 @@ import { HOSTS_MEASURES } from './hosts/hosts-measures.ts'
 import { POOL_MEASURES } from './pool/pool-measures.ts'
 import { TOPIC_MEASURES } from './topic/topic-measures.ts'
 import type { Measure, RowPlan, Target } from './runner/measure.ts'
+import { GRANT_MEASURES } from './grants/grant-measures.ts'
 import { SERVICE_MEASURES } from './service/service-measures.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
 import { HISTORY_MEASURES } from './history/history-measures.ts'
@@ -135,6 +136,7 @@ export const MEASURES: readonly Measure[] = [
   ...POOL_MEASURES,
   ...TOPIC_MEASURES,
   ...SERVICE_MEASURES,
+  ...GRANT_MEASURES,
   ...TRANSPORT_MEASURES,
   ...HOSTS_MEASURES,
   ...HISTORY_MEASURES,

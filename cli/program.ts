@@ -3,6 +3,7 @@ import { Command } from 'commander'
 import { GREENROOM_VERSION } from '../node/system/version.ts'
 import { declareControl } from './declare/control.ts'
 import { type Act, Declaration } from './declare/declaration.ts'
+import { declareGrants } from './declare/grants.ts'
 import { declareMembership } from './declare/membership.ts'
 import { declareInspect } from './declare/inspect.ts'
 import { declareSetup } from './declare/setup.ts'
@@ -34,6 +35,7 @@ export function greenroomCommand(
   declareDebug(new Declaration(program, 'Debug actors:', act))
   declareTopics(new Declaration(program, 'Use topics:', act))
   declareMembership(new Declaration(program, 'Manage membership:', act))
+  declareGrants(new Declaration(program, 'Manage rights:', act))
   declareSetup(new Declaration(program, 'Set up your shell:', act))
   return program
 }

@@ -26,6 +26,7 @@ export const LONG_TESTS = [
   'nursery/root/signals',
   'nursery/debug/{prompt,commands}',
   'hosts/debug',
+  'nursery/grants/machines',
   '{hosts/transports,cli/commands/nng,node/network/transports/framing}',
   'patterns/pool/pool-processes',
   'rpc/caller/reconnect',

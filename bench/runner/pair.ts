@@ -13,6 +13,7 @@ export const PAIRS = {
   hosts: { file: '../hosts/hosts.ts', env: {} },
   topic: { file: '../topic/topic.ts', env: {} },
   pool: { file: '../pool/pool.ts', env: {} },
+  grants: { file: '../grants/grants.ts', env: {} },
   service: { file: '../service/service.ts', env: {} },
   history: { file: '../history/history.ts', env: {} },
   'roots-tcp': { file: '../transport/roots.ts', env: { GREENROOM_BENCH_SCHEME: 'tcp' } },

@@ -6,7 +6,7 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { ActorProcess } from '../process/actor-process.ts'
-import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import type { GuardedActor } from './guarded-actor.ts'
 import type { RuntimeOptions } from '../runtime/runtime-options.ts'
 import { type Chain, parseChain, passOn, readChain } from './format/chain.ts'
 import { fitShown, MAX_SHOWN_GRANTS, selfGrant } from './format/shown-grants.ts'
@@ -79,7 +79,7 @@ export class ActorGrants {
     this.#show()
   }
 
-  attach(runtime: ActorRuntime): void {
+  attach(runtime: GuardedActor): void {
     this.guard.runtime = runtime
     this.keeper?.attach(runtime)
     // It may have booted with an older state.
@@ -138,7 +138,7 @@ export class ActorGrants {
   }
 
   /** Makes one call at a time. The sweep repeats one that fails. */
-  #updateChild({ rpc, scope }: ActorRuntime, child: ActorProcess): Promise<void> | undefined {
+  #updateChild({ rpc, scope }: GuardedActor, child: ActorProcess): Promise<void> | undefined {
     const sharesKey = child.host === undefined && !hostedOwners.has(child)
     const update = this.#updates.get(child) ?? { state: NO_GRANTS }
     if (update.state === this.#state || !(sharesKey || this.guard.isRequired)) return undefined

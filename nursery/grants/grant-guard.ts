@@ -5,7 +5,7 @@ import { type Need, needsOfCall } from '../../rpc/access/needs.ts'
 import { covers, type Right } from '../../rpc/access/rights.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import { exposedAs } from '../../rpc/functions/exposed.ts'
-import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import type { GuardedActor } from './guarded-actor.ts'
 import { requesterOf } from '../runtime/requester.ts'
 import type { RuntimeOptions } from '../runtime/runtime-options.ts'
 import type { Chain } from './format/chain.ts'
@@ -26,7 +26,7 @@ const OWN_TREE: Principal = { role: 'own tree', permits: [] }
 /** Knows what each peer of one actor has shown, and asks `decide` about its requests. */
 export class GrantGuard implements Guard {
   /** Set once the actor has booted. Requests can arrive earlier. */
-  runtime: ActorRuntime | undefined
+  runtime: GuardedActor | undefined
   /** Called when a peer may have gained or lost a right. */
   onChange: () => void = () => {}
   /** An open root guards only the topics that it holds grants for, or any member could use those through it. */
@@ -107,7 +107,7 @@ export class GrantGuard implements Guard {
   }
 
   /** Ends the calls of expired grants, and forgets departed peers. Topics and placements outlive a lane. */
-  sweep({ rpc, discovery }: ActorRuntime): void {
+  sweep({ rpc, discovery }: GuardedActor): void {
     const hasJustExpired = ({ expires }: Chain): boolean => expires > this.#reviewedAt && expires <= Date.now()
     let hasChanged = false
     for (const [peer, { chains }] of this.#peers) {

@@ -4,7 +4,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { describeError, LimitExceeded } from '../../node/errors/errors.ts'
 import type { Right } from '../../rpc/access/rights.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
-import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import type { GuardedActor } from './guarded-actor.ts'
 import { requesterOf } from '../runtime/requester.ts'
 import { type Chain, passOn, readChain } from './format/chain.ts'
 import { readRevocation, type Revocation } from './format/revocation.ts'
@@ -30,7 +30,7 @@ export class GrantKeeper {
   readonly #tree: string
   readonly #apply: Apply
   readonly #passedOn = new WeakMap<Chain, Uint8Array>()
-  #runtime: ActorRuntime | undefined
+  #runtime: GuardedActor | undefined
   #isPolling = false
 
   /** @param tree the id of the tree's signing key */
@@ -41,7 +41,7 @@ export class GrantKeeper {
     this.#apply = apply
   }
 
-  attach(runtime: ActorRuntime): void {
+  attach(runtime: GuardedActor): void {
     this.#runtime = runtime
     if (runtime.options.grants !== 'required') return
     const { discovery } = runtime
@@ -147,7 +147,7 @@ export class GrantKeeper {
       )
   }
 
-  async #pull({ rpc, scope, self }: ActorRuntime, root: ActorRecord | undefined): Promise<void> {
+  async #pull({ rpc, scope, self }: GuardedActor, root: ActorRecord | undefined): Promise<void> {
     if (root === undefined || root.peerId === self.id) return
     const known = this.#revocations().flatMap(({ chain }) => (this.#isOwn(chain) ? [chain.id] : []))
     const call = {

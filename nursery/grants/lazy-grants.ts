@@ -1,7 +1,7 @@
 import type { NotGranted } from '../../node/errors/errors.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { Need } from '../../rpc/access/needs.ts'
-import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import type { GuardedActor } from './guarded-actor.ts'
 import type { RuntimeOptions } from '../runtime/runtime-options.ts'
 import type { ActorGrants } from './actor-grants.ts'
 import { usesGrants } from './grant-folders.ts'
@@ -31,7 +31,7 @@ export class LazyGrants {
       await this.#open(options)
   }
 
-  async load(runtime: ActorRuntime): Promise<ActorGrants> {
+  async load(runtime: GuardedActor): Promise<ActorGrants> {
     const start = async (): Promise<ActorGrants> => {
       const grants = await this.#open(runtime.options)
       runtime.scope.throwIfCancelled()

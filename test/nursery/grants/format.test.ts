@@ -43,7 +43,7 @@ const ALLOWS = new Map<Right, readonly Right[]>([
   ['end', ['end']],
 ])
 
-test('no chain allows what one of its links does not', () => {
+test('no chain allows what one of its links does not', async () => {
   const change = fc.record(
     {
       can: fc.subarray([...ALLOWS.keys()], { minLength: 1, maxLength: 2 }),
@@ -53,7 +53,7 @@ test('no chain allows what one of its links does not', () => {
     { requiredKeys: [] },
   )
   let allowed = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { minLength: 2, maxLength: 4 }), (changes) => {
       let chain: Chain | undefined
       for (const one of changes)
@@ -75,8 +75,8 @@ test('no chain allows what one of its links does not', () => {
   expect(allowed).toBeGreaterThan(20)
 })
 
-test('a grant or revocation with a changed byte is refused', () => {
-  const masks = fc.sample(fc.integer({ min: 1, max: 255 }), seeded)
+test('a grant or revocation with a changed byte is refused', async () => {
+  const masks = await fc.sample(fc.integer({ min: 1, max: 255 }), seeded)
   const changed = (bytes: Uint8Array, at: number): Uint8Array => bytes.with(at, bytes[at]! ^ masks[at % masks.length]!)
   expect(permitsOf(second.bytes)).toHaveLength(1)
   for (const at of second.bytes.keys()) expect(permitsOf(changed(second.bytes, at))).toEqual([])
@@ -84,7 +84,7 @@ test('a grant or revocation with a changed byte is refused', () => {
   for (const at of revocation.keys()) expect(unlessBad(() => readRevocation(changed(revocation, at), 'm'))).toEqual([])
 })
 
-test('a grant is honoured only for its peer, mesh, root and time, and only from the right signers', () => {
+test('a grant is honoured only for its peer, mesh, root and time, and only from the right signers', async () => {
   const mostly = <T>(right: T, wrong: T): fc.Arbitrary<T> => fc.constantFrom(right, right, right, wrong)
   const cases = fc.tuple(
     mostly(issuer, holder),
@@ -94,7 +94,7 @@ test('a grant is honoured only for its peer, mesh, root and time, and only from 
     mostly('shop', 'bank'),
     mostly(99, 100),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(cases, (given) => {
       const [signer, passer, peer, mesh, name, now] = given
       const permits = permitsOf(
@@ -122,13 +122,13 @@ test('only the signers of a grant can revoke it', () => {
   expect(() => readRevocation(signRevocation(holder, first, ''), 'm')).toThrow('only one of its signers')
 })
 
-test('the parsers answer any input with BAD_GRANT or a well-formed grant', () => {
+test('the parsers answer any input with BAD_GRANT or a well-formed grant', async () => {
   const { fields } = first.links[0]!.signed
   const signedGarbage = fc
     .tuple(fc.nat(7), fc.jsonValue())
     .map(([at, value]) => writeSigned('greenroom/grant', fields.with(at, value), issuer))
   const cut = fc.nat(second.bytes.length).map((end) => second.bytes.subarray(0, end))
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(fc.anything(), fc.uint8Array({ size: 'medium' }), signedGarbage, cut),
       fc.string(),

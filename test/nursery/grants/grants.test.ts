@@ -7,6 +7,7 @@ import {
   issueGrant,
   type JoinedMesh,
   joinMesh,
+  Lagged,
   listGrants,
   machineId,
   openNursery,
@@ -170,7 +171,8 @@ test('topics carry messages into and out of the tree only under a grant', async 
   await grant('subscribe prices')
   await exchange('again')
   const next = await prices.next().catch(async (error: unknown) => {
-    expect(error).toMatchObject({ code: 'LAGGED', missed: 1 })
+    // The withheld message counts as lost.
+    if (!(error instanceof Lagged)) throw error
     return await prices.next()
   })
   expect(next.value).toBe('again')

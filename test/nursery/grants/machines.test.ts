@@ -24,8 +24,8 @@ function moveTo(env: Machine): void {
 /** Runs the command, and returns all its output. */
 async function command(env: Machine, code: number, ...args: string[]): Promise<string> {
   const ran = await greenroomWith(env, ...args)
-  const output = [ran.stdout, ran.stderr].flat().join('\n')
-  expect(ran.code, output).toBe(code)
+  const output = [ran.stdout, ran.stderr].join('\n')
+  expect({ code: ran.code, output }).toEqual({ code, output })
   return output
 }
 
@@ -114,7 +114,7 @@ test("actors on an open host keep their owner's policy, and expiry cancels their
   ])
   moveTo(machine('b'))
   await using _joined = await joinMesh({ join: [owner.address], profile: 'lan' })
-  await eventually('both are known', async () => (await findActors('placed')).length === 2)
+  await eventually('both are known', () => findActors('placed').length === 2)
   const [to, placed, till] = [currentActor().id, await waitForActor('placed'), await waitForActor('till')]
   await refusalOf(placed.run(price))
   expect(await broadcast('placed', price)).toMatchObject([{ status: 'rejected' }, { status: 'rejected' }])

@@ -31,7 +31,7 @@ test.each([
   expect(() => parseRights(text)).toThrow(advice)
 })
 
-test('any text gives canonical rights or InvalidArgument', () => {
+test('any text gives canonical rights or InvalidArgument', async () => {
   const unit = fc.constantFrom(
     'call ',
     'publish ',
@@ -54,10 +54,8 @@ test('any text gives canonical rights or InvalidArgument', () => {
       return error instanceof InvalidArgument
     }
   }
-  expect(
-    fc.check(fc.property(unit, fc.string({ unit, maxLength: 6 }), isHandled), { seed: 29, numRuns: 2_000 })
-      .counterexample,
-  ).toBeNull()
+  const texts = await fc.sample(fc.tuple(unit, fc.string({ unit, maxLength: 6 })), { seed: 29, numRuns: 2_000 })
+  expect(texts.filter((parts) => !isHandled(...parts))).toEqual([])
 })
 
 function typesKnownTo(parse: (frame: unknown) => unknown): number[] {
