@@ -8,6 +8,7 @@ import { writeBootBundle } from './boot-bundle.ts'
 import { writeDashboardPage } from './dashboard-page.ts'
 import { writeRequireEntries } from './require-entries.ts'
 import { root } from './run-command.ts'
+import { writeWebBundle } from './web-bundle.ts'
 
 const dist = resolve(root, process.argv[2] ?? 'dist')
 const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
@@ -16,5 +17,6 @@ const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
 if (process.argv[2] === undefined) rmSync(dist, { recursive: true, force: true })
 execFileSync(process.execPath, [tsc, '-p', join(root, 'tsconfig.build.json'), '--outDir', dist], { stdio: 'inherit' })
 writeRequireEntries(dist)
+await writeWebBundle(join(dist, 'web', 'bundle'))
 await writeBootBundle(dist, '.js', join(dist, 'boot'))
 await writeDashboardPage(join(dist, 'boot', 'dashboard'))

@@ -5,6 +5,7 @@ export const LONG_TESTS = [
   'bench/bench',
   'bench/network',
   'examples/examples',
+  'web/page',
   // Storms, fuzzing and long simulations.
   'hosts/{storm,partitions}',
   'simulator/{simulation,mutants/mutations,targets/targets}',

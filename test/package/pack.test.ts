@@ -100,7 +100,10 @@ describe('the package', () => {
       expect.arrayContaining(['dist/index.js', 'dist/index.d.ts', 'dist/cli/index.js', 'dist/testing/index.js']),
     )
     expect(files).toEqual(expect.arrayContaining(['dist/boot/boot.mjs', 'dist/boot/THIRD-PARTY-LICENSES.txt']))
-    expect(files.filter((path) => /^dist\/(?!boot\/)/.test(path) && !/\.(c?js|d\.c?ts)$/.test(path))).toEqual([])
+    expect(files).toContain('dist/web/bundle/THIRD-PARTY-LICENSES.txt')
+    expect(
+      files.filter((path) => /^dist\/(?!web\/bundle\/|boot\/)/.test(path) && !/\.(c?js|d\.c?ts)$/.test(path)),
+    ).toEqual([])
   })
 
   test('brings the greenroom command', async () => {

@@ -1,0 +1,71 @@
+// Builds greenroom/web: one module for browsers, from the same wire code that Node runs. What that code takes from
+// Node is replaced with the files in web/shims.
+import { join } from 'node:path'
+import { type Plugin, rolldown } from 'rolldown'
+import { transformSync } from 'rolldown/utils'
+import { process as pageProcess } from '../web/shims/globals.ts'
+import { types } from '../web/shims/util.ts'
+import { packageList } from './bundle/package-list.ts'
+import { root } from './run-command.ts'
+
+const shim = (name: string): string => join(root, 'web', 'shims', `${name}.ts`)
+
+const REPLACED = new Map([
+  ['node:async_hooks', shim('async-hooks')],
+  ['node:crypto', shim('crypto')],
+  ['node:stream', shim('absent')],
+  ['node:timers/promises', shim('timers')],
+  ['node:util', shim('util')],
+  [join(root, 'node/actor/log.ts'), shim('absent')],
+  [join(root, 'node/history/history-writer.ts'), shim('absent')],
+  [join(root, 'node/system/early-gc.ts'), shim('absent')],
+])
+const GLOBALS = ['Buffer', 'process', 'setTimeout', 'clearTimeout', 'setImmediate', 'queueMicrotask']
+
+const forBrowsers: Plugin = {
+  name: 'for-browsers',
+  resolveId(source, importer = '') {
+    const replacement = REPLACED.get(source.startsWith('.') ? join(importer, '..', source) : source)
+    // Tree shaking must remove the other imports from Node.
+    return replacement ?? (source.startsWith('node:') ? { id: source, external: true, moduleSideEffects: false } : null)
+  },
+  transform(code, id) {
+    // Packages have their own support for browsers.
+    if (!id.endsWith('.ts')) return null
+    const inject = Object.fromEntries(GLOBALS.map((name) => [name, [shim('globals'), name] as [string, string]]))
+    const { code: injected, errors } = transformSync(id, code, { inject })
+    if (errors.length > 0) throw errors[0]
+    return { code: injected, moduleSideEffects: false }
+  },
+  renderChunk(code, { imports }) {
+    const members = [...code.matchAll(/(?<![.\w])(types|process)(?:\$\d+)?\.(\w+)\(/g)]
+    const unknown = members.filter(([, object, name = '']) => !(name in (object === 'types' ? types : pageProcess)))
+    const missing = [...imports, ...unknown.map(([, object, name]) => `${object}.${name}`)]
+    if (missing.length > 0)
+      this.error(`greenroom/web lacks ${missing.join(', ')}: avoid that in code that pages share, or extend web/shims`)
+  },
+}
+
+/** Writes `index.js` and the licences of the packages in it to a folder. */
+export async function writeWebBundle(to: string): Promise<void> {
+  const bundle = await rolldown({
+    input: join(root, 'web', 'index.ts'),
+    platform: 'browser',
+    plugins: [forBrowsers, packageList(root)],
+    transform: {
+      target: 'es2023',
+      // The symbols that compilers use for `using` where a browser has none.
+      define: Object.fromEntries(
+        ['dispose', 'asyncDispose'].map((name) => [
+          `Symbol.${name}`,
+          `(globalThis.Symbol.${name} ?? Symbol.for('Symbol.${name}'))`,
+        ]),
+      ),
+    },
+  })
+  try {
+    await bundle.write({ dir: to, format: 'esm', minify: true, comments: false, codeSplitting: false })
+  } finally {
+    await bundle.close()
+  }
+}

@@ -1,0 +1,28 @@
+// greenroom/web: a page as a guest of a mesh. scripts/web-bundle.ts builds it for browsers.
+import * as errors from '../node/errors/errors.ts'
+
+export { registerError } from '../node/errors/error-classes.ts'
+export {
+  ActorDied,
+  type ActorRef,
+  Cancelled,
+  DeadlineExceeded,
+  GreenroomError,
+  InvalidArgument,
+  Lagged,
+  LimitExceeded,
+  NotExposed,
+  NotGranted,
+  ProtocolError,
+  RemoteActorError,
+} from '../node/errors/errors.ts'
+export type { CallOptions } from '../rpc/caller/call-options.ts'
+export type { RemoteContext } from '../rpc/caller/remote-context.ts'
+export type { RemoteStream } from '../rpc/caller/remote-stream.ts'
+export type { Subscription } from '../rpc/streams/fan-out.ts'
+export { joinMesh } from './join-mesh.ts'
+export { named } from './named.ts'
+export type * from './types.ts'
+
+// An error takes its name from its class, which the page's bundler renames.
+for (const [name, exported] of Object.entries(errors)) Object.defineProperty(exported, 'name', { value: name })

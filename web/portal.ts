@@ -1,0 +1,154 @@
+import { type ActorRef, Cancelled, InvalidArgument } from '../node/errors/errors.ts'
+import { readOptions, showGiven } from '../node/input/read-options.ts'
+import { CallGroup } from '../rpc/caller/call-group.ts'
+import { CALL_OPTIONS, type CallOptions } from '../rpc/caller/call-options.ts'
+import { CallScope } from '../rpc/caller/call-scope.ts'
+import type { ContextFunction, RunResult } from '../rpc/caller/call-types.ts'
+import { openCall } from '../rpc/caller/open-call.ts'
+import { openRemoteContext, type RemoteContext } from '../rpc/caller/remote-context.ts'
+import { RemoteStream } from '../rpc/caller/remote-stream.ts'
+import { retrying } from '../rpc/caller/retry.ts'
+import { atCallSite } from '../rpc/codec/call-site.ts'
+import { copyValue } from '../rpc/codec/codec.ts'
+import { UNSENDABLE } from '../rpc/codec/unsupported-values.ts'
+import { type AnyFunction, checkFunctionId } from '../rpc/functions/exposed.ts'
+import { GATEWAY_FUNCTIONS, routed } from '../rpc/guest/guest-protocol.ts'
+import { leaveArguments } from '../rpc/streams/argument-pumps.ts'
+import { isStream } from '../rpc/streams/stream-sources.ts'
+import type { FunctionDescription } from '../rpc/wire/protocol.ts'
+import type { Connection } from './connection.ts'
+import type { Session } from './session.ts'
+import type { Named, WebPortal } from './types.ts'
+
+type Actor = ActorRef | { readonly name: string }
+type Start<T> = (connection: Connection, routedId: string, args: readonly unknown[]) => Promise<T>
+
+export class PagePortal implements WebPortal {
+  readonly name: string
+  readonly #session: Session
+  readonly #actor: Actor | undefined
+  readonly #options: CallOptions
+  readonly #calls: CallGroup
+
+  /** @param actor default: the gateway itself */
+  constructor(session: Session, actor?: Actor, options: CallOptions = {}, calls = new CallGroup()) {
+    this.name = (actor ?? session.gateway).name
+    this.#session = session
+    this.#actor = actor
+    this.#options = options
+    this.#calls = calls
+  }
+
+  get [UNSENDABLE](): string {
+    return "a page's portal (send the actor's name)"
+  }
+
+  run<F extends AnyFunction>(fn: Named<F>, ...args: Parameters<F>): RunResult<F> {
+    const id = idOf(fn)
+    return (fn.kind === 'stream' ? this.stream(id, ...args) : this.call(id, ...args)) as RunResult<F>
+  }
+
+  async call(functionId: string, ...args: unknown[]): Promise<unknown> {
+    if (args.some(isStream)) this.#assertNoRetry('a call whose arguments stream')
+    const retries = this.#options.retry !== undefined
+    const values = retries ? snapshot(args) : args
+    const { scope, end } = this.#begin(functionId)
+    const attempt = (): Promise<unknown> =>
+      this.#start(functionId, values, scope, (connection, id, sent) => connection.call(id, sent, scope))
+    try {
+      return await (retries ? retrying(scope, attempt, () => true) : attempt())
+    } catch (error) {
+      throw atCallSite(scope.explain(error))
+    } finally {
+      end()
+    }
+  }
+
+  stream(functionId: string, ...args: unknown[]): RemoteStream<unknown> {
+    this.#assertNoRetry('a stream')
+    const { gateway } = this.#session
+    const { scope, end } = this.#begin(functionId)
+    const opened = this.#start(functionId, args, scope, (connection, id, sent) =>
+      openCall(connection, gateway, id, sent, 'stream', scope),
+    )
+    return new RemoteStream(opened, gateway, scope, end)
+  }
+
+  async openContext<Send, Receive, Started, Args extends unknown[], R>(
+    fn: Named<ContextFunction<Send, Receive, Started, Args, R>>,
+    ...args: Args
+  ): Promise<RemoteContext<Receive, Send, Started, R>> {
+    this.#assertNoRetry('a context')
+    const { scope, end } = this.#begin(idOf(fn))
+    try {
+      const { context, ended } = await this.#start(fn.id, args, scope, (connection, id, sent) =>
+        openRemoteContext(connection, this.#session.gateway, id, sent, scope),
+      )
+      void ended.then(end)
+      return context as RemoteContext<Receive, Send, Started, R>
+    } catch (error) {
+      end()
+      throw atCallSite(scope.explain(error))
+    }
+  }
+
+  with(options: CallOptions): WebPortal {
+    const checked = readOptions('portal.with', options, CALL_OPTIONS)
+    return new PagePortal(this.#session, this.#actor, { ...this.#options, ...checked }, this.#calls)
+  }
+
+  async describe(): Promise<FunctionDescription[]> {
+    return (await this.call(GATEWAY_FUNCTIONS.describe)) as FunctionDescription[]
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#calls.cancel(new Cancelled('the caller', 'the portal was disposed'))
+    await this.#calls.idle()
+  }
+
+  #begin(functionId: string): { readonly scope: CallScope; readonly end: () => void } {
+    checkFunctionId(functionId)
+    const scope = new CallScope(
+      this.#session.scope,
+      this.#calls,
+      this.#options,
+      `calling ${functionId} in ${this.name}`,
+    )
+    this.#calls.enter()
+    const end = (): void => {
+      scope.close()
+      this.#calls.leave()
+    }
+    return { scope, end }
+  }
+
+  async #start<T>(functionId: string, args: readonly unknown[], scope: CallScope, start: Start<T>): Promise<T> {
+    const id = this.#actor === undefined ? functionId : routed(functionId, this.#actor)
+    const sent = this.#session.status === 'connected' ? args : snapshot(args)
+    let hasStarted = false
+    try {
+      return await this.#session.whenConnected(scope, (connection) => {
+        hasStarted = true
+        return start(connection, id, sent)
+      })
+    } finally {
+      if (!hasStarted) await leaveArguments(args)
+    }
+  }
+
+  #assertNoRetry(what: string): void {
+    if (this.#options.retry !== undefined)
+      throw new InvalidArgument(`${what} cannot be retried: use a portal without retry for it`)
+  }
+}
+
+function idOf(fn: Named<unknown>): string {
+  if (typeof fn?.id === 'string') return fn.id
+  throw new InvalidArgument(`a page calls the result of named('namespace#name'), got ${showGiven(fn)}`)
+}
+
+/** Copies arguments that are sent later, because the caller may change them meanwhile. */
+function snapshot(args: readonly unknown[]): unknown[] {
+  const values = args.map((arg) => (isStream(arg) ? null : arg))
+  return copyValue(values, 'args').map((copy, index) => (isStream(args[index]) ? args[index] : copy))
+}

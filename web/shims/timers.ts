@@ -1,0 +1,5 @@
+import { setImmediate as schedule } from './globals.ts'
+
+export async function setImmediate(): Promise<void> {
+  await new Promise<void>((resolve) => schedule(resolve))
+}

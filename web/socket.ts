@@ -1,0 +1,71 @@
+import type { Logger } from '@libp2p/interface'
+import { AbstractMessageStream, type SendResult } from '@libp2p/utils'
+
+/** Unsent bytes in the browser from which senders wait. */
+const MAX_BUFFERED_BYTES = 1024 * 1024
+/** Well below the largest message that a gateway accepts. */
+const MESSAGE_BYTES = 128 * 1024
+/** A WebSocket has no drain event. */
+const DRAIN_POLL_MS = 10
+
+/**
+ * A browser's WebSocket as a libp2p byte stream.
+ *
+ * `@libp2p/websockets` leaves the socket open after an abort or a cancelled dial, and so the gateway's calls running.
+ */
+export class Socket extends AbstractMessageStream {
+  /** Rejects if the socket closes first. */
+  readonly opened: Promise<void>
+  /** Counts received messages. */
+  received = 0
+  readonly #socket: WebSocket
+  #drainTimer: ReturnType<typeof setTimeout> | undefined
+
+  constructor(url: string, log: Logger) {
+    super({ log, direction: 'outbound' })
+    const socket = (this.#socket = new WebSocket(url))
+    socket.binaryType = 'arraybuffer'
+    socket.addEventListener('message', ({ data }) => {
+      this.received += 1
+      this.onData(new Uint8Array(data as ArrayBuffer))
+    })
+    // Browsers do not tell a page why.
+    socket.addEventListener('error', () => this.abort(new Error('the WebSocket failed')))
+    socket.addEventListener('close', ({ code }) => this.abort(new Error(`the WebSocket closed with code ${code}`)))
+    this.opened = new Promise((resolve, reject) => {
+      socket.addEventListener('open', () => resolve())
+      this.addEventListener('close', ({ error }) => reject(error))
+    })
+  }
+
+  sendData(data: Parameters<AbstractMessageStream['sendData']>[0]): SendResult {
+    const bytes = data.subarray() as Uint8Array<ArrayBuffer>
+    for (let at = 0; at < bytes.length && this.#socket.readyState === WebSocket.OPEN; at += MESSAGE_BYTES)
+      this.#socket.send(bytes.subarray(at, at + MESSAGE_BYTES))
+    const canSendMore = this.#socket.bufferedAmount < MAX_BUFFERED_BYTES
+    if (!canSendMore) this.#awaitDrain()
+    return { sentBytes: data.byteLength, canSendMore }
+  }
+
+  sendReset(): void {
+    clearTimeout(this.#drainTimer)
+    this.#socket.close()
+  }
+
+  // A WebSocket cannot pause. Stream credit bounds what the gateway sends.
+  sendPause(): void {}
+
+  sendResume(): void {}
+
+  async close(): Promise<void> {
+    this.abort(new Error('the page closed the WebSocket'))
+  }
+
+  #awaitDrain(): void {
+    this.#drainTimer ??= setTimeout(() => {
+      this.#drainTimer = undefined
+      if (this.#socket.bufferedAmount < MAX_BUFFERED_BYTES) this.safeDispatchEvent('drain')
+      else this.#awaitDrain()
+    }, DRAIN_POLL_MS)
+  }
+}

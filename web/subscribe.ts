@@ -1,0 +1,80 @@
+import { InvalidArgument, NotGranted } from '../node/errors/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { type OptionTypes, readOptions, showGiven } from '../node/input/read-options.ts'
+import { CancelScope } from '../node/scopes/cancel-scope.ts'
+import { sleep } from '../node/scopes/timeouts.ts'
+import { type Batch, BatchWriter } from '../patterns/topic/batch.ts'
+import { TOPIC_SUBSCRIBE_OPTIONS, TopicSubscription } from '../patterns/topic/subscription.ts'
+import { TurnBudget } from '../patterns/topic/turn-budget.ts'
+import { CallScope } from '../rpc/caller/call-scope.ts'
+import { encodeInPlace } from '../rpc/codec/codec.ts'
+import { transferable } from '../rpc/codec/transferable.ts'
+import { builtinId } from '../rpc/functions/builtins.ts'
+import type { Subscription } from '../rpc/streams/fan-out.ts'
+import { PagePortal } from './portal.ts'
+import type { Session } from './session.ts'
+import type { WebSubscribeOptions } from './types.ts'
+
+/** Milliseconds between attempts at a gateway that is connected, but stopping or at a limit. */
+const RESUBSCRIBE_PAUSE_MS = 1_000
+
+const OPTIONS: OptionTypes<WebSubscribeOptions> = {
+  ...TOPIC_SUBSCRIBE_OPTIONS,
+  signal: option.signal,
+  onResubscribe: (value, path) => {
+    if (typeof value === 'function') return value as () => void
+    throw new InvalidArgument(`${path} must be a function, got ${showGiven(value)}`)
+  },
+}
+
+/** Subscribes through the gateway, and again after each reconnect. Unread messages wait in the page. */
+export async function subscribe(
+  session: Session,
+  name: string,
+  options: WebSubscribeOptions,
+): Promise<Subscription<unknown>> {
+  const { signal, onResubscribe, ...buffering } = readOptions('topic.subscribe', options, OPTIONS)
+  const reading = new CancelScope()
+  const counters = { name, delivered: 0, lost: 0 }
+  const subscription = new TopicSubscription(counters, buffering, new TurnBudget(), () => reading.cancel())
+  const { reader } = subscription
+  reader.closeWith(reading)
+  const scope = new CallScope(session.scope, reading, { signal }, `subscribing to ${name}`)
+  const gateway = new PagePortal(session, undefined, { signal: scope.signal })
+  const subscribed = Promise.withResolvers<void>()
+  let hasSubscribed = false
+
+  const receive = async (): Promise<void> => {
+    for await (const item of gateway.stream(builtinId('subscribe'), name) as AsyncIterable<[unknown] | number>) {
+      if (item !== 0) subscription.push(typeof item === 'number' ? item : batchOf(item[0]))
+      else if (hasSubscribed) queueMicrotask(() => onResubscribe?.())
+      else subscribed.resolve()
+      hasSubscribed = true
+    }
+  }
+  const keepReceiving = async (): Promise<never> => {
+    for (;;) {
+      try {
+        await (hasSubscribed ? session.whenConnected(scope, receive, Infinity) : receive())
+      } catch (error) {
+        if (!hasSubscribed || error instanceof NotGranted || session.status === 'closed') throw error
+      }
+      scope.throwIfCancelled()
+      if (session.status === 'connected') await scope.run(sleep, RESUBSCRIBE_PAUSE_MS)
+    }
+  }
+  scope.translate(keepReceiving()).catch(async (error: Error) => {
+    subscribed.reject(error)
+    if (session.scope.cancelled || reading.cancelled) await reader.return()
+    else reader.fail(error)
+  })
+  await subscribed.promise
+  return reader
+}
+
+/** A backlog keeps messages encoded, which bounds its memory. */
+function batchOf(message: unknown): Batch {
+  const writer = new BatchWriter(false)
+  writer.add(encodeInPlace(transferable(message, 'message')))
+  return writer.finish()
+}

@@ -1,0 +1,115 @@
+// The public types of greenroom/web. They must compile in a project without Node's types.
+/// <reference lib="esnext.disposable" preserve="true" />
+import type { ActorRef } from '../node/errors/errors.ts'
+import type { CallOptions } from '../rpc/caller/call-options.ts'
+import type { Subscription } from '../rpc/streams/fan-out.ts'
+import type { ContextFunction, RunResult } from '../rpc/caller/call-types.ts'
+import type { RemoteContext } from '../rpc/caller/remote-context.ts'
+import type { RemoteStream } from '../rpc/caller/remote-stream.ts'
+import type { AnyFunction } from '../rpc/functions/exposed.ts'
+import type { FunctionDescription } from '../rpc/wire/protocol.ts'
+import type { TopicSubscribeOptions } from '../patterns/topic/subscription.ts'
+
+/** An exposed function as a page knows it. `named` makes one. */
+export interface Named<F> {
+  readonly id: string
+  readonly kind: 'value' | 'stream'
+  /** Only carries the type; never set. */
+  readonly type?: F
+}
+
+export interface WebJoinOptions {
+  /** The page's name in the gateway's log and history. Default: `page`. */
+  readonly name?: string
+  /** The gateway's URL, which may be relative to the page. Default: the invitation's WebSocket addresses. */
+  readonly url?: string | URL
+  /** Milliseconds that a call waits for a reconnect before it rejects with `ActorDied`. Default: 30,000. */
+  readonly offlineWaitMs?: number
+  /** Aborting it ends the attempt to join, or later closes the mesh. */
+  readonly signal?: AbortSignal
+}
+
+/** `closed` is final: the page has left, or its invitation has expired or was revoked. */
+export type WebStatus = 'connected' | 'reconnecting' | 'closed'
+
+/** `error` says why the page is not connected, unless it left by itself. */
+export type WebStatusListener = (status: WebStatus, error: Error | undefined) => void
+
+/** A page's membership as a guest. Disposing it is the same as `close()`. */
+export interface WebMesh extends Disposable {
+  /** The name of the mesh. */
+  readonly name: string
+  /** The invitation's rights, such as `call shop#price`. */
+  readonly can: readonly string[]
+  /** When the invitation expires, in milliseconds since the epoch. */
+  readonly expires: number
+  readonly status: WebStatus
+  /** Calls back after each change of `status`. Returns a function that unsubscribes. */
+  onStatus(this: void, listener: WebStatusListener): () => void
+  /**
+   * Returns a portal without contacting the actor.
+   *
+   * @param actor one of {@link actors}, or a name. Each call goes to the oldest actor of that name, so the portal
+   *   outlives restarts.
+   */
+  portal(actor: string | ActorRef): WebPortal
+  /** The actors that the invitation lets this page see. */
+  actors(): Promise<ActorRef[]>
+  /** @throws InvalidArgument unless the name has 1 to 256 bytes */
+  topic<T = unknown>(name: string): WebTopic<T>
+  /** Leaves the mesh. Calls and streams reject with `Cancelled`, and subscriptions end. */
+  close(this: void): void
+}
+
+/** Calls one actor through the gateway. Disposing it cancels its calls and waits for them to end. */
+export interface WebPortal extends AsyncDisposable {
+  readonly name: string
+  /**
+   * Calls a function. Returns a promise, or a stream for an `async function*`.
+   *
+   * @throws NotGranted if the invitation does not allow the call
+   * @throws RemoteActorError if the function threw; `cause` is its error
+   * @throws ActorDied if the actor or the connection was lost; see `mayHaveRun`
+   * @throws GreenroomError `NO_SUCH_ACTOR`, or `INVITATION_REFUSED` once the invitation has ended
+   */
+  run<F extends AnyFunction>(fn: Named<F>, ...args: Parameters<F>): RunResult<F>
+  /** Calls a function by `namespace#name`, untyped. */
+  call(functionId: string, ...args: unknown[]): Promise<unknown>
+  /** Like {@link call}, for an `async function*`. */
+  stream(functionId: string, ...args: unknown[]): RemoteStream<unknown>
+  /** Starts a function that takes a `Context`, and waits until it calls `started()`. */
+  openContext<Send, Receive, Started, Args extends unknown[], R>(
+    fn: Named<ContextFunction<Send, Receive, Started, Args, R>>,
+    ...args: NoInfer<Args>
+  ): Promise<RemoteContext<Receive, Send, Started, R>>
+  /** Returns a portal that applies a signal, timeout or retry policy to each call. */
+  with(options: CallOptions): WebPortal
+  /** The actor's functions that this page may call. */
+  describe(): Promise<FunctionDescription[]>
+}
+
+export interface WebSubscribeOptions extends TopicSubscribeOptions {
+  /** Aborting it ends the subscription, whose reads reject with the signal's reason. */
+  readonly signal?: AbortSignal
+  /** Called when the subscription works again after a reconnect. An unknown number of messages was missed. */
+  readonly onResubscribe?: () => void
+}
+
+/** A topic of the mesh. Each subscriber gets each message at most once, in order per publisher. */
+export interface WebTopic<T> {
+  readonly name: string
+  /**
+   * Sends a copy of a message, and resolves when the gateway has it. Messages that are not awaited travel in batches.
+   *
+   * @throws NotGranted if the invitation does not allow it
+   * @throws LimitExceeded if the message has more than 1 MiB, or 64 MiB are unsent
+   * @throws ActorDied if the connection was lost; the message is not sent again
+   */
+  publish(message: T): Promise<void>
+  /**
+   * Subscribes, and resolves once the mesh knows. The subscription continues after a reconnect.
+   *
+   * @throws NotGranted if the invitation does not allow it
+   */
+  subscribe(options?: WebSubscribeOptions): Promise<Subscription<T>>
+}
