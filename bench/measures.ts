@@ -8,6 +8,7 @@ import { SERVICE_MEASURES } from './service/service-measures.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
 import { HISTORY_MEASURES } from './history/history-measures.ts'
 import { TRANSPORT_MEASURES } from './transport/transport-measures.ts'
+import { GUEST_MEASURES } from './guest/guest-measures.ts'
 
 const BYTE_FLOORS = ['libp2p', 'tcp', 'tls'] as const
 const FLOORS = [...BYTE_FLOORS, 'ipc'] as const
@@ -136,6 +137,7 @@ export const MEASURES: readonly Measure[] = [
   ...POOL_MEASURES,
   ...TOPIC_MEASURES,
   ...SERVICE_MEASURES,
+  ...GUEST_MEASURES,
   ...GRANT_MEASURES,
   ...TRANSPORT_MEASURES,
   ...HOSTS_MEASURES,

@@ -15,6 +15,7 @@ export const PAIRS = {
   pool: { file: '../pool/pool.ts', env: {} },
   grants: { file: '../grants/grants.ts', env: {} },
   service: { file: '../service/service.ts', env: {} },
+  guest: { file: '../guest/guest.ts', env: {} },
   history: { file: '../history/history.ts', env: {} },
   'roots-tcp': { file: '../transport/roots.ts', env: { GREENROOM_BENCH_SCHEME: 'tcp' } },
   'bare-tcp': { file: '../floors/tcp.ts', env: {} },

@@ -1,7 +1,7 @@
 import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
 import { describeFailure, exitCodeOf } from '../command-error.ts'
 import { judgeBoot } from '../doctor/boot.ts'
-import { type Finding, problem, SEVERITIES, type Severity } from '../doctor/finding.ts'
+import { type Finding, ok, problem, SEVERITIES, type Severity } from '../doctor/finding.ts'
 import { judgeMachine, readMachine } from '../doctor/machine.ts'
 import { judgeMesh } from '../doctor/mesh.ts'
 import { readMesh } from '../doctor/read-mesh.ts'
@@ -41,6 +41,8 @@ export async function doctor(options: DoctorOptions): Promise<number> {
   if (mesh !== undefined)
     try {
       code = await withMesh(options, async (meshView) => {
+        // A guest cannot dial the roots.
+        if (machine.mesh?.guest === true) return void findings.push(ok('gateway', 'the gateway admits this guest'))
         const facts = await readMesh(meshView, options.timeout ?? EXAMINE_MS)
         findings.push(...judgeMesh({ ...facts, joined: machine.mesh?.joined === true }))
       })

@@ -10,6 +10,10 @@ import { type MeshCommandOptions, withMeshName } from '../mesh/with-mesh.ts'
 import type { Output } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
 import { shortId, showRef, visible } from '../output/text.ts'
+import { operatorName } from '../../node/actor/operator-name.ts'
+import { checkInvitation } from '../../nursery/guest/gateway-link.ts'
+import { guestInvitationOf, readJoinTarget } from '../../nursery/joining/find-seeds.ts'
+import { printGuest } from './membership.ts'
 
 export interface GrantCommandOptions extends MeshCommandOptions {
   readonly at?: string
@@ -67,6 +71,9 @@ export async function revoke(given: string, options: MeshCommandOptions & { read
 
 export async function can(holder: string | undefined, options: MeshCommandOptions): Promise<number> {
   return await withMeshName(options, async (mesh, output) => {
+    const invitation = holder === undefined ? await guestInvitationOf(readJoinTarget(mesh)) : undefined
+    if (invitation !== undefined)
+      return await printGuest(mesh, await checkInvitation(invitation, operatorName()), output)
     const machine = await machineId({ mesh })
     const id = holder === undefined ? undefined : await peerIdOf(mesh, holder)
     const grants = (await listGrants({ mesh })).filter(({ to }) => id === undefined || to === id)

@@ -1,8 +1,9 @@
 import * as greenroom from '../../index.ts'
 import { givenInvitation } from '../input/given-invitation.ts'
-import { openOutput } from '../output/output.ts'
+import { openOutput, type Output } from '../output/output.ts'
 import { visible } from '../output/text.ts'
 import { readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
+import type { Welcome } from '../../rpc/guest/guest-protocol.ts'
 
 /** Prints an invitation, and nothing else, so that it can be piped. */
 export async function printInvitation(
@@ -40,12 +41,17 @@ export async function printInvitation(
 export async function joinByInvitation(invitation: string, options: { readonly json?: boolean }): Promise<void> {
   const output = openOutput(options.json === true)
   const { mesh, guest } = await greenroom.acceptInvitation(await givenInvitation(invitation))
-  if (output.json) await output.document({ mesh, ...(guest && { guest }) })
-  else if (guest !== undefined)
-    await output.line(
-      `this machine is a guest of mesh '${mesh}' until ${new Date(guest.expires).toISOString()}, and can: ${visible(guest.can.join(', '))}`,
-    )
+  if (guest !== undefined) await printGuest(mesh, guest, output)
+  else if (output.json) await output.document({ mesh })
   else await output.line(`this machine has joined mesh '${mesh}': 'greenroom up --mesh ${mesh}' runs a peer of it here`)
+}
+
+export async function printGuest(mesh: string, guest: Welcome, output: Output): Promise<void> {
+  if (output.json) return await output.document({ mesh, guest })
+  const until = new Date(guest.expires).toISOString()
+  await output.line(
+    `this machine is a guest of mesh '${mesh}' until ${until}, and can: ${visible(guest.can.join(', '))}`,
+  )
 }
 
 /** @throws GreenroomError `MESH_IN_USE` while other programs of the mesh run here */

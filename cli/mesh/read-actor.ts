@@ -9,6 +9,7 @@ import {
 import { askAll } from './ask-all.ts'
 import type { MeshView } from './mesh-view.ts'
 import { roundTrip } from './measure.ts'
+import { isNotGranted } from '../../rpc/access/decide.ts'
 
 /** Milliseconds for which CPU and event loop are sampled. */
 const SAMPLE_MS = 27
@@ -48,7 +49,11 @@ export async function readActor(meshView: MeshView, given: string, timeoutMs: nu
   const member = meshView.member(given)
   const portal = meshView.portal(member)
   const ask = async (): Promise<SelfReport> => {
-    const [functions, rttMs, reading] = await Promise.all([portal.describe(), roundTrip(portal), sampleVitals(portal)])
+    const sampled = sampleVitals(portal).catch((error: unknown) => {
+      if (!isNotGranted(error)) throw error
+    })
+    const [functions, rttMs, reading] = await Promise.all([portal.describe(), roundTrip(portal), sampled])
+    if (reading === undefined) return { silent: null, rttMs, functions, stats: null, vitals: null }
     const { name: _name, id: _id, root: _root, parent: _parent, stats, ...vitals } = reading
     return { silent: null, rttMs, functions, stats, vitals }
   }

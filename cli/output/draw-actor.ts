@@ -26,6 +26,10 @@ export async function drawActor(actor: ActorDescription, output: Output): Promis
   await output.line(visible(actor.name))
   for (const [name, value] of facts) if (value !== '') await output.line(`  ${name.padEnd(13)} ${value}`)
   await output.line('')
+  if (stats === null && silent === null) {
+    for (const { id, kind } of actor.functions) await output.line(`${visible(id)} (${kind})`)
+    return output.note("its figures need the right 'see'")
+  }
   if (stats === null || vitals === null) return await advise(actor, output)
   if (actor.functions.length === 0) await output.line('it serves no functions')
   else await output.table(COLUMNS, countedFunctions(actor.functions, stats))

@@ -20,7 +20,7 @@ export interface RotatedSecret extends Telling {
 
 /**
  * Replaces the secret of a running named mesh, without interrupting connections, calls, streams or actors. All earlier
- * invitations become invalid.
+ * invitations of members become invalid.
  *
  * The new secret spreads from root to root. An offline root can fetch it from another within seven days, if it kept its
  * identity and that root or this one saw it before the rotation. Banned members never get it. A root that joins with

@@ -1,7 +1,7 @@
 import type { Connection } from '@libp2p/interface'
 import { type ActorRef, Cancelled, LimitExceeded, NotGranted } from '../../node/errors/errors.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
-import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import type { Task } from '../../rpc/callee/task.ts'
 import { decide, type Principal, refusal } from '../../rpc/access/decide.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
@@ -11,6 +11,10 @@ import type { StoredInvitation } from './gateway-files.ts'
 
 /** History entries of each kind that one invitation's guests can cause in a minute. */
 export const GUEST_ENTRIES_PER_MINUTE = 20
+/** How long a cancelled call still counts if its function does not stop. */
+export const GUEST_CANCEL_MS = 60_000
+/** The time from the end of an invitation until its connections are closed. */
+export const GUEST_DISCONNECT_MS = 5_000
 
 /** The rights and resources that all connections of one invitation share. */
 export class GuestAccount {
@@ -20,7 +24,7 @@ export class GuestAccount {
   /** Open libp2p streams. */
   streams = 0
   readonly #history: HistoryWriter | undefined
-  readonly #calls = new Set<CancelScope>()
+  readonly #calls = new Set<Task>()
   readonly #recorded = new Map<string, { readonly since: number; count: number }>()
   readonly #principal: Principal
   #ended: string | undefined
@@ -65,18 +69,15 @@ export class GuestAccount {
     throw new NotGranted(undefined, `invitation ${this.invitation.id} ${this.#ended}: ${advice}`)
   }
 
-  /** @throws LimitExceeded */
-  beginCall(call: CancelScope): void {
+  /** Counts a call until its reply has been sent, so that unread results cannot pile up. @throws LimitExceeded */
+  beginCall(call: Task): void {
     if (this.#calls.size >= this.invitation.maxCalls)
       throw new LimitExceeded(
         'maxCalls',
         `${this.#calls.size} calls run under this invitation: await some first, or ask for a higher --max-calls`,
       )
-    this.#calls.add(call)
-  }
-
-  endCall(call: CancelScope): void {
-    this.#calls.delete(call)
+    call.countedIn = this.#calls.add(call)
+    call.ackMs = GUEST_CANCEL_MS
   }
 
   /** Records what a guest did. Members see only the gateway's root as the caller. */
@@ -95,11 +96,14 @@ export class GuestAccount {
     if (this.#ended !== undefined) return
     this.#ended = why
     const reason = new Cancelled('the gateway', `the guest's invitation ${this.invitation.id} ${why}`)
-    for (const call of this.#calls) call.cancel(reason)
+    for (const call of this.#calls) {
+      call.ackMs = CANCEL_ACK_MS
+      call.cancel(reason)
+    }
     const disconnect = (): void => {
       for (const connection of this.connections) connection.abort(reason)
     }
-    this.#closing = setTimeout(disconnect, 5 * CANCEL_ACK_MS)
+    this.#closing = setTimeout(disconnect, GUEST_DISCONNECT_MS)
   }
 
   close(): void {

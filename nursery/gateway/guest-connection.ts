@@ -47,6 +47,9 @@ export class GuestConnection {
       builtins: new GuestFunctions(session),
       onCancelActor: () => {},
     })
+    // When the root stops, the guest sees a lost gateway, and not a cancel of its own calls.
+    const unlink = runtime.scope.onCancel((reason) => this.#callee.silence(reason))
+    connection.addEventListener('close', unlink, { once: true })
   }
 
   /** Takes a lane or a call's stream. */

@@ -94,18 +94,12 @@ export class GuestFunctions extends Builtins {
     const { upstream } = plan
     const usage = plan.isBuiltin ? 'builtin' : upstream !== undefined && services.has(upstream) ? 'service' : 'plain'
     if (task !== this.#directory) account.beginCall(task)
-    try {
-      upstream?.begin(usage)
-    } catch (error) {
-      account.endCall(task)
-      throw error
-    }
+    upstream?.begin(usage)
     return usage
   }
 
   #end(task: Task, { upstream }: Plan, usage: Usage): void {
     if (task === this.#directory) this.#directory = undefined
-    this.#session.account.endCall(task)
     upstream?.end(usage)
   }
 

@@ -18,6 +18,8 @@ export class Task extends CancelScope {
   began: BatchTime | undefined
   /** Whether the function was entered. Until then, the caller may safely send the call elsewhere. */
   started = false
+  /** A set that the task leaves once its reply has been sent. */
+  countedIn: Set<Task> | undefined
   /** Set by the guard, which cancels the task if the caller loses one of them. */
   needs: readonly Need[] | undefined
   #timer: NodeJS.Timeout | ClockTimer | undefined
@@ -49,6 +51,7 @@ export class Task extends CancelScope {
 
   override close(): void {
     if (this.#timer !== undefined) stopTimer(this.#timer)
+    this.countedIn?.delete(this)
     super.close()
   }
 }

@@ -29,7 +29,7 @@ const SPAWNING = ['cold', 'spawn']
 const LIVES = ['warm', 'thread', 'many', 'threads', 'cancel', 'reap', 'idle']
 const MESH = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('discovery-'))
 const HOSTS = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('hosts-'))
-const FAMILIES = ['network', 'values', 'pool', 'service', 'grants', 'topic', 'transport', 'history']
+const FAMILIES = ['network', 'values', 'pool', 'service', 'guest', 'grants', 'topic', 'transport', 'history']
   .map((family) =>
     MEASURES.filter((one) => one.id.startsWith(family) && one.whyNot?.() === undefined).map(({ id }) => id),
   )
@@ -58,6 +58,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
               pair === 'topic' ||
               pair === 'roots-tcp' ||
               pair === 'service' ||
+              pair === 'guest' ||
               pair === 'grants' ||
               pair === 'hosts'
                 ? 'greenroom'
@@ -81,6 +82,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
       id.startsWith('pool-') ||
       id.startsWith('topic-') ||
       id.startsWith('service-') ||
+      id.startsWith('guest-') ||
       id.startsWith('grants-') ||
       id.startsWith('discovery-') ||
       id.startsWith('history-') ||

@@ -17,6 +17,7 @@ import type { HistorySource, Listing } from '../store/history-source.ts'
 import { LocalSource } from '../store/local-source.ts'
 import { remoteSource } from './remote-source.ts'
 import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
+import { guestInvitationOf, readJoinTarget } from '../../joining/find-seeds.ts'
 
 /** Default milliseconds to wait for one answer of a host. */
 export const HISTORY_TIMEOUT_MS = 10_000
@@ -90,7 +91,7 @@ export class MeshStores {
   async #members(gaps: HistoryGap[]): Promise<MemberSnapshot[]> {
     const mesh = this.#mesh
     try {
-      if (this.#observer === undefined && mesh !== undefined && (await secretHere(mesh)) === undefined) return []
+      if (this.#observer === undefined && mesh !== undefined && !(await hasAccess(mesh))) return []
       return await failAfter(this.#timeoutMs, async () => {
         this.#observer ??= await observeMesh(mesh === undefined ? {} : { mesh })
         return await this.#observer.members()
@@ -103,6 +104,10 @@ export class MeshStores {
       return []
     }
   }
+}
+
+async function hasAccess(mesh: string): Promise<boolean> {
+  return ((await secretHere(mesh)) ?? (await guestInvitationOf(readJoinTarget(mesh)))) !== undefined
 }
 
 export function unreadable(host: string, error: unknown): HistoryGap {

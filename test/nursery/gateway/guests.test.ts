@@ -20,13 +20,12 @@ import {
 } from '../../../index.ts'
 import { BUILTIN_NEEDS } from '../../../rpc/access/needs.ts'
 import { encodeGuestInvitation, readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
-import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import type { Program } from '../../support/program.ts'
 import { makeRuntimeDir, type RuntimeDir } from '../../support/runtime-dir.ts'
-import { askShop, count, doubler, echo, hang, price, running, sum } from './fixtures/shop.ts'
+import { askShop, count, doubler, echo, hang, price, sum } from './fixtures/shop.ts'
 import { open } from './fixtures/vault.ts'
-import { joinAsGuest, startOffice } from './support.ts'
+import { joinAsGuest, startOffice, untilRunning } from './support.ts'
 
 let directory: RuntimeDir
 let office: Program
@@ -40,12 +39,6 @@ afterAll(async () => {
   await office[Symbol.asyncDispose]()
   directory[Symbol.dispose]()
 })
-
-async function untilRunning(calls: number): Promise<void> {
-  await using member = await observeMesh({ mesh: 'market' })
-  const shop = member.portal((await member.members()).find(({ name }) => name === 'shop')!)
-  await eventually(`${calls} running calls`, async () => (await shop.run(running)) === calls)
-}
 
 async function* numbers(error?: Error): AsyncGenerator<number> {
   yield* [1, 2, 3]

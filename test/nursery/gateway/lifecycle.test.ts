@@ -1,0 +1,204 @@
+import { mkdirSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test, vi } from 'vitest'
+import { encodeInvitation, joinKeyOf } from '../../../discovery/admission/invitation-format.ts'
+import { secretHere } from '../../../discovery/admission/stored-mesh.ts'
+import {
+  acceptInvitation,
+  findActors,
+  invite,
+  joinMesh,
+  observeMesh,
+  readHistory,
+  revokeGrant,
+  service,
+  topic,
+  waitForActor,
+} from '../../../index.ts'
+import { encodeGuestInvitation, readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
+import { greenroom, greenroomWith, type Ran, startGreenroom } from '../../cli/support/greenroom.ts'
+import { eventually } from '../../support/eventually.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { failureOf } from '../../support/failure-of.ts'
+import { type Program, startProgram } from '../../support/program.ts'
+import { releasedBuild } from '../../support/released.ts'
+import { makeRuntimeDir, useRuntimeDir } from '../../support/runtime-dir.ts'
+import { count, doubler, hang, price, shop as shopModule, whoAmI } from './fixtures/shop.ts'
+import { joinAsGuest, startOffice, untilRunning } from './support.ts'
+
+const directory = useRuntimeDir()
+expectNothingLeft()
+
+const LONG = { timeout: 180_000 }
+const MARKET = { mesh: 'market' }
+const UP = 'up --mesh market --name peer --listen /ip4/127.0.0.1/tcp/0 --profile loopback'.split(' ')
+
+async function up(peer: Program): Promise<AsyncDisposable> {
+  await peer.waitForLine('is up', 30_000)
+  return {
+    [Symbol.asyncDispose]: async () => {
+      peer.kill('SIGTERM')
+      await peer.waitForExit()
+    },
+  }
+}
+
+test('a revocation cancels running calls, and is in the history', { ...LONG, tags: 'quick' }, async () => {
+  await using _office = await startOffice('127.0.0.1:0')
+  await using guest = await joinAsGuest('call shop#*, subscribe prices')
+  const shop = await waitForActor('shop')
+  await failureOf(shop.call('vault#open'))
+  await using subscription = await topic('prices').subscribe()
+  const context = await shop.openContext(doubler, '')
+  const ends = [shop.run(hang), shop.run(count).finished(), context.result(), subscription.next()].map((one) =>
+    failureOf(one, 30_000),
+  )
+  await untilRunning(3)
+  await revokeGrant(readGuestInvitation(guest.invitation).id, { ...MARKET, why: 'unpaid' })
+  for (const error of await Promise.all(ends))
+    expect(error).toMatchObject({ code: 'NOT_GRANTED', message: expect.stringMatching(/was revoked by .*unpaid/) })
+  await expect(shop.run(price, 1)).rejects.toThrow(/was revoked/)
+  await untilRunning(0)
+  await expect(observeMesh({ join: guest.invitation })).rejects.toMatchObject({ code: 'INVITATION_REFUSED' })
+  const types = ['granted', 'guest', 'refused', 'revoked']
+  expect(await Array.fromAsync(readHistory({ ...MARKET, types }))).toMatchObject(types.map((type) => ({ type })))
+})
+
+test('expiry cancels running calls', LONG, async () => {
+  await using _gateway = await joinMesh({ ...MARKET, name: 'shop', gateway: '127.0.0.1:0', modules: [shopModule] })
+  const invitation = await invite('market', { can: 'call shop#hang', expiresInMs: 3_600_000 })
+  await using guest = await observeMesh({ join: invitation })
+  const ended = failureOf(guest.portal((await guest.members())[0]!).run(hang), 30_000)
+  await untilRunning(1)
+  const now = Date.now
+  using _later = vi.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000)
+  expect(await ended).toMatchObject({ code: 'NOT_GRANTED', message: expect.stringContaining('expired at') })
+  await untilRunning(0)
+  const extended = encodeGuestInvitation({ ...readGuestInvitation(invitation), expires: 2 * now() })
+  await expect(observeMesh({ join: extended })).rejects.toThrow(/refused the invitation: it expired at/)
+})
+
+test('a gateway whose tree requires grants serves its guests, and its machine can revoke them', LONG, async () => {
+  await using _gateway = await joinMesh({
+    ...MARKET,
+    gateway: '127.0.0.1:0',
+    modules: [shopModule],
+    grants: 'required',
+  })
+  await using orders = await topic('orders').subscribe()
+  const invitation = await invite('market', { can: 'call shop#price, publish orders' })
+  await using guest = await observeMesh({ join: invitation })
+  const shop = guest.portal((await guest.members())[0]!)
+  expect(await shop.run(price, 1)).toBe(3)
+  await expect(shop.call('shop#price', shop)).rejects.toThrow(/only a member can lend/)
+  expect(
+    await greenroomWith({ GREENROOM_JOIN: invitation }, 'publish', '--mesh', 'market', 'orders', 'tea'),
+  ).toMatchObject({ code: 0, stderr: '' })
+  expect((await orders.next()).value).toBe('tea')
+  expect(await greenroom('revoke', '--mesh', 'market', guest.self.id)).toMatchObject({ code: 0, stderr: '' })
+  await expect(shop.run(price, 1)).rejects.toThrow(/was revoked/)
+})
+
+test('invitations and revocations survive a rotation and a restart, and the guest reconnects', LONG, async () => {
+  // No other test uses this loopback address, so the port is still free at the restart.
+  const first = await startOffice(process.platform === 'linux' ? '127.0.29.1:0' : '127.0.0.1:0')
+  await using _guest = await joinAsGuest('call shop#*, subscribe prices')
+  const revoked = await invite('market', { can: 'see' })
+  const { id, addresses } = readGuestInvitation(revoked)
+  await revokeGrant(id, MARKET)
+  expect(await greenroom('rotate', '--mesh', 'market', '--overlap', '1s')).toMatchObject({ code: 0 })
+  const before = await waitForActor('shop')
+  await using subscription = await topic('prices').subscribe()
+  await first[Symbol.asyncDispose]()
+  await expect(subscription.next()).rejects.toMatchObject({ code: 'ACTOR_DIED' })
+  await expect(before.run(price, 1)).rejects.toMatchObject({ code: 'ACTOR_DIED' })
+
+  await using _second = await startOffice(addresses[0]!.replace(/\/p2p\/.*/, ''))
+  expect(await (await waitForActor('shop')).run(price, 2)).toBe(6)
+  expect(findActors('shop')).toHaveLength(1)
+  await expect(observeMesh({ join: revoked })).rejects.toThrow(/was revoked/)
+})
+
+test("a guest's service calls lose nothing while a member drains", LONG, async () => {
+  await using office = await startOffice('127.0.0.1:0')
+  await using _guest = await joinAsGuest('call shop#whoAmI')
+  await using member = await observeMesh(MARKET)
+  office.type('branch')
+  const answered = new Set<string>()
+  const stop = new AbortController()
+  const load = Promise.all(
+    Array.from({ length: 8 }, async () => {
+      while (!stop.signal.aborted) answered.add(await service('shops').run(whoAmI))
+    }),
+  )
+  try {
+    await eventually('answers of both members', () => answered.size === 2, 30_000)
+    const branch = (await member.members()).find(({ name }) => name === 'branch')!
+    expect(await member.drain(branch)).toEqual({ complete: true })
+    await eventually('the end of the branch', () => findActors('branch').length === 0)
+  } finally {
+    stop.abort()
+    await load
+  }
+})
+
+test('the commands serve a guest machine', LONG, async () => {
+  await using _peer = await up(await startGreenroom(...UP, '--gateway', '127.0.0.1:0'))
+  await using _office = await startOffice()
+  const home = join(directory.path, 'guest')
+  mkdirSync(home, { mode: 0o700 })
+  const guest = (line: string): Promise<Ran> =>
+    greenroomWith({ XDG_RUNTIME_DIR: home, XDG_STATE_HOME: home, GREENROOM_MESH: 'market' }, ...line.split(' '))
+  const says = (pattern: RegExp): object => ({ code: 0, stdout: expect.stringMatching(pattern) })
+  const invited = await greenroom('invite', '--mesh', 'market', '--can', 'call shop#price', '--can', 'publish orders')
+  expect(await guest(`join ${invited.stdout}`)).toMatchObject(says(/is a guest of mesh 'market'/))
+  expect(await guest('can')).toMatchObject(says(/call shop#price, publish orders/))
+  expect(await guest('call shop shop#price 14')).toMatchObject(says(/^42$/))
+  expect(await guest('describe shop')).toMatchObject(says(/shop#price/))
+  expect(await guest('publish orders tea')).toMatchObject({ code: 0, stderr: '' })
+  expect((await guest('call shop vault#open')).stderr).toContain("greenroom invite --can 'call vault#open'")
+  expect((await guest('rotate')).stderr).toContain('needs a member')
+  expect(await greenroom(.../revoke .*/.exec(invited.stderr)![0].split(' '))).toMatchObject(says(/^revoked/))
+  expect((await guest('actors')).stderr).toContain('was revoked')
+
+  await guest(`join ${await invite('market', { can: 'observe, end' })}`)
+  expect(await guest('tree')).toMatchObject(says(/office[^]*shop/))
+  expect(await guest('cancel shop')).toMatchObject({ code: 0 })
+  expect(await guest('history')).toMatchObject(says(/guest .* used greenroom#cancelActor on shop/))
+  expect(await guest('leave')).toMatchObject({ code: 0 })
+  expect(readdirSync(join(home, 'greenroom'))).toEqual([])
+})
+
+test("the first release never hands out the secret for a guest's invitation", { timeout: 600_000 }, async () => {
+  const command = join(await releasedBuild(), 'cli/index.ts')
+  const released = (...args: string[]): Promise<Program> => startProgram(command, { args, fromModules: true })
+  await using _gateway = await joinMesh({ ...MARKET, gateway: '127.0.0.1:0' })
+  await using _old = await up(await released(...UP))
+  await waitForActor('peer')
+  const text = await invite('market', { can: 'see' })
+  await using observer = await observeMesh({ join: text })
+  const old = (await observer.members()).find(({ name }) => name === 'peer')!
+  expect(await observer.portal(old).ping()).toBeGreaterThan(0)
+  const addresses = old.addresses.filter((address) => address.includes('/tcp/'))
+  const ofMember = await invite('market', { addresses })
+  const doorKey = joinKeyOf((await secretHere('market'))!)
+
+  using _machine = makeRuntimeDir()
+  const redirected = { ...readGuestInvitation(text), addresses }
+  const asMember = { ...redirected, uses: undefined, mac: redirected.token }
+  const attempts = [
+    [encodeGuestInvitation(redirected), 'MESH_UNREACHABLE'],
+    [encodeInvitation({ ...asMember, doorKey: redirected.key }), 'MESH_UNREACHABLE'],
+    // An expired member's invitation would supply this key.
+    [encodeInvitation({ ...asMember, doorKey }), 'INVITATION_REFUSED'],
+  ] as const
+  for (const [invitation, code] of attempts) await expect(acceptInvitation(invitation)).rejects.toMatchObject({ code })
+  await acceptInvitation(text)
+  const joining = await released('join', text)
+  await joining.waitForLine('version 2', 30_000)
+  expect((await joining.waitForExit()).code).not.toBe(0)
+  expect(await secretHere('market')).toBeUndefined()
+  // The same host does admit a member.
+  await acceptInvitation(ofMember)
+  expect(await secretHere('market')).toBeDefined()
+})
