@@ -28,7 +28,6 @@ try {
 }
 
 async function main(): Promise<void> {
-  // Before the open root starts, which would otherwise be offered the grant and load their code.
   await issueGrant({ to: currentActor().id, can: 'call *', at: 'required' })
   const [granted, open] = await Promise.all([start('required'), start('open')])
   await serve(async (command) => {

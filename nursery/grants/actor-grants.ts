@@ -52,6 +52,8 @@ export class ActorGrants {
   }
 
   static async open(options: RuntimeOptions): Promise<ActorGrants> {
+    if (options.grants === 'required' && options.files === undefined)
+      throw new InvalidArgument("only a member of a named mesh can require grants: leave out 'grants'")
     const seed = new Uint8Array(hkdfSync('sha256', options.treeKey, '', 'greenroom/tree-grants/1', 32))
     const privateKey = await generateKeyPairFromSeed('Ed25519', seed)
     const tree = { privateKey, peerId: peerIdFromPrivateKey(privateKey).toString() }
@@ -115,7 +117,7 @@ export class ActorGrants {
     guard.revoke(revoked)
     if (holdsOthers || guard.revoked.size > this.#state.revoked.length) {
       this.#state = { ...this.#state, revoked: [...guard.revoked], held }
-      guard.topicRights = this.keeper?.topicRights() ?? []
+      guard.heldRights = this.keeper?.heldRights() ?? []
       guard.review()
       if (holdsOthers) this.#show()
     }

@@ -20,7 +20,11 @@ export function grantBuiltins(runtime: ActorRuntime): GrantBuiltins {
   return {
     // The guard has done the work.
     checkCall: () => {},
-    grantOffer: async (_peer, kind, bytes) => await (await grants.load(runtime)).offer(kind, bytes),
+    grantOffer: async (_peer, kind, bytes, to) => {
+      // Every root is offered each grant. A machine without a machine key cannot be its holder.
+      if (kind === 'grant' && to !== runtime.self.id && !usesGrants(options.files)) return false
+      return await (await grants.load(runtime)).offer(kind, bytes)
+    },
     grantRevocations: async (_peer, issuer, known) => (await keeperInUse())?.revocationsFor(issuer, known) ?? [],
     grantUpdate: async (peer, revoked, held) => {
       if (peer !== options.parent?.id && peer !== options.owner?.id)

@@ -2,10 +2,11 @@ import { Cancelled, type NotGranted } from '../../node/errors/errors.ts'
 import { decide, type Decision, type Permit, type Principal, refusal, shellQuote } from '../../rpc/access/decide.ts'
 import type { Guard } from '../../rpc/access/guard.ts'
 import { type Need, needsOfCall } from '../../rpc/access/needs.ts'
-import { covers, type Right } from '../../rpc/access/rights.ts'
+import { isSubset, type Right } from '../../rpc/access/rights.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import { exposedAs } from '../../rpc/functions/exposed.ts'
 import type { GuardedActor } from './guarded-actor.ts'
+import { HOSTS_GROUP } from '../placement/host-choice.ts'
 import { requesterOf } from '../runtime/requester.ts'
 import type { RuntimeOptions } from '../runtime/runtime-options.ts'
 import type { Chain } from './format/chain.ts'
@@ -29,8 +30,8 @@ export class GrantGuard implements Guard {
   runtime: GuardedActor | undefined
   /** Called when a peer may have gained or lost a right. */
   onChange: () => void = () => {}
-  /** An open root guards only the topics that it holds grants for, or any member could use those through it. */
-  topicRights: readonly Right[] = []
+  /** An open root guards the topics and relays that it holds rights for, or any member could use those through it. */
+  heldRights: readonly Right[] = []
   readonly revoked: Map<string, string>
   readonly #options: RuntimeOptions
   readonly #state: GrantState
@@ -68,6 +69,16 @@ export class GrantGuard implements Guard {
       if (exposedAs(functionId) !== undefined) calls?.set(functionId, call)
     }
     task.needs = call.needs
+  }
+
+  admitRelay(task: Task, functionId: string): void {
+    this.admit(task, functionId, [])
+    const need: Right = `call ${functionId}`
+    // Of an open root's descendants, only hosted ones can require grants.
+    if (this.isRequired || !this.#isHost() || !isSubset([need], this.heldRights)) return
+    const decision = decide(this.#principal(task.peer), need, Date.now())
+    // This is not recorded, because the peer then calls the actors directly.
+    if (!decision.allowed) throw refusal(need, decision, () => 'call each actor directly')
   }
 
   /** Returns when the right expires. */
@@ -119,8 +130,15 @@ export class GrantGuard implements Guard {
   }
 
   #decide(peer: string, need: Need): Decision {
-    const isGuarded = this.isRequired || this.topicRights.some((right) => covers(right, need as Right))
+    const isGuarded =
+      this.isRequired || (/^(?:publish|subscribe) /.test(need) && isSubset([need as Right], this.heldRights))
     return isGuarded ? decide(this.#principal(peer), need, Date.now()) : { allowed: true }
+  }
+
+  /** A draining host has left the group. */
+  #isHost(): boolean {
+    const isInGroup = this.runtime?.discovery.metadata.value.groups?.includes(HOSTS_GROUP) === true
+    return isInGroup || this.runtime?.children.list().some((child) => hostedOwners.has(child)) === true
   }
 
   #principal(peer: string): Principal {

@@ -75,9 +75,9 @@ export class GrantKeeper {
     )
   }
 
-  topicRights(): Right[] {
+  heldRights(): Right[] {
     const live = this.store.heldBy(this.#holders).filter(({ chain }) => this.store.isLive(chain))
-    return live.flatMap(({ chain }) => chain.can.filter((right) => /^(?:publish|subscribe) /.test(right)))
+    return live.flatMap(({ chain }) => chain.can)
   }
 
   /** Picks up the files of a command that could not reach this root. */

@@ -135,7 +135,7 @@ function checkLive({ store }: GrantSession, chain: Chain): void {
 }
 
 async function deliver(session: GrantSession, { bytes, to }: Chain): Promise<boolean> {
-  const answers = await askRoots(session, 'grantOffer', ['grant', bytes], to)
+  const answers = await askRoots(session, 'grantOffer', ['grant', bytes, to], to)
   return answers.some((answer) => answer.status === 'fulfilled' && answer.value === true)
 }
 

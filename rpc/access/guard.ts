@@ -7,6 +7,8 @@ export interface Guard {
   greet(peer: string, isOwnTree: boolean, grants: unknown): void
   /** Checks a call, and notes its needs in the task. @throws NotGranted */
   admit(task: Task, functionId: string, args: readonly unknown[]): void
+  /** The same for a call that this root would make on the peer's behalf. @throws NotGranted */
+  admitRelay(task: Task, functionId: string): void
   /** @throws NotGranted */
   require(peer: string, need: Need): void
   allows(peer: string, need: Need): boolean

@@ -300,7 +300,7 @@ export class ServedLane {
     const dispatcher = this.#dispatcher
     if (request.kind === 'relay') {
       // The targets see this root as their caller.
-      dispatcher.guard?.admit(task, request.functionId, [])
+      dispatcher.guard?.admitRelay(task, request.functionId)
       task.started = true
       return await dispatcher.relays.perform(this.#peer, request, task, this.#peerAuth.seesStacks)
     }

@@ -118,6 +118,10 @@ test("actors on an open host keep their owner's policy, and expiry cancels their
   const [to, placed, till] = [currentActor().id, await waitForActor('placed'), await waitForActor('till')]
   await refusalOf(placed.run(price))
   expect(await broadcast('placed', price)).toMatchObject([{ status: 'rejected' }, { status: 'rejected' }])
+  // The host's own grant must not serve those for whom it relays.
+  await owner.ask('issueGrant', { to: host.id, can: 'call shop#price' })
+  expect(await host.ask('priceAt', 'placed')).toBe('9 at placed')
+  expect(await broadcast('placed', price)).toMatchObject([{ status: 'rejected' }, { status: 'rejected' }])
 
   const { id } = await owner.ask('issueGrant', { to, can: 'call shop#*', expiresInMs: 3_600_000 })
   expect(await broadcast('placed', price)).toMatchObject([{ value: '9 at placed' }, { value: '9 at placed' }])
