@@ -1,5 +1,19 @@
 // The constants that docs/limits.md lists.
 export { DRAIN_WAIT_MS } from '../../cli/commands/drain.ts'
+export { GRANT_MS, MAX_GRANT_MS } from '../../nursery/grants/manage-grants.ts'
+export { EXPIRED_GRANT_MS } from '../../nursery/grants/grant-store.ts'
+export { MAX_RIGHTS } from '../../rpc/access/rights.ts'
+export { MAX_GRANT_LINKS, MAX_GRANT_BYTES } from '../../nursery/grants/format/chain.ts'
+export { MAX_SHOWN_GRANTS, MAX_SHOWN_BYTES } from '../../nursery/grants/format/shown-grants.ts'
+export {
+  MAX_DELIVERED_GRANTS,
+  MAX_RECEIVED_REVOCATIONS,
+  REVOCATION_SYNC_MS,
+} from '../../nursery/grants/grant-keeper.ts'
+export { MAX_REVOKE_REASON } from '../../nursery/grants/format/revocation.ts'
+export { GRANT_SWEEP_MS } from '../../nursery/grants/actor-grants.ts'
+export { GRANT_TELL_MS } from '../../nursery/grants/grant-session.ts'
+export { REFUSALS_PER_MINUTE } from '../../nursery/grants/record-access.ts'
 export { DRAIN_MS } from '../../nursery/runtime/drain.ts'
 export { AVOID_MS, FAILURES_TO_AVOID, MAX_AVOID_MS } from '../../patterns/service/balancer.ts'
 export { REGISTER_MS } from '../../patterns/service/member.ts'

@@ -181,6 +181,28 @@ export const evidence: Record<string, readonly [file: string, title: string]> = 
     'test/node/network/nat/relay.test.ts',
     'passes on whole connections, without the limits for strangers, and both ends know each other',
   ],
+  'Call, inspect or stop an actor': [
+    'test/nursery/grants/grants.test.ts',
+    'without a grant, every kind of request is refused',
+  ],
+  'Probe for functions': ['test/nursery/grants/grants.test.ts', 'a refusal does not reveal what exists'],
+  'Widen a grant when passing it on': [
+    'test/nursery/grants/format.test.ts',
+    'no chain allows what one of its links does not',
+  ],
+  'Show a stolen, foreign or expired grant': [
+    'test/nursery/grants/format.test.ts',
+    'a grant is honoured only for its peer',
+  ],
+  'Go through a broadcast or service': [
+    'test/nursery/grants/grants.test.ts',
+    'broadcasts and services need the same right',
+  ],
+  'Use a topic through an open root that has the right': [
+    'test/nursery/grants/grants.test.ts',
+    'an open root does not use its topic grants',
+  ],
+  'Reach a placed actor through its open host': ['test/nursery/grants/machines.test.ts', 'actors on an open host keep'],
   'Stay or return after a ban': [
     'test/nursery/joining/membership.test.ts',
     'cuts a member off everywhere, over restarts, until unbanMember lets it back',
