@@ -38,6 +38,9 @@ export class Gateway {
     this.#node = node
     this.#accounts = accounts
     this.#upstreams = new Upstreams(runtime)
+    runtime.scope.onCancel((reason) => {
+      for (const guest of this.#admitted.values()) guest.silence(reason)
+    })
   }
 
   async serve(): Promise<void> {
@@ -58,7 +61,7 @@ export class Gateway {
     })
   }
 
-  /** Lets the calls, which the root has cancelled, reply. A guest that does not read cannot delay this for long. */
+  /** Lets the last replies leave. A guest that does not read cannot delay this for long. */
   async close(): Promise<void> {
     await waitAtMost(CANCEL_ACK_MS, Promise.all(this.#admitted.values().map(async (guest) => await guest.close())))
     for (const timer of this.#unadmitted.values()) timer.stop()
@@ -103,6 +106,7 @@ export class Gateway {
       throw new GreenroomError('GATEWAY_BUSY', `it has ${MAX_GATEWAY_CONNECTIONS} connections: try later`)
     const runtime = this.#runtime
     const account = await this.#accounts.admit(connection, id, token)
+    if (runtime.scope.cancelled) throw new GreenroomError('GATEWAY_BUSY', 'it is stopping: try later')
     // A guest chooses its name, and must not pass for a member.
     const name = typeof given === 'string' ? `guest ${given.slice(0, MAX_GUEST_NAME).toWellFormed()}` : 'guest'
     const guest = { name, id: connection.remotePeer.toString() }

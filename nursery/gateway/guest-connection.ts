@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { Connection, Stream } from '@libp2p/interface'
-import { LimitExceeded } from '../../node/errors/errors.ts'
+import { type Cancelled, LimitExceeded } from '../../node/errors/errors.ts'
 import { BroadcastRelay } from '../../rpc/callee/broadcast-relay.ts'
 import { Callee } from '../../rpc/callee/callee.ts'
 import { Link } from '../../rpc/flow/link.ts'
@@ -69,7 +69,12 @@ export class GuestConnection {
       this.#callee.acceptStream(account.bytes.meter(libp2pWire(stream, { ...this.#owner, link: this.#link }), true), id)
   }
 
-  /** Waits for the cancelled calls to reply. */
+  /** The calls that this cancel ends get no reply. The guest sees a lost connection, which it may retry. */
+  silence(reason: Cancelled): void {
+    this.#callee.silence(reason)
+  }
+
+  /** Waits for the cancelled calls to end. */
   async close(): Promise<void> {
     await this.#callee.close()
   }
