@@ -287,3 +287,18 @@ export { POOL_READ_AHEAD } from '../../patterns/pool/pool-map.ts'
 export { MAX_POOL_SIZE, POOL_IDLE_MS, POOL_WAIT_MS } from '../../patterns/pool/pool-settings.ts'
 export { MAX_POOL_QUEUE, MAX_POOL_SENDS } from '../../patterns/pool/scheduler.ts'
 export { POOL_RECALL_MS } from '../../patterns/pool/worker-call.ts'
+export {
+  GUEST_CONNECTIONS,
+  GUEST_CALLS,
+  GUEST_BYTES_PER_SECOND,
+  GUEST_INVITATION_MS,
+} from '../../nursery/gateway/invite-guest.ts'
+export { MAX_GUEST_EXCESS_BYTES } from '../../nursery/gateway/byte-limiter.ts'
+export { MAX_GUEST_INVITATIONS } from '../../nursery/gateway/gateway-files.ts'
+export { MAX_GATEWAY_CONNECTIONS } from '../../nursery/gateway/gateway-options.ts'
+export { MAX_UNADMITTED_GUESTS } from '../../nursery/gateway/gateway.ts'
+export { MAX_GUEST_BUILTIN_CALLS } from '../../nursery/gateway/upstream.ts'
+export { GUEST_CANCEL_MS, GUEST_DISCONNECT_MS, GUEST_ENTRIES_PER_MINUTE } from '../../nursery/gateway/guest-account.ts'
+export { GUEST_EXPIRY_CHECK_MS } from '../../nursery/gateway/guest-accounts.ts'
+export { GATEWAY_PROBE_MS } from '../../nursery/guest/gateway-link.ts'
+export { GUEST_RECONNECT_MS } from '../../nursery/guest/guest-actor.ts'

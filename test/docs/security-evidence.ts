@@ -57,6 +57,27 @@ export const evidence: Record<string, readonly [file: string, title: string]> = 
     'test/node/network/security/join-endpoint.test.ts',
     'a visitor never becomes a connection of the host',
   ],
+  'Exchange its invitation for the secret': [
+    'test/nursery/gateway/lifecycle.test.ts',
+    "the first release never hands out the secret for a guest's invitation",
+  ],
+  'Use a built-in, service, broadcast or topic without the right': [
+    'test/nursery/gateway/guests.test.ts',
+    'no other kind of request gets round the rights',
+  ],
+  'Learn what else exists': ['test/nursery/gateway/guests.test.ts', 'a guest sees only what it may call'],
+  'Forge or extend an invitation': [
+    'test/nursery/gateway/guests.test.ts',
+    'a wrong token, an unknown id and a damaged file admit nobody',
+  ],
+  'Go on after a revocation': [
+    'test/nursery/gateway/lifecycle.test.ts',
+    'invitations and revocations survive a rotation and a restart',
+  ],
+  'Evade limits with new peer ids': [
+    'test/nursery/gateway/guests.test.ts',
+    'connections and calls are limited for each invitation',
+  ],
   'Read or plant files': ['test/discovery/rendezvous/rendezvous.test.ts', 'is refused when others can get at it'],
   'Find a secret in `ps`, `/proc`, logs or errors': [
     'test/cli/secrecy.test.ts',
