@@ -22,7 +22,16 @@ export type { RemoteStream } from '../rpc/caller/remote-stream.ts'
 export type { Subscription } from '../rpc/streams/fan-out.ts'
 export { joinMesh } from './join-mesh.ts'
 export { named } from './named.ts'
-export type * from './types.ts'
+export type {
+  Named,
+  WebJoinOptions,
+  WebMesh,
+  WebPortal,
+  WebStatus,
+  WebStatusListener,
+  WebSubscribeOptions,
+  WebTopic,
+} from './types.ts'
 
 // An error takes its name from its class, which the page's bundler renames.
 for (const [name, exported] of Object.entries(errors)) Object.defineProperty(exported, 'name', { value: name })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { readProjectFile, readSources } from './sources.ts'
 
-const ENTRIES = ['index.ts', 'testing/index.ts']
+const ENTRIES = ['index.ts', 'testing/index.ts', 'web/index.ts']
 const page = readProjectFile('docs/api.md')
 const sources = readSources()
 

@@ -9,7 +9,7 @@ export function readProjectFile(path: string): string {
 
 /** The source code of the library and the command, as one string. */
 export function readSources(): string {
-  return globSync('{node,rpc,discovery,nursery,patterns,telemetry,testing,cli}/**/*.ts', { cwd: root })
+  return globSync('{node,rpc,discovery,nursery,patterns,telemetry,testing,cli,web}/**/*.ts', { cwd: root })
     .map(readProjectFile)
     .join('\n')
 }
