@@ -66,6 +66,9 @@ const EXAMPLES = [
   'level debug lion --for 5m --json',
   'bench berlin --for 200ms --json',
   'invite --uses 1 --address 192.0.2.1:4001/p2p/12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb',
+  'grant 12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb see --at berlin',
+  'can',
+  'revoke 12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb',
   'context add home stage',
 ]
 
@@ -161,7 +164,7 @@ async function example(line: string, onStderr?: () => void): Promise<string> {
     .join('\n')
     .replaceAll(directory, '/run/user/1000')
     .replaceAll(/12D3KooW\w+(\w{8})/g, '…$1')
-    .replace(/(greenroom:[\w-]{24})[\w-]+/, '$1…')
+    .replace(/(greenroom(?:-grant)?:[\w-]{24})[\w-]+/, '$1…')
 }
 
 function compactJson(text: string): string {

@@ -65,7 +65,11 @@ export async function top(options: TopOptions): Promise<number> {
       await reader.read(everybody)
       const reports = busiest(reader.model.actors, sort).slice(0, limit)
       if (!follow && reports.every(({ silent }) => silent !== null))
-        throw new CommandError('NO_ANSWER', EXIT.failed, "no actor answers: run 'greenroom doctor' to find out why")
+        throw new CommandError(
+          'NO_ANSWER',
+          EXIT.failed,
+          `no actor answers: run 'greenroom doctor' to find out why\n${reports[0]?.silent ?? ''}`.trim(),
+        )
       await show(reports, follow, output)
     } while (follow)
   })

@@ -46,7 +46,7 @@ export class ChaosMesh {
     if (survey.roots.length > 0) return survey
     throw new GreenroomError(
       'CHAOS_NOT_ALLOWED',
-      "no root that answers allows chaos: start one with 'greenroom up --allow-chaos', or a program with allowChaos: true",
+      "no root that answers allows chaos: start one with 'greenroom up --allow-chaos', or a program with allowChaos: true. One that requires grants also needs 'greenroom grant ID chaos'",
     )
   }
 

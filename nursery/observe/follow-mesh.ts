@@ -3,6 +3,7 @@ import { ActorDied, type ActorRef, describeError } from '../../node/errors/error
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { sleep } from '../../node/scopes/timeouts.ts'
 import { MAX_KEPT_NEWS } from '../../discovery/lookup/recent-events.ts'
+import { isNotGranted } from '../../rpc/access/decide.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { LossyQueue } from '../events/lossy-queue.ts'
@@ -88,6 +89,8 @@ class MeshFollower {
   #allRecalled = Promise.withResolvers<void>()
   #failure: { readonly error: unknown } | undefined
   #left = false
+  /** Trees that refused their history. Without a gap, they would look empty. */
+  readonly #refusals: Followed[] = []
 
   constructor(connection: ObserverConnection, request: FollowRequest) {
     this.#connection = connection
@@ -106,7 +109,7 @@ class MeshFollower {
       currentScope().throwIfCancelled()
       this.#scope.throwIfCancelled()
       await this.#begin()
-      yield* select(await this.#past())
+      yield* select([...(await this.#past()), ...this.#refusals])
       while (this.#request.follow && !this.#left) {
         await untilCancelled(this.#scope, this.#queue.waitForItems())
         if (this.#failure !== undefined) throw this.#failure.error
@@ -258,7 +261,8 @@ class MeshFollower {
         this.#recall(root.id, [])
         if (this.#scope.cancelled || !this.#live.has(root.id)) return
         const why = describeError(error)
-        if (why !== lastError) this.#queue.push({ gap: { at: Date.now(), type: 'silent', actor: refOf(root), why } })
+        const gaps = !this.#request.follow && isNotGranted(error) ? this.#refusals : this.#queue
+        if (why !== lastError) gaps.push({ gap: { at: Date.now(), type: 'silent', actor: refOf(root), why } })
         lastError = why
         try {
           await sleep(OBSERVE_AGAIN_MS)

@@ -38,6 +38,12 @@ test('the command grants, accepts, lists and revokes, across restarts, and the h
     await using owner = await startMember(a, options)
     expect(await command(a, 0, 'call', 'shop', 'shop#refund')).toContain('refunded')
     expect(await call(owner.address, 5)).toContain("greenroom grant ID 'call shop#price' --at 'shop'")
+    const remote = { ...b, GREENROOM_JOIN: owner.address }
+    await eventually(
+      'logs says why',
+      async () => (await command(remote, 0, 'logs')).includes("'logs' is missing"),
+      30_000,
+    )
   }
   const [holder] = /12D3\w+/.exec(await command(b, 0, 'can'))!
   const printed = await command(a, 0, 'grant', holder, 'call shop#price', '--at', 'shop', '--expires', '1h')

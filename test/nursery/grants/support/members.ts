@@ -7,7 +7,7 @@ import { failureOf } from '../../../support/failure-of.ts'
 import { type Program, startProgram } from '../../../support/program.ts'
 import type { commands } from '../fixtures/member.ts'
 
-export const mesh = 'market'
+const mesh = 'market'
 const secret = randomBytes(32).toString('hex')
 
 export type Machine = Record<'XDG_RUNTIME_DIR' | 'XDG_STATE_HOME' | 'GREENROOM_SECRET_FILE' | 'GREENROOM_MESH', string>
