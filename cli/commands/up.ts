@@ -10,6 +10,7 @@ import {
   type ProfileName,
   runHostPeer,
 } from '../../index.ts'
+import { isSp } from '../../node/network/transports/transport-addresses.ts'
 import { benchService } from '../mesh/bench-service.ts'
 import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
 import { CommandError } from '../command-error.ts'
@@ -53,7 +54,7 @@ export interface UpReport {
   readonly pid: number
   /** Whether this start made a new mesh, because the machine had no secret for that name. */
   readonly founded: boolean
-  /** Its addresses, without unix sockets. */
+  /** Its addresses, without plain unix sockets. */
   readonly addresses: readonly string[]
   /** Where Prometheus reads its metrics; missing when they are not served. */
   readonly metrics?: string
@@ -90,7 +91,7 @@ async function joinFirst(invitation: string, options: MeshChoice): Promise<strin
 async function upHere(mesh: string, founded: boolean, options: UpOptions): Promise<void> {
   const main = async (): Promise<void> => {
     const { name, id, addresses, signal, metricsUrl, gatewayAddresses: gateway } = currentActor()
-    const open = addresses.filter((one) => !one.startsWith('/unix/'))
+    const open = addresses.filter((one) => !one.startsWith('/unix/') || isSp(one))
     const metrics = metricsUrl === undefined ? {} : { metrics: metricsUrl }
     const report: UpReport = {
       name,

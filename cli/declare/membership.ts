@@ -17,8 +17,11 @@ export function declareMembership(declaration: Declaration): void {
       'greenroom up --allow-spawn --max-actors 8 --tag gpu',
     ])
     .option('--port <number>', 'TCP port to listen on, on all interfaces', readPort, 4001)
-    .option('--listen <address...>', 'host:port, :port or multiaddrs to listen on, instead of --port')
-    .option('--announce <address...>', 'host:port or multiaddrs to advertise, for a host behind NAT')
+    .option(
+      '--listen <address...>',
+      'host:port, :port, ws:// or sp+tcp:// URLs or multiaddrs to listen on, instead of --port',
+    )
+    .option('--announce <address...>', 'host:port, URLs or multiaddrs to advertise, behind NAT or a proxy')
     .option('--join <invitation>', 'accepts an invitation first; - reads it from standard input')
     .addOption(
       new Option(

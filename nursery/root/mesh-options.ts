@@ -49,9 +49,11 @@ export interface MeshOptions extends MetadataOptions {
    * Addresses to listen on: multiaddrs, `host:port`, or `:port` for all IPv4 interfaces. Default a free port of the loopback
    * interface and, on Linux, an abstract unix socket. Without `listen`, `announce` and `relay`, other hosts reach this
    * root through the port of `greenroom up`, whenever that runs on this machine.
+   *
+   * `ws://host:port` selects WebSocket. `sp+tcp://host:port` and `sp+ipc:///path` select nanomsg.
    */
   readonly listen?: readonly string[]
-  /** At most 8 addresses to advertise instead of the listen addresses, for a host behind a NAT. Default none. */
+  /** At most 8 addresses to advertise instead of the listen addresses, behind a NAT or a proxy. Default none. */
   readonly announce?: readonly string[]
   /**
    * Relays connections to members that cannot be dialled, for example behind a NAT. Relayed traffic is encrypted end to

@@ -8,7 +8,7 @@ const commands = greenroomCommand(() => async () => {}).commands.filter((one) =>
 const sectionOf = (name: string): string =>
   page.split(/^(?=## greenroom )/m).find((section) => section.startsWith(`## greenroom ${name}\n`)) ?? ''
 
-/** Subcommands that are interactive, write a script or a file, or need other machines. */
+/** Subcommands that are interactive, keep running, write a script or a file, or need other machines. */
 const WITHOUT_EXAMPLE = new Set([
   'up',
   'join',

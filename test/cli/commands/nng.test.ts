@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest'
 import { MAX_NNG_REMEMBERED, MAX_NNG_REPLY_BYTES, NNG_REMEMBER_MS } from '../../../cli/nng/limits.ts'
 import { readLocalEndpoint } from '../../../cli/nng/local-endpoint.ts'
 import { ReplyCache } from '../../../cli/nng/reply-cache.ts'
-import { run, topic } from '../../../index.ts'
+import { issueGrant, machineId, run, topic } from '../../../index.ts'
 import { hasLibnng, startForwarder } from '../../node/network/transports/support/forwarder.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -164,6 +164,16 @@ describe.skipIf(!hasTools('nngcat'))('with nngcat (needs nng-utils)', () => {
       const reply = await ask(`tcp://127.0.0.1:${(proxy.address() as AddressInfo).port}`, request('order'))
       expect({ reply, replies, orders: state.orders }).toEqual({ reply: { result: 1 }, replies: 2, orders: 1 })
     })
+  })
+
+  test('needs a grant as well where the actor requires one', async () => {
+    const main = async (): Promise<void> => {
+      await using bridge = await startBridge('--rep', TCP, '--can', 'call *')
+      expect(await ask(bridge.rep, request('echo', 1))).toMatchObject({ error: { code: 'NOT_GRANTED' } })
+      await issueGrant({ to: await machineId(), can: ['call shop#echo'] })
+      await eventually('it is granted', async () => (await nngcat(bridge.rep, request('echo', 1))) === '{"result":1}')
+    }
+    await run(main, { mesh: 'market', name: 'shop', modules: [shop], grants: 'required' })
   })
 
   test('gets an error after --timeout, and topics in the chosen --format', async () => {
