@@ -18,7 +18,7 @@ import { Portal } from './caller/portal.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from './wire/protocol.ts'
 import { type ActiveCalls, type CountedStream, Stats, type StreamOf } from './stats/stats.ts'
 import { WireOwners } from './wire/wire-owners.ts'
-import { libp2pWire, type PeerTraffic } from './wire/wire.ts'
+import { libp2pWire, type PeerTraffic, type Wire } from './wire/wire.ts'
 import type { PendingCall } from './caller/pending-call.ts'
 
 export interface RpcOptions {
@@ -57,6 +57,8 @@ export interface Rpc {
   relay(root: Target, ids: readonly string[], call: RelayedCall): Promise<Outcome[]>
   /** Calls one target of a broadcast, with a limit on concurrent dials. */
   callThrottled(target: Target, call: RelayedCall): Promise<unknown>
+  /** Wraps a stream of another protocol, so that its bytes and violations count like those of calls. */
+  wire(stream: Stream, peer: string): Wire
   /** Enables forwarding of broadcasts to this actor's descendants. */
   serveRelays(find: (peerId: string) => Target | undefined): void
   /** Installs the implementations of the built-in functions. */
@@ -161,6 +163,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     preopenLane: (id) => caller.preopenLane(id),
     relay: async (root, ids, call) => await caller.relay(root, ids, call),
     callThrottled: async (target, call) => await caller.callThrottled(target, call),
+    wire: (stream, peer) => libp2pWire(stream, owners.of(peer)),
     serveRelays: (find) => void (findBelow = find),
     serveBuiltins: (table) => builtins.serve(table),
     perform: (peer, functionId, kind, args) => callee.perform(peer, functionId, kind, args),

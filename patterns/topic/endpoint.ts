@@ -5,6 +5,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Subscription } from '../../rpc/streams/fan-out.ts'
 import type { Batch } from './batch.ts'
 import { ChildRouter } from './child-router.ts'
+import { receiveDeliveries, TOPIC_PROTOCOL } from './delivery-stream.ts'
 import { LocalTopics } from './local-topics.ts'
 import { readPublications } from './messages.ts'
 import { Outbox } from './outbox.ts'
@@ -37,6 +38,13 @@ export class Endpoint {
     if (!scope.cancelled) scope.onCancel(() => this.#warnOfUnsent())
     this.router = new (runtime.root === runtime.self.id ? RootRouter : ChildRouter)(runtime, scope, deliver)
     this.#outbox = new Outbox((publications) => this.router.publish(publications))
+    runtime.host
+      .handle(TOPIC_PROTOCOL, (stream, peer) =>
+        receiveDeliveries(runtime.rpc.wire(stream, peer), (deliveries) =>
+          scope.run(() => this.router.onDeliver(peer, deliveries)),
+        ),
+      )
+      .catch((error: unknown) => areaLog('actor').debug('topics arrive only in calls', error))
   }
 
   /** Returns a promise if the publisher has to wait. */

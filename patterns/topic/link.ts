@@ -1,6 +1,7 @@
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { BATCH_WEIGHT, weightOf } from './batch.ts'
 import { CallWindow } from './call-window.ts'
+import { type DeliveryStream, fitsStream } from './delivery-stream.ts'
 import { Condition } from '../../rpc/queues/condition.ts'
 import { type Delivery, type NumberedBatch, readReceipts, type StartKind } from './messages.ts'
 import { isStopping, type Peer } from './peer.ts'
@@ -10,7 +11,7 @@ import type { Timeline } from './timeline.ts'
 export const MAX_TOPIC_LINK_BYTES = 16 * 1024 * 1024
 /** Unconfirmed bytes for one peer at which publishers wait. */
 export const TOPIC_WINDOW_BYTES = 256 * 1024
-/** Milliseconds after which a peer is asked whether gossip has reached it. */
+/** Milliseconds after which a peer is asked whether gossip or a post has reached it. */
 const CONFIRM_MS = 50
 /** The weight of a delivery without its batches. */
 const DELIVERY_WEIGHT = 320
@@ -32,7 +33,9 @@ export interface Feed {
   weight: number
   confirmed: number
   startKind: StartKind
-  /** Whether something has gone out neither by gossip nor by a call, or has to be repeated. */
+  /** The stream that has carried all unconfirmed batches, if one has. */
+  carrier?: DeliveryStream | undefined
+  /** Whether something has not gone out yet, or has to be repeated. */
   hasUnsent: boolean
 }
 
@@ -74,8 +77,8 @@ export class Link {
     return this.#weight >= TOPIC_WINDOW_BYTES && !this.#isStalled
   }
 
-  /** Gossipsub has no flow control, so it is used only while the peer keeps up. */
-  takesGossip(feed: Feed, weight: number): boolean {
+  /** Gossip and posts have no flow control, so they are used only while the peer keeps up. */
+  keepsUp(feed: Feed, weight: number): boolean {
     return !feed.hasUnsent && this.#weight + weight <= BATCH_WEIGHT
   }
 
@@ -106,6 +109,8 @@ export class Link {
 
   /** @param numbered undefined if the sequence has only skipped lost messages */
   push(feed: Feed, numbered: NumberedBatch | undefined, isGossiped: boolean): void {
+    const isPosted = !isGossiped && numbered !== undefined && this.#post(feed, numbered)
+    if (!isPosted) feed.carrier = undefined
     this.#pending.add(feed)
     if (numbered !== undefined) {
       const weight = weightOf(numbered[1])
@@ -114,7 +119,7 @@ export class Link {
       this.#weight += weight
       while (this.#weight > MAX_TOPIC_LINK_BYTES) this.#shed()
     }
-    if (isGossiped) this.#confirmTimer ??= setTimeout(() => this.#send(), CONFIRM_MS)
+    if (isGossiped || isPosted) this.#confirmTimer ??= setTimeout(() => this.#send(), CONFIRM_MS)
     else {
       feed.hasUnsent = true
       this.#send()
@@ -132,6 +137,16 @@ export class Link {
     await this.#progress.until(
       () => this.#isStalled || ends.every(([feed, end]) => feed.confirmed >= end || !this.#pending.has(feed)),
     )
+  }
+
+  /** Sends a batch at once, unless it could overtake an earlier one: the peer would count that one as lost. */
+  #post(feed: Feed, numbered: NumberedBatch): boolean {
+    const stream = this.peer.stream.current
+    if (stream === undefined || feed.startKind !== 'final' || !this.keepsUp(feed, weightOf(numbered[1]))) return false
+    if (feed.carrier !== stream && this.#pending.has(feed)) return false
+    feed.carrier = stream
+    stream.post(deliveryOf(feed, [numbered]))
+    return true
   }
 
   #send(): void {
@@ -168,16 +183,14 @@ export class Link {
     let left = this.#window.weight
     for (const feed of this.#pending) {
       if (left <= 0) break
-      const { sequence, interestId, batches, confirmed, startKind } = feed
+      const { batches } = feed
       let count = 0
       if (feed.hasUnsent) {
         while (count < batches.length && left > 0) left -= weightOf(batches[count++]![1])
         feed.hasUnsent = count < batches.length
       }
       left -= DELIVERY_WEIGHT
-      const { topic, epoch, end } = sequence
-      const oldest = batches[0]?.[0] ?? end
-      deliveries.set(feed, [topic, interestId, epoch, confirmed, oldest, end, batches.slice(0, count), startKind])
+      deliveries.set(feed, deliveryOf(feed, batches.slice(0, count)))
     }
     if (deliveries.size < this.#pending.size) this.#isDue = true
     return { deliveries, isFull: left <= 0 }
@@ -186,7 +199,10 @@ export class Link {
   async #call(): Promise<void> {
     const { deliveries, isFull } = this.#nextDeliveries()
     const sentAt = performance.now()
-    const receipts = readReceipts(await this.peer.call('topicDeliver', [...deliveries.values()]))
+    const list = [...deliveries.values()]
+    const stream = fitsStream(list) ? this.peer.stream.current : undefined
+    for (const [feed, delivery] of deliveries) if (delivery[6].length > 0) feed.carrier = stream
+    const receipts = readReceipts(await (stream?.request(list) ?? this.peer.call('topicDeliver', list)))
     this.#window.record(performance.now() - sentAt, isFull)
     for (const [i, [feed, delivery]] of [...deliveries].entries()) {
       if (!this.#pending.delete(feed)) continue
@@ -237,4 +253,10 @@ export class Link {
     }
     feed.batches.splice(0, count)
   }
+}
+
+function deliveryOf(feed: Feed, batches: readonly NumberedBatch[]): Delivery {
+  const { topic, epoch, end } = feed.sequence
+  const oldest = (feed.batches[0] ?? batches[0])?.[0] ?? end
+  return [topic, feed.interestId, epoch, feed.confirmed, oldest, end, batches, feed.startKind]
 }

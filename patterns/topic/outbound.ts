@@ -6,11 +6,16 @@ import { type Feed, Link, type Sequence } from './link.ts'
 import type { Interest, NumberedBatch } from './messages.ts'
 import type { Peer } from './peer.ts'
 import { Timeline } from './timeline.ts'
+import { DIRECT_ROOTS } from './topic-gossip.ts'
 
 /** Topics that a root sends to one peer. */
 export const MAX_TOPICS_PER_PEER = 100_000
+/** Batches per second above which a topic is busy. Gossipsub and calls cost several times as much as a stream. */
+export const BUSY_TOPIC_BATCHES_PER_S = 32
 
 interface SentTopic extends Sequence {
+  /** A leaky bucket of recent batches: the time at which it is empty. */
+  quietAt: number
   readonly feeds: Map<Link, Feed>
 }
 
@@ -63,10 +68,17 @@ export class Outbound {
   send(name: string, item: Batch | number): void {
     const topic = this.#topic(name)
     const numbered = typeof item === 'number' ? undefined : ([topic.end, item] as const)
-    topic.timeline.add(topic.end, performance.now())
+    const now = performance.now()
+    topic.quietAt = Math.min(now + 2_000, Math.max(now, topic.quietAt) + 1_000 / BUSY_TOPIC_BATCHES_PER_S)
+    const isBusy = topic.quietAt > now + 1_000
+    topic.timeline.add(topic.end, now)
     topic.end += typeof item === 'number' ? item : countOf(item)
-    const isGossiped = numbered !== undefined && this.#gossip(topic, numbered)
-    for (const [link, feed] of topic.feeds) link.push(feed, numbered, isGossiped)
+    const isDirect = isBusy && topic.feeds.size <= DIRECT_ROOTS
+    const isGossiped = numbered !== undefined && !isDirect && this.#gossip(topic, numbered)
+    for (const [link, feed] of topic.feeds) {
+      if (isBusy && !isGossiped) link.peer.stream.want()
+      link.push(feed, numbered, isGossiped)
+    }
   }
 
   /** The links that publishers of these topics should wait for. */
@@ -85,7 +97,7 @@ export class Outbound {
     const { gossip } = this.#options
     if (gossip === undefined || topic.feeds.size === 0) return false
     const weight = weightOf(numbered[1])
-    for (const [link, feed] of topic.feeds) if (!link.takesGossip(feed, weight)) return false
+    for (const [link, feed] of topic.feeds) if (!link.keepsUp(feed, weight)) return false
     return gossip(
       topic,
       numbered,
@@ -107,7 +119,7 @@ export class Outbound {
   #topic(name: string): SentTopic {
     let topic = this.#topics.get(name)
     if (topic === undefined) {
-      topic = { topic: name, epoch: randomInt(2 ** 32), end: 0, timeline: new Timeline(), feeds: new Map() }
+      topic = { topic: name, epoch: randomInt(2 ** 32), end: 0, quietAt: 0, timeline: new Timeline(), feeds: new Map() }
       this.#topics.set(name, topic)
       this.#idle.add(name)
     }

@@ -3,6 +3,7 @@ import { Cancelled, NotExposed, RemoteActorError } from '../../node/errors/error
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
+import { StreamKeeper } from './stream-keeper.ts'
 
 const FIRST_RETRY_MS = 50
 /** The longest pause, in milliseconds, before a failed call of a topic is repeated. */
@@ -11,6 +12,7 @@ export const MAX_TOPIC_RETRY_MS = 5_000
 /** Calls the built-ins of another actor in the background, until it is closed. */
 export class Peer {
   readonly id: string
+  readonly stream: StreamKeeper
   readonly #runtime: ActorRuntime
   readonly #scope: CancelScope
   #retryMs = FIRST_RETRY_MS
@@ -19,6 +21,7 @@ export class Peer {
     this.id = id
     this.#runtime = runtime
     this.#scope = new CancelScope(parent)
+    this.stream = new StreamKeeper(runtime, this.#scope, id)
   }
 
   get name(): string {

@@ -10,7 +10,7 @@ const MIN_BATCH_BYTES = 4 * 1024
 /** Topics that a root receives by gossipsub. Further ones arrive in calls. */
 export const MAX_GOSSIP_TOPICS = 256
 /** A publisher sends to this many roots itself. With more, the roots forward to each other. */
-const DIRECT_ROOTS = 8
+export const DIRECT_ROOTS = 8
 /** Milliseconds before an unused topic is left. Gossipsub penalises quick rejoins, which would affect discovery. */
 const LINGER_MS = 60_000
 const PREFIX = 'greenroom/topic/1/'

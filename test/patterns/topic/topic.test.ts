@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import {
   cancelScope,
@@ -6,6 +7,7 @@ import {
   moveOnAfter,
   openNursery,
   readVitals,
+  sleep,
   topic,
   waitForActor,
 } from '../../../index.ts'
@@ -106,7 +108,37 @@ test('gossipsub carries messages between roots, and those that it loses are sent
   for (let n = 0; gossiped < 6; n++) {
     await a.act(() => topic('lossy').publish(n))
     expect(await take(messages, 1)).toEqual([n])
+    // A busy topic would leave gossipsub.
+    await sleep(35)
   }
+})
+
+test('a busy topic moves to a stream, and loses nothing when that breaks', async () => {
+  const reader = await mesh.startActor('reader')
+  await using messages = await reader.act(() => topic<[number, string]>('busy').subscribe())
+  await a.act(async () => {
+    const findStream = async () =>
+      (await currentRuntime().host.reach(reader.id, [])).streams.find(
+        ({ protocol }) => protocol === '/greenroom/topic/1',
+      )
+    let n = 0
+    const exchange = async (sizes: number[], between?: () => void): Promise<void> => {
+      const sent = sizes.map((size) => [n++, 'x'.repeat(size)])
+      for (const message of sent) {
+        await topic('busy').publish(message)
+        await nextTurn()
+        between?.()
+      }
+      expect(await take(messages, sent.length)).toEqual(sent)
+    }
+    while ((await findStream()) === undefined) await exchange(Array(40).fill(16_000))
+    const stream = (await findStream())!
+    const sizes = [1, 1, 1_020, 5_000, 1, 131_055, 1, 300_000, 1, 1]
+    await exchange(sizes)
+    await topic('busy').flush()
+    await exchange(sizes, () => stream.abort(new Error('broken')))
+  })
+  await reader.leave()
 })
 
 test('a slow subscriber is told how many it missed, reads on, and does not affect others', async () => {
