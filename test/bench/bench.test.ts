@@ -81,6 +81,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
       LIVES.includes(id) ||
       id.startsWith('pool-') ||
       id.startsWith('topic-') ||
+      /^transport-.+-(tcp|bare)$/.test(id) ||
       id.startsWith('service-') ||
       id.startsWith('guest-') ||
       id.startsWith('grants-') ||
