@@ -11,6 +11,7 @@ import { failAfter } from '../../node/scopes/timeouts.ts'
 import { decodeFailure, encodeFailure } from '../codec/error-codec.ts'
 import type { ReadyRequest } from '../streams/large-values.ts'
 import { MAX_VALUE_DEPTH, transferable } from '../codec/transferable.ts'
+import { LENDS_PORTALS, readBorrowedId } from '../access/loan-ids.ts'
 import { noteRefusal, wasRefused } from '../caller/refusals.ts'
 import { checkFunctionId } from '../functions/exposed.ts'
 import { isBuiltin } from '../functions/builtins.ts'
@@ -72,7 +73,8 @@ export class BroadcastRelay {
       throw new NotExposed(call.functionId, `${call.functionId} is built in, and cannot be relayed: call it directly`)
     }
     // Nor may the peer lend or borrow portals in this root's name.
-    checkFunctionId(call.functionId)
+    if (call.functionId.endsWith(LENDS_PORTALS) || readBorrowedId(call.functionId) !== undefined)
+      checkFunctionId(call.functionId)
     const running = this.#running.get(peer) ?? 0
     if (running >= MAX_RELAYS_PER_PEER) {
       this.#options.refused()
