@@ -125,7 +125,9 @@ describe('an actor on another host', () => {
       const walter = trees.find(({ name }) => name === 'owner')?.nurseries[0]?.children[0]
       expect(walter).toMatchObject({ name: 'walter', host: { name: 'alpha' }, actor: { id: portal.id } })
       await eventually('the call by hand was told', () => events.some(({ type }) => type === 'act'))
-      const [member] = await observer.members({ where: ({ id }) => id === portal.id })
+      const member = await eventually('its record has arrived', async () =>
+        (await observer.members()).find(({ id }) => id === portal.id),
+      )
       await observer.kill(member!, { reason: 'to see it come back' })
       await within('its restart', reading)
       expect(events.find(({ type }) => type === 'restarting')).toMatchObject({
