@@ -1,18 +1,10 @@
 import { ProtocolError } from '../../node/errors/errors.ts'
-import { fromGraph } from './decode-graph.ts'
-import { decodeErrorValue } from './error-codec.ts'
-import { addExtension, EXTENSION, Unpackr } from './msgpack.ts'
 import { transferable } from './transferable.ts'
+import { ValueReader } from './value-reader.ts'
 import { ValueWriter } from './value-writer.ts'
 
 /** A larger message takes the writer's buffer with it, which also bounds the memory kept between messages. */
 export const MAX_SHARED_BYTES = 128 * 1024
-
-// References are off, because they let a few hostile bytes decode to a huge value; shared objects use ValueGraph.
-// `copyBuffers` stops decoded bytes from sharing, and pinning, the network chunk.
-const unpackr = new Unpackr({ structuredClone: false, mapsAsObjects: false, copyBuffers: true })
-addExtension({ type: EXTENSION.error, read: decodeErrorValue })
-addExtension({ type: EXTENSION.graph, read: fromGraph })
 
 /** Unset while it writes, because an error's getter may encode another value. */
 let idleWriter: ValueWriter | undefined
@@ -43,26 +35,14 @@ export function copyValue<T>(value: T, path: string): T {
 
 /** @throws ProtocolError when the bytes are not one well-formed value */
 export function decode(bytes: Uint8Array): unknown {
-  first.end = 0
-  // A Buffer is sent as msgpack's `bin`, which msgpackr decodes to the class of its input.
-  const input = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const reader = new ValueReader(bytes)
+  let value: unknown
   try {
-    // `unpack` reports trailing bytes using `JSON.stringify`, which can take minutes on 300 bytes of shared references.
-    unpackr.unpackMultiple(input, takeFirst)
+    value = reader.value()
   } catch (cause) {
     throw new ProtocolError(`${bytes.byteLength} bytes do not decode as msgpack`, { cause })
   }
-  const { value, end } = first
-  first.value = undefined
-  if (end !== bytes.byteLength)
-    throw new ProtocolError(`${bytes.byteLength} bytes do not decode as msgpack: the value ends after ${end}`)
+  if (reader.at !== bytes.byteLength)
+    throw new ProtocolError(`${bytes.byteLength} bytes do not decode as msgpack: the value ends after ${reader.at}`)
   return value
-}
-
-const first: { value: unknown; end: number } = { value: undefined, end: 0 }
-
-function takeFirst(value: unknown, _start?: number, end = 0): boolean {
-  first.value = value
-  first.end = end
-  return false
 }

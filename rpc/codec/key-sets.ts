@@ -2,6 +2,7 @@
 const RECORD_IDS = 8_192
 /** Bounds the time of a search. A key set that is not found is only defined again. */
 const MAX_COMPARISONS = 64
+const RECENT_SLOTS = 32
 
 interface KeySet {
   readonly id: number
@@ -13,12 +14,17 @@ interface KeySet {
 /** The lists of object keys that one message has defined, numbered from 0. */
 export class KeySets {
   readonly #byHash = new Map<number, KeySet>()
+  /** Key sets that were just found, by a cheaper hash. This spares most searches. */
+  readonly #recent = Array.from<KeySet | undefined>({ length: RECENT_SLOTS })
   #size = 0
 
   find(keys: readonly string[]): number | undefined {
+    const slot = keys.length === 0 ? 0 : (4 * keys.length + keys[0]!.length) % RECENT_SLOTS
+    const recent = this.#recent[slot]
+    if (recent !== undefined && isSameKeys(recent.keys, keys)) return recent.id
     let known = this.#byHash.get(hashKeys(keys))
     for (let i = 0; known !== undefined && i < MAX_COMPARISONS; i++, known = known.next)
-      if (isSameKeys(known.keys, keys)) return known.id
+      if (isSameKeys(known.keys, keys)) return (this.#recent[slot] = known).id
     return undefined
   }
 
@@ -31,7 +37,9 @@ export class KeySets {
   }
 
   clear(): void {
-    if (this.#size > 0) this.#byHash.clear()
+    if (this.#size === 0) return
+    this.#byHash.clear()
+    for (let i = 0; i < RECENT_SLOTS; i++) this.#recent[i] = undefined
     this.#size = 0
   }
 }

@@ -6,6 +6,8 @@ import { isPlainText, toGraph, TYPED_ARRAYS } from './encode-graph.ts'
 export const MAX_VALUE_DEPTH = 100_000
 /** Deeper values are sent as a graph, which is flat, so that the codec does not recurse. */
 const MAX_TREE_DEPTH = 100
+/** Levels for which a cycle may go unnoticed. */
+const UNNOTED_LEVELS = 6
 /** From this length, comparing an array with a copy costs less than `Object.keys`, which makes a string of each index. */
 const LONG_ARRAY = 256
 
@@ -54,7 +56,15 @@ function isTree(value: unknown, levels: number, seen: Set<object>): boolean {
 }
 
 function isTreeObject(object: object, levels: number, seen: Set<object>): boolean {
-  if (levels === 0 || types.isProxy(object) || seen.size === seen.add(object).size) return false
+  if (levels === 0 || types.isProxy(object)) return false
+  const { size } = seen
+  // Noting an object is expensive, and those with an object inside can do without: if one is shared, so is its content.
+  // Deep ones are noted first, so that a cycle ends soon.
+  if (levels < MAX_TREE_DEPTH - UNNOTED_LEVELS && seen.add(object).size === size) return false
+  return hasTreeContent(object, levels, seen) && (seen.size > size || seen.add(object).size > size)
+}
+
+function hasTreeContent(object: object, levels: number, seen: Set<object>): boolean {
   if (Array.isArray(object)) return isTreeArray(object, levels, seen)
   const prototype: unknown = Object.getPrototypeOf(object)
   if (prototype === Object.prototype) return isTreeRecord(object, levels, seen)
@@ -62,12 +72,16 @@ function isTreeObject(object: object, levels: number, seen: Set<object>): boolea
   return isTreeInstance(object, prototype, levels, seen)
 }
 
+/** Unlike `getOwnPropertyDescriptor`, this allocates nothing. */
+const lookupGetter = Reflect.get(Object.prototype, '__lookupGetter__') as (this: object, key: string) => unknown
+
 function isTreeRecord(object: object, levels: number, seen: Set<object>): boolean {
   if (Symbol.asyncIterator in object) return false
-  for (const key of Object.keys(object)) {
-    const property = Object.getOwnPropertyDescriptor(object, key)!
+  for (const key in object) {
+    if (!Object.prototype.hasOwnProperty.call(object, key)) continue
     // msgpackr renames `__proto__` in a record.
-    if (property.get !== undefined || key === '__proto__' || !isTree(property.value, levels - 1, seen)) return false
+    if (key === '__proto__' || lookupGetter.call(object, key) !== undefined) return false
+    if (!isTree((object as Record<string, unknown>)[key], levels - 1, seen)) return false
   }
   return true
 }

@@ -22,6 +22,7 @@ const ARRAY_BUFFER = 16
 const DATA_VIEW = 17
 /** Key sets whose ids take one byte. The ids of the others take two. */
 const SHORT_IDS = 32
+const DICTIONARY_KEYS = 128
 
 /** Encodes the rare values: bigints, regular expressions and distant dates. */
 const packr = new Packr({ moreTypes: true, useToJSON: false })
@@ -88,7 +89,16 @@ export class ValueWriter {
     const id = this.#keySets.find(keys)
     if (id === undefined) this.#defineKeySet(keys)
     else this.#keySetId(id)
-    for (let i = 0; i < keys.length; i++) this.#value((object as Record<string, unknown>)[keys[i]!])
+    const record = object as Record<string, unknown>
+    let i = 0
+    // V8 reads the key of a `for in` by its position, without a look-up, unless the object is a dictionary.
+    if (keys.length < DICTIONARY_KEYS)
+      for (const key in record) {
+        if (i === keys.length || key !== keys[i]) break
+        this.#value(record[key])
+        i++
+      }
+    for (; i < keys.length; i++) this.#value(record[keys[i]!])
   }
 
   #defineKeySet(keys: readonly string[]): void {

@@ -1,0 +1,185 @@
+import { fromGraph } from './decode-graph.ts'
+import { decodeErrorValue } from './error-codec.ts'
+import { EXTENSION, FIRST_RECORD, Unpackr } from './msgpack.ts'
+import { readLatin1, readText } from './read-text.ts'
+import { RecordShape } from './record-shape.ts'
+
+/** An object with more keys is probably a dictionary, whose key set will not come again. */
+const MAX_REMEMBERED_KEYS = 64
+
+/** Decodes the extensions that contain no other value: large bigints, typed arrays and distant dates. */
+const unpackr = new Unpackr({ structuredClone: false })
+
+/**
+ * Reads one message in msgpackr's format, and throws if it is malformed. Nothing that it returns shares memory with the
+ * input. msgpackr's references are refused, because they let a few bytes decode to a huge value.
+ */
+export class ValueReader {
+  /** The offset of the next unread byte. */
+  at = 0
+  readonly #bytes: Buffer
+  readonly #view: DataView
+  /** Key sets with one-byte ids. Null marks the first byte of a two-byte id. */
+  readonly #shapes: (RecordShape | null | undefined)[] = []
+  #wideShapes: Map<number, RecordShape> | undefined
+  /** Array items that may still be announced. Each takes at least a byte. */
+  #itemsLeft: number
+
+  constructor(bytes: Uint8Array) {
+    const { buffer, byteOffset, byteLength } = bytes
+    this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(buffer, byteOffset, byteLength)
+    this.#view = new DataView(buffer, byteOffset, byteLength)
+    this.#itemsLeft = byteLength
+  }
+
+  value(): unknown {
+    const token = this.#uint8()
+    if (token < FIRST_RECORD) return token
+    if (token < 0x80) return this.#record(token)
+    if (token < 0x90) return this.#map(token - 0x80)
+    if (token < 0xa0) return this.#array(token - 0x90)
+    if (token < 0xc0) return this.#text(token - 0xa0)
+    switch (token) {
+      case 0xc0:
+        return null
+      case 0xc2:
+        return false
+      case 0xc3:
+        return true
+      case 0xcb:
+        return this.#view.getFloat64((this.at += 8) - 8)
+      case 0xcc:
+      case 0xcd:
+      case 0xce:
+        return this.#uint(token - 0xcc)
+      default:
+        return this.#other(token)
+    }
+  }
+
+  #other(token: number): unknown {
+    if (token >= 0xe0) return token - 0x100
+    if (token >= 0xde) return this.#map(this.#uint(token - 0xdd))
+    if (token >= 0xdc) return this.#array(this.#uint(token - 0xdb))
+    if (token >= 0xd9) return this.#text(this.#uint(token - 0xd9))
+    if (token >= 0xd4) return this.#extension(this.at - 1, 1 << (token - 0xd4))
+    if (token === 0xd3) return this.#view.getBigInt64(this.#skip(8))
+    if (token === 0xd2) return this.#view.getInt32(this.#skip(4))
+    if (token === 0xd1) return this.#view.getInt16(this.#skip(2))
+    if (token === 0xd0) return this.#view.getInt8(this.#skip(1))
+    if (token === 0xcf) return this.#view.getBigUint64(this.#skip(8))
+    if (token === 0xca) return this.#view.getFloat32(this.#skip(4))
+    if (token >= 0xc7) return this.#extension(this.at - 1, this.#uint(token - 0xc7))
+    if (token < 0xc4) throw new TypeError(`the token ${token} is reserved`)
+    // Unlike a Buffer's own `slice`, this one copies.
+    return Uint8Array.prototype.slice.call(this.#bytes, this.#skip(this.#uint(token - 0xc4)), this.at)
+  }
+
+  #uint8(): number {
+    return this.#view.getUint8(this.at++)
+  }
+
+  /** Reads an integer of 2 to the power of `width` bytes. */
+  #uint(width: number): number {
+    const { at } = this
+    this.at = at + (1 << width)
+    return width === 0 ? this.#view.getUint8(at) : width === 1 ? this.#view.getUint16(at) : this.#view.getUint32(at)
+  }
+
+  /** Returns the offset of the skipped bytes. */
+  #skip(size: number): number {
+    const { at } = this
+    if (size > this.#bytes.length - at) throw new RangeError('the message ends inside a value')
+    this.at = at + size
+    return at
+  }
+
+  #text(size: number): string {
+    return readText(this.#bytes, this.#skip(size), size)
+  }
+
+  #array(length: number): unknown[] {
+    if (length > this.#itemsLeft) throw new RangeError('the message ends inside an array')
+    this.#itemsLeft -= length
+    const items = new Array<unknown>(length)
+    for (let i = 0; i < length; i++) items[i] = this.value()
+    return items
+  }
+
+  #map(size: number): Map<unknown, unknown> {
+    const map = new Map<unknown, unknown>()
+    for (let i = 0; i < size; i++) map.set(this.value(), this.value())
+    return map
+  }
+
+  #record(token: number): unknown {
+    const shape = this.#shapes[token - FIRST_RECORD]
+    // Plain msgpack has integers here.
+    if (shape === undefined) return token
+    if (shape !== null) return shape.read(this)
+    const wide = this.#wideShapes!.get(((token - FIRST_RECORD) << 8) | this.#uint8())
+    if (wide === undefined) throw new TypeError('a record has an unknown key set')
+    return wide.read(this)
+  }
+
+  #defineRecord(isWide: boolean): object {
+    const id = this.#uint8() % FIRST_RECORD
+    const second = isWide ? this.#uint8() : 0
+    const shape = this.#shape()
+    if (isWide) (this.#wideShapes ??= new Map()).set((id << 8) | second, shape)
+    this.#shapes[id] = isWide ? null : shape
+    return shape.read(this)
+  }
+
+  #shape(): RecordShape {
+    const end = endOfShortKeys(this.#view, this.at)
+    if (end === 0 || end > this.#bytes.length) return new RecordShape(this.value())
+    const encoded = readLatin1(this.#bytes, this.at, end)
+    const shape = RecordShape.find(encoded) ?? new RecordShape(this.value()).remember(encoded)
+    this.at = end
+    return shape
+  }
+
+  #extension(start: number, size: number): unknown {
+    const type = this.#uint8()
+    if (type === EXTENSION.record && (size === 1 || size === 2)) return this.#defineRecord(size === 2)
+    const at = this.#skip(size)
+    if (type === EXTENSION.date && size === 4) return new Date(this.#view.getUint32(at) * 1_000)
+    if (type === EXTENSION.date && size === 8) {
+      // 30 bits of nanoseconds, then 34 bits of seconds.
+      const high = this.#view.getUint32(at)
+      return new Date((high >>> 2) / 1_000_000 + ((high & 3) * 2 ** 32 + this.#view.getUint32(at + 4)) * 1_000)
+    }
+    if (type === EXTENSION.date || type === EXTENSION.bigint || type === EXTENSION.typedArray)
+      return unpackr.unpack(this.#bytes.subarray(start, this.at))
+    if (size !== 1) throw new TypeError(`the extension ${type} with ${size} bytes is unknown`)
+    return type === EXTENSION.undefined ? undefined : fromTagged(type, this.value())
+  }
+}
+
+function fromTagged(type: number, content: unknown): unknown {
+  if (type === EXTENSION.error) return decodeErrorValue(content)
+  if (type === EXTENSION.graph) return fromGraph(content)
+  if (Array.isArray(content)) {
+    if (type === EXTENSION.set) return new Set(content)
+    const [source, flags] = content as unknown[]
+    if (type === EXTENSION.regExp && typeof source === 'string' && typeof flags === 'string')
+      return new RegExp(source, flags)
+  }
+  throw new TypeError(`the extension ${type} is unknown or malformed`)
+}
+
+/** Returns the offset after a short list of strings of under 32 bytes, or 0 for any other value. */
+function endOfShortKeys(view: DataView, start: number): number {
+  const head = view.getUint8(start)
+  if (head !== 0xdc && head >> 4 !== 0x9) return 0
+  const count = head === 0xdc ? view.getUint16(start + 1) : head - 0x90
+  if (count > MAX_REMEMBERED_KEYS) return 0
+  let at = start + (head === 0xdc ? 3 : 1)
+  for (let i = 0; i < count; i++) {
+    const size = view.getUint8(at) - 0xa0
+    if (size < 0 || size >= 32) return 0
+    at += 1 + size
+  }
+  return at
+}

@@ -1,0 +1,74 @@
+import assert from 'node:assert/strict'
+import { Packr } from 'msgpackr'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { ProtocolError } from '../../../node/errors/errors.ts'
+import { copyValue, decode, encode } from '../../../rpc/codec/codec.ts'
+import { MAX_COMPILED_SHAPES, MAX_SHAPE_CACHE_BYTES } from '../../../rpc/codec/record-shape.ts'
+import { randomSource } from '../fixtures/random.ts'
+
+const list = <T>(length: number, item: (i: number) => T): T[] => Array.from({ length }, (_, i) => item(i))
+const random = randomSource(4)
+/** Enough objects for their key set to be compiled. */
+const MANY = 600
+
+/** Empties the cache of key sets, and collects the code that is compiled from now on. */
+function watchCompiler(isAllowed = true): string[] {
+  decode(encode(list(MAX_SHAPE_CACHE_BYTES / 16, (i) => ({ [String(i).padEnd(31, '-')]: 0 }))))
+  const sources: string[] = []
+  const construct = (Original: FunctionConstructor, args: string[]): object => {
+    sources.push(args.join())
+    if (!isAllowed) throw new EvalError('code generation is forbidden')
+    return new Original(...args)
+  }
+  vi.stubGlobal('Function', new Proxy(Function, { construct }))
+  onTestFinished(() => void vi.unstubAllGlobals())
+  return sources
+}
+
+test.each<[string, unknown[]]>([
+  ['numbers', list(54, (bits) => [2 ** bits, 2 ** bits - 1, -(2 ** bits), -(2 ** bits) - 1, bits + 0.5])],
+  ['bigints', list(70, (bits) => [2n ** BigInt(bits), -(2n ** BigInt(bits))])],
+  ['strings', list(70, (size) => ['', '\0', 'é', '\u07FF', '€', '🎭'].map((last) => 'abc'.repeat(30).slice(0, size) + last))],
+  ['dates', [0, 1, 1_999, -1, 2 ** 32 * 1_000 + 1, 2 ** 34 * 1_000, 8.64e15].map((ms) => new Date(ms))],
+  ['key sets', [list(300, (i) => Object.fromEntries(list(i % 70, (n) => [`é${'k'.repeat(i % 35)}${n}`, n])))]],
+  ['random values', list(300, () => random.value(3))],
+])('%s that msgpackr wrote are read exactly', (_, values) => {
+  const packr = new Packr({ moreTypes: true })
+  expect(() => assert.deepStrictEqual(values.map((value) => decode(packr.pack(value))), values)).not.toThrow()
+})
+
+test('invalid UTF-8 is replaced as Node does it', () => {
+  for (let i = 0; i < 2_000; i++) {
+    const text = Buffer.from(random.bytes(random.int(5)))
+    expect(decode(Uint8Array.of(0x92, 0xa0 + text.length, ...text, 0x90))).toEqual([text.toString(), []])
+  }
+})
+
+test.each([true, false])('keys stay data and keep their order, with code generation %s', (isAllowed) => {
+  const sources = watchCompiler(isAllowed)
+  const value = list(MANY, (i) => ({ 'quoted"}\n': i, constructor: null, 7: [i], '': 'empty', toString: 1 }))
+  expect(JSON.stringify(copyValue(value, 'value'))).toBe(JSON.stringify(value))
+  expect(sources).toEqual([expect.not.stringContaining('quoted')])
+})
+
+test('a record with the key __proto__ keeps its prototype', () => {
+  const objects = decode(encode(list(MANY, (): unknown => JSON.parse('{"__proto__":{"admin":true}}')))) as object[]
+  expect(objects.filter((object) => Object.getPrototypeOf(object) !== Object.prototype)).toEqual([])
+})
+
+test('the number of compiled key sets is bounded', () => {
+  const sources = watchCompiler()
+  for (let i = 0; i < MAX_COMPILED_SHAPES + 5; i++) decode(encode(new Array(MANY).fill({ [`k${i}`]: i })))
+  expect(sources.length).toBe(MAX_COMPILED_SHAPES)
+})
+
+test.each([
+  ['the reserved token', [0xc1]],
+  ['keys that are no list', [0xd4, 0x72, 0x40, 1]],
+  ['a key that is no string', [0xd4, 0x72, 0x40, 0x91, 0x90, 1]],
+  ['an unknown two-byte id', [0x92, 0xd5, 0x72, 0x60, 0, 0x90, 0x60, 1]],
+  ['a set that is no list', [0xd4, 0x73, 0, 1]],
+  ['an unknown extension', [0xd4, 0x01, 0, 0x90]],
+])('a message with %s is refused', (_, bytes) => {
+  expect(() => decode(Uint8Array.from(bytes))).toThrow(ProtocolError)
+})
