@@ -1,4 +1,5 @@
 import { ProtocolError } from '../../node/errors/errors.ts'
+import { release } from '../../node/network/libp2p-internals/fast-path/release.ts'
 import { transferable } from './transferable.ts'
 import { ValueReader } from './value-reader.ts'
 import { ValueWriter } from './value-writer.ts'
@@ -26,6 +27,11 @@ export function encodeInPlace(value: unknown): Uint8Array {
   const bytes = writer.write(value)
   if (bytes.byteLength <= MAX_SHARED_BYTES) idleWriter = writer
   return bytes
+}
+
+/** Frees an encoding that is no longer needed, if it is large enough to have a buffer of its own. */
+export function releaseEncoded(bytes: Uint8Array): void {
+  if (bytes.byteLength > MAX_SHARED_BYTES) release(new Uint8Array(bytes.buffer))
 }
 
 /** Copies a value as a call would. @throws InvalidArgument with the path to a part that cannot be sent */

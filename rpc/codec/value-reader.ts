@@ -1,3 +1,4 @@
+import { noteBuffer } from '../../node/system/early-gc.ts'
 import { fromGraph } from './decode-graph.ts'
 import { decodeErrorValue } from './error-codec.ts'
 import { EXTENSION, FIRST_RECORD, Unpackr } from './msgpack.ts'
@@ -6,6 +7,8 @@ import { RecordShape } from './record-shape.ts'
 
 /** An object with more keys is probably a dictionary, whose key set will not come again. */
 const MAX_REMEMBERED_KEYS = 64
+/** Smaller buffers come with enough objects to trigger collections themselves. */
+const NOTED_BYTES = 16 * 1024
 
 /** Decodes the extensions that contain no other value: large bigints, typed arrays and distant dates. */
 const unpackr = new Unpackr({ structuredClone: false })
@@ -71,8 +74,14 @@ export class ValueReader {
     if (token === 0xca) return this.#view.getFloat32(this.#skip(4))
     if (token >= 0xc7) return this.#extension(this.at - 1, this.#uint(token - 0xc7))
     if (token < 0xc4) throw new TypeError(`the token ${token} is reserved`)
+    const start = this.#skip(this.#uint(token - 0xc4))
+    this.#noteCopy(start)
     // Unlike a Buffer's own `slice`, this one copies.
-    return Uint8Array.prototype.slice.call(this.#bytes, this.#skip(this.#uint(token - 0xc4)), this.at)
+    return Uint8Array.prototype.slice.call(this.#bytes, start, this.at)
+  }
+
+  #noteCopy(start: number): void {
+    if (this.at - start >= NOTED_BYTES) noteBuffer(this.at - start)
   }
 
   #uint8(): number {
@@ -150,6 +159,7 @@ export class ValueReader {
       const high = this.#view.getUint32(at)
       return new Date((high >>> 2) / 1_000_000 + ((high & 3) * 2 ** 32 + this.#view.getUint32(at + 4)) * 1_000)
     }
+    this.#noteCopy(at)
     if (type === EXTENSION.date || type === EXTENSION.bigint || type === EXTENSION.typedArray)
       return unpackr.unpack(this.#bytes.subarray(start, this.at))
     if (size !== 1) throw new TypeError(`the extension ${type} with ${size} bytes is unknown`)

@@ -1,5 +1,6 @@
 import { types } from 'node:util'
 import { isError } from '../../node/errors/is-error.ts'
+import { release } from '../../node/network/libp2p-internals/fast-path/release.ts'
 import { isPlainText, toGraph, TYPED_ARRAYS, ValueGraph } from './encode-graph.ts'
 import { encodeErrorValue } from './error-codec.ts'
 import { ErrorValue } from './error-value.ts'
@@ -197,6 +198,7 @@ export class ValueWriter {
     this.#capacity = 2 * this.#capacity + size
     const bytes = Buffer.allocUnsafeSlow(this.#capacity)
     this.#bytes.copy(bytes, 0, 0, this.#end)
+    release(this.#bytes)
     this.#bytes = bytes
   }
 }

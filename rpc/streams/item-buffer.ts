@@ -26,7 +26,6 @@ export class ItemBuffer {
 
   /** @param pieces those that have arrived, at least the first */
   constructor(total: number, pieces: readonly Uint8Array[]) {
-    noteBuffer(total)
     const trailing = withTrailingBytes(pieces[0]!, total)
     this.#bytes = trailing?.bytes ?? new Uint8Array(total)
     this.#frame = trailing?.frame
@@ -51,8 +50,6 @@ export class ItemBuffer {
   }
 
   #decode(): unknown {
-    // Decoding copies a value's bytes twice.
-    noteBuffer(2 * this.#bytes.byteLength)
     const frame = decode(this.#bytes)
     release(this.#bytes)
     return frame
@@ -79,6 +76,7 @@ function withTrailingBytes(first: Uint8Array, total: number): { frame: unknown; 
     // Bounded, because a malformed frame may decode to a cycle.
     for (let depth = 0; depth < at && Array.isArray(list.at(-1)); depth++) list = list.at(-1) as unknown[]
     if (list.at(-1) !== null || !Array.isArray(frame)) return undefined
+    noteBuffer(size)
     const bytes = isBuffer ? Buffer.alloc(size) : new Uint8Array(size)
     list[list.length - 1] = bytes
     return { frame, bytes }

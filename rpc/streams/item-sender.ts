@@ -1,9 +1,8 @@
 import { release } from '../../node/network/libp2p-internals/fast-path/release.ts'
-import { noteBuffer } from '../../node/system/early-gc.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { InvalidArgument, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import { BYTES_HEAD, bytesHead, joinedFrame, MIN_PLAIN_BYTES, plainBytes } from '../wire/bytes-frame.ts'
-import { encode } from '../codec/codec.ts'
+import { encode, releaseEncoded } from '../codec/codec.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
 import { ITEM, ITEMS, MAX_PIECE_BYTES, MAX_VALUE_BYTES, PIECE, PIECE_BYTES } from '../wire/protocol.ts'
 import { isPlain, transferable } from '../codec/transferable.ts'
@@ -72,7 +71,7 @@ export class ItemSender {
     return this.#isFree() ? this.#transmitBytes(bytes) : this.#sendCopyLater(bytes)
   }
 
-  /** Like {@link send} for the output of {@link encodeItem}. */
+  /** Like {@link send} for the output of {@link encodeItem}, which it takes over. */
   sendEncoded(body: Uint8Array): Promise<void> | undefined {
     this.#assertSendable()
     return this.#sendBody(body)
@@ -251,7 +250,7 @@ export class ItemSender {
       for (let room = this.#frames.drained(); room !== undefined; room = this.#frames.drained()) await room
       this.#assertOpen()
     }
-    release(body)
+    releaseEncoded(body)
   }
 
   #pace(bytes: number): Promise<void> | undefined {
@@ -294,10 +293,7 @@ function isSmall(value: unknown): boolean {
 
 /** Encodes an ITEM frame. `what` names it in the error. @throws LimitExceeded above {@link MAX_VALUE_BYTES} */
 export function encodeItem(value: unknown, what: string): Uint8Array {
-  const body = encode([ITEM, value])
-  // The codec allocated more than the body's size.
-  if (body.byteLength > MAX_PIECE_BYTES) noteBuffer(2 * body.byteLength)
-  return bounded(body, what)
+  return bounded(encode([ITEM, value]), what)
 }
 
 function bounded(body: Uint8Array, what: string): Uint8Array {

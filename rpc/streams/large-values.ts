@@ -3,6 +3,7 @@ import { ActorDied, type ActorRef, Cancelled, LimitExceeded, ProtocolError } fro
 import type { RunningCall } from './argument-pumps.ts'
 import { assembling } from './assembly-budget.ts'
 import { Channel } from './channel.ts'
+import { releaseEncoded } from '../codec/codec.ts'
 import { Encoded } from '../codec/value-writer.ts'
 import { encodeItem } from './item-sender.ts'
 import {
@@ -32,7 +33,9 @@ export function isTooLargeForLane(error: unknown): boolean {
 
 /** Encodes arguments that are too large for the lane. @throws LimitExceeded above `MAX_VALUE_BYTES` */
 export function encodeArguments(args: unknown, functionId: string): Uint8Array {
-  return encodeItem(args, `the list of arguments of ${functionId}`)
+  const body = encodeItem(args, `the list of arguments of ${functionId}`)
+  if (args instanceof Encoded) releaseEncoded(args.bytes)
+  return body
 }
 
 /**
@@ -95,10 +98,12 @@ export async function offerLargeOutcome(
   arrival: () => Promise<Channel>,
   scope: CancelScope,
 ): Promise<void> {
+  const value = frame.at(-1)
   // If the value is sure to fit, it is encoded while the announcement travels.
-  const isEarly = surelyFits(frame.at(-1))
+  const isEarly = surelyFits(value)
   if (isEarly) announce()
   const body = encodeItem(frame, what)
+  if (value instanceof Encoded) releaseEncoded(value.bytes)
   if (!isEarly) announce()
   const channel = await arrival()
   try {

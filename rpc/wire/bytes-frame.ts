@@ -76,6 +76,7 @@ export function bytesFrame(data: Uint8Array, start: number, size: number): Bytes
   const expected = bytesHead(type, byteLength, isBuffer)
   if (expected.byteLength !== head) return undefined
   for (let i = 3; i < head; i++) if (data[start + i] !== expected[i]) return undefined
-  noteBuffer(byteLength)
+  // A piece is freed as soon as it is copied.
+  if (type === ITEM) noteBuffer(byteLength)
   return { type, bytes: isBuffer ? Buffer.alloc(byteLength) : new Uint8Array(byteLength), head }
 }
