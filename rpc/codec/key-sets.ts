@@ -2,45 +2,40 @@
 const RECORD_IDS = 8_192
 /** Bounds the time of a search. A key set that is not found is only defined again. */
 const MAX_COMPARISONS = 64
+/** Sizes of the two hash tables. Each is a power of two. */
+const BUCKETS = 4_096
 const RECENT_SLOTS = 32
 
-interface KeySet {
-  readonly id: number
-  readonly keys: readonly string[]
-  /** An earlier key set with the same hash. */
-  readonly next: KeySet | undefined
-}
-
-/** The lists of object keys that one message has defined, numbered from 0. */
+/**
+ * The lists of object keys that one message has defined, numbered from 0. The tables hold each id plus one, so that zero
+ * is empty.
+ */
 export class KeySets {
-  readonly #byHash = new Map<number, KeySet>()
-  /** Key sets that were just found, by a cheaper hash. This spares most searches. */
-  readonly #recent = Array.from<KeySet | undefined>({ length: RECENT_SLOTS })
-  #size = 0
+  #sets: { readonly keys: readonly string[]; readonly bucket: number; readonly next: number }[] = []
+  readonly #buckets = new Uint16Array(BUCKETS)
+  /** Guesses by a cheaper hash, which spare most searches. They may be stale. */
+  readonly #recent = new Uint16Array(RECENT_SLOTS)
 
-  find(keys: readonly string[]): number | undefined {
-    const slot = keys.length === 0 ? 0 : (4 * keys.length + keys[0]!.length) % RECENT_SLOTS
-    const recent = this.#recent[slot]
-    if (recent !== undefined && isSameKeys(recent.keys, keys)) return recent.id
-    let known = this.#byHash.get(hashKeys(keys))
-    for (let i = 0; known !== undefined && i < MAX_COMPARISONS; i++, known = known.next)
-      if (isSameKeys(known.keys, keys)) return (this.#recent[slot] = known).id
-    return undefined
-  }
-
-  /** Returns the new id. */
-  add(keys: readonly string[]): number {
-    if (this.#size === RECORD_IDS) this.clear()
-    const hash = hashKeys(keys)
-    this.#byHash.set(hash, { id: this.#size, keys, next: this.#byHash.get(hash) })
-    return this.#size++
+  /** Returns the id of a known key set. Adds any other, and returns the bitwise complement of its id. */
+  intern(keys: readonly string[]): number {
+    const sets = this.#sets
+    const slot = keys.length === 0 ? 0 : (4 * keys.length + keys[0]!.length) & (RECENT_SLOTS - 1)
+    let entry = this.#recent[slot]!
+    if (entry > 0 && entry <= sets.length && isSameKeys(sets[entry - 1]!.keys, keys)) return entry - 1
+    const bucket = hashKeys(keys) & (BUCKETS - 1)
+    entry = this.#buckets[bucket]!
+    for (let i = 0; entry > 0 && i < MAX_COMPARISONS; i++, entry = sets[entry - 1]!.next)
+      if (isSameKeys(sets[entry - 1]!.keys, keys)) return (this.#recent[slot] = entry) - 1
+    if (sets.length === RECORD_IDS) this.clear()
+    entry = this.#sets.push({ keys, bucket, next: this.#buckets[bucket]! })
+    this.#buckets[bucket] = entry
+    return ~(entry - 1)
   }
 
   clear(): void {
-    if (this.#size === 0) return
-    this.#byHash.clear()
-    for (let i = 0; i < RECENT_SLOTS; i++) this.#recent[i] = undefined
-    this.#size = 0
+    if (this.#sets.length === 0) return
+    for (const { bucket } of this.#sets) this.#buckets[bucket] = 0
+    this.#sets = []
   }
 }
 
@@ -52,7 +47,7 @@ function hashKeys(keys: readonly string[]): number {
     for (let at = Math.max(0, key.length - (i === 0 ? 3 : 1)); at < key.length; at++)
       hash = (Math.imul(hash, 31) + key.charCodeAt(at)) & 0x3fffffff
   }
-  return hash
+  return Math.imul(hash, 0x9e3779b1) >>> 16
 }
 
 function isSameKeys(some: readonly string[], others: readonly string[]): boolean {

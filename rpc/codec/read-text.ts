@@ -5,13 +5,27 @@ const CODES = Array.from({ length: SHORT_BYTES + 1 }, (_, length) => Array.from(
 
 /** Decodes UTF-8. The caller checks the bounds. */
 export function readText(bytes: Buffer, start: number, size: number): string {
-  if (size <= SHORT_BYTES) {
-    const codes = CODES[size]!
-    let bits = 0
-    for (let i = 0; i < size; i++) bits |= codes[i] = bytes[start + i]!
-    if (bits < 0x80) return String.fromCharCode.apply(undefined, codes)
+  const end = start + size
+  if (size > SHORT_BYTES) return bytes.toString('utf8', start, end)
+  const codes = CODES[size]!
+  let bits = 0
+  for (let i = 0; i < size; i++) bits |= codes[i] = bytes[start + i]!
+  if (bits < 0x80) return String.fromCharCode.apply(undefined, codes)
+  return readTwoByteText(codes) ?? bytes.toString('utf8', start, end)
+}
+
+/** Decodes valid UTF-8 with no character above U+07FF, overwriting the input. */
+function readTwoByteText(bytes: number[]): string | undefined {
+  let length = 0
+  for (let i = 0; i < bytes.length; i++) {
+    const first = bytes[i]!
+    if (first < 0x80) bytes[length++] = first
+    else if (first < 0xc2 || first > 0xdf || ++i === bytes.length || bytes[i]! >> 6 !== 2) return undefined
+    else bytes[length++] = ((first & 0x1f) << 6) | (bytes[i]! & 0x3f)
   }
-  return bytes.toString(undefined, start, start + size)
+  const codes = CODES[length]!
+  for (let i = 0; i < length; i++) codes[i] = bytes[i]!
+  return String.fromCharCode.apply(undefined, codes)
 }
 
 export function readLatin1(bytes: Buffer, start: number, end: number): string {

@@ -68,6 +68,7 @@ function compile(keys: readonly string[]): Build | undefined {
   const fields = names.map((name) => `this[${name}] = source.value()`)
   try {
     // Functions with equal text would share their type feedback, so each is numbered.
+    // oxlint-disable-next-line typescript/no-implied-eval -- the text depends only on the number of keys
     const bind = new Function(...names, `return function (source) { ${fields.join(';')} } // ${serial++}`)
     // V8 specialises a store only for the interned copy of a key, which `Object.keys` returns.
     const build = (bind as (...keys: string[]) => Build)(...keys.flatMap((key) => Object.keys({ [key]: 0 })))

@@ -78,7 +78,6 @@ const lookupGetter = Reflect.get(Object.prototype, '__lookupGetter__') as (this:
 function isTreeRecord(object: object, levels: number, seen: Set<object>): boolean {
   if (Symbol.asyncIterator in object) return false
   for (const key in object) {
-    if (!Object.prototype.hasOwnProperty.call(object, key)) continue
     // msgpackr renames `__proto__` in a record.
     if (key === '__proto__' || lookupGetter.call(object, key) !== undefined) return false
     if (!isTree((object as Record<string, unknown>)[key], levels - 1, seen)) return false

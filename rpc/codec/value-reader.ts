@@ -110,6 +110,7 @@ export class ValueReader {
   #array(length: number): unknown[] {
     if (length > this.#itemsLeft) throw new RangeError('the message ends inside an array')
     this.#itemsLeft -= length
+    // oxlint-disable-next-line unicorn/no-new-array -- `Array.from` is much slower
     const items = new Array<unknown>(length)
     for (let i = 0; i < length; i++) items[i] = this.value()
     return items

@@ -87,8 +87,8 @@ export class ValueWriter {
 
   #record(object: object): void {
     const keys = Object.keys(object)
-    const id = this.#keySets.find(keys)
-    if (id === undefined) this.#defineKeySet(keys)
+    const id = this.#keySets.intern(keys)
+    if (id < 0) this.#defineKeySet(~id, keys)
     else this.#keySetId(id)
     const record = object as Record<string, unknown>
     let i = 0
@@ -102,8 +102,7 @@ export class ValueWriter {
     for (; i < keys.length; i++) this.#value(record[keys[i]!])
   }
 
-  #defineKeySet(keys: readonly string[]): void {
-    const id = this.#keySets.add(keys)
+  #defineKeySet(id: number, keys: readonly string[]): void {
     this.#bytes[this.#end++] = id < SHORT_IDS ? 0xd4 : 0xd5
     this.#bytes[this.#end++] = EXTENSION.record
     this.#keySetId(id)

@@ -28,13 +28,21 @@ function watchCompiler(isAllowed = true): string[] {
 test.each<[string, unknown[]]>([
   ['numbers', list(54, (bits) => [2 ** bits, 2 ** bits - 1, -(2 ** bits), -(2 ** bits) - 1, bits + 0.5])],
   ['bigints', list(70, (bits) => [2n ** BigInt(bits), -(2n ** BigInt(bits))])],
-  ['strings', list(70, (size) => ['', '\0', 'é', '\u07FF', '€', '🎭'].map((last) => 'abc'.repeat(30).slice(0, size) + last))],
+  [
+    'strings',
+    list(70, (size) => ['', '\0', 'é', '\u07FF', '€', '🎭'].map((last) => 'abc'.repeat(30).slice(0, size) + last)),
+  ],
   ['dates', [0, 1, 1_999, -1, 2 ** 32 * 1_000 + 1, 2 ** 34 * 1_000, 8.64e15].map((ms) => new Date(ms))],
   ['key sets', [list(300, (i) => Object.fromEntries(list(i % 70, (n) => [`é${'k'.repeat(i % 35)}${n}`, n])))]],
   ['random values', list(300, () => random.value(3))],
 ])('%s that msgpackr wrote are read exactly', (_, values) => {
   const packr = new Packr({ moreTypes: true })
-  expect(() => assert.deepStrictEqual(values.map((value) => decode(packr.pack(value))), values)).not.toThrow()
+  expect(() =>
+    assert.deepStrictEqual(
+      values.map((value) => decode(packr.pack(value))),
+      values,
+    ),
+  ).not.toThrow()
 })
 
 test('invalid UTF-8 is replaced as Node does it', () => {
@@ -58,7 +66,7 @@ test('a record with the key __proto__ keeps its prototype', () => {
 
 test('the number of compiled key sets is bounded', () => {
   const sources = watchCompiler()
-  for (let i = 0; i < MAX_COMPILED_SHAPES + 5; i++) decode(encode(new Array(MANY).fill({ [`k${i}`]: i })))
+  for (let i = 0; i < MAX_COMPILED_SHAPES + 5; i++) decode(encode(list(MANY, () => ({ [`k${i}`]: i }))))
   expect(sources.length).toBe(MAX_COMPILED_SHAPES)
 })
 
