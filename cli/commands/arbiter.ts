@@ -23,6 +23,8 @@ export interface ArbiterReport {
 /** Prints the arbiter and its electors. Returns the exit code. */
 export async function arbiter(options: MeshCommandOptions): Promise<number> {
   return await withMesh(options, async (meshView, output) => {
+    // A guest without the right 'see' is shown no arbiter. This request fails and names that right.
+    if (meshView.isPartial) await meshView.observer.bans()
     const report = readArbiter(meshView)
     if (output.json) await output.document(report)
     else for (const line of drawArbiter(report)) await output.line(line)

@@ -28,6 +28,11 @@ export class MeshView implements AsyncDisposable {
     return this.observer.mesh
   }
 
+  /** Whether this is the view of a guest that sees only what it may call. Its gateway is then not among the actors. */
+  get isPartial(): boolean {
+    return !this.#members.some(({ id }) => id === this.#snapshot.self.id)
+  }
+
   snapshot(): DiscoverySnapshot {
     return this.#snapshot
   }

@@ -73,7 +73,7 @@ export class GuestAccount {
   beginCall(call: Task): void {
     if (this.#calls.size >= this.invitation.maxCalls)
       throw new LimitExceeded(
-        'maxCalls',
+        'GUEST_CALLS',
         `${this.#calls.size} calls run under this invitation: await some first, or ask for a higher --max-calls`,
       )
     call.countedIn = this.#calls.add(call)

@@ -58,7 +58,7 @@ export class GuestConnection {
     // The invitation stands for the peer, because limits per peer id mean nothing when anyone can make a new key.
     const { id, maxCalls } = account.invitation
     if (account.streams >= 2 * (maxCalls + account.connections.size) + MAX_UNCLAIMED_STREAMS)
-      return stream.abort(new LimitExceeded('maxCalls', 'too many streams are open under this invitation'))
+      return stream.abort(new LimitExceeded('GUEST_CALLS', 'too many streams are open under this invitation'))
     if (stream.status !== 'open') return
     account.streams += 1
     stream.addEventListener('close', () => (account.streams -= 1), { once: true })

@@ -24,7 +24,7 @@ export function loadOwnEndpoint(runtime: ActorRuntime): LazyEndpoint<OwnEndpoint
   return guestEndpoints.get(runtime) ?? outsideScopes(() => start(runtime, guestEndpoints, createGuestEndpoint))
 }
 
-export function loadEndpoint(runtime: ActorRuntime): LazyEndpoint {
+function loadEndpoint(runtime: ActorRuntime): LazyEndpoint {
   return endpoints.get(runtime) ?? outsideScopes(() => start(runtime, endpoints, createEndpoint))
 }
 

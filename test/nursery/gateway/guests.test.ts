@@ -152,7 +152,7 @@ test('connections and calls are limited for each invitation', async () => {
   await expect(observeMesh({ join: guest.invitation })).rejects.toMatchObject({ code: 'GATEWAY_BUSY' })
   const shop = await waitForActor('shop')
   await using context = await shop.openContext(doubler, '')
-  await expect(shop.run(price, 1)).rejects.toMatchObject({ code: 'LIMIT_EXCEEDED', limit: 'maxCalls' })
+  await expect(shop.run(price, 1)).rejects.toMatchObject({ code: 'LIMIT_EXCEEDED', limit: 'GUEST_CALLS' })
   await using other = await observeMesh({ join: await invite('market', { can: 'call shop#price' }) })
   expect(await other.portal((await other.members())[0]!).run(price, 1)).toBe(3)
   context.stream().end()

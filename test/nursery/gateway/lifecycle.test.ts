@@ -8,6 +8,7 @@ import {
   findActors,
   invite,
   joinMesh,
+  listGrants,
   observeMesh,
   readHistory,
   revokeGrant,
@@ -106,6 +107,10 @@ test('invitations and revocations survive a rotation and a restart, and the gues
   const revoked = await invite('market', { can: 'see' })
   const { id, addresses } = readGuestInvitation(revoked)
   await revokeGrant(id, MARKET)
+  expect(await listGrants(MARKET)).toMatchObject([
+    { kind: 'guest', revoked: false },
+    { id, revoked: true },
+  ])
   expect(await greenroom('rotate', '--mesh', 'market', '--overlap', '1s')).toMatchObject({ code: 0 })
   const before = await waitForActor('shop')
   await using subscription = await topic('prices').subscribe()
@@ -157,6 +162,8 @@ test('the commands serve a guest machine', LONG, async () => {
   expect(await guest('describe shop')).toMatchObject(says(/shop#price/))
   expect(await guest('publish orders tea')).toMatchObject({ code: 0, stderr: '' })
   expect((await guest('call shop vault#open')).stderr).toContain("greenroom invite --can 'call vault#open'")
+  for (const command of ['arbiter', 'logs', 'events'])
+    expect(JSON.stringify(await guest(command))).toMatch(/the right '(see|logs)' is missing/)
   expect((await guest('rotate')).stderr).toContain('needs a member')
   expect(await greenroom(.../revoke .*/.exec(invited.stderr)![0].split(' '))).toMatchObject(says(/^revoked/))
   expect((await guest('actors')).stderr).toContain('was revoked')
