@@ -3,10 +3,13 @@ import { decode } from '../../rpc/codec/codec.ts'
 
 /** Encoded bytes of one message. */
 export const MAX_TOPIC_MESSAGE_BYTES = 1024 * 1024
-/** The most weight in a batch, unless it has a single message. */
+/** The most weight in a batch of several messages, on slow links and on fast ones. */
 export const BATCH_WEIGHT = 16 * 1024
+export const MAX_BATCH_WEIGHT = 64 * 1024
 /** The most weight in one call, unless a single batch has more. Such a call still fits into a lane's frame. */
 export const CALL_WEIGHT = 112 * 1024
+/** No more batches are sent at once after this many messages, so that readers get their turns in a flood. */
+export const BURST_MESSAGES = 2_048
 
 const MESSAGE_OVERHEAD = 16
 const BATCH_OVERHEAD = 256
@@ -44,13 +47,15 @@ export function decodeBatch(batch: Batch): unknown[] {
 
 /** Collects encoded messages into a batch. */
 export class BatchWriter {
+  readonly #maxWeight: number
   #buffer: Buffer
   #length = HEADER_BYTES
   #count = 0
 
   /** @param isBusy whether the batch is likely to fill up */
-  constructor(isBusy: boolean) {
-    this.#buffer = Buffer.allocUnsafeSlow(isBusy ? BATCH_WEIGHT : 64)
+  constructor(isBusy: boolean, maxWeight: number = BATCH_WEIGHT) {
+    this.#maxWeight = maxWeight
+    this.#buffer = Buffer.allocUnsafeSlow(isBusy ? maxWeight : 64)
   }
 
   get weight(): number {
@@ -58,13 +63,13 @@ export class BatchWriter {
   }
 
   fits(message: Uint8Array): boolean {
-    return weigh(this.#length + message.length, this.#count + 1) <= BATCH_WEIGHT
+    return weigh(this.#length + message.length, this.#count + 1) <= this.#maxWeight
   }
 
   add(message: Uint8Array): void {
     const length = this.#length + message.length
     if (length > this.#buffer.length) {
-      const larger = Buffer.allocUnsafeSlow(Math.max(length, Math.min(4 * this.#buffer.length, BATCH_WEIGHT)))
+      const larger = Buffer.allocUnsafeSlow(Math.max(length, Math.min(4 * this.#buffer.length, this.#maxWeight)))
       larger.set(this.#buffer)
       this.#buffer = larger
     }

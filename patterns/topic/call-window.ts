@@ -1,12 +1,15 @@
-import { BATCH_WEIGHT, CALL_WEIGHT } from './batch.ts'
+import { BATCH_WEIGHT } from './batch.ts'
 
 /** Milliseconds that a call may take longer than the fastest one did. */
 const QUEUEING_MS = 100
 /** The window starts small again if no call has filled it for this many milliseconds. */
 const IDLE_MS = 1_000
 const MIN_WEIGHT = BATCH_WEIGHT / 2
-/** The last batch of a call may exceed the window. */
-const MAX_WEIGHT = CALL_WEIGHT - BATCH_WEIGHT
+/** Bytes in one request on a fast link. Its last batch may exceed that. */
+export const MAX_TOPIC_REQUEST_BYTES = 512 * 1024
+
+/** Whether a call used the whole window, had the most messages allowed, or neither. */
+export type Load = 'full' | 'burst' | 'light'
 
 /** Sizes the calls to one peer by their delay, because the failure detector's probes wait behind them. */
 export class CallWindow {
@@ -19,12 +22,13 @@ export class CallWindow {
     return this.#weight
   }
 
-  /** @param isFull whether the call used the whole window; a smaller one says nothing about the link's capacity */
-  record(ms: number, isFull: boolean): void {
+  /** A light call says nothing about the link's capacity */
+  record(ms: number, load: Load): void {
     this.#fastestMs = Math.min(this.#fastestMs, ms)
-    if (!isFull) return
+    if (load === 'light') return
     this.#filledAt = performance.now()
-    const wanted = ms > this.#fastestMs + QUEUEING_MS ? this.#weight / 2 : this.#weight + MIN_WEIGHT
-    this.#weight = Math.max(MIN_WEIGHT, Math.min(wanted, MAX_WEIGHT))
+    const step = load === 'full' ? Math.max(MIN_WEIGHT, this.#weight / 8) : 0
+    const wanted = ms > this.#fastestMs + QUEUEING_MS ? this.#weight / 2 : this.#weight + step
+    this.#weight = Math.max(MIN_WEIGHT, Math.min(Math.floor(wanted), MAX_TOPIC_REQUEST_BYTES))
   }
 }

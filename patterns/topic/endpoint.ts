@@ -37,7 +37,10 @@ export class Endpoint {
     // Registered before the router, which empties its queues on the same cancel.
     if (!scope.cancelled) scope.onCancel(() => this.#warnOfUnsent())
     this.router = new (runtime.root === runtime.self.id ? RootRouter : ChildRouter)(runtime, scope, deliver)
-    this.#outbox = new Outbox((publications) => this.router.publish(publications))
+    this.#outbox = new Outbox(
+      (publications) => this.router.publish(publications),
+      this.router.windowOf?.bind(this.router),
+    )
     runtime.host
       .handle(TOPIC_PROTOCOL, (stream, peer) =>
         receiveDeliveries(runtime.rpc.wire(stream, peer), (deliveries) =>

@@ -1,6 +1,6 @@
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
-import { BATCH_WEIGHT, weightOf } from './batch.ts'
-import { CallWindow } from './call-window.ts'
+import { BATCH_WEIGHT, BURST_MESSAGES, CALL_WEIGHT, countOf, weightOf } from './batch.ts'
+import { CallWindow, type Load } from './call-window.ts'
 import { type DeliveryStream, fitsStream } from './delivery-stream.ts'
 import { Condition } from '../../rpc/queues/condition.ts'
 import { type Delivery, type NumberedBatch, readReceipts, type StartKind } from './messages.ts'
@@ -9,7 +9,7 @@ import type { Timeline } from './timeline.ts'
 
 /** Unconfirmed bytes that a root keeps for one peer. Beyond that it drops the oldest of the busiest topic. */
 export const MAX_TOPIC_LINK_BYTES = 16 * 1024 * 1024
-/** Unconfirmed bytes for one peer at which publishers wait. */
+/** Unconfirmed bytes for one peer at which publishers wait, or two requests if that is more. */
 export const TOPIC_WINDOW_BYTES = 256 * 1024
 /** Milliseconds after which a peer is asked whether gossip or a post has reached it. */
 const CONFIRM_MS = 50
@@ -73,8 +73,14 @@ export class Link {
     return this.#pending.values().reduce((sum, { sequence, confirmed }) => sum + sequence.end - confirmed, 0)
   }
 
+  /** The weight that the next request may have. */
+  get window(): number {
+    const { weight } = this.#window
+    return this.peer.stream.current === undefined ? Math.min(weight, CALL_WEIGHT - BATCH_WEIGHT) : weight
+  }
+
   get isCongested(): boolean {
-    return this.#weight >= TOPIC_WINDOW_BYTES && !this.#isStalled
+    return this.#weight >= TOPIC_WINDOW_BYTES && this.#weight >= 2 * this.window && !this.#isStalled
   }
 
   /** Gossip and posts have no flow control, so they are used only while the peer keeps up. */
@@ -178,32 +184,37 @@ export class Link {
     this.#isSending = false
   }
 
-  #nextDeliveries(): { deliveries: Map<Feed, Delivery>; isFull: boolean } {
+  #nextDeliveries(): { deliveries: Map<Feed, Delivery>; load: Load } {
     const deliveries = new Map<Feed, Delivery>()
-    let left = this.#window.weight
+    let left = this.window
+    let messages = 0
     for (const feed of this.#pending) {
-      if (left <= 0) break
+      if (left <= 0 || messages >= BURST_MESSAGES) break
       const { batches } = feed
       let count = 0
       if (feed.hasUnsent) {
-        while (count < batches.length && left > 0) left -= weightOf(batches[count++]![1])
+        while (count < batches.length && left > 0 && messages < BURST_MESSAGES) {
+          const [, batch] = batches[count++]!
+          left -= weightOf(batch)
+          messages += countOf(batch)
+        }
         feed.hasUnsent = count < batches.length
       }
       left -= DELIVERY_WEIGHT
       deliveries.set(feed, deliveryOf(feed, batches.slice(0, count)))
     }
     if (deliveries.size < this.#pending.size) this.#isDue = true
-    return { deliveries, isFull: left <= 0 }
+    return { deliveries, load: left <= 0 ? 'full' : messages >= BURST_MESSAGES ? 'burst' : 'light' }
   }
 
   async #call(): Promise<void> {
-    const { deliveries, isFull } = this.#nextDeliveries()
+    const { deliveries, load } = this.#nextDeliveries()
     const sentAt = performance.now()
     const list = [...deliveries.values()]
     const stream = fitsStream(list) ? this.peer.stream.current : undefined
     for (const [feed, delivery] of deliveries) if (delivery[6].length > 0) feed.carrier = stream
     const receipts = readReceipts(await (stream?.request(list) ?? this.peer.call('topicDeliver', list)))
-    this.#window.record(performance.now() - sentAt, isFull)
+    this.#window.record(performance.now() - sentAt, load)
     for (const [i, [feed, delivery]] of [...deliveries].entries()) {
       if (!this.#pending.delete(feed)) continue
       const receipt = receipts[i] ?? null

@@ -89,6 +89,16 @@ export class Outbound {
     return [...links]
   }
 
+  /** The smallest window among a topic's links, or Infinity. */
+  windowOf(topic: string): number {
+    return (
+      this.#topics
+        .get(topic)
+        ?.feeds.keys()
+        .reduce((least, { window }) => Math.min(least, window), Infinity) ?? Infinity
+    )
+  }
+
   async flush(): Promise<void> {
     await Promise.all(this.#links.values().map((link) => link.flush()))
   }

@@ -3,7 +3,16 @@ import { describeError, GreenroomError, LimitExceeded } from '../../node/errors/
 import { encodeInPlace } from '../../rpc/codec/codec.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
 import { Fifo } from '../../rpc/queues/fifo.ts'
-import { BATCH_WEIGHT, BatchWriter, CALL_WEIGHT, countOf, MAX_TOPIC_MESSAGE_BYTES } from './batch.ts'
+import {
+  BATCH_WEIGHT,
+  BatchWriter,
+  BURST_MESSAGES,
+  CALL_WEIGHT,
+  countOf,
+  MAX_BATCH_WEIGHT,
+  MAX_TOPIC_MESSAGE_BYTES,
+} from './batch.ts'
+import { MAX_TOPIC_REQUEST_BYTES } from './call-window.ts'
 import { Condition } from '../../rpc/queues/condition.ts'
 import type { Publication } from './messages.ts'
 import { TurnBudget } from './turn-budget.ts'
@@ -14,12 +23,15 @@ export const MAX_UNSENT_TOPIC_BYTES = 64 * 1024 * 1024
 /** A publisher's unsent messages. It batches those of one event loop turn, and sends one group of batches at a time. */
 export class Outbox {
   readonly #send: (publications: readonly Publication[]) => Promise<unknown>
+  readonly #windowOf: (topic: string) => number
   readonly #queue = new Fifo<{ readonly topic: string; readonly writer: BatchWriter }>()
   /** Each topic's newest batch in the queue. */
   readonly #open = new Map<string, BatchWriter>()
   readonly #progress = new Condition()
   readonly #budget = new TurnBudget()
   #weight = 0
+  /** The weight that is sent at once, and at which publishers wait. */
+  #groupWeight = CALL_WEIGHT
   #batchesAdded = 0
   #batchesSent = 0
   #unsent = 0
@@ -27,8 +39,15 @@ export class Outbox {
   #room: Promise<void> | undefined
   #failure: { count: number; readonly cause: unknown } | undefined
 
-  /** @param send is not repeated after a failure, because the messages may have arrived */
-  constructor(send: (publications: readonly Publication[]) => Promise<unknown>) {
+  /**
+   * @param send is not repeated after a failure, because the messages may have arrived
+   * @param windowOf lets batches and groups grow on fast links, where that saves system calls
+   */
+  constructor(
+    send: (publications: readonly Publication[]) => Promise<unknown>,
+    windowOf: (topic: string) => number = () => 0,
+  ) {
+    this.#windowOf = windowOf
     this.#send = send
   }
 
@@ -58,8 +77,10 @@ export class Outbox {
     this.#weight += writer.weight
     this.#unsent += 1
     if (!this.#isSending) void this.#sendAll()
-    if (this.#weight < CALL_WEIGHT) return this.#budget.check()
-    return (this.#room ??= this.#progress.until(() => this.#weight < CALL_WEIGHT).then(() => (this.#room = undefined)))
+    if (this.#weight < this.#groupWeight) return this.#budget.check()
+    return (this.#room ??= this.#progress
+      .until(() => this.#weight < this.#groupWeight)
+      .then(() => (this.#room = undefined)))
   }
 
   /** Waits until the messages that are queued now have been sent or have failed. */
@@ -77,7 +98,12 @@ export class Outbox {
   #writerFor(topic: string, message: Uint8Array): BatchWriter {
     const open = this.#open.get(topic)
     if (open?.fits(message) === true) return open
-    const writer = new BatchWriter(open !== undefined)
+    const window = open === undefined ? 0 : this.#windowOf(topic)
+    this.#groupWeight = Math.max(CALL_WEIGHT, Math.min(2 * window, MAX_TOPIC_REQUEST_BYTES))
+    const writer = new BatchWriter(
+      open !== undefined,
+      Math.max(BATCH_WEIGHT, Math.min(Math.floor(window / 4), MAX_BATCH_WEIGHT)),
+    )
     this.#open.set(topic, writer)
     this.#queue.push({ topic, writer })
     this.#batchesAdded += 1
@@ -109,11 +135,14 @@ export class Outbox {
   #takeGroup(): Publication[] {
     const group: Publication[] = []
     let weight = 0
-    while (this.#queue.size > 0 && weight < CALL_WEIGHT - BATCH_WEIGHT) {
+    let messages = 0
+    while (this.#queue.size > 0 && weight < this.#groupWeight - BATCH_WEIGHT && messages < BURST_MESSAGES) {
       const { topic, writer } = this.#queue.shift()!
       if (this.#open.get(topic) === writer) this.#open.delete(topic)
       weight += writer.weight
-      group.push([topic, writer.finish()])
+      const batch = writer.finish()
+      messages += countOf(batch)
+      group.push([topic, batch])
     }
     this.#weight -= weight
     return group

@@ -96,6 +96,10 @@ export class RootRouter implements Router {
     for (const link of [...this.#toRoots.congested(topics), ...this.#toChildren.congested(topics)]) await link.room()
   }
 
+  windowOf(topic: string): number {
+    return Math.min(this.#toRoots.windowOf(topic), this.#toChildren.windowOf(topic))
+  }
+
   async flush(): Promise<void> {
     await Promise.all([this.#toRoots.flush(), this.#toChildren.flush()])
   }

@@ -12,6 +12,8 @@ export interface Router {
   readonly unconfirmed: number
   /** Sends batches to all subscribers. Resolves when there is room for more. */
   publish(publications: readonly Publication[]): Promise<void>
+  /** The weight that a topic's slowest link takes at once. Only a root knows it. */
+  windowOf?(topic: string): number
   flush(): Promise<void>
   /** Counts a subscriber. Resolves when publishers know that this actor wants the topic. */
   acquire(topic: string): Promise<void>
