@@ -74,8 +74,15 @@ export class ProcessSignals {
   }
 
   async #stop(signal: EndingSignal): Promise<void> {
-    if (signal === 'SIGTERM' && this.#runtime?.drain.isWanted === true) await drainUnderWatchdog(this.#runtime)
-    startStopDeadline(this.#runtime, () =>
+    let drainEnd = 0
+    if (signal === 'SIGTERM' && this.#runtime?.drain.isWanted === true) {
+      drainEnd = performance.now() + this.#runtime.drain.limitMs
+      await drainUnderWatchdog(this.#runtime)
+    }
+    // On a loaded machine the final clean-up needs the time that the drain has left. A main function that ignores its
+    // cancel does not get that time.
+    const notBefore = (): number => (this.isMainRunning ? 0 : drainEnd)
+    startStopDeadline(this.#runtime, notBefore, () =>
       this.#force(signal, `the grace period after ${signal} is over (a nursery's graceMs extends it)`),
     )
     this.#cancel()

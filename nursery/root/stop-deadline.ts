@@ -30,8 +30,13 @@ export function msUntilStopDeadline(): number {
  * because a supervisor stops its children one after the other.
  *
  * @param runtime missing while the root is starting
+ * @param notBefore returns a time by `performance.now()` before which the deadline does not end
  */
-export function startStopDeadline(runtime: ActorRuntime | undefined, onExpired: () => void): void {
+export function startStopDeadline(
+  runtime: ActorRuntime | undefined,
+  notBefore: () => number,
+  onExpired: () => void,
+): void {
   const start = performance.now()
   const graceEnd = runtime === undefined ? (): number => start : trackGracePeriods(runtime, start)
   const watchdog = (sharedWatchdog ??= startWatchdog())
@@ -43,7 +48,7 @@ export function startStopDeadline(runtime: ActorRuntime | undefined, onExpired: 
     const end = graceEnd() + ROOT_CLEANUP_MS
     // When the children finish early, the root still gets its usual time after them.
     earliest = Math.max(earliest, Math.min(end, now + SIGNAL_GRACE_MS))
-    const next = Math.max(earliest, end)
+    const next = Math.max(earliest, end, notBefore())
     if (now >= next) return onExpired()
     expiresAt = performance.now() + next - now
     // A debugger may pause this thread for any length of time.

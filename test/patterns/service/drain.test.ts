@@ -74,10 +74,17 @@ test('replacing every replica under load fails no call and runs none twice', { t
   }
   fresh.kill('SIGTERM')
   const all = [...old, fresh]
-  expect(await Promise.all(all.map(async (one) => (await one.waitForExit()).code))).toEqual([143, 143, 0, 0, 143])
+  const codes = await Promise.all(all.map(async (one) => (await one.waitForExit()).code))
   expect([...load.errors, ...all.flatMap(({ stderr }) => stderr)]).toEqual([])
+  expect(codes).toEqual([143, 143, 0, 0, 143])
   const ran = all.flatMap(({ stdout }) => stdout.filter((line) => line.startsWith('ran ')))
   expect([ran.length, new Set(ran).size]).toEqual([load.sent, load.sent])
+})
+
+test('a root whose final clean-up is slow may use the rest of its drain time', async () => {
+  const replica = await startReplica('root', 'starved')
+  replica.kill('SIGTERM')
+  expect(await replica.waitForExit(), replica.stderr.join('\n')).toEqual({ code: 143, signal: null })
 })
 
 test('greenroom drain waits for the calls in flight, and is recorded as an act', { tags: 'quick' }, async () => {
