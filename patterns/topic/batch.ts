@@ -40,9 +40,9 @@ function weigh(bytes: number, count: number): number {
 
 /** @throws ProtocolError if the batch is malformed */
 export function decodeBatch(batch: Batch): unknown[] {
-  // The network's chunk, the batch and any bytes in its messages.
-  noteBuffer(3 * batch.length)
-  return decode(batch) as unknown[]
+  noteBuffer(batch.length)
+  // One copy for all Buffers is much cheaper than one for each. They then share memory, as those of Node's pool do.
+  return (countOf(batch) > 1 ? decode(new Uint8Array(batch), true) : decode(batch)) as unknown[]
 }
 
 /** Collects encoded messages into a batch. */

@@ -39,9 +39,12 @@ export function copyValue<T>(value: T, path: string): T {
   return decode(encode(transferable(value, path))) as T
 }
 
-/** @throws ProtocolError when the bytes are not one well-formed value */
-export function decode(bytes: Uint8Array): unknown {
-  const reader = new ValueReader(bytes)
+/**
+ * @param makesViews whether the value's Buffers are views of `bytes`, which the caller then gives up
+ * @throws ProtocolError when the bytes are not one well-formed value
+ */
+export function decode(bytes: Uint8Array, makesViews = false): unknown {
+  const reader = new ValueReader(bytes, makesViews)
   let value: unknown
   try {
     value = reader.value()

@@ -21,6 +21,7 @@ export class ValueReader {
   /** The offset of the next unread byte. */
   at = 0
   readonly #bytes: Buffer
+  readonly #makesViews: boolean
   readonly #view: DataView
   /** Key sets with one-byte ids. Null marks the first byte of a two-byte id. */
   readonly #shapes: (RecordShape | null | undefined)[] = []
@@ -28,7 +29,8 @@ export class ValueReader {
   /** Array items that may still be announced. Each takes at least a byte. */
   #itemsLeft: number
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, makesViews = false) {
+    this.#makesViews = makesViews
     const { buffer, byteOffset, byteLength } = bytes
     this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(buffer, byteOffset, byteLength)
     this.#view = new DataView(buffer, byteOffset, byteLength)
@@ -75,6 +77,7 @@ export class ValueReader {
     if (token >= 0xc7) return this.#extension(this.at - 1, this.#uint(token - 0xc7))
     if (token < 0xc4) throw new TypeError(`the token ${token} is reserved`)
     const start = this.#skip(this.#uint(token - 0xc4))
+    if (this.#makesViews) return this.#bytes.subarray(start, this.at)
     this.#noteCopy(start)
     // Unlike a Buffer's own `slice`, this one copies.
     return Uint8Array.prototype.slice.call(this.#bytes, start, this.at)

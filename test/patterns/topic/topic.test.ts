@@ -95,6 +95,8 @@ test('each subscriber gets its own copy of any value that a call can carry', asy
   const [first, second] = [await take(one, values.length), await take(other, values.length)]
   expect([first, second]).toEqual([values, values])
   expect(first[6]).not.toBe(second[6])
+  ;(first[11] as Buffer).fill(0)
+  expect(second[11]).toEqual(Buffer.from('ab'))
 })
 
 test('gossipsub carries messages between roots, and those that it loses are sent again', async () => {
