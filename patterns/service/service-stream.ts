@@ -48,6 +48,8 @@ export class ServiceStream<T> implements AsyncIterableIterator<T, undefined>, As
       return await this.#source!.next()
     } catch (error) {
       if (this.#left !== undefined && error === this.#left) return DONE
+      // The first read has thrown this failure already.
+      if (!isFirst && this.#hasFailed && this.#source === undefined) return DONE
       // A cancelled reader ends the stream.
       if (error instanceof Cancelled) await this.return()
       throw this.#scope.explain(error)

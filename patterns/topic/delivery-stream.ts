@@ -130,6 +130,8 @@ export function receiveDeliveries(wire: Wire, deliver: (deliveries: unknown) => 
     },
     onClose: () => {},
   })
+  // A request that exceeds the transport's window is copied, and takes several round trips.
+  wire.widen?.(MAX_AHEAD_BYTES)
 }
 
 function listOf(value: unknown): unknown[] {

@@ -86,7 +86,7 @@ test(
     writer.endInput()
     for (const program of [writer, reader, client]) await program.waitForExit(30_000)
     expect(reader.stdout).toEqual(['stop', 'café'])
-    expect([client.stdout[0], client.stdout.at(-1)], client.stderr.join('\n')).toEqual([
+    expect([client.stdout[0], client.stdout.at(-1)], `stderr: ${client.stderr.join('\n')}`).toEqual([
       '1,4,9',
       'each order once: true',
     ])

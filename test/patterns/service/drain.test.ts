@@ -84,7 +84,7 @@ test('replacing every replica under load fails no call and runs none twice', { t
 test('a root whose final clean-up is slow may use the rest of its drain time', async () => {
   const replica = await startReplica('root', 'starved')
   replica.kill('SIGTERM')
-  expect(await replica.waitForExit(), replica.stderr.join('\n')).toEqual({ code: 143, signal: null })
+  expect(await replica.waitForExit(), `stderr: ${replica.stderr.join('\n')}`).toEqual({ code: 143, signal: null })
 })
 
 test('greenroom drain waits for the calls in flight, and is recorded as an act', { tags: 'quick' }, async () => {

@@ -192,6 +192,15 @@ describe('a service', () => {
     }),
   )
 
+  test(
+    'ends a stream that has failed before its first item',
+    inMesh(async () => {
+      const stream = shops.with({ waitMs: 0 }).run(names, 1)
+      expect(await failureOf(stream.next())).toMatchObject({ code: 'NO_MEMBER' })
+      expect(await stream.next()).toEqual({ done: true, value: undefined })
+    }),
+  )
+
   test('rejects bad input', async () => {
     expect(() => service('')).toThrow('group')
     expect(() => shops.with({ key: {} as never })).toThrow('key must be a string, a number or a bigint')
