@@ -27,7 +27,9 @@ export class CallWindow {
     this.#fastestMs = Math.min(this.#fastestMs, ms)
     if (load === 'light') return
     this.#filledAt = performance.now()
-    const step = load === 'full' ? Math.max(MIN_WEIGHT, this.#weight / 8) : 0
+    // With this little delay, twice the window is still well within the limit.
+    const share = ms < QUEUEING_MS / 4 ? 1 : 1 / 8
+    const step = load === 'full' ? Math.max(MIN_WEIGHT, share * this.#weight) : 0
     const wanted = ms > this.#fastestMs + QUEUEING_MS ? this.#weight / 2 : this.#weight + step
     this.#weight = Math.max(MIN_WEIGHT, Math.min(Math.floor(wanted), MAX_TOPIC_REQUEST_BYTES))
   }
