@@ -17,7 +17,9 @@ export function makeCertificate(): { key: string; cert: string } {
   const validity = sequence(time(Date.now() - DAY_MS), time(Date.now() + DAY_MS))
   const toBeSigned = sequence(serial(), algorithm, name, validity, name, subjectKey(publicKey))
   const signature = der(0x03, Buffer.from([0]), sign('sha256', toBeSigned, privateKey))
-  const body = sequence(toBeSigned, algorithm, signature).toString('base64').replaceAll(/.{64}/g, '$&\n')
+  const body = sequence(toBeSigned, algorithm, signature)
+    .toString('base64')
+    .replaceAll(/.{64}(?=.)/g, '$&\n')
   return {
     key: privateKey.export({ type: 'pkcs8', format: 'pem' }),
     cert: `-----BEGIN CERTIFICATE-----\n${body}\n-----END CERTIFICATE-----\n`,
