@@ -9,6 +9,12 @@ const SLACK_MS = 8
 const DECAY = 1 / 8
 /** The factor by which one sample may raise the round trip. The peer may only have been busy. */
 const MAX_RISE = 4
+/** A round trip this many times the shortest, plus the slack, shows a queue. */
+const QUEUED = 1.25
+/** Extra gain of the limit during the start. The target leaves it out, because the peer sizes its windows by that. */
+const START_GAIN = 2
+/** Delayed samples in a row that end the start. Fewer only interrupt it, because the peer may have been busy. */
+const SAMPLES_TO_SETTLE = 6
 
 /**
  * Estimates a link's bandwidth and round trip, and from them how many bytes to keep in flight.
@@ -19,8 +25,8 @@ const MAX_RISE = 4
 export class LinkEstimate {
   #roundTripMs = Number.POSITIVE_INFINITY
   #bytesPerMs = 0
-  /** True until a queue has formed. The limit grows faster until then. */
-  #starting = true
+  /** Delayed samples in a row, until the start has ended. The limit grows faster while this is zero. */
+  #delayed = 0
   #mayRise = false
 
   get isMeasured(): boolean {
@@ -31,20 +37,22 @@ export class LinkEstimate {
   targetMs(besideCalls: boolean): number {
     if (!this.isMeasured) return 0
     const target = Math.max(MIN_TARGET_MS, 2 * this.#roundTripMs)
-    return besideCalls ? target : (this.#starting ? 2 * target : target) + SLACK_MS
+    return besideCalls ? target : (this.#delayed === 0 ? 2 * target : target) + SLACK_MS
   }
 
   /** Bytes that may be in flight. A burst into an idle link gets half, because all of it queues at first. */
   limit(besideCalls: boolean, isBurst = false): number {
     const least = besideCalls ? MIN_IN_FLIGHT_BYTES : 2 * MIN_IN_FLIGHT_BYTES
-    const bytes = this.#bytesPerMs * this.targetMs(besideCalls)
+    const gain = this.#delayed === 0 && !besideCalls ? START_GAIN : 1
+    const bytes = gain * this.#bytesPerMs * this.targetMs(besideCalls)
     return Math.min(MAX_IN_FLIGHT_BYTES, Math.max(least, isBurst ? bytes / 2 : bytes))
   }
 
   addRoundTrip(ms: number): void {
     this.#roundTripMs = Math.min(this.#mayRise ? MAX_RISE * this.#roundTripMs : this.#roundTripMs, ms)
     this.#mayRise = false
-    if (ms > 1.25 * this.#roundTripMs) this.#starting = false
+    if (this.#delayed < SAMPLES_TO_SETTLE)
+      this.#delayed = ms > QUEUED * this.#roundTripMs + SLACK_MS ? this.#delayed + 1 : 0
   }
 
   /** Records that `bytes` were acknowledged within `ms`. */
