@@ -34,6 +34,7 @@ export const LONG_TESTS = [
   'patterns/service/drain',
   'patterns/{topic/faults,operators/libraries}',
   'cli/commands/topic',
+  'cli/dashboard/page',
   'rpc/codec/released-codec',
   'cli/{command,commands/completion,commands/membership}',
   'nursery/history/{why,hosts,durability}',

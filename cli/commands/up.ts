@@ -14,6 +14,8 @@ import { isSp } from '../../node/network/transports/transport-addresses.ts'
 import { benchService } from '../mesh/bench-service.ts'
 import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
 import { CommandError } from '../command-error.ts'
+import { readDashboardAddress } from '../dashboard/read-address.ts'
+import type { Dashboard } from '../dashboard/server.ts'
 import { EXIT, type ExitCode } from '../exit-code.ts'
 import { givenInvitation, withoutInvitations } from '../input/given-invitation.ts'
 import { openOutput } from '../output/output.ts'
@@ -30,6 +32,9 @@ export interface UpOptions extends MeshChoice {
   readonly name?: string
   readonly profile: ProfileName
   readonly metrics?: string
+  /** The dashboard's address, or true for the default. */
+  readonly dashboard?: string | true
+  readonly act?: boolean
   readonly tag?: string[]
   /** The directory of modules that members may start here, or true for the working directory. */
   readonly allowSpawn?: string | true
@@ -56,6 +61,8 @@ export interface UpReport {
   readonly founded: boolean
   /** Its addresses, without plain unix sockets. */
   readonly addresses: readonly string[]
+  /** The dashboard's address, with its token; missing without `--dashboard`. */
+  readonly dashboard?: string
   /** Where Prometheus reads its metrics; missing when they are not served. */
   readonly metrics?: string
   /** Where guests connect; missing without `--gateway`. */
@@ -64,6 +71,7 @@ export interface UpReport {
 
 /** Start-up timeout of a detached peer, in milliseconds. */
 const UP_MS = 30_000
+const DASHBOARD_ADDRESS = ':7070'
 
 /** Runs a host peer, in the foreground or as a detached process. */
 export async function up(options: UpOptions): Promise<void> {
@@ -71,6 +79,10 @@ export async function up(options: UpOptions): Promise<void> {
     throw new CommandError('BAD_OPTION', EXIT.usage, '--max-actors and --max-actors-per-peer require --allow-spawn')
   if (options.gateway === undefined && options.gatewayAnnounce !== undefined)
     throw new CommandError('BAD_OPTION', EXIT.usage, '--gateway-announce requires --gateway')
+  if (options.dashboard === undefined && options.act === true)
+    throw new CommandError('BAD_OPTION', EXIT.usage, '--act requires --dashboard')
+  // Checked before an invitation is used up.
+  if (typeof options.dashboard === 'string') readDashboardAddress(options.dashboard)
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
   const { pid, logFile, hasSecret } = await hostPeerOf(mesh)
@@ -89,6 +101,7 @@ async function joinFirst(invitation: string, options: MeshChoice): Promise<strin
 }
 
 async function upHere(mesh: string, founded: boolean, options: UpOptions): Promise<void> {
+  await using dashboard = await openDashboard(mesh, options)
   const main = async (): Promise<void> => {
     const { name, id, addresses, signal, metricsUrl, gatewayAddresses: gateway } = currentActor()
     const open = addresses.filter((one) => !one.startsWith('/unix/') || isSp(one))
@@ -101,6 +114,7 @@ async function upHere(mesh: string, founded: boolean, options: UpOptions): Promi
       founded,
       addresses: open,
       ...metrics,
+      ...(dashboard && { dashboard: dashboard.url }),
       ...(gateway && { gateway }),
     }
     if (options.json === true) await openOutput(true).document(report)
@@ -108,6 +122,7 @@ async function upHere(mesh: string, founded: boolean, options: UpOptions): Promi
       console.log(`${name} is up in mesh '${mesh}', process ${process.pid}, and listens on:`)
       for (const address of open) console.log(`  ${address}`)
       console.log(describeOrigin(report, options.join !== undefined))
+      if (dashboard !== undefined) console.log(`the dashboard is at ${dashboard.url}`)
       if (metricsUrl !== undefined) console.log(`metrics are at ${metricsUrl}`)
       for (const address of gateway ?? []) console.log(`guests connect to ${address}`)
       if (options.allowSpawn !== undefined) console.log('it starts actors for others of the mesh')
@@ -134,6 +149,13 @@ async function upHere(mesh: string, founded: boolean, options: UpOptions): Promi
     profile: options.profile,
     history: options.history ?? true,
   })
+}
+
+async function openDashboard(mesh: string, { dashboard, act = false }: UpOptions): Promise<Dashboard | undefined> {
+  if (dashboard === undefined) return undefined
+  const { serveDashboard } = await import('../dashboard/server.ts')
+  const { WATCH_INTERVAL_MS: intervalMs } = await import('./watch.ts')
+  return await serveDashboard(dashboard === true ? DASHBOARD_ADDRESS : dashboard, { mesh, act, intervalMs })
 }
 
 function describeOrigin({ mesh, founded }: UpReport, isInvited: boolean): string {
@@ -192,6 +214,7 @@ async function upInBackground(
       console.log(
         `process ${child.pid} is the peer of this host in mesh '${mesh}': 'greenroom leave --mesh ${mesh}' ends it and deletes this machine's copy of the secret; 'kill ${child.pid}' only stops it\n${describeOrigin(report, invitation !== undefined)}`,
       )
+    if (!json && report.dashboard !== undefined) console.log(`the dashboard is at ${report.dashboard}`)
   } finally {
     clearTimeout(late)
     await log.close()

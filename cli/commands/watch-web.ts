@@ -3,6 +3,7 @@ import { currentSignal } from '../../index.ts'
 import { serveDashboard } from '../dashboard/server.ts'
 import type { MeshChoice } from '../mesh/choose-mesh.ts'
 import { withMeshName } from '../mesh/with-mesh.ts'
+import { holdErrors } from '../watch/hold-errors.ts'
 
 interface WatchWebOptions extends MeshChoice {
   readonly act?: boolean
@@ -20,7 +21,10 @@ export async function watchWeb(address: string, intervalMs: number, options: Wat
     output.note(
       act ? 'anyone on this machine who has that address can stop actors' : 'it is read-only: --act adds controls',
     )
+    // The demo's log would scroll the address away.
+    const restore = demo ? holdErrors() : undefined
     const signal = currentSignal()
     if (!signal.aborted) await once(signal, 'abort')
+    restore?.(false)
   })
 }

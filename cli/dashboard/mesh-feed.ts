@@ -3,7 +3,7 @@ import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../command-error.ts'
 import { askAll } from '../mesh/ask-all.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
-import { MAX_MODEL_EVENTS, MeshModel } from '../model/mesh-model.ts'
+import { type ActorView, MAX_MODEL_EVENTS, MeshModel } from '../model/mesh-model.ts'
 import { MAX_ASKED_A_ROUND, MeshReader } from '../model/mesh-reader.ts'
 import { actorDetail } from './actor-rows.ts'
 import type { ActorDetail, Focus, MeshStatus, TimelineRow } from './messages.ts'
@@ -98,9 +98,12 @@ export class MeshFeed {
       // Open actors take turns, so that more pages do not cause more polls.
       const detailId = opened[round % opened.length]
       const { actors } = this.model
-      const roots = actors.flatMap(({ member }) => (member.parent === null ? member.id : []))
-      const seen = round % UNSEEN_ROUND === 0 ? [] : [...roots, ...focuses.flatMap(({ visible }) => visible)]
-      await reader.read(actors.length > MAX_ASKED_A_ROUND ? { detailId, seen } : { detailId })
+      const seen = [
+        ...actors.filter(isUrgent).map(({ member }) => member.id),
+        ...focuses.flatMap(({ visible }) => visible),
+      ]
+      const isSurvey = actors.length <= MAX_ASKED_A_ROUND || round % UNSEEN_ROUND === 0
+      await reader.read(isSurvey ? { detailId } : { detailId, seen })
       if (detailId !== undefined) await this.#readDetail(meshView, detailId)
       if (gate !== meshView.observer.gate.id) this.#newGate.set()
       gate = meshView.observer.gate.id
@@ -160,6 +163,11 @@ export class MeshFeed {
   #notify(): void {
     for (const viewer of this.#viewers.values()) viewer.notify()
   }
+}
+
+/** Roots are always on the map, and an actor that was polled once needs a second poll for its rates. */
+function isUrgent({ member, vitals, rates, silent }: ActorView): boolean {
+  return member.parent === null || (vitals !== undefined && rates === undefined && silent === undefined)
 }
 
 /** Identifies an election or a departure, which every root reports. */

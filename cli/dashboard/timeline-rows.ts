@@ -53,7 +53,14 @@ export function eventRow(event: MeshEvent, repeat: Repeat | undefined): Timeline
   return repeat === undefined ? row : { ...row, parts: [...row.parts, ` (${repeat.times} times)`] }
 }
 
+/** The most frequent events are shorter than in the terminal, to fit beside the map. */
 function sentenceOf(event: MeshEvent): string {
+  if (event.type === 'down' && event.why === 'subtree') return `${showRef(event.actor)} ended with its parent`
+  if (event.type === 'down' && event.why === 'dead')
+    return `${showRef(event.actor)} was declared dead${event.by === undefined ? '' : ` by ${showRef(event.by)}`}`
+  if (event.type === 'spawned')
+    return `${showRef(event.actor)} ${event.restarts === 0 ? 'started' : 'restarted'} ${showRef(event.child)}`
+  if (event.type === 'silent') return `events of ${showRef(event.actor)} are missing: ${visible(event.why)}`
   if (event.type !== 'arbiter') return showEvent(event)
   if (event.actor === undefined) return `there is no arbiter after term ${event.term}`
   return `${showRef(event.actor)} is the ${event.provisional ? 'provisional ' : ''}arbiter in term ${event.term}`

@@ -38,6 +38,8 @@ export function declareMembership(declaration: Declaration): void {
         .default('lan'),
     )
     .option('--metrics <address>', 'serves Prometheus metrics: :9464 on loopback, 0.0.0.0:9464 on all interfaces')
+    .option('--dashboard [address]', 'serves the web dashboard on a loopback port; default :7070')
+    .option('--act', 'with --dashboard: lets the page cancel, drain and kill actors and set log levels')
     .option('--tag <word...>', 'tags that programs can select this peer by')
     .option(
       '--allow-spawn [directory]',

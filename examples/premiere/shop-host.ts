@@ -66,6 +66,7 @@ if (import.meta.main) {
         },
         { strategy: 'one-for-one', maxRestarts: 1_000 },
       ),
-    { name, mesh, history: true, logLevel: 'info', startMethod: 'thread', drainMs: 1_000 },
+    // The longer timeouts of 'lan' keep a busy machine from causing elections.
+    { name, mesh, profile: 'lan', history: true, logLevel: 'info', startMethod: 'thread', drainMs: 1_000 },
   )
 }

@@ -9,7 +9,7 @@ export async function price(item: number): Promise<number> {
   return 250 + 15 * item
 }
 
-export async function charge(cents: number): Promise<void> {
+async function charge(cents: number): Promise<void> {
   const { log } = currentActor()
   await sleep(15 + 60 * Math.random() ** 3)
   if (Math.random() > 0.05) return log.info(`charged ${(cents / 100).toFixed(2)}`)

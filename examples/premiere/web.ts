@@ -7,12 +7,15 @@ import { cancelScope, currentSignal, sleep } from '../../index.ts'
 import { HOSTS } from './shop-host.ts'
 
 const MESH = 'shop'
+const COMMAND = '../../cli/index.ts'
 /** Milliseconds until a killed host starts again. */
 const RESTART_MS = 8_000
 
 export async function showInBrowser(): Promise<void> {
   console.log('Four programs run a shop, in real processes on this machine.')
   console.log('Open the address below, kill the arbiter, and watch the election. Ctrl-C ends the demo.\n')
+  // A clone builds its bundle at first use. This run does it once, instead of all programs at the same time.
+  await runProgram(COMMAND, ['--version'], 'ignore')
   await cancelScope(async (scope) => {
     const hosts = Promise.allSettled(Object.keys(HOSTS).map(keepRunning))
     try {
@@ -35,9 +38,10 @@ async function keepRunning(name: string): Promise<never> {
 
 /** Runs a program until it exits, and returns its exit code. A cancel stops it. */
 async function runProgram(file: string, args: string[], output: 'inherit' | 'ignore'): Promise<number | null> {
+  const signal = currentSignal()
+  signal.throwIfAborted()
   const paths = ['--import', import.meta.resolve('./stop-with-parent.ts'), fileURLToPath(import.meta.resolve(file))]
   const child = spawn(process.execPath, [...paths, ...args], { stdio: ['ignore', output, output, 'ipc'] })
-  const signal = currentSignal()
   const stop = (): void => void (child.connected && child.disconnect())
   signal.addEventListener('abort', stop)
   await once(child, 'exit').finally(() => signal.removeEventListener('abort', stop))

@@ -49,9 +49,9 @@ export function totalsOf(actors: readonly ActorRow[]): Totals {
   for (const actor of actors) {
     const { reading } = actor
     if (isUnhealthy(actor)) totals.unhealthy += 1
-    if (reading === undefined) continue
-    if (reading.served !== undefined) totals.measured += 1
-    totals.served += reading.served ?? 0
+    if (reading?.served === undefined) continue
+    totals.measured += 1
+    totals.served += reading.served
     totals.failed += reading.failed ?? 0
     // A thread is included in the figures of its process.
     if (reading.isThread) continue

@@ -7,7 +7,7 @@ import { Card } from './basics.tsx'
 import { useWidth } from './use-width.ts'
 
 const HEIGHT = 150
-const MIN_SECONDS = 20
+const MIN_SECONDS = 10
 /** A pause of this many times the usual one, and of over ten seconds, breaks the line. */
 const GAP_FACTOR = 8
 /** A canvas cannot use the theme's variables, so these colours suit both themes. */

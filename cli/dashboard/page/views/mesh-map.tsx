@@ -11,6 +11,7 @@ import { curveBetween, layOut, type MapLayout, type PlacedHost, type Point, TREE
 
 const MAX_DRAWN_LINKS = 150
 /** Links are labelled and animated only when there are few. */
+const MAX_ANIMATED_LINKS = 15
 const MAX_LABELLED_LINKS = 8
 const ROW_HEIGHT = 26
 const LETTER_WIDTH = 7
@@ -31,7 +32,7 @@ export function MeshMap(): VNode {
   })
   // A fixed order, because moving an element restarts its animation.
   drawn.sort((a, b) => (a.path < b.path ? -1 : 1))
-  const isFew = drawn.length <= MAX_LABELLED_LINKS
+  const isFew = drawn.length <= MAX_ANIMATED_LINKS
   const traffic = all.length === 0 ? 'no traffic' : `${bytes(all.reduce((sum, link) => sum + link.bytes, 0))}/s`
   const cut = all.length > drawn.length ? `; the busiest ${drawn.length} of ${count(all.length)} links are drawn` : ''
   return (
@@ -52,7 +53,9 @@ export function MeshMap(): VNode {
               {isFew && <path class="flow" d={link.path} />}
             </g>
           ))}
-          {isFew && width > 500 && drawn.map((link) => <LinkLabel link={link} at={link.label} />)}
+          {drawn.length <= MAX_LABELLED_LINKS &&
+            width > 500 &&
+            drawn.map((link) => <LinkLabel link={link} at={link.label} />)}
           {layout.hosts.map((host) => (
             <g key={host.root.id} transform={`translate(${host.x} ${host.y})`}>
               {layout.treeRows > 0 && <Tree host={host} rows={layout.treeRows} />}
