@@ -34,7 +34,7 @@ export type Command =
       readonly inFlight: number
       readonly windowMs: number
     }
-  | { readonly type: 'history'; readonly what: 'calls' | 'spawn' | 'query'; readonly windowMs: number }
+  | { readonly type: 'history'; readonly what: 'calls' | 'spawn' | 'query' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
   | { readonly type: 'step'; readonly windowMs: number }
   | { readonly type: 'profile'; readonly command: Command; readonly caller: string; readonly callee: string }

@@ -22,7 +22,8 @@ function measure(what: 'calls' | 'spawn' | 'query', rows: readonly RowPlan[]): M
   return {
     id: `history-${what}`,
     pairs: ['history'],
-    command: (windowMs) => ({ type: 'history', what, windowMs }),
+    whyNot: () => (what === 'query' || process.platform === 'linux' ? undefined : 'it needs Linux, for taskset'),
+    command: () => ({ type: 'history', what }),
     rows,
   }
 }
