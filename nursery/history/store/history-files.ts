@@ -56,6 +56,21 @@ export async function ownLogIn(directory: string): Promise<string | undefined> {
   return identity?.peerId
 }
 
+/**
+ * Undoes what an editor, git or a text transfer does to a file: a byte order mark, and other line ends. Stored JSON has
+ * no raw carriage return. Returns the same buffer if there is nothing to undo.
+ */
+export function withLineFeeds(content: Buffer): Buffer {
+  if (content[0] !== 0xef && !content.includes(0x0d)) return content
+  return Buffer.from(
+    content
+      .toString('latin1')
+      .replace(/^\xef\xbb\xbf/, '')
+      .replaceAll(/\r\n?/g, '\n'),
+    'latin1',
+  )
+}
+
 /** Resolves with undefined if a file does not exist. Another root may rename or delete one at any time. */
 export async function unlessMissing<T>(operation: Promise<T>): Promise<T | undefined> {
   try {

@@ -1,17 +1,17 @@
 import { readFile } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { spoolChecksum } from '../../../node/history/spool.ts'
-import { unlessMissing } from './history-files.ts'
+import { unlessMissing, withLineFeeds } from './history-files.ts'
 
 /** Milliseconds for a writer to finish a record that was read half-written. */
 const WRITE_MS = 50
 
 /** Returns the JSON of the intact entries in a spool file, and the number of damaged records. */
 export async function readSpool(path: string): Promise<{ lines: string[]; damaged: number }> {
-  let text = (await unlessMissing(readFile(path, 'utf8'))) ?? ''
+  let text = await readText(path)
   if (text !== '' && !text.endsWith('\n')) {
     await delay(WRITE_MS)
-    text = (await unlessMissing(readFile(path, 'utf8'))) ?? ''
+    text = await readText(path)
   }
   const records = text.split('\n').filter((record) => record !== '')
   const lines = records.flatMap((record) => {
@@ -19,4 +19,8 @@ export async function readSpool(path: string): Promise<{ lines: string[]; damage
     return record === `${spoolChecksum(json)} ${json}` ? [json] : []
   })
   return { lines, damaged: records.length - lines.length }
+}
+
+async function readText(path: string): Promise<string> {
+  return withLineFeeds((await unlessMissing(readFile(path))) ?? Buffer.alloc(0)).toString()
 }

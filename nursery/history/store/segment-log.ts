@@ -1,8 +1,8 @@
 import { open, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { namesIn, syncDirectory } from '../../../discovery/rendezvous/private-files.ts'
+import { namesIn, replacePrivateFile, syncDirectory } from '../../../discovery/rendezvous/private-files.ts'
 import { type ChainEnd, EMPTY_CHAIN, headOf, openBatch, splitBatches, untornLength } from './batch.ts'
-import { unlessMissing } from './history-files.ts'
+import { unlessMissing, withLineFeeds } from './history-files.ts'
 
 /** A segment of this size takes no more batches. It is the unit of reading and of deleting. */
 export const SEGMENT_BYTES = 512 * 1024
@@ -51,6 +51,10 @@ export class SegmentLog {
 
   /** Empty if the segment has been deleted. */
   async read(name: string): Promise<Buffer> {
+    return withLineFeeds(await this.#readStored(name))
+  }
+
+  async #readStored(name: string): Promise<Buffer> {
     return (await unlessMissing(readFile(join(this.folder, name)))) ?? Buffer.alloc(0)
   }
 
@@ -61,7 +65,9 @@ export class SegmentLog {
    */
   async recover(onTorn?: (tail: Buffer) => Promise<void>): Promise<ChainEnd> {
     for (const name of (await this.names()).reverse()) {
-      const segment = await this.read(name)
+      const stored = await this.#readStored(name)
+      const segment = withLineFeeds(stored)
+      if (segment.length < stored.length) await replacePrivateFile(join(this.folder, name), segment)
       const length = untornLength(segment)
       if (length < segment.length) {
         await onTorn?.(segment.subarray(length))

@@ -38,6 +38,17 @@ test('a stored history of format 1 is read, verified, explained and continued', 
   expect((await readAll(STUDIO)).entries.filter(({ number }) => number !== undefined)).toHaveLength(entries.length + 1)
 })
 
+test.each(['\r\n', '\r'])('files that were saved with a byte order mark and %j lose no entry', async (lineEnd) => {
+  const store = await openStore()
+  await store.add('Zoë', 'two\r\nlines')
+  store.writer.record({ type: 'custom', what: 'unsealed' })
+  for (const file of [store.segment, join(store.writer.directory, 'spool')])
+    writeFileSync(file, `\ufeff${readFileSync(file, 'utf8').replaceAll('\n', lineEnd)}`)
+  expect(await names()).toEqual(['Zoë', 'two\r\nlines', 'unsealed'])
+  await store.add('new')
+  expect(await verifyHistory(STUDIO)).toMatchObject({ ok: true, logs: [{ entries: 4 }] })
+})
+
 test('verify names an entry that was changed along with its checksum', async () => {
   const store = await openStore()
   await store.add('paid 100', 'paid 200', 'paid 300')
