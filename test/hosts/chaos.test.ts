@@ -48,6 +48,9 @@ describe.skipIf(reason !== undefined)(`chaos on three hosts${reason === undefine
     expect(outcomes.filter((outcome) => outcome !== 'recovered')).toEqual([])
     expect(recorded).toBe(200)
     expect(new Set(deaths.map(({ fault }) => fault.split(' ')[1]))).toEqual(new Set(['kill', 'freeze', 'partition']))
+    // The short freezes and partitions end nobody, so each long one must.
+    for (const number of [1, 2, 3])
+      expect(deaths.map(({ fault }) => fault)).toContainEqual(expect.stringContaining(`(seed 876, fault ${number})`))
     expect(deaths.length).toBeGreaterThan(60)
     for (const root of [owner, first, restarted]) {
       root.kill('SIGTERM')
