@@ -15,6 +15,8 @@ import { firewalledHosts, PORT, startRoot, startUp } from './support/routes.ts'
 
 const reason = whyNoNetwork()
 const mesh = ['--mesh', 'routes']
+/** On a loaded machine, the default grace period ends with a warning. */
+const GRACE_MS = 30_000
 const PROXY_TIMEOUT_MS = 1.5 * WEBSOCKET_PING_MS
 
 /** Runs nginx in one process, with the server block of the guide. */
@@ -44,9 +46,9 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
       const server = await startRoot(machines, one, { ...options, name: 'server', allowSpawn: true })
       const invitation = await machines.greenroom(one, 'invite', ...mesh)
       const client = await startRoot(machines, two, { ...options, name: 'client', join: invitation })
-      const near = await client.spawn('client', 'near')
+      const near = await client.spawn('client', 'near', { shutdownMs: GRACE_MS })
       await client.call('server', 'pid')
-      const far = await client.spawn('client', 'far', { on: 'server' })
+      const far = await client.spawn('client', 'far', { on: 'server', shutdownMs: GRACE_MS })
       expect([await client.call('near', 'pidOf', 'far'), await server.call('far', 'pidOf', 'near')]).toEqual([
         far,
         near,
@@ -88,7 +90,7 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
     await subscriber.waitForLine('subscribed', 20_000)
     const idle = delay(PROXY_TIMEOUT_MS + 1_000)
     const server = await startRoot(machines, one, { name: 'server' })
-    const child = await server.spawn('server', 'child')
+    const child = await server.spawn('server', 'child', { shutdownMs: GRACE_MS })
     const client = await startRoot(machines, two, {
       name: 'client',
       join: ['wss://mesh.example/berlin'],
@@ -134,7 +136,7 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
       const [one, two] = machines.hosts as [Host, Host]
       const listen = ['ws://:4002', 'sp+tcp://:4003', `sp+ipc://${machines.directory}/sp`, `:${PORT}`]
       const server = await startRoot(machines, one, { name: 'server', listen, profile: 'lan' })
-      const child = await server.spawn('server', 'child')
+      const child = await server.spawn('server', 'child', { shutdownMs: GRACE_MS })
       const addresses = await server.call('server', 'addresses')
       const old = await startRoot(machines, two, { name: 'old', join: addresses, profile: 'lan' }, released)
       expect([await old.call('server', 'pid'), await old.call('child', 'pid')]).toEqual([server.program.pid, child])
