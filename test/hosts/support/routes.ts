@@ -70,7 +70,7 @@ export async function startRoot(machines: Machines, host: Host, options: MeshOpt
     },
     stop: async () => {
       program.endInput()
-      expect(await program.waitForExit(), program.stderr.join('\n')).toEqual({ code: 0, signal: null })
+      expect(await program.waitForExit(), `stderr: ${program.stderr.join('\n')}`).toEqual({ code: 0, signal: null })
     },
   }
 }
