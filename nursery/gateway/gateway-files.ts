@@ -34,6 +34,17 @@ export interface StoredInvitation extends Permit {
   readonly maxBytesPerSecond: number
 }
 
+const INVITATION_KEYS: ReadonlySet<string> = new Set<keyof StoredInvitation>([
+  'id',
+  'can',
+  'expires',
+  'ended',
+  'tokenHash',
+  'maxConnections',
+  'maxCalls',
+  'maxBytesPerSecond',
+])
+
 /** What `invite` needs to know of the running gateway. */
 interface GatewayStatus {
   /** The name of its root. */
@@ -92,7 +103,11 @@ export class GatewayFiles {
   /** Undefined unless the gateway is running. */
   async readStatus(): Promise<GatewayStatus | undefined> {
     if ((await lockHolder(this.#lock)) === undefined) return undefined
-    return await readJson<GatewayStatus>(this.#status, ({ addresses }) => Array.isArray(addresses))
+    return await readJson<GatewayStatus>(
+      this.#status,
+      ({ addresses }) => Array.isArray(addresses),
+      'restart the gateway',
+    )
   }
 
   /** @throws GreenroomError `TOO_MANY_INVITATIONS` */
@@ -119,8 +134,11 @@ export class GatewayFiles {
       this.#path(id),
       (one) =>
         one.id === id &&
+        // A damaged `ended` key must not undo a revocation.
+        Object.keys(one).every((key) => INVITATION_KEYS.has(key)) &&
         isRights(one.can) &&
         [one.expires, one.maxConnections, one.maxCalls, one.maxBytesPerSecond].every(Number.isSafeInteger),
+      'remove it, and invite the guest again',
     )
   }
 
@@ -154,7 +172,7 @@ export function infoOfInvitation({ id, can, expires, ended }: Permit, at: string
   return { id, kind: 'guest', to, at, can, expires, revoked: ended !== undefined }
 }
 
-async function readJson<T>(path: string, isValid: (value: T) => boolean): Promise<T | undefined> {
+async function readJson<T>(path: string, isValid: (value: T) => boolean, cure: string): Promise<T | undefined> {
   const bytes = await readPrivateFile(path, MAX_FILE_BYTES)
   if (bytes === undefined) return undefined
   try {
@@ -163,5 +181,5 @@ async function readJson<T>(path: string, isValid: (value: T) => boolean): Promis
   } catch {
     // Reported below.
   }
-  throw new GreenroomError('RENDEZVOUS_UNUSABLE', `${path} is damaged: restore it from a backup, or remove it`)
+  throw new GreenroomError('RENDEZVOUS_UNUSABLE', `${path} is damaged: ${cure}`)
 }

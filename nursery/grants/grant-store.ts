@@ -125,8 +125,11 @@ export class GrantStore {
     try {
       const bytes = await readPrivateFile(join(folder, name), 2 * MAX_GRANT_BYTES)
       if (bytes === undefined) return
-      if (kind === 'grant') this.grants.set(id, readChain(bytes, this.mesh))
-      else this.revocations.set(id, readRevocation(bytes, this.mesh))
+      const revocation = kind === 'revoked' ? readRevocation(bytes, this.mesh) : undefined
+      const chain = revocation?.chain ?? readChain(bytes, this.mesh)
+      if (chain.id !== id) throw new Error(`its content belongs to grant ${chain.id}`)
+      if (revocation === undefined) this.grants.set(id, chain)
+      else this.revocations.set(id, revocation)
     } catch (error) {
       if (kind === 'revoked') this.revocations.set(id, undefined)
       const effect = kind === 'grant' ? 'is ignored' : 'cannot be read, but its grant stays revoked'

@@ -179,8 +179,11 @@ test('a wrong token, an unknown id and a damaged file admit nobody', async () =>
     })
   const file = join(meshPaths('market').kept, 'gateway', `${real.id}.json`)
   expect(readFileSync(file, 'utf8')).not.toContain(Buffer.from(real.token).toString('hex'))
-  writeFileSync(file, '{')
-  await expect(observeMesh({ join: text })).rejects.toMatchObject({ code: 'GATEWAY_BUSY' })
+  const damagedRevocation = readFileSync(file, 'utf8').replace('{', '{"endad":"was revoked",')
+  for (const content of [damagedRevocation, '{']) {
+    writeFileSync(file, content)
+    await expect(observeMesh({ join: text })).rejects.toMatchObject({ code: 'GATEWAY_BUSY' })
+  }
   await office.waitForLine(`${real.id}.json is damaged`)
 })
 

@@ -1,4 +1,4 @@
-import { writeFile } from 'node:fs/promises'
+import { copyFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { broadcast, currentActor, findActors, joinMesh, openNursery, openPool, waitForActor } from '../../../index.ts'
@@ -56,7 +56,17 @@ test('the command grants, accepts, lists and revokes, across restarts, and the h
     await command(a, 0, 'revoke', holder, '--why', 'unpaid')
     expect(await call(owner.address, 5)).toContain(`grant ${id} was revoked: unpaid`)
   }
-  await writeFile(join(a.XDG_STATE_HOME, 'greenroom/market.kept/grants', `${id}.revoked`), 'damaged')
+  const revocationOf = (env: Machine, grant: string): string =>
+    join(env.XDG_STATE_HOME, 'greenroom/market.kept/grants', `${grant}.revoked`)
+  {
+    // A valid revocation of another machine's grant, under this grant's name.
+    const [other] = /\b[\da-f]{24}\b/.exec(await command(b, 0, 'grant', holder, 'see'))!
+    await command(b, 0, 'revoke', other)
+    await copyFile(revocationOf(b, other), revocationOf(a, id))
+    await using owner = await startMember(a, options)
+    expect(await call(owner.address, 5)).toContain('was revoked')
+  }
+  await writeFile(revocationOf(a, id), 'damaged')
   await using owner = await startMember(a, options)
   expect(await call(owner.address, 5)).toContain('was revoked')
   expect(await command(a, 0, 'history')).toMatch(
