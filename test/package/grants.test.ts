@@ -1,0 +1,71 @@
+import { rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { type Host, whyNoNetwork } from '../hosts/support/network.ts'
+import { firewalledHosts } from '../hosts/support/routes.ts'
+import { eventually } from '../support/eventually.ts'
+import { INSTALL_MS, newProject } from '../support/installed.ts'
+import { type Program, startProgram } from '../support/program.ts'
+
+const COMMAND = 'node_modules/.bin/greenroom'
+const SHOP = `import { expose, invite, openNursery, run } from 'greenroom'
+export const price = () => 'nine euros'
+export const refund = () => 'refunded'
+const modules = [expose(import.meta, { price, refund }, 'shop')]
+if (import.meta.main) await run(() => openNursery(async (nursery) => {
+  await nursery.startActor('direct', { modules })
+  await nursery.startActor('relayed', { modules, startMethod: 'thread' })
+  console.log(await invite('routes'))
+}), { mesh: 'routes', name: 'shop', listen: [':4001'], profile: 'lan', grants: 'required' })`
+
+test('grants guard direct and relayed children against another host', { timeout: INSTALL_MS }, async ({ skip }) => {
+  const reason = whyNoNetwork()
+  if (reason !== undefined) skip(reason)
+  using machines = firewalledHosts(skip)
+  const [laptop, server] = machines.hosts as [Host, Host]
+  const project = await newProject({ manifest: { name: 'shop', type: 'module' } })
+  onTestFinished(() => rm(project, { recursive: true, force: true }))
+  await writeFile(join(project, 'shop.js'), SHOP)
+  const start = async (host: Host, file: string, ...args: string[]): Promise<Program> =>
+    await startProgram(join(project, file), {
+      args,
+      cwd: project,
+      command: host.command,
+      env: { ...machines.env(host), GREENROOM_MESH: 'routes' },
+      fromModules: true,
+    })
+  const command = async (host: Host, ...args: string[]): Promise<string> => {
+    const program = await start(host, COMMAND, ...args)
+    await program.waitForExit(60_000)
+    return [...program.stdout, ...program.stderr].join('\n')
+  }
+  const expectCalls = async (fn: string, output: string): Promise<void> => {
+    for (const actor of ['direct', 'relayed']) expect(await command(laptop, 'call', actor, fn)).toContain(output)
+  }
+
+  const shop = await start(server, 'shop.js')
+  await command(laptop, 'join', await shop.waitForLine(/^greenroom:\S+$/, 60_000))
+  const [holder] = /12D3\w+/.exec(await command(laptop, 'can'))!
+  const grant = async (right: string): Promise<string> =>
+    await command(laptop, 'grant', '--accept', await command(server, 'grant', holder, right, '--at', 'shop'))
+
+  await expectCalls('shop#price', "'call shop#price' is missing")
+  await grant('call shop#price')
+  await expectCalls('shop#price', 'nine euros')
+  await expectCalls('shop#refund', "'call shop#refund' is missing")
+  await command(server, 'revoke', holder)
+  await eventually(
+    'the children have heard of the revocation',
+    async () =>
+      await expectCalls('shop#price', 'was revoked').then(
+        () => true,
+        () => false,
+      ),
+    30_000,
+  )
+
+  expect(await command(laptop, 'cancel', 'shop')).toContain("'end' is missing")
+  await grant('end')
+  expect(await command(laptop, 'cancel', 'shop')).not.toContain('is missing')
+  await shop.waitForExit(60_000)
+})
