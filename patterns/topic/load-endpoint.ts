@@ -1,3 +1,4 @@
+import { NotGranted } from '../../node/errors/errors.ts'
 import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { provideTopicBuiltins } from '../../nursery/runtime/topic-builtins.ts'
@@ -25,6 +26,12 @@ export function loadOwnEndpoint(runtime: ActorRuntime): LazyEndpoint<OwnEndpoint
 }
 
 function loadEndpoint(runtime: ActorRuntime): LazyEndpoint {
+  // Topics pass through the root, and an open one would let every member read and write them.
+  if (runtime.grants.state?.trustsRoot === false && runtime.grants.isRequired)
+    throw new NotGranted(
+      undefined,
+      "this actor requires grants, but its host does not, so it cannot use topics: start the host with '--grants required', or call the actor's owner",
+    )
   return endpoints.get(runtime) ?? outsideScopes(() => start(runtime, endpoints, createEndpoint))
 }
 
