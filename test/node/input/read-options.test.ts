@@ -39,7 +39,10 @@ test('everything that takes options refuses an unknown option, and a wrong type 
         ['runOnArbiter: use name', () => greenroom.runOnArbiter(film, typo)],
         ['banMember: use why', () => greenroom.banMember('thief', typo)],
         ['rotateSecret: use overlapMs', () => greenroom.rotateSecret(typo)],
-        ['invite: use expiresInMs, uses or addresses', () => greenroom.invite('studio', typo)],
+        [
+          'invite: use expiresInMs, uses, maxConnections, maxCalls, maxBytesPerSecond, can or addresses',
+          () => greenroom.invite('studio', typo),
+        ],
         ['acceptInvitation: use mesh', () => greenroom.acceptInvitation('greenroom:', typo)],
         ['setLogLevel: use forMs', () => greenroom.setLogLevel(portal, 'warn', typo)],
         ['describeTree: use timeoutMs', () => greenroom.describeTree(typo)],
