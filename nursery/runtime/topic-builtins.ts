@@ -2,7 +2,7 @@ import { NotExposed } from '../../node/errors/errors.ts'
 import { builtinId, type BuiltinTable } from '../../rpc/functions/builtins.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 
-type TopicBuiltins = Pick<BuiltinTable, 'publish' | 'subscribe' | 'topicInterest' | 'topicDeliver'>
+type TopicBuiltins = Pick<BuiltinTable, 'publish' | 'subscribe' | 'topicInterest' | 'topicDeliver' | 'topicRefused'>
 
 let provider: ((runtime: ActorRuntime) => TopicBuiltins) | undefined
 
@@ -24,5 +24,6 @@ export function topicBuiltins(runtime: ActorRuntime): TopicBuiltins {
     subscribe: forward('subscribe'),
     topicInterest: forward('topicInterest'),
     topicDeliver: forward('topicDeliver'),
+    topicRefused: forward('topicRefused'),
   }
 }

@@ -4,6 +4,7 @@ import { Announcer } from './announcer.ts'
 import { Inbound } from './inbound.ts'
 import { type Publication, readDeliveries, type Receipt } from './messages.ts'
 import { Peer } from './peer.ts'
+import { Refusals } from './refusals.ts'
 import type { Deliver, Router } from './router.ts'
 
 /** Publishes and subscribes through the tree's root. It skips the actors in between, which may be busy. */
@@ -12,11 +13,13 @@ export class ChildRouter implements Router {
   readonly unconfirmed = 0
   readonly #root: Peer
   readonly #inbound: Inbound
+  readonly #refusals: Refusals
   #flushing: Promise<unknown> = Promise.resolve()
   #nextFlush: Promise<unknown> | undefined
 
   constructor(runtime: ActorRuntime, scope: CancelScope, deliver: Deliver) {
     this.#root = new Peer(runtime, scope, runtime.root)
+    this.#refusals = new Refusals(runtime, scope)
     this.#inbound = new Inbound(
       deliver,
       async (topic, id) => {
@@ -59,6 +62,10 @@ export class ChildRouter implements Router {
 
   async onInterest(): Promise<null> {
     return null
+  }
+
+  onRefused(peer: string, right: unknown, message: unknown): void {
+    if (peer === this.#root.id) this.#refusals.receive(peer, right, message)
   }
 
   async onDeliver(peer: string, deliveries: unknown): Promise<Receipt[]> {

@@ -80,4 +80,6 @@ provideTopicBuiltins((runtime) => ({
   },
   topicDeliver: async (peer, deliveries) =>
     await (await loadEndpoint(runtime).created).router.onDeliver(peer, deliveries),
+  topicRefused: async (peer, right, message) =>
+    (await endpoints.get(runtime)?.created)?.router.onRefused(peer, right, message),
 }))

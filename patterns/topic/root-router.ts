@@ -2,12 +2,14 @@ import { type ActorRecord, isRoot } from '../../discovery/records/record.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { Right } from '../../rpc/access/rights.ts'
 import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
 import { Inbound } from './inbound.ts'
 import { InterestFilter } from './interest-filter.ts'
 import { type Interest, type Publication, readDeliveries, readInterests, type Receipt } from './messages.ts'
 import { Outbound } from './outbound.ts'
 import { Peer } from './peer.ts'
+import { Refusals } from './refusals.ts'
 import { RootDirectory } from './root-directory.ts'
 import type { Deliver, Router } from './router.ts'
 import { TopicGossip } from './topic-gossip.ts'
@@ -21,6 +23,7 @@ export const TOPIC_ROOT_STALL_MS = 3_000
 export class RootRouter implements Router {
   readonly ready: Promise<void>
   readonly #inbound: Inbound
+  readonly #refusals: Refusals
   readonly #directory: RootDirectory
   readonly #toRoots: Outbound
   readonly #toChildren: Outbound
@@ -33,8 +36,8 @@ export class RootRouter implements Router {
   constructor(runtime: ActorRuntime, scope: CancelScope, deliver: Deliver) {
     const { host, self, grants } = runtime
     this.#runtime = runtime
-    const maySubscribe = (peerId: string, topic: string): boolean =>
-      grants.check(peerId, `subscribe ${topic}`) === undefined
+    this.#refusals = new Refusals(runtime, scope)
+    const maySubscribe = (peerId: string, topic: string): boolean => this.#allows(peerId, `subscribe ${topic}`)
     this.#rootInterests = new InterestFilter(maySubscribe, (...args) => this.#toRoots.update(...args))
     this.#childInterests = new InterestFilter(maySubscribe, (...args) => this.#toChildren.update(...args))
     grants.onChange.push(
@@ -143,9 +146,18 @@ export class RootRouter implements Router {
     return positions
   }
 
+  onRefused(peer: string, right: unknown, message: unknown): void {
+    this.#refusals.receive(peer, right, message)
+  }
+
   #mayPublish(peer: string, topic: string): boolean {
-    const { grants } = this.#runtime
-    return !grants.isRequired || grants.check(peer, `publish ${topic}`) === undefined
+    return !this.#runtime.grants.isRequired || this.#allows(peer, `publish ${topic}`)
+  }
+
+  #allows(peer: string, right: Right): boolean {
+    const refusal = this.#runtime.grants.check(peer, right)
+    if (refusal !== undefined) this.#refusals.send(peer, refusal)
+    return refusal === undefined
   }
 
   /** Only the publisher knew how many messages it had queued, so this loss has no count. */
@@ -160,6 +172,7 @@ export class RootRouter implements Router {
     const { registry } = discovery.state
     const forget = (peerId: string): void => {
       this.#directory.forget(peerId)
+      this.#refusals.forget(peerId)
       this.#rootInterests.forget(peerId)
       this.#childInterests.forget(peerId)
       this.#toRoots.forget(peerId)

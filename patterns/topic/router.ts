@@ -20,6 +20,8 @@ export interface Router {
   release(topic: string): void
   /** Serves the built-in `topicInterest`. */
   onInterest(peer: string, role: unknown, interests: unknown): Promise<readonly Interest[] | null>
+  /** Serves the built-in `topicRefused`. */
+  onRefused(peer: string, right: unknown, message: unknown): void
   /** Serves the built-in `topicDeliver`. */
   onDeliver(peer: string, deliveries: unknown): Promise<Receipt[]>
 }

@@ -62,6 +62,7 @@ export const BUILTIN_NEEDS: Readonly<Record<BuiltinName, Need | ((args: readonly
   // Roots send many topics in one call, so the router decides on each topic.
   topicInterest: 'membership',
   topicDeliver: 'membership',
+  topicRefused: 'membership',
   publish: ([publications]) =>
     Array.isArray(publications) && publications.length > 0
       ? Array.from(publications, (one): Need => `publish ${targetOf(Array.isArray(one) ? one[0] : undefined)}`)

@@ -39,6 +39,7 @@ export const BUILTINS = {
   chaosLinks: 'value',
   topicInterest: 'value',
   topicDeliver: 'value',
+  topicRefused: 'value',
   publish: 'value',
   subscribe: 'stream',
   grantOffer: 'value',

@@ -249,6 +249,7 @@ export { TOPIC_CHILD_STALL_MS, TOPIC_ROOT_STALL_MS } from '../../patterns/topic/
 export { TOPIC_BUFFER, MAX_TOPIC_BUFFER } from '../../patterns/topic/subscription.ts'
 export { TOPIC_GOSSIP_BYTES_PER_S, MAX_GOSSIP_TOPICS } from '../../patterns/topic/topic-gossip.ts'
 export { MAX_TOPIC_NAME_BYTES } from '../../patterns/topic/topic-name.ts'
+export { MAX_TOPIC_REFUSALS, MAX_TOPIC_REFUSAL_TEXT } from '../../patterns/topic/refusals.ts'
 export { TOPIC_TURN_MS } from '../../patterns/topic/turn-budget.ts'
 export { ABANDONED_SUBSCRIPTION_MS } from '../../rpc/streams/subscriber.ts'
 export { MAX_SUBSCRIBERS } from '../../rpc/streams/fan-out.ts'

@@ -219,6 +219,10 @@ export const evidence: Record<string, readonly [file: string, title: string]> = 
     'test/nursery/grants/grants.test.ts',
     'broadcasts and services need the same right',
   ],
+  'Publish or subscribe without the right, or after its revocation': [
+    'test/nursery/grants/grants.test.ts',
+    'a revocation stops busy topics',
+  ],
   'Use a topic through an open root that has the right': [
     'test/nursery/grants/grants.test.ts',
     'an open root does not use its topic grants',

@@ -16,11 +16,13 @@ import {
   topic,
   waitForActor,
 } from '../../../index.ts'
+import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { MAX_TOPIC_REFUSALS } from '../../../patterns/topic/refusals.ts'
 import { BUILTIN_NEEDS } from '../../../rpc/access/needs.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
 import { makeRuntimeDir } from '../../support/runtime-dir.ts'
-import { announce, price, priceAt, priceThrough, refund, shop, watch } from './fixtures/shop.ts'
+import { announce, announceMany, price, priceAt, priceThrough, refund, shop, watch } from './fixtures/shop.ts'
 import { machineIn, type Member, refusalOf, startMember } from './support/members.ts'
 
 const directory = makeRuntimeDir()
@@ -186,4 +188,56 @@ test('an open root does not use its topic grants for other members', async () =>
   await refusalOf(deputy.call('greenroom#publish', [['secrets', new Uint8Array([0xdc, 0, 1, 1])]]))
   await using other = deputy.stream('greenroom#subscribe', 'weather')
   expect((await other.next()).value).toBe(0)
+})
+
+test('a member logs each refused topic right once, up to a limit', async () => {
+  const warnings = (): string[] => stranger.program.stderr.filter((line) => line.includes('shop refuses a topic'))
+  await owner.ask('listen', 'complaints')
+  await stranger.ask('listen', 'wages')
+  for (const message of ['one', 'two', 'three']) await stranger.ask('announce', 'complaints', message)
+  const commands = ['publish complaints', 'subscribe wages'].map((right) => `greenroom grant ${stranger.id} '${right}'`)
+  for (const command of commands) await stranger.program.waitForLine(command)
+  // A change of grants checks all subscriptions again.
+  await grant('see')
+  for (let n = 0; n < MAX_TOPIC_REFUSALS + 2; n++) await stranger.ask('listen', `wages.${n}`)
+  await stranger.program.waitForLine('further refusals are not logged')
+  expect(warnings()).toHaveLength(MAX_TOPIC_REFUSALS)
+  for (const command of commands) expect(warnings().filter((line) => line.includes(command))).toHaveLength(1)
+})
+
+test('a revocation stops busy topics, which use streams, in both directions', async () => {
+  const { id } = await grant('publish bids, subscribe offers')
+  await grant('subscribe closing')
+  await root.ping()
+  await owner.ask('listen', 'bids')
+  await using offers = await topic('offers').subscribe()
+  await using closing = await topic('closing').subscribe()
+  const received = new Set<unknown>()
+  const reading = (async () => {
+    for await (const offer of offers) received.add(offer)
+  })()
+  const exchange = async (message: string): Promise<unknown> =>
+    await Promise.all([announceMany('bids', message), owner.ask('announceMany', 'offers', message)])
+  await eventually(
+    'both directions have a stream',
+    async () => {
+      await exchange('early')
+      const { streams } = await currentRuntime().host.reach(owner.id, [])
+      return streams.filter(({ protocol }) => protocol === '/greenroom/topic/1').length === 2
+    },
+    20_000,
+  )
+  await exchange('streamed')
+  await eventually(
+    'they have arrived',
+    async () => received.has('streamed') && (await owner.ask('heard')).includes('streamed'),
+  )
+  await owner.ask('revokeGrant', id)
+  await exchange('late')
+  await owner.ask('announce', 'closing', 'done')
+  await closing.next()
+  expect(await owner.ask('heard')).not.toContain('late')
+  await offers.return()
+  await reading
+  expect([...received]).toEqual(['early', 'streamed'])
 })

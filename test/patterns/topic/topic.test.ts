@@ -242,7 +242,7 @@ test('invalid names, messages and options are refused with the cause', async () 
 
 test("a peer's malformed request is refused, and a batch that does not decode counts as lost", async () => {
   await using messages = await a.act(() => topic('malformed').subscribe())
-  for (const builtin of ['publish', 'topicDeliver', 'topicInterest'])
+  for (const builtin of ['publish', 'topicDeliver', 'topicInterest', 'topicRefused'])
     await expect(a.portal.call(`greenroom#${builtin}`, [['malformed', 1]])).rejects.toThrow('malformed topic')
   await a.portal.call('greenroom#publish', [['malformed', Buffer.of(0xdc, 0, 2, 1, 2, 3)]])
   await expect(messages.next()).rejects.toMatchObject({ missed: 2 })

@@ -109,6 +109,7 @@ test('every built-in has a right, and only these need no grant', () => {
     'ping',
     'topicDeliver',
     'topicInterest',
+    'topicRefused',
     'witness',
   ])
 })
