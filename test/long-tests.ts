@@ -27,6 +27,7 @@ export const LONG_TESTS = [
   'nursery/root/signals',
   'nursery/debug/{prompt,commands}',
   'hosts/debug',
+  'nursery/grants/debug',
   'nursery/grants/machines',
   '{hosts/transports,cli/commands/nng,node/network/transports/framing}',
   'patterns/pool/pool-processes',

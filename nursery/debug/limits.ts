@@ -2,6 +2,8 @@
 export const DEBUG_LEASE_MS = 10_000
 /** Milliseconds between renewals of a session or a hold. */
 export const DEBUG_RENEW_MS = 2_000
+/** Milliseconds between checks that a viewer still has a grant. */
+export const DEBUG_GRANT_CHECK_MS = 1_000
 /** Milliseconds that a debug agent has to start and be reached. */
 export const AGENT_START_MS = 30_000
 /** Milliseconds that a prompt waits for the callers of a stopped actor to report. */
@@ -14,6 +16,8 @@ export const INTERRUPT_MS = 5_000
 export const MAX_STOPPED_TASKS = 16
 /** Viewers of one actor. */
 export const MAX_VIEWERS = 8
+/** Grants of one viewer that keep its session open. */
+export const MAX_VIEWER_GRANTS = 256
 /** Stops, here or elsewhere, for which one actor holds timers. */
 export const MAX_HOLDS = 4_096
 /** Actors that a paused actor notifies directly. */

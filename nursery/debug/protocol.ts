@@ -1,6 +1,7 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
 import type { Target } from '../../rpc/caller/target.ts'
+import type { ChainTerms } from '../grants/grant-guard.ts'
 
 /*
  * Three parties take part in debugging. The actor's thread runs the user's code. The agent is a thread beside it, with
@@ -113,6 +114,13 @@ export interface AgentService {
   heap(): AsyncGenerator<string>
 }
 
+/** The grants under which a viewer is attached. Its session ends with the last of them. */
+export interface ViewerGrants {
+  readonly chains: readonly ChainTerms[]
+  /** Where this machine stores revocations. */
+  readonly folders: readonly string[]
+}
+
 export interface AgentConfig {
   readonly actor: ActorRef
   /** The actor's thread; 0 is the main thread. */
@@ -122,7 +130,7 @@ export interface AgentConfig {
   /** Folders with greenroom's own code, whose frames are hidden. */
   readonly hidden: readonly string[]
   /** Set if the parent has started the agent, because the actor does not answer. There are no {@link ActorCalls} then. */
-  readonly byParent?: { readonly parent: Target; readonly viewer: string }
+  readonly byParent?: { readonly parent: Target; readonly viewer: string; readonly grants: ViewerGrants | undefined }
 }
 
 /** A stack trace. `isMapped` says that Node has applied source maps to it. */
@@ -134,7 +142,8 @@ export interface RawStack {
 /** Calls from the actor's thread to its agent. */
 export interface AgentCalls {
   /** Returns the agent's address. */
-  admit(viewer: string): Promise<Target>
+  admit(viewer: string, grants: ViewerGrants | undefined): Promise<Target>
+  setGrants(viewer: string, grants: ViewerGrants | undefined): void
   /** Attaches the program's terminal, which runs in this agent, to an agent. The default is this one. */
   showInTerminal(agent?: Target): Promise<string>
   /** Passes the memory of {@link TERMINAL_FLAGS}. */

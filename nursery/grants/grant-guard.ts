@@ -22,7 +22,15 @@ interface KnownPeer {
   readonly calls: Map<string, { readonly needs: readonly Need[]; readonly expires: number }>
 }
 
-const OWN_TREE: Principal = { role: 'own tree', permits: [] }
+/** What can end a grant: its expiry, or the revocation of any of its links. */
+export interface ChainTerms {
+  readonly ids: readonly string[]
+  readonly expires: number
+}
+
+type ChainPermit = Permit & ChainTerms
+
+const OWN_TREE: Principal<ChainPermit> = { role: 'own tree', permits: [] }
 
 /** Knows what each peer of one actor has shown, and asks `decide` about its requests. */
 export class GrantGuard implements Guard {
@@ -98,6 +106,15 @@ export class GrantGuard implements Guard {
     return decision.allowed ? undefined : this.#refuse(peer, need, decision)
   }
 
+  /** The live grants that each give a peer this right. Undefined if it needs none. */
+  chainsFor(peer: string, right: Right): ChainTerms[] | undefined {
+    const { role, permits } = this.#principal(peer)
+    if (!this.isRequired || role === 'own tree') return undefined
+    return permits
+      .filter((permit) => decide({ role, permits: [permit] }, right, Date.now()).allowed)
+      .map(({ ids, expires }) => ({ ids, expires }))
+  }
+
   revoke(revoked: GrantPolicy['revoked']): void {
     for (const [id, why] of revoked) this.revoked.set(id, why)
   }
@@ -141,12 +158,12 @@ export class GrantGuard implements Guard {
     return isInGroup || this.runtime?.children.list().some((child) => hostedOwners.has(child)) === true
   }
 
-  #principal(peer: string): Principal {
+  #principal(peer: string): Principal<ChainPermit> {
     const { identity, owner, root, allowDebug } = this.#options
     if (this.#peers.get(peer)?.isOwnTree === true || peer === identity.peerId || peer === owner?.id) return OWN_TREE
     if (peer === root && this.#state.trustsRoot) return OWN_TREE
     const permits = this.#permitsOf(peer)
-    const imply = (...can: Right[]): void => void permits.push({ id: '', can, expires: Infinity })
+    const imply = (...can: Right[]): void => void permits.push({ id: '', ids: [], can, expires: Infinity })
     // A host passes its injected faults on to the actors that it hosts.
     if (peer === root) imply('chaos')
     const child = this.runtime?.children.find(peer)
@@ -158,13 +175,19 @@ export class GrantGuard implements Guard {
     return { role: 'member', permits: hostedFor === undefined ? permits : [...permits, ...this.#permitsOf(hostedFor)] }
   }
 
-  #permitsOf(peer: string): Permit[] {
+  #permitsOf(peer: string): ChainPermit[] {
     return (this.#peers.get(peer)?.chains ?? []).map(({ links, can, expires }) => {
       const revoked = links.find(({ id }) => this.revoked.has(id))
       // Users know the ids of the links that they signed, not of those that a holder adds to show a grant.
       const { id } = revoked ?? links.find((link) => link.expires === expires)!
       const why = this.revoked.get(id)
-      return { id, can, expires, ended: revoked && `was revoked${why ? `: ${why}` : ''}` }
+      return {
+        id,
+        ids: links.map((link) => link.id),
+        can,
+        expires,
+        ended: revoked && `was revoked${why ? `: ${why}` : ''}`,
+      }
     })
   }
 

@@ -1,8 +1,12 @@
 import { hostname } from 'node:os'
+import { join } from 'node:path'
+import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
 import { type Actant, eventText } from '../../../node/actor/actor-events.ts'
 import { type ActorRef, GreenroomError, InvalidArgument } from '../../../node/errors/errors.ts'
+import { grantFolders } from '../../grants/grant-folders.ts'
 import type { ActorRuntime } from '../../runtime/actor-runtime.ts'
-import { type DebugRequest, PURPOSES } from '../protocol.ts'
+import { MAX_VIEWER_GRANTS } from '../limits.ts'
+import { type DebugRequest, PURPOSES, type ViewerGrants } from '../protocol.ts'
 import { isSameUser } from '../same-user.ts'
 
 /**
@@ -22,6 +26,28 @@ export async function authorise({ options, rpc }: ActorRuntime, peer: string, gi
     'DEBUG_REFUSED',
     `debugging runs code on ${hostname()}, so it is refused: debug there as the actor's user, or start its ${options.isHosted === true ? 'host' : 'root'} with 'greenroom up --allow-debug' or allowDebug: true`,
   )
+}
+
+/**
+ * The grants that let a peer debug, or undefined if it needs none.
+ *
+ * @param earlier these still count, because the guard forgets a viewer that talks only to the agent
+ */
+export function grantsOf(
+  { grants, options }: ActorRuntime,
+  peer: string,
+  earlier?: ViewerGrants,
+): ViewerGrants | undefined {
+  const guard = grants.loaded?.guard
+  const shown = guard?.chainsFor(peer, 'debug')
+  if (guard === undefined || shown === undefined) return undefined
+  const live = [...shown, ...(earlier?.chains ?? [])].filter(
+    ({ ids, expires }) => Date.now() < expires && !ids.some((id) => guard.revoked.has(id)),
+  )
+  const chains = [...new Map(live.map((chain) => [chain.ids.join(), chain])).values()].slice(0, MAX_VIEWER_GRANTS)
+  if (options.files !== undefined) return { chains, folders: grantFolders(options.files) }
+  const { kept, runtime } = meshPaths(options.mesh)
+  return { chains, folders: [kept, runtime].map((folder) => join(folder, 'grants')) }
 }
 
 /** Records an attach or an expression as an operator's act. */

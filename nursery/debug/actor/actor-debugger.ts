@@ -45,6 +45,7 @@ export class ActorDebugger implements DebugHooks {
     this.#stops = new TaskStops(runtime, this.holds)
     if (runtime.options.sharesProcess === true) return
     setDebugHooks(this)
+    runtime.grants.onChange.push(() => this.#agent?.reviewGrants())
     runtime.atEnd(async () => {
       setDebugHooks(undefined)
       await this.#agent?.close()

@@ -17,8 +17,9 @@ import {
   INSPECTOR_ENTRY,
   type InspectorEntry,
   type PauseContext,
+  type ViewerGrants,
 } from '../protocol.ts'
-import { recordAct } from './access.ts'
+import { grantsOf, recordAct } from './access.ts'
 import { shareTerminal } from './share-terminal.ts'
 import { startAgent } from './start-agent.ts'
 import type { TaskStops } from './task-stops.ts'
@@ -31,13 +32,16 @@ export class AgentThread {
   readonly calls: PortCalls<AgentCalls>
   viewer: 'prompt' | 'devtools' | undefined
   isClosed = false
+  readonly #runtime: ActorRuntime
   readonly #worker: Worker
   readonly #stops: TaskStops
   readonly #requesters = new Map<string, Actant>()
+  readonly #grants = new Map<string, ViewerGrants | undefined>()
   #unshareTerminal: (() => void) | undefined
   #admitted = 0
 
   constructor(runtime: ActorRuntime, stops: TaskStops) {
+    this.#runtime = runtime
     this.#stops = stops
     this.#worker = startAgent(runtime)
     const served: ActorCalls = {
@@ -72,7 +76,13 @@ export class AgentThread {
   async admit(viewer: string, by: Actant): Promise<Target> {
     this.#admitted += 1
     this.#requesters.set(viewer, by)
-    return await this.calls.call('admit', viewer)
+    return await this.calls.call('admit', viewer, this.#updateGrants(viewer, by))
+  }
+
+  /** Tells the agent of renewals and revocations. */
+  reviewGrants(): void {
+    if (this.isClosed) return
+    for (const [viewer, by] of this.#requesters) this.calls.notify('setGrants', viewer, this.#updateGrants(viewer, by))
   }
 
   /** Keeps this process's output off the prompt in the program's terminal, until the agent ends. */
@@ -94,6 +104,12 @@ export class AgentThread {
     process.off('exit', this.#disconnect)
     Reflect.deleteProperty(globalThis, Symbol.for(INSPECTOR_ENTRY))
     await this.#worker.terminate()
+  }
+
+  #updateGrants(viewer: string, by: Actant): ViewerGrants | undefined {
+    const grants = grantsOf(this.#runtime, by.id, this.#grants.get(viewer))
+    this.#grants.set(viewer, grants)
+    return grants
   }
 
   /** Synchronous, for `process.exit()`. With an open session, Node prints that it waits for the debugger. */

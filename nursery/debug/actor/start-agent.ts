@@ -15,6 +15,7 @@ import { childEntry } from '../../process/child-entry.ts'
 import type { ActorRuntime } from '../../runtime/actor-runtime.ts'
 import { AGENT_START_MS } from '../limits.ts'
 import type { AgentConfig } from '../protocol.ts'
+import { grantsOf } from './access.ts'
 
 const LAYERS = ['node', 'rpc', 'discovery', 'telemetry', 'nursery', 'patterns']
 const AGENT_CODE = `
@@ -35,7 +36,7 @@ export async function startChildAgent(runtime: ActorRuntime, child: ActorProcess
   const options = workerOptions(runtime, {
     actor: { name, id },
     threadId: carrier.threadId ?? 0,
-    byParent: { parent, viewer },
+    byParent: { parent, viewer, grants: grantsOf(runtime, viewer) },
   })
   try {
     return await withLoopTimeout(AGENT_START_MS, async (signal) => {

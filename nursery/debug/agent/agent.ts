@@ -53,17 +53,20 @@ class Agent {
     const { byParent } = this.#context.config
     if (byParent === undefined) return
     this.#viewers.admit(byParent.viewer)
+    this.#viewers.setGrants(byParent.viewer, byParent.grants)
     parentPort!.postMessage(this.#node.target())
   }
 
   #callsOfActor(renewSecrets: () => Promise<void>): AgentCalls {
     return {
-      admit: async (viewer) => {
+      admit: async (viewer, grants) => {
         this.#admitted += 1
         this.#viewers.admit(viewer)
+        this.#viewers.setGrants(viewer, grants)
         await renewSecrets()
         return this.#node.target()
       },
+      setGrants: (viewer, grants) => this.#viewers.setGrants(viewer, grants),
       showInTerminal: async (agent) => {
         const self = this.#node.target()
         if (agent === undefined) this.#viewers.admit(self.id)

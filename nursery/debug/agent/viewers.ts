@@ -1,8 +1,10 @@
-import { GreenroomError, LimitExceeded } from '../../../node/errors/errors.ts'
+import { Cancelled, GreenroomError, LimitExceeded } from '../../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { LoopTimer } from '../../../node/scopes/loop-timer.ts'
 import { Task } from '../../../rpc/callee/task.ts'
-import { DEBUG_LEASE_MS, MAX_VIEWERS } from '../limits.ts'
+import { DEBUG_GRANT_CHECK_MS, DEBUG_LEASE_MS, MAX_VIEWERS } from '../limits.ts'
+import type { ViewerGrants } from '../protocol.ts'
+import { hasLiveGrant } from './live-grant.ts'
 
 interface Viewer {
   /** The peer that the actor admitted. */
@@ -15,10 +17,13 @@ interface Viewer {
 /** The peers that may call an agent. Each has a lease, which its calls renew. */
 export class Viewers {
   readonly #viewers = new Map<string, Viewer>()
+  /** By admitted peer, so that they also cover the nodes which that peer brings in. */
+  readonly #grants = new Map<string, ViewerGrants | undefined>()
   readonly #onEmpty: () => void
 
   constructor(onEmpty: () => void) {
     this.#onEmpty = onEmpty
+    setInterval(() => this.#checkGrants(), DEBUG_GRANT_CHECK_MS).unref()
   }
 
   admit(peer: string, admitted = peer): void {
@@ -30,12 +35,17 @@ export class Viewers {
     viewer.lease = new LoopTimer(DEBUG_LEASE_MS, () => this.remove(peer))
   }
 
-  remove(peer: string): void {
+  setGrants(admitted: string, grants: ViewerGrants | undefined): void {
+    this.#grants.set(admitted, grants)
+    this.#checkGrants()
+  }
+
+  remove(peer: string, why = 'the viewer is gone'): void {
     const viewer = this.#viewers.get(peer)
     if (viewer === undefined) return
     this.#viewers.delete(peer)
     viewer.lease?.stop()
-    viewer.scope.cancel('the viewer is gone')
+    viewer.scope.cancel(new Cancelled('the debugger', why))
     if (this.#viewers.size === 0) this.#onEmpty()
   }
 
@@ -59,6 +69,14 @@ export class Viewers {
       yield* open()
     } finally {
       unlink()
+    }
+  }
+
+  #checkGrants(): void {
+    for (const [peer, { admitted }] of this.#viewers) {
+      const grants = this.#grants.get(admitted)
+      if (grants !== undefined && !hasLiveGrant(grants))
+        this.remove(peer, "the grant of the right 'debug' has expired or was revoked: ask for a new one")
     }
   }
 }
