@@ -29,6 +29,10 @@ export function guardSocketsForChild(): ('pipe' | 'overlapped' | number)[] {
 /**
  * Watches the guard sockets and resource limits from a worker thread, which runs even if the main thread is busy.
  *
+ * The thread costs 9 MB (6.6 MB private) and 13 ms of CPU at start. Cheaper designs guarantee less. A watcher process,
+ * such as a shell (1.7 MB, 4 ms), can itself be killed, and a shared one may hit a reused pid. Linux's parent-death
+ * signal needs native code or `setpriv`, and allows no clean-up.
+ *
  * @param count number of guard sockets that the process inherited
  * @param limits the thread kills the process when it exceeds these
  * @param onOrphaned called on the main thread, {@link ORPHAN_GRACE_MS} before the process is killed

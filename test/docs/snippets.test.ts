@@ -12,14 +12,18 @@ const GUIDES = [
   'cancellation',
   'chaos',
   'embedding',
+  'finding',
+  'history',
   'lifetimes',
   'observing',
+  'operators',
   'pools',
   'services',
   'streams',
   'supervision',
   'telemetry',
   'testing',
+  'topics',
 ]
 
 /** Names that a snippet may use without declaring them. */
