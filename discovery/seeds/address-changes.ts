@@ -84,10 +84,9 @@ export class AddressChanges {
     if (event.type !== 'updated') return
     const { record, previous } = event
     if (sameStrings(record.addrs, previous.addrs)) return
-    const left = ipsIn(record.addrs)
-    const gone = new Set([...ipsIn(previous.addrs)].filter((ip) => !left.has(ip)))
     // A full record may have omitted addresses that still work.
-    if (record.addrs.length < recordLimits.addrs) this.#options.host.ends.abortAt(record.peerId, gone)
+    if (record.addrs.length < recordLimits.addrs)
+      this.#options.host.ends.abortAt(record.peerId, goneBetween(previous.addrs, record.addrs))
     if (this.#published.some((address) => relayOf(address) === record.peerId)) this.#publish()
   }
 
@@ -115,6 +114,16 @@ export function followRelays(
     return now === undefined || now.length === 0 ? [address] : now.map((one) => `${one}/p2p-circuit${end}`)
   })
   return [...new Set(all)].slice(0, recordLimits.addrs)
+}
+
+/** Returns a test for the remote addresses of connections that a peer's change of addresses has broken. */
+function goneBetween(before: readonly string[], after: readonly string[]): (address: string) => boolean {
+  const kept = ipsIn(after)
+  const relays = new Set(after.map(relayOf))
+  const relayed = ipsIn(before).difference(kept)
+  // A relay may share its IP address with the peer. If the relay stops, direct connections to that address still work.
+  const direct = ipsIn(before.filter((one) => !isRelayed(one) || relays.has(relayOf(one)))).difference(kept)
+  return (address) => (isRelayed(address) ? relayed : direct).has(ipOf(address) ?? '')
 }
 
 function ipsIn(addresses: readonly string[]): ReadonlySet<string> {

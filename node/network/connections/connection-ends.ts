@@ -49,10 +49,10 @@ export class ConnectionEnds {
     return stranded.length
   }
 
-  /** Aborts the connections to IP addresses that a peer no longer has. */
-  abortAt(peer: string, gone: ReadonlySet<string>): void {
+  /** Aborts the connections to a peer whose remote address it no longer has. */
+  abortAt(peer: string, isGone: (address: string) => boolean): void {
     for (const connection of this.#of(peer))
-      if (gone.has(ipOf(connection.remoteAddr.toString()) ?? ''))
+      if (isGone(connection.remoteAddr.toString()))
         connection.abort(new Error('the peer no longer has the address of the connection'))
   }
 

@@ -7,6 +7,8 @@ beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
 const at = (ip: string): string => `/ip4/${ip}/tcp/4001/p2p/12D3KooWSelf`
+const through = (ip: string): string => `/ip4/${ip}/tcp/4001/p2p/12D3KooWRelay/p2p-circuit/p2p/12D3KooWSelf`
+const CONNECTIONS = ['198.51.100.1', '198.51.100.2', '203.0.113.5'].flatMap((ip) => [at(ip), through(ip)])
 
 /** A machine whose interfaces, and an actor whose peers, a test changes. */
 function machine(...ips: readonly string[]) {
@@ -21,7 +23,7 @@ function machine(...ips: readonly string[]) {
   const unlink = vi.fn<() => void>()
   const ends = {
     abortStranded: (gone: ReadonlySet<string>) => stranded.push([...gone]),
-    abortAt: (peer: string, gone: ReadonlySet<string>) => left.push([peer, [...gone]]),
+    abortAt: (peer: string, isGone: (address: string) => boolean) => left.push([peer, CONNECTIONS.filter(isGone)]),
     watchMoves: () => unlink,
     onListening: () => unlink,
   }
@@ -86,9 +88,20 @@ test('connections to a peer end at the addresses that it has signed to have left
     '/ip4/203.0.113.5/tcp/1',
   ])
   hear({ type: 'updated', record: { peerId: 'peer', addrs: after }, previous: { addrs: before } })
-  expect(left).toEqual([['peer', ['198.51.100.1']]])
+  expect(left).toEqual([['peer', [at('198.51.100.1'), through('198.51.100.1')]]])
   hear({ type: 'updated', record: { peerId: 'peer', addrs: after }, previous: { addrs: after } })
   expect(left).toHaveLength(1)
+  changes.close()
+})
+
+test.each([
+  ['stops', [], [through('198.51.100.1')]],
+  ['is replaced', [through('198.51.100.2').replace('Relay', 'Other')], [through('198.51.100.1')]],
+  ['moves', [through('198.51.100.2')], [at('198.51.100.1'), through('198.51.100.1')]],
+])("aborts only the broken connections when a peer's relay %s", (_what, addrs, aborted) => {
+  const { changes, left, hear } = machine('192.0.2.1')
+  hear({ type: 'updated', record: { peerId: 'peer', addrs }, previous: { addrs: [through('198.51.100.1')] } })
+  expect(left).toEqual([['peer', aborted]])
   changes.close()
 })
 
@@ -102,7 +115,6 @@ test('an address that a full record has no room for is not one that was left', (
 
 test('an actor behind a relay tells its new address when the relay has moved', () => {
   const { changes, told, records, relay, become, hear } = machine()
-  const through = (ip: string): string => `/ip4/${ip}/tcp/4001/p2p/12D3KooWRelay/p2p-circuit/p2p/12D3KooWSelf`
   relay(through('198.51.100.1'))
   become()
   expect(told).toEqual([[through('198.51.100.1')]])
