@@ -9,20 +9,22 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import type { Command } from 'commander'
+import type { Command, Option } from 'commander'
 import { greenroomCommand } from '../cli/program.ts'
 import { type Run, recordTerminal } from './recording/terminal-recording.ts'
 
 /** Timeout for one command, or for a root to start. */
 const LIMIT_MS = 60_000
 /** Longer output is cut. */
-const MAX_LINES = 7
+const MAX_LINES = 4
 /** Options that the page describes once for all subcommands. */
 const COMMON_OPTIONS = ['--mesh', '--context', '--json']
+/** The usual help of `--timeout`, which the page also gives once. */
+const COMMON_TIMEOUT = 'how long to wait for replies, such as 500ms or 5s'
 
 /** The terminal size for `watch`, and how long it runs before the screenshot. */
 const SCREEN = { columns: 80, rows: 24 }
-const WATCHED_MS = 6_000
+const WATCHED_MS = 15_000
 
 /** This script replaces everything after the mark. */
 const MARK = '<!-- written by scripts/command-docs.ts from here on -->'
@@ -41,15 +43,11 @@ const TREES = [
 const EXAMPLES = [
   'members',
   'members --json',
-  'actors --where root=opera',
   'actors --where name=tenor --json',
   'tree opera',
-  'top --limit 2',
   'top --limit 1 --json',
-  'logs lion',
   'logs lion --json',
-  'events --recent 3',
-  'arbiter',
+  'events --recent 1',
   'arbiter --json',
   'describe tenor',
   'ping tenor --json',
@@ -203,12 +201,25 @@ function section(one: Command, examples: readonly string[]): string {
   const items = [
     ...one.commands
       .filter((part) => part.name() !== 'help')
-      .map((part) => `- \`${name} ${part.name()} ${part.usage()}\`: ${part.description()}`),
+      .map((part) => `- \`${name} ${synopsis(part)}\`: ${part.description()}`),
     ...one.options
-      .filter(({ long }) => !COMMON_OPTIONS.includes(long ?? ''))
-      .map((option) => `- \`${option.flags}\`: ${one.createHelp().optionDescription(option)}`),
+      .filter(({ long, description }) => !COMMON_OPTIONS.includes(long ?? '') && description !== COMMON_TIMEOUT)
+      .map((option) => `- \`${option.flags}\`: ${describeOption(option)}`),
   ]
-  return [`## ${name}`, `\`${name} ${one.usage()}\`: ${one.description()}.`, items.join('\n'), ...examples]
+  return [`## ${name}`, `\`${synopsis(one)}\`: ${one.description()}.`, items.join('\n'), ...examples]
     .filter((text) => text !== '')
     .join('\n\n')
+}
+
+function synopsis(one: Command): string {
+  const timeout = one.options.find(({ description }) => description === COMMON_TIMEOUT)
+  const operands = one.usage().replace('[options]', '').trim()
+  return [one.name(), operands, timeout && `[${timeout.flags}]`].filter(Boolean).join(' ')
+}
+
+/** The option's help, with its choices unless it names them all. */
+function describeOption({ description, argChoices = [], defaultValue }: Option): string {
+  const words = new Set(description.split(/\W+/))
+  const choices = argChoices.every((choice) => words.has(choice)) ? '' : ` (${argChoices.join(', ')})`
+  return `${description}${choices}${defaultValue === undefined ? '' : `; default ${String(defaultValue)}`}`
 }

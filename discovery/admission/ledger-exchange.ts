@@ -21,6 +21,7 @@ import { compareRotations, FutureRotation } from './rotation.ts'
 const LEDGER_PROTOCOL = '/greenroom/ledger/1'
 /** Maximum size of one message. */
 export const MAX_LEDGER_BYTES: number = 1024 * 1024
+/** Milliseconds for one exchange of ledgers. */
 export const EXCHANGE_TIMEOUT_MS = 5_000
 /** Maximum concurrent inbound exchanges. */
 export const MAX_EXCHANGES = 64

@@ -9,6 +9,7 @@ import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 
 /** Maximum remote roots whose addresses are saved. */
 export const MAX_KEPT_ROOTS = 16
+/** Maximum size of the file that holds them. */
 export const MAX_ADDRESS_BOOK_BYTES = 128 * 1024
 /** Changes are batched for this long before they are saved. */
 const KEEP_ADDRESSES_MS = 1_000

@@ -6,6 +6,7 @@ import type { PoolTask } from './pool-task.ts'
 
 /** Milliseconds of expected work in one batch. It exceeds the time that a busy machine takes to wake a worker. */
 export const POOL_BATCH_MS = 12
+/** Tasks in one batch. */
 export const MAX_POOL_BATCH = 256
 /** Bytes of arguments in one batch, roughly. */
 export const MAX_POOL_BATCH_BYTES = 48 * 1024
