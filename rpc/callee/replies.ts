@@ -14,6 +14,7 @@ import type { CallOutcome } from '../stats/stats.ts'
 import { isStream } from '../streams/stream-sources.ts'
 import type { Task } from './task.ts'
 import { transferable } from '../codec/transferable.ts'
+import type { TransientMap } from '../queues/transient-map.ts'
 
 /** Sends exactly one reply to each of a peer's calls: on the lane, or on a separate stream if it is too large. */
 export class Replies {
@@ -21,11 +22,17 @@ export class Replies {
   readonly #peer: string
   readonly #dispatcher: Dispatcher
   readonly #peerAuth: PeerAuth
-  readonly #tasks: Map<number, Task>
+  readonly #tasks: TransientMap<number, Task>
   readonly #log = areaLog('rpc')
 
   /** @param tasks the unanswered tasks; a task is added if its reply must wait, and removed once that is sent */
-  constructor(frames: FrameStream, peer: string, dispatcher: Dispatcher, peerAuth: PeerAuth, tasks: Map<number, Task>) {
+  constructor(
+    frames: FrameStream,
+    peer: string,
+    dispatcher: Dispatcher,
+    peerAuth: PeerAuth,
+    tasks: TransientMap<number, Task>,
+  ) {
     this.#frames = frames
     this.#peer = peer
     this.#dispatcher = dispatcher

@@ -35,6 +35,7 @@ import { Task } from './task.ts'
 import { TimeSlice } from './time-slice.ts'
 import type { CallServed } from '../stats/stats.ts'
 import { Fifo } from '../queues/fifo.ts'
+import { TransientMap } from '../queues/transient-map.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { because } from '../../node/history/causes.ts'
@@ -56,7 +57,7 @@ export class ServedLane {
   readonly #peerAuth: PeerAuth
   readonly #reader = new LaneFrameReader()
   /** Tasks that did not finish synchronously. */
-  readonly #tasks = new Map<number, Task>()
+  readonly #tasks = new TransientMap<number, Task>()
   /** Tasks that wait for the lane's next time slice. */
   readonly #waiting = new Fifo<WaitingTask>()
   readonly #replies: Replies

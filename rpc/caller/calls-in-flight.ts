@@ -1,11 +1,12 @@
 import type { PendingCall } from './pending-call.ts'
+import { TransientMap } from '../queues/transient-map.ts'
 
 /** Concurrent calls from one actor to another. Further calls are queued. */
 export const MAX_CALLS_IN_FLIGHT = 4_096
 
 /** The requests that one lane has sent and that have no outcome yet, by id. */
 export class CallsInFlight {
-  readonly #requests = new Map<number, PendingCall>()
+  readonly #requests = new TransientMap<number, PendingCall>()
   /** Control requests do not count against the limit. */
   #calls = 0
 
