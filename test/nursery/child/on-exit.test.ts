@@ -71,7 +71,7 @@ test('a release that never ends does not keep an actor from ending', async () =>
   expect(performance.now() - started).toBeLessThan(deadline(4_000))
 })
 
-test('a root releases what it holds when run() ends, after its tasks and its children', async () => {
+test('a root releases what it holds when run() ends, after its tasks and its children', { tags: 'quick' }, async () => {
   const log: string[] = []
   await run(async () => {
     currentActor().onExit(() => log.push('released'))

@@ -31,41 +31,49 @@ async function remoteError(call: Promise<unknown>): Promise<RemoteActorError> {
   return error as RemoteActorError
 }
 
-test('errors of every kind come through three processes as themselves, with origin, path and stack', async () => {
-  await using mesh = await joinMesh({ name: 'root' })
-  expect(mesh.actor.name).toBe('root')
-  await openNursery(async (nursery) => {
-    const below = await nursery.startActor('below', { modules: [failing] })
-    const middle = await nursery.startActor('middle', { modules: [failing] })
-    const caught = async (kind: string): Promise<RemoteActorError> => {
-      const error = await remoteError(middle.run(passOn, 'below', kind))
-      expect(error).toMatchObject({ origin: { name: 'below', id: below.id }, path: ['below', 'middle'] })
-      expect(error.stack).toContain('stacks.test.ts')
-      return error
-    }
-    const registered = await caught('registered')
-    expect(registered.cause).toBeInstanceOf(OutOfTune)
-    expect(registered.cause).toMatchObject({ code: 'OUT_OF_TUNE', cents: 30, message: '30 cents off' })
-    expect(registered.remoteStack).toContain(RAISED_THERE)
-    const { cause: cold } = registered.cause as Error
-    expect(cold).toBeInstanceOf(TypeError)
-    expect(cold).toMatchObject({ message: 'cold', cause: { degrees: 4 }, stack: expect.stringContaining(RAISED_THERE) })
+test(
+  'errors of every kind come through three processes as themselves, with origin, path and stack',
+  { tags: 'quick' },
+  async () => {
+    await using mesh = await joinMesh({ name: 'root' })
+    expect(mesh.actor.name).toBe('root')
+    await openNursery(async (nursery) => {
+      const below = await nursery.startActor('below', { modules: [failing] })
+      const middle = await nursery.startActor('middle', { modules: [failing] })
+      const caught = async (kind: string): Promise<RemoteActorError> => {
+        const error = await remoteError(middle.run(passOn, 'below', kind))
+        expect(error).toMatchObject({ origin: { name: 'below', id: below.id }, path: ['below', 'middle'] })
+        expect(error.stack).toContain('stacks.test.ts')
+        return error
+      }
+      const registered = await caught('registered')
+      expect(registered.cause).toBeInstanceOf(OutOfTune)
+      expect(registered.cause).toMatchObject({ code: 'OUT_OF_TUNE', cents: 30, message: '30 cents off' })
+      expect(registered.remoteStack).toContain(RAISED_THERE)
+      const { cause: cold } = registered.cause as Error
+      expect(cold).toBeInstanceOf(TypeError)
+      expect(cold).toMatchObject({
+        message: 'cold',
+        cause: { degrees: 4 },
+        stack: expect.stringContaining(RAISED_THERE),
+      })
 
-    const unregistered = await caught('unregistered')
-    expect(unregistered.cause).toBeInstanceOf(RangeError)
-    expect(unregistered.message).toContain('who am I')
+      const unregistered = await caught('unregistered')
+      expect(unregistered.cause).toBeInstanceOf(RangeError)
+      expect(unregistered.message).toContain('who am I')
 
-    const { errors } = (await caught('aggregate')).cause as AggregateError
-    expect(errors).toEqual([expect.any(OutOfTune), expect.any(RangeError), 'three'])
+      const { errors } = (await caught('aggregate')).cause as AggregateError
+      expect(errors).toEqual([expect.any(OutOfTune), expect.any(RangeError), 'three'])
 
-    const { cause: odd } = await caught('properties')
-    expect(odd).toMatchObject({ code: 'ODD', list: [new Date(0)] })
-    expect(odd).not.toHaveProperty('callback')
+      const { cause: odd } = await caught('properties')
+      expect(odd).toMatchObject({ code: 'ODD', list: [new Date(0)] })
+      expect(odd).not.toHaveProperty('callback')
 
-    expect((await caught('value')).cause).toEqual({ reason: 'no error' })
-    nursery.cancel()
-  })
-})
+      expect((await caught('value')).cause).toEqual({ reason: 'no error' })
+      nursery.cancel()
+    })
+  },
+)
 
 describe('with another tree of the mesh', () => {
   test.each<[StackPolicy, boolean]>([
@@ -110,7 +118,7 @@ describe('a child that is crashed by an error that nobody catches', () => {
     expect(await stackAfterCrash({})).toContain('fixtures/actors.ts')
   })
 
-  test("does not with stacks: 'none', which children inherit", async () => {
+  test("does not with stacks: 'none', which children inherit", { tags: 'quick' }, async () => {
     const stack = await stackAfterCrash({ stacks: 'none' })
     expect(stack).toMatch(/^TypeError: nobody catches this\n {4}at actor careless/)
     expect(stack).not.toContain('fixtures/actors.ts')

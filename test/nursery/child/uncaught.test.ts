@@ -91,7 +91,7 @@ test('an actor below ends in order as well when the one above crashes', async ()
   expect(written()).toEqual(['below is up', 'finally of below'])
 })
 
-test('its callers hear of the death, and what its tasks answer to the cancel is told', async () => {
+test('its callers hear of the death, and what its tasks answer to the cancel is told', { tags: 'quick' }, async () => {
   await using _mesh = await joinMesh({ name: 'root', logLevel: 'error' })
   await openNursery(
     async (nursery) => {

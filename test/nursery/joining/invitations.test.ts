@@ -69,18 +69,22 @@ async function end(root: Program): Promise<void> {
 }
 
 describe('with an invitation', () => {
-  test('an actor of another machine joins, and joins again by the name of the mesh alone', async () => {
-    const root = await startInviter()
-    const line = await inviteTo(root.addresses, { uses: 1 })
-    await onMachine('guest', async () => {
-      for (const how of [{ join: line }, { join: line }, { mesh: 'studio' }]) {
-        await using _mesh = await joinMesh({ name: 'guest', ...how })
-        await eventually('it knows its host', async () => (await findActor('theatre')) !== undefined)
-        await root.waitForLine(`up guest ${currentActor().id}`)
-      }
-    })
-    await end(root)
-  })
+  test(
+    'an actor of another machine joins, and joins again by the name of the mesh alone',
+    { tags: 'quick' },
+    async () => {
+      const root = await startInviter()
+      const line = await inviteTo(root.addresses, { uses: 1 })
+      await onMachine('guest', async () => {
+        for (const how of [{ join: line }, { join: line }, { mesh: 'studio' }]) {
+          await using _mesh = await joinMesh({ name: 'guest', ...how })
+          await eventually('it knows its host', async () => (await findActor('theatre')) !== undefined)
+          await root.waitForLine(`up guest ${currentActor().id}`)
+        }
+      })
+      await end(root)
+    },
+  )
 
   test('a program that owns its process joins by it for as long as it runs', async () => {
     const root = await startInviter()

@@ -75,20 +75,24 @@ async function isObserved(name: string): Promise<boolean> {
 }
 
 describe('an observer from outside', () => {
-  test('sees everybody, and is seen by nobody: no record, no vote, no listener, no part of an election', async () => {
-    await using joined = await joinMesh({ mesh, name: 'witness' })
-    await eventually('the witness knows all', () => discovery.snapshot().members.length === 7)
-    const { members, election, counts } = discovery.snapshot()
-    const { self } = observer
-    expect(members.map(({ name }) => name)).not.toContain('a test')
-    expect([...members.map(({ id }) => id), ...election.committee]).not.toContain(self.id)
-    expect(counts.roots).toBe(3)
-    await eventually('the gate knows the witness', async () => {
-      return (await observer.members()).some(({ id }) => id === joined.actor.id)
-    })
-    expect(observer).toMatchObject({ mesh, self: { name: 'a test' } })
-    expect(observer.gate.name).toBe('frank')
-  })
+  test(
+    'sees everybody, and is seen by nobody: no record, no vote, no listener, no part of an election',
+    { tags: 'quick' },
+    async () => {
+      await using joined = await joinMesh({ mesh, name: 'witness' })
+      await eventually('the witness knows all', () => discovery.snapshot().members.length === 7)
+      const { members, election, counts } = discovery.snapshot()
+      const { self } = observer
+      expect(members.map(({ name }) => name)).not.toContain('a test')
+      expect([...members.map(({ id }) => id), ...election.committee]).not.toContain(self.id)
+      expect(counts.roots).toBe(3)
+      await eventually('the gate knows the witness', async () => {
+        return (await observer.members()).some(({ id }) => id === joined.actor.id)
+      })
+      expect(observer).toMatchObject({ mesh, self: { name: 'a test' } })
+      expect(observer.gate.name).toBe('frank')
+    },
+  )
 
   test('looks through the root of this machine that has been there the longest, which remembers the most', async () => {
     const frankIs = await member('frank')
@@ -99,27 +103,31 @@ describe('an observer from outside', () => {
     }
   })
 
-  test('sees the trees of all hosts with restarts and the reason of the last one, and who ended', async () => {
-    const before = await member('alice of rita')
-    await observer.portal(before).run(crash)
-    const { trees } = await eventuallyGiven(
-      'alice is up again',
-      async () => await observer.trees(),
-      ({ trees: all }) =>
-        all.some(({ nurseries }) =>
-          nurseries.some(({ children }) =>
-            children.some((child) => child.restarts === 1 && child.outcome === 'running'),
+  test(
+    'sees the trees of all hosts with restarts and the reason of the last one, and who ended',
+    { tags: 'quick' },
+    async () => {
+      const before = await member('alice of rita')
+      await observer.portal(before).run(crash)
+      const { trees } = await eventuallyGiven(
+        'alice is up again',
+        async () => await observer.trees(),
+        ({ trees: all }) =>
+          all.some(({ nurseries }) =>
+            nurseries.some(({ children }) =>
+              children.some((child) => child.restarts === 1 && child.outcome === 'running'),
+            ),
           ),
-        ),
-    )
-    expect(trees.map(({ name }) => name).toSorted()).toEqual(['frank', 'rita'])
-    const alice = trees.find(({ name }) => name === 'rita')?.nurseries[0]?.children[0]
-    expect(alice).toMatchObject({ name: 'alice of rita', restarts: 1, actor: { name: 'alice of rita' } })
-    expect(alice?.lastRestart?.why).toContain('RangeError: it fell over')
-    expect(alice?.id).not.toBe(before.id)
-    const own = await describeTree(observer.portal(await member('bob of frank')))
-    expect(own).toMatchObject({ name: 'bob of frank', pid: frank.pid })
-  })
+      )
+      expect(trees.map(({ name }) => name).toSorted()).toEqual(['frank', 'rita'])
+      const alice = trees.find(({ name }) => name === 'rita')?.nurseries[0]?.children[0]
+      expect(alice).toMatchObject({ name: 'alice of rita', restarts: 1, actor: { name: 'alice of rita' } })
+      expect(alice?.lastRestart?.why).toContain('RangeError: it fell over')
+      expect(alice?.id).not.toBe(before.id)
+      const own = await describeTree(observer.portal(await member('bob of frank')))
+      expect(own).toMatchObject({ name: 'bob of frank', pid: frank.pid })
+    },
+  )
 
   test('reads how a process and a thread are, far away', async () => {
     const [root, alice, bob] = await Promise.all(['frank', 'alice of frank', 'bob of frank'].map(vitalsOf))
@@ -154,27 +162,34 @@ describe('an observer from outside', () => {
     expect(await observer.portal(await member('bob of rita')).run(hello)).toBe('hello from bob of rita')
   })
 
-  test('reads the logs of processes and threads, with the calls that wrote them, and changes levels for a time', async () => {
-    const [alice, bob] = await Promise.all(['alice of frank', 'bob of frank'].map(member))
-    await observer.portal(alice!).run(say, 'warn', 'a process warns')
-    await observer.portal(bob!).run(say, 'warn', 'a thread warns')
-    await setLogLevel(observer.portal(await member('frank')), 'debug', { forMs: 60_000 })
-    await eventually('the thread hears of the level', async () => (await vitalsOf('bob of frank')).logLevel === 'debug')
-    await eventually('the process hears of it', async () => (await vitalsOf('alice of frank')).logLevel === 'debug')
-    await observer.portal(alice!).run(say, 'debug', 'a process tells more')
-    const lines = await toldUntil(
-      observer.logs({ actors: ['alice of frank', 'bob of frank'], recent: 1_000 }),
-      () => false,
-    )
-    const said = lines.filter((line): line is LogLine => 'area' in line && line.area === 'actor')
-    expect(said.map(({ text, actor }) => `${actor.name}: ${text}`)).toEqual([
-      'alice of frank: a process warns',
-      'bob of frank: a thread warns',
-      'alice of frank: a process tells more',
-    ])
-    expect(said[0]?.call).toMatchObject({ functionId: 'observed#say' })
-    expect((await vitalsOf('alice of rita')).logLevel).toBe('warn')
-  })
+  test(
+    'reads the logs of processes and threads, with the calls that wrote them, and changes levels for a time',
+    { tags: 'quick' },
+    async () => {
+      const [alice, bob] = await Promise.all(['alice of frank', 'bob of frank'].map(member))
+      await observer.portal(alice!).run(say, 'warn', 'a process warns')
+      await observer.portal(bob!).run(say, 'warn', 'a thread warns')
+      await setLogLevel(observer.portal(await member('frank')), 'debug', { forMs: 60_000 })
+      await eventually(
+        'the thread hears of the level',
+        async () => (await vitalsOf('bob of frank')).logLevel === 'debug',
+      )
+      await eventually('the process hears of it', async () => (await vitalsOf('alice of frank')).logLevel === 'debug')
+      await observer.portal(alice!).run(say, 'debug', 'a process tells more')
+      const lines = await toldUntil(
+        observer.logs({ actors: ['alice of frank', 'bob of frank'], recent: 1_000 }),
+        () => false,
+      )
+      const said = lines.filter((line): line is LogLine => 'area' in line && line.area === 'actor')
+      expect(said.map(({ text, actor }) => `${actor.name}: ${text}`)).toEqual([
+        'alice of frank: a process warns',
+        'bob of frank: a thread warns',
+        'alice of frank: a process tells more',
+      ])
+      expect(said[0]?.call).toMatchObject({ functionId: 'observed#say' })
+      expect((await vitalsOf('alice of rita')).logLevel).toBe('warn')
+    },
+  )
 
   test('asks a deaf actor to end by way of its parent, whose ladder ends it', async () => {
     const deaf = await member('alice of rita')

@@ -25,18 +25,22 @@ afterEach(async () => {
 
 const modules = [supervised]
 
-test('ends supervised actors in the reverse order of their starts, each before the next one', async () => {
-  const file = join(folder, 'log')
-  await openNursery(
-    async (nursery) => {
-      for (const [i, name] of ['a', 'b', 'c'].entries())
-        await (await nursery.startActor(name, { modules })).run(signOut, file, i * 40)
-      nursery.cancel()
-    },
-    { strategy: 'one-for-one' },
-  )
-  expect(readFileSync(file, 'utf8')).toBe('c\nb\na\n')
-})
+test(
+  'ends supervised actors in the reverse order of their starts, each before the next one',
+  { tags: 'quick' },
+  async () => {
+    const file = join(folder, 'log')
+    await openNursery(
+      async (nursery) => {
+        for (const [i, name] of ['a', 'b', 'c'].entries())
+          await (await nursery.startActor(name, { modules })).run(signOut, file, i * 40)
+        nursery.cancel()
+      },
+      { strategy: 'one-for-one' },
+    )
+    expect(readFileSync(file, 'utf8')).toBe('c\nb\na\n')
+  },
+)
 
 test.each([
   ['brutal', 0, ['SIGKILL']],
