@@ -7,16 +7,23 @@ import { eventually } from '../../support/eventually.ts'
 const ROOT = '/ip4/192.168.1.2/tcp/4001/p2p/root'
 const relayed = (relay: string): string => `/ip4/198.51.100.1/tcp/4001/p2p/${relay}/p2p-circuit/p2p/root`
 
-test('an actor whose process waited for its name moves to its root when the relay of before is gone', async () => {
+/** A host that lists the relays at which it has reserved a place. */
+function fakeHost(isReachable = (_peer: string) => true) {
   const places: string[] = []
   const host = {
     peerId: 'actor',
     addresses: () => places.map((place) => `${place}/p2p-circuit/p2p/actor`),
-    reach: async (peer: string) =>
-      await (peer === 'root' ? Promise.resolve({}) : Promise.reject(new Error('it is gone'))),
+    reach: async (peer: string) => {
+      if (!isReachable(peer)) throw new Error('it is gone')
+    },
     listenAt: async (address: string) => void places.push(address),
     ends: { onListening: () => () => {} },
   } as unknown as Host
+  return { host, places }
+}
+
+test('an actor whose process waited for its name moves to its root when the relay of before is gone', async () => {
+  const { host, places } = fakeHost((peer) => peer === 'root')
   const registry = new Map([['root', { peerId: 'root', addrs: [ROOT] }]])
   const discovery = { state: { registry }, onEvent: () => () => {} } as unknown as Discovery
   const stop = followRootRelay(host, discovery, 'root', '/ip4/198.51.100.1/tcp/4001/p2p/r0')
@@ -26,14 +33,7 @@ test('an actor whose process waited for its name moves to its root when the rela
 })
 
 test('an actor has its place where its root is reached: at the relay that the root has now, and at the root when it has none', async () => {
-  const places: string[] = []
-  const host = {
-    peerId: 'actor',
-    addresses: () => places.map((place) => `${place}/p2p-circuit/p2p/actor`),
-    reach: async () => await Promise.resolve({}),
-    listenAt: async (address: string) => void places.push(address),
-    ends: { onListening: () => () => {} },
-  } as unknown as Host
+  const { host, places } = fakeHost()
   const registry = new Map([['root', { peerId: 'root', addrs: [ROOT] }]])
   const listeners: ((event: object) => void)[] = []
   const onEvent = vi.fn((listener: (event: object) => void) => {
@@ -63,14 +63,7 @@ test('an actor has its place where its root is reached: at the relay that the ro
 })
 
 test('an actor follows a relay that has come back on another port', async () => {
-  const places: string[] = []
-  const host = {
-    peerId: 'actor',
-    addresses: () => places.map((place) => `${place}/p2p-circuit/p2p/actor`),
-    reach: async () => await Promise.resolve({}),
-    listenAt: async (address: string) => void places.push(address),
-    ends: { onListening: () => () => {} },
-  } as unknown as Host
+  const { host, places } = fakeHost()
   const registry = new Map([['root', { peerId: 'root', addrs: [relayed('r0')] }]])
   const discovery = { state: { registry }, onEvent: () => () => {} } as unknown as Discovery
   const stop = followRootRelay(host, discovery, 'root', '/ip4/198.51.100.1/tcp/5000/p2p/r0')
