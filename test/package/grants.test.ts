@@ -1,13 +1,9 @@
-import { rm, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
-import { type Host, whyNoNetwork } from '../hosts/support/network.ts'
-import { firewalledHosts } from '../hosts/support/routes.ts'
+import { expect, test } from 'vitest'
+import type { Host } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
-import { INSTALL_MS, newProject } from '../support/installed.ts'
-import { type Program, startProgram } from '../support/program.ts'
+import { INSTALL_MS } from '../support/installed.ts'
+import { COMMAND, installedHosts } from './support/installed-hosts.ts'
 
-const COMMAND = 'node_modules/.bin/greenroom'
 const SHOP = `import { expose, invite, openNursery, run } from 'greenroom'
 export const price = () => 'nine euros'
 export const refund = () => 'refunded'
@@ -19,21 +15,8 @@ if (import.meta.main) await run(() => openNursery(async (nursery) => {
 }), { mesh: 'routes', name: 'shop', listen: [':4001'], profile: 'lan', grants: 'required' })`
 
 test('grants guard direct and relayed children against another host', { timeout: INSTALL_MS }, async ({ skip }) => {
-  const reason = whyNoNetwork()
-  if (reason !== undefined) skip(reason)
-  using machines = firewalledHosts(skip)
-  const [laptop, server] = machines.hosts as [Host, Host]
-  const project = await newProject({ manifest: { name: 'shop', type: 'module' } })
-  onTestFinished(() => rm(project, { recursive: true, force: true }))
-  await writeFile(join(project, 'shop.js'), SHOP)
-  const start = async (host: Host, file: string, ...args: string[]): Promise<Program> =>
-    await startProgram(join(project, file), {
-      args,
-      cwd: project,
-      command: host.command,
-      env: { ...machines.env(host), GREENROOM_MESH: 'routes' },
-      fromModules: true,
-    })
+  const { hosts, start } = await installedHosts({ 'shop.js': SHOP }, skip)
+  const [laptop, server] = hosts
   const command = async (host: Host, ...args: string[]): Promise<string> => {
     const program = await start(host, COMMAND, ...args)
     await program.waitForExit(60_000)

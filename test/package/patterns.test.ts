@@ -1,12 +1,8 @@
-import { rm, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
-import { type Host, whyNoNetwork } from '../hosts/support/network.ts'
-import { firewalledHosts } from '../hosts/support/routes.ts'
-import { INSTALL_MS, newProject } from '../support/installed.ts'
-import { type Program, startProgram } from '../support/program.ts'
+import { expect, test } from 'vitest'
+import { INSTALL_MS } from '../support/installed.ts'
+import type { Program } from '../support/program.ts'
+import { COMMAND, installedHosts } from './support/installed-hosts.ts'
 
-const COMMAND = 'node_modules/.bin/greenroom'
 const FILES = {
   'shop.js': `import { currentActor, expose, sleep, topic } from 'greenroom'
 export const square = (n) => n * n
@@ -47,21 +43,8 @@ test(
   'a pool, a service and topics work through relays while replicas are replaced',
   { timeout: INSTALL_MS },
   async ({ skip }) => {
-    const reason = whyNoNetwork()
-    if (reason !== undefined) skip(reason)
-    using machines = firewalledHosts(skip)
-    const [near, far] = machines.hosts as [Host, Host]
-    const project = await newProject({ manifest: { name: 'shop', type: 'module' } })
-    onTestFinished(() => rm(project, { recursive: true, force: true }))
-    for (const [name, text] of Object.entries(FILES)) await writeFile(join(project, name), text)
-    const start = async (host: Host, file: string, ...args: string[]): Promise<Program> =>
-      await startProgram(join(project, file), {
-        args,
-        cwd: project,
-        command: host.command,
-        env: { ...machines.env(host), GREENROOM_MESH: 'routes' },
-        fromModules: true,
-      })
+    const { hosts, start } = await installedHosts(FILES, skip)
+    const [near, far] = hosts
 
     // The programs have no ports of their own, so all traffic between the hosts is relayed.
     const farUp = await start(far, COMMAND, 'up', '--name', 'far', '--allow-spawn')
