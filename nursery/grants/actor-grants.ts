@@ -73,7 +73,9 @@ export class ActorGrants {
   /** The policy of the actors that this one places on other hosts. */
   get policy(): GrantPolicy | undefined {
     const { authorities, revoked } = this.#state
-    return this.guard.isRequired ? { authorities, revoked: revoked.map(([id]) => [id, '']) } : undefined
+    return this.guard.isRequired
+      ? { authorities, revoked: revoked.map(([id, , expires]) => [id, '', expires]) }
+      : undefined
   }
 
   showOn(rpc: Rpc): void {
@@ -114,9 +116,8 @@ export class ActorGrants {
   async #update(revoked: GrantPolicy['revoked'], held: readonly Uint8Array[]): Promise<void> {
     const { guard } = this
     const holdsOthers = !Buffer.concat(held).equals(Buffer.concat(this.#state.held))
-    guard.revoke(revoked)
-    if (holdsOthers || guard.revoked.size > this.#state.revoked.length) {
-      this.#state = { ...this.#state, revoked: [...guard.revoked], held }
+    if (guard.revoke(revoked) || holdsOthers) {
+      this.#state = { ...this.#state, revoked: [...guard.revoked.values()], held }
       guard.heldRights = this.keeper?.heldRights() ?? []
       guard.review()
       if (holdsOthers) this.#show()

@@ -11,7 +11,8 @@ import { requesterOf } from '../runtime/requester.ts'
 import type { RuntimeOptions } from '../runtime/runtime-options.ts'
 import type { Chain } from './format/chain.ts'
 import { verifyShown } from './format/shown-grants.ts'
-import type { Authority, GrantPolicy, GrantState } from './grant-state.ts'
+import type { Authority, GrantState, RevokedGrant } from './grant-state.ts'
+import { EXPIRED_GRANT_MS } from './grant-store.ts'
 import { hostedOwners } from './hosted-owners.ts'
 import { recordRefusal } from './record-access.ts'
 
@@ -40,7 +41,7 @@ export class GrantGuard implements Guard {
   onChange: () => void = () => {}
   /** An open root guards the topics and relays that it holds rights for, or any member could use those through it. */
   heldRights: readonly Right[] = []
-  readonly revoked: Map<string, string>
+  readonly revoked = new Map<string, RevokedGrant>()
   readonly #options: RuntimeOptions
   readonly #state: GrantState
   readonly #authorities: readonly Authority[]
@@ -52,7 +53,7 @@ export class GrantGuard implements Guard {
     this.#options = options
     this.#state = state
     this.#authorities = authorities
-    this.revoked = new Map(state.revoked)
+    this.revoke(state.revoked)
   }
 
   get isRequired(): boolean {
@@ -115,8 +116,19 @@ export class GrantGuard implements Guard {
       .map(({ ids, expires }) => ({ ids, expires }))
   }
 
-  revoke(revoked: GrantPolicy['revoked']): void {
-    for (const [id, why] of revoked) this.revoked.set(id, why)
+  /** Adds revocations, and forgets those whose grants expired long ago. Returns whether anything has changed. */
+  revoke(revoked: readonly RevokedGrant[]): boolean {
+    const oldest = Date.now() - EXPIRED_GRANT_MS
+    let hasChanged = false
+    for (const [id, , expires] of this.revoked.values()) if (expires < oldest) hasChanged = this.revoked.delete(id)
+    for (const entry of revoked) {
+      const [id, , expires] = entry
+      // The later expiry wins, so that a placed actor's owner cannot shorten a revocation of its host.
+      if (expires <= (this.revoked.get(id)?.[2] ?? oldest)) continue
+      this.revoked.set(id, entry)
+      hasChanged = true
+    }
+    return hasChanged
   }
 
   /** Decides again on all running calls. One that another grant covers goes on. */
@@ -180,7 +192,7 @@ export class GrantGuard implements Guard {
       const revoked = links.find(({ id }) => this.revoked.has(id))
       // Users know the ids of the links that they signed, not of those that a holder adds to show a grant.
       const { id } = revoked ?? links.find((link) => link.expires === expires)!
-      const why = this.revoked.get(id)
+      const [, why] = this.revoked.get(id) ?? []
       return {
         id,
         ids: links.map((link) => link.id),

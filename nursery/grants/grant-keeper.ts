@@ -6,7 +6,7 @@ import type { Right } from '../../rpc/access/rights.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { GuardedActor } from './guarded-actor.ts'
 import { requesterOf } from '../runtime/requester.ts'
-import { type Chain, passOn, readChain } from './format/chain.ts'
+import { type Chain, LATEST_EXPIRY, passOn, readChain } from './format/chain.ts'
 import { readRevocation, type Revocation } from './format/revocation.ts'
 import { MAX_SHOWN_GRANTS } from './format/shown-grants.ts'
 import type { Signer } from './format/signed.ts'
@@ -65,7 +65,8 @@ export class GrantKeeper {
     const { store } = this
     const revoked = [...store.revocations]
       .filter(([, revocation]) => revocation === undefined || this.#isOwn(revocation.chain))
-      .map(([id, revocation]) => [id, revocation?.why ?? ''] as const)
+      // A damaged file does not say when its grant expires.
+      .map(([id, revocation]) => [id, revocation?.why ?? '', revocation?.chain.expires ?? LATEST_EXPIRY] as const)
     const held = store.heldBy(this.#holders).slice(0, MAX_SHOWN_GRANTS)
     for (const { chain, holder } of held)
       if (!this.#passedOn.has(chain)) this.#passedOn.set(chain, passOn(chain, holder, this.#tree))

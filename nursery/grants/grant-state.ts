@@ -4,11 +4,14 @@ export interface Authority {
   readonly name: string
 }
 
+/** A revoked grant. `expires` is the grant's own expiry, in epoch milliseconds. */
+export type RevokedGrant = readonly [id: string, why: string, expires: number]
+
 /** Whom an actor answers. A placed actor has its owner's policy as well as its host's. */
 export interface GrantPolicy {
   /** Empty in an open tree. */
   readonly authorities: readonly Authority[]
-  readonly revoked: readonly (readonly [id: string, why: string])[]
+  readonly revoked: readonly RevokedGrant[]
 }
 
 /** What an actor inherits from its parent. */

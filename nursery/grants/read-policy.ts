@@ -4,10 +4,11 @@ import type { OptionType } from '../../node/input/read-options.ts'
 import type { GrantPolicy } from './grant-state.ts'
 
 const text = option.string(MAX_NAME_BYTES)
+const time = option.integer(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
 
 export const revokedType: OptionType<GrantPolicy['revoked']> = option.list((entry, path) => {
-  const [id, why] = option.list(text, 2)(entry, path)
-  return [text(id, path), text(why, path)] as const
+  const [id, why, expires] = option.list((field) => field, 3)(entry, path)
+  return [text(id, path), text(why, path), time(expires, path)] as const
 })
 
 /** Validates the policy in a spawn order. @throws InvalidArgument */
