@@ -100,6 +100,7 @@ export class ChaosFailed extends GreenroomError {
  *
  * @throws ChaosFailed if the invariant fails, the mesh does not recover in time, or no fault could be injected
  * @throws GreenroomError `CHAOS_NOT_ALLOWED` if no root allows chaos, `NO_CHAOS_TARGET` if no actor can be hit
+ * @throws NotGranted if no root takes faults, and one has refused for lack of the right `chaos`
  * @throws InvalidArgument if an option is invalid
  * @example
  * ```ts

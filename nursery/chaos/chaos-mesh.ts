@@ -1,5 +1,5 @@
 import type { DiscoverySnapshot, MemberSnapshot } from '../../discovery/lookup/snapshot.ts'
-import { GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
+import { GreenroomError, NotGranted, RemoteActorError } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
 import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
@@ -34,19 +34,21 @@ export class ChaosMesh {
   readonly #options: TargetOptions
   /** Whether a root allows chaos, by {@link lifeOf}. */
   readonly #allows = new Map<string, boolean>()
+  #refusal: NotGranted | undefined
 
   constructor(observer: MeshObserver, options: TargetOptions) {
     this.#observer = observer
     this.#options = options
   }
 
-  /** The first survey of a run. @throws GreenroomError `CHAOS_NOT_ALLOWED` if no root allows chaos */
+  /** The first survey of a run. @throws GreenroomError `CHAOS_NOT_ALLOWED` if no root allows chaos, or NotGranted */
   async open(): Promise<MeshSurvey> {
     const survey = await this.survey()
     if (survey.roots.length > 0) return survey
+    if (this.#refusal !== undefined) throw this.#refusal
     throw new GreenroomError(
       'CHAOS_NOT_ALLOWED',
-      "no root that answers allows chaos: start one with 'greenroom up --allow-chaos', or a program with allowChaos: true. One that requires grants also needs 'greenroom grant ID chaos'",
+      "no root that answers allows chaos: start one with 'greenroom up --allow-chaos', or a program with allowChaos: true",
     )
   }
 
@@ -114,6 +116,7 @@ export class ChaosMesh {
       // An older release lacks the function. A silent root is asked again in the next survey.
       const cause = error instanceof RemoteActorError ? error.cause : error
       if (cause instanceof GreenroomError && cause.code === 'NOT_EXPOSED') this.#allows.set(lifeOf(root), false)
+      if (cause instanceof NotGranted) this.#refusal = cause
     }
   }
 

@@ -23,6 +23,7 @@ beforeAll(async () => {
   expectNothingLeft = watchLeftovers()
   owner = await startMember(server, { name: 'shop', grants: 'required', allowDebug: true })
   await owner.ask('start', 'till')
+  await owner.ask('start', 'clerk', undefined, 'process')
   for (const [name, value] of Object.entries(laptop)) vi.stubEnv(name, value)
   joined = await joinMesh({ join: [owner.address], profile: 'lan' })
   await grant('call shop#halt, see')
@@ -45,7 +46,7 @@ async function attach(name: string, builtin: string, ...args: unknown[]): Promis
   return new AgentClient(currentRuntime().rpc.portal(target as Target))
 }
 
-test.skipIf(process.platform !== 'linux').each(['till', 'shop'])(
+test.skipIf(process.platform !== 'linux').each(['till', 'clerk', 'shop'])(
   'a revocation closes the prompt of the paused %s, which resumes',
   async (name) => {
     const actor = await waitForActor(name)

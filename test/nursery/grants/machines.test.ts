@@ -2,6 +2,7 @@ import { copyFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { broadcast, currentActor, findActors, joinMesh, openNursery, openPool, waitForActor } from '../../../index.ts'
+import { runChaos } from '../../../testing/index.ts'
 import { greenroomWith } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
@@ -171,4 +172,25 @@ test('the first release shares the mesh, but cannot call, borrow or host for a t
   await eventually('it is refused', async () => String(await place().catch(String)).includes('cannot require grants'))
   await using cancel = await startProgram(cli, { env, args: ['cancel', 'shop'], fromModules: true })
   await cancel.waitForLine("the right 'end' is missing", 30_000)
+})
+
+test('a warm child requires grants, and takes faults only under the right chaos', async () => {
+  await using owner = await startMember(machine('a'), {
+    name: 'shop',
+    grants: 'required',
+    allowChaos: true,
+    startMethod: 'warm',
+    warmActors: 1,
+  })
+  moveTo(machine('b'))
+  await using _joined = await joinMesh({ join: [owner.address], profile: 'lan' })
+  const to = currentActor().id
+  await owner.ask('revokeGrant', (await owner.ask('issueGrant', { to, can: 'all' })).id)
+  await owner.ask('start', 'till', undefined, 'warm')
+  const till = await waitForActor('till')
+  expect((await refusalOf(till.run(price))).message).toContain('was revoked')
+  const options = { seed: 1, kinds: ['delay'], count: 1, maxFaultMs: 50 } as const
+  expect((await refusalOf(runChaos(options))).message).toContain(`greenroom grant ${to} 'chaos'`)
+  await owner.ask('issueGrant', { to, can: 'chaos' })
+  expect((await runChaos(options)).results).toMatchObject([{ outcome: 'recovered' }])
 })
