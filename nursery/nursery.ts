@@ -248,7 +248,7 @@ class NurseryBlock implements Nursery, LiveNursery {
 
   async startActor(name: string, given: ActorOptions = {}): Promise<Portal<never>> {
     const options = readOptions('startActor', given, ACTOR_OPTIONS)
-    if (options.on !== undefined) await loadPlacement()
+    if (options.on !== undefined) await loadPlacement(this.#runtime)
     if (this.scope.cancelled) await this.scope.checkpoint()
     this.#group.assertOpen()
     checkRestart(options.restart, this.#settings.strategy)
@@ -284,7 +284,7 @@ class NurseryBlock implements Nursery, LiveNursery {
     const { module } = exposedFunction(fn)
     const { name, ...options } = oneShotOptions(nameOrOptions)
     for (const [i, arg] of args.entries()) if (!isStream(arg) && !isPortal(arg)) transferable(arg, `args[${i}]`)
-    if (options.on !== undefined) await loadPlacement()
+    if (options.on !== undefined) await loadPlacement(this.#runtime)
     if (this.scope.cancelled) await this.scope.checkpoint()
     this.#group.assertOpen()
     const spec = actorSpec(name, { ...options, modules: [module] }, this.#settings, this.#runtime.options.startMethod)

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import type { Metadata } from '../discovery/records/metadata.ts'
 import { noteInterrupted } from '../node/scopes/cancellation-errors.ts'
-import { InvalidArgument } from '../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument } from '../node/errors/errors.ts'
 import { beginWait, endWait } from '../node/scopes/waits.ts'
 import type { Target } from '../rpc/caller/target.ts'
 import type { ExposedModule } from '../rpc/functions/exposed.ts'
@@ -18,8 +18,13 @@ import { debuggerOf } from './debug/load-debugger.ts'
 
 let placing: { readonly PlacedCarrier: typeof PlacedCarrier } | undefined
 
-/** Loads remote placement on first use, because few programs need it. */
-export async function loadPlacement(): Promise<void> {
+/** Loads remote placement on first use, because few programs need it. @throws GreenroomError `ONLY_A_GUEST` */
+export async function loadPlacement({ gatewayLink }: ActorRuntime): Promise<void> {
+  if (gatewayLink !== undefined)
+    throw new GreenroomError(
+      'ONLY_A_GUEST',
+      "a guest cannot start actors on the mesh's hosts: leave out 'on', or ask for a member's invitation",
+    )
   placing ??= await import('./placement/placed-carrier.ts')
 }
 

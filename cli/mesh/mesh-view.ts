@@ -8,6 +8,7 @@ import {
 } from '../../index.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
+import { guestInvitationOf, readJoinTarget } from '../../nursery/joining/find-seeds.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { findOne } from './find-one.ts'
@@ -85,6 +86,8 @@ async function connect(mesh: string): Promise<MeshObserver> {
   } catch (error) {
     noteInterrupted(error, `connecting to mesh '${mesh}'`)
     if (!(error instanceof Error) || (error as { code?: unknown }).code !== 'MESH_UNREACHABLE') throw error
+    if ((await guestInvitationOf(readJoinTarget(mesh))) !== undefined)
+      throw new CommandError('NOBODY_THERE', EXIT.unreachable, error.message, { mesh })
     throw new CommandError(
       'NOBODY_THERE',
       EXIT.unreachable,

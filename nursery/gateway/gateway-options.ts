@@ -3,9 +3,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { OptionType, OptionTypes } from '../../node/input/read-options.ts'
 import { addressesType } from '../joining/network-options.ts'
-
-/** Connections of admitted guests at one gateway. */
-export const MAX_GATEWAY_CONNECTIONS = 3_072
+import { MAX_GATEWAY_CONNECTIONS } from './limits.ts'
 
 /** Where a gateway accepts guests. */
 export interface GatewayOptions {

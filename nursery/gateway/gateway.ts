@@ -12,14 +12,12 @@ import { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../../rpc/wire/protocol.ts'
 import { libp2pWire } from '../../rpc/wire/wire.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
-import { MAX_GATEWAY_CONNECTIONS } from './gateway-options.ts'
 import type { GuestAccounts } from './guest-accounts.ts'
 import { GuestConnection } from './guest-connection.ts'
 import { GuestView } from './guest-view.ts'
+import { MAX_GATEWAY_CONNECTIONS, MAX_UNADMITTED_GUESTS } from './limits.ts'
 import { Upstreams } from './upstream.ts'
 
-/** Connections that have not shown a valid invitation. Beyond this, the oldest is closed. */
-export const MAX_UNADMITTED_GUESTS = 512
 const MAX_GUEST_NAME = 64
 
 /** Admits the connections of the gateway's libp2p node. A connection can do nothing until it has shown an invitation. */
@@ -38,6 +36,10 @@ export class Gateway {
     this.#node = node
     this.#accounts = accounts
     this.#upstreams = new Upstreams(runtime)
+    runtime.drain.gateway = {
+      forwardedCalls: () => [...this.#admitted.values()].flatMap((guest) => guest.forwardedCalls()),
+      refuseCalls: () => this.#upstreams.refuseCalls(),
+    }
     runtime.scope.onCancel((reason) => {
       for (const guest of this.#admitted.values()) guest.silence(reason)
     })
@@ -102,10 +104,11 @@ export class Gateway {
   }
 
   async #admit(connection: Connection, [id, token, given]: readonly unknown[]): Promise<Welcome> {
-    if (this.#admitted.size >= MAX_GATEWAY_CONNECTIONS)
-      throw new GreenroomError('GATEWAY_BUSY', `it has ${MAX_GATEWAY_CONNECTIONS} connections: try later`)
     const runtime = this.#runtime
     const account = await this.#accounts.admit(connection, id, token)
+    // Checked after the wait, because many guests may arrive at once.
+    if (this.#admitted.size >= MAX_GATEWAY_CONNECTIONS)
+      throw new GreenroomError('GATEWAY_BUSY', `it has ${MAX_GATEWAY_CONNECTIONS} connections: try later`)
     if (runtime.scope.cancelled) throw new GreenroomError('GATEWAY_BUSY', 'it is stopping: try later')
     // A guest chooses its name, and must not pass for a member.
     const name = typeof given === 'string' ? `guest ${given.slice(0, MAX_GUEST_NAME).toWellFormed()}` : 'guest'

@@ -57,7 +57,7 @@ export class GuestAccount {
     this.throwIfEnded()
     const decision = decide(this.#principal, need, Date.now())
     if (decision.allowed) return
-    const error = refusal(need, decision, (right) => `ask for a new invitation from: greenroom invite --can ${right}`)
+    const error = refusal(need, decision, (right) => adviceFor(need, right))
     recordRefusal(this.#history, guest, error)
     throw error
   }
@@ -110,4 +110,11 @@ export class GuestAccount {
     clearTimeout(this.#closing)
     this.bytes.close()
   }
+}
+
+/** Names a command that `invite` accepts. */
+function adviceFor(need: Need, quotedRight: string): string {
+  if (need === 'debug') return 'a guest cannot have it, so ask for an invitation made without --can'
+  const needsSee = need !== 'see' && !need.includes(' ')
+  return `ask for a new invitation from: greenroom invite --can ${quotedRight}${needsSee ? ' --can see' : ''}`
 }

@@ -3,8 +3,10 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { type Cancelled, LimitExceeded } from '../../node/errors/errors.ts'
 import { BroadcastRelay } from '../../rpc/callee/broadcast-relay.ts'
 import { Callee } from '../../rpc/callee/callee.ts'
+import type { Task } from '../../rpc/callee/task.ts'
 import { Link } from '../../rpc/flow/link.ts'
 import type { WindowBudget } from '../../rpc/flow/window-budget.ts'
+import { builtinId, isBuiltin } from '../../rpc/functions/builtins.ts'
 import { Stats } from '../../rpc/stats/stats.ts'
 import { MAX_UNCLAIMED_STREAMS } from '../../rpc/streams/stream-arrivals.ts'
 import { LANE_PROTOCOL } from '../../rpc/wire/protocol.ts'
@@ -13,6 +15,9 @@ import { Violations } from '../../rpc/wire/violations.ts'
 import { libp2pWire, type WireOwner } from '../../rpc/wire/wire.ts'
 import { GuestFunctions } from './guest-functions.ts'
 import type { GuestSession } from './plan-request.ts'
+
+/** `portal.invoke` calls an exposed function through one of these. */
+const INVOKES: ReadonlySet<string> = new Set([builtinId('call'), builtinId('stream')])
 
 /**
  * Serves one admitted connection with a callee of its own. That callee has no functions, descendants or tree, so frames
@@ -67,6 +72,12 @@ export class GuestConnection {
       this.#callee.acceptLane(account.bytes.meter(libp2pWire(stream, this.#owner), false), id)
     else
       this.#callee.acceptStream(account.bytes.meter(libp2pWire(stream, { ...this.#owner, link: this.#link }), true), id)
+  }
+
+  /** The unanswered calls of exposed functions. */
+  forwardedCalls(): Task[] {
+    const tasks = this.#callee.tasksOf(this.#session.account.invitation.id) ?? []
+    return tasks.filter(({ functionId }) => !isBuiltin(functionId) || INVOKES.has(functionId.split('@', 1)[0]!))
   }
 
   /** The calls that this cancel ends get no reply. The guest sees a lost connection, which it may retry. */

@@ -1,5 +1,6 @@
-import { ActorDied, InvalidArgument, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
+import { ActorDied, InvalidArgument, NotExposed, NotGranted, RemoteActorError } from '../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { shellQuote } from '../../rpc/access/decide.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import { Builtins, isBuiltin } from '../../rpc/functions/builtins.ts'
@@ -103,7 +104,7 @@ export class GuestFunctions extends Builtins {
     upstream?.end(usage)
   }
 
-  /** Rewrites the errors whose text or cause would show addresses, or what else an actor serves. */
+  /** Rewrites the errors whose text or cause would show addresses, hidden actors, or what else an actor serves. */
   #explain(task: Task, error: unknown): unknown {
     this.#session.account.throwIfEnded()
     // The guest's services may then try another member.
@@ -113,9 +114,22 @@ export class GuestFunctions extends Builtins {
       const how = `the gateway has lost it; the call ${mayHaveRun ? 'may have run' : 'was not sent'}`
       return new ActorDied(actor, how, { mayHaveRun, lost })
     }
+    if (error instanceof RemoteActorError && wasRefused(error) && error.cause instanceof NotGranted)
+      return gatewayLacks(error.cause, error.origin.name)
     if (!(error instanceof RemoteActorError && error.cause instanceof NotExposed)) return error
     const { functionName } = error.cause
     const cause = new NotExposed(functionName, `${error.origin.name} does not expose ${functionName}`)
     return new RemoteActorError(error.origin, error.path, cause, '')
   }
+}
+
+/** The guest has the right, but the actor's tree has not granted it to the gateway. */
+function gatewayLacks(refusal: NotGranted, actor: string): NotGranted {
+  if (refusal.right === undefined) return refusal
+  const right = shellQuote(refusal.right)
+  return new NotGranted(
+    refusal.right,
+    `the gateway lacks the right ${right}: ask the operator of ${actor} to run: greenroom grant ID ${right} ` +
+      "(ID is the id that 'greenroom can' prints on the gateway's machine)",
+  )
 }

@@ -1,5 +1,5 @@
 import type { SnapshotOptions } from '../../discovery/lookup/snapshot.ts'
-import { type ActorRef, InvalidArgument } from '../../node/errors/errors.ts'
+import { ActorDied, type ActorRef, InvalidArgument } from '../../node/errors/errors.ts'
 import { FRAME_NEEDS, type Need, needsOfCall } from '../../rpc/access/needs.ts'
 import { CALL_BY_ID, OPEN_CONTEXT, type Portal } from '../../rpc/caller/portal.ts'
 import { decode } from '../../rpc/codec/codec.ts'
@@ -68,6 +68,8 @@ export function planRequest(session: GuestSession, request: GuestRequest, args: 
   if (functionId === builtinId('call') || functionId === builtinId('stream')) return planInvoke(session, request, args)
   const local = localAnswer(session, request)
   if (local !== undefined) return { run: local }
+  if (upstreams.isRefusing && !isBuiltin(functionId))
+    throw new ActorDied(session.gateway, 'it is draining; the call was not sent', { mayHaveRun: false, lost: true })
   const record = view.find(to ?? { id: runtime.self.id })
   const upstream = upstreams.of(record)
   if (needs.some((need) => ACTS.has(need))) account.record(guest, functionId, { name: record.name, id: record.peerId })

@@ -56,6 +56,7 @@ export class Upstream {
 export class Upstreams {
   /** Changes with the registry, and so tells when to repeat a look-up. */
   version = 0
+  isRefusing = false
   readonly #runtime: ActorRuntime
   readonly #byId = new Map<string, Upstream>()
 
@@ -68,6 +69,12 @@ export class Upstreams {
         if (event.type === 'down') this.#byId.delete(event.record.peerId)
       }),
     )
+  }
+
+  /** Refuses further calls of exposed functions, as the last step of the gateway's own drain. */
+  refuseCalls(): void {
+    this.isRefusing = true
+    this.version += 1
   }
 
   of(record: ActorRecord): Upstream {

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { openMesh } from '../../discovery/admission/mesh-files.ts'
-import { secretHere } from '../../discovery/admission/stored-mesh.ts'
+import { onlyAGuest, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import { type ActorRef, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { HistoryWriter } from '../../node/history/history-writer.ts'
@@ -11,6 +11,7 @@ import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
 import { type Outcome, settled } from '../../rpc/callee/broadcast-relay.ts'
 import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
 import { historyIn } from '../history/store/history-files.ts'
+import { guestInvitationOf, readJoinTarget } from '../joining/find-seeds.ts'
 import { mapConcurrently } from '../observe/map-concurrently.ts'
 import type { MeshObserver } from '../observe/mesh-observer.ts'
 import { observeMesh, runtimeHere } from '../observe/observe-mesh.ts'
@@ -34,16 +35,20 @@ export interface GrantSession {
 
 export async function openSession(named: string | undefined): Promise<GrantSession> {
   const here = runtimeHere()
+  if (named === undefined && here?.gatewayLink !== undefined)
+    throw onlyAGuest(here.gatewayLink.invitation.mesh, 'managing grants')
   const mesh = named ?? here?.options.mesh ?? readEnv('GREENROOM_MESH')
   if (mesh === undefined) throw new InvalidArgument("grants need a named mesh: pass 'mesh', or set GREENROOM_MESH")
   const runtime = here?.options.mesh === mesh ? here : undefined
   let files = runtime?.options.files
   if (files === undefined) {
     // Opening an unknown mesh would found it.
-    if ((await secretHere(mesh)) === undefined)
+    if ((await secretHere(mesh)) === undefined) {
+      if ((await guestInvitationOf(readJoinTarget(mesh))) !== undefined) throw onlyAGuest(mesh, 'managing grants')
       throw new InvalidArgument(
         `grants need a named mesh, and this machine is not a member of '${mesh}': join it, or name another mesh`,
       )
+    }
     files = await openMesh(mesh)
     await files.rendezvous.close()
   }

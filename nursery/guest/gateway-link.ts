@@ -14,11 +14,9 @@ import { type Rpc, startRpc } from '../../rpc/rpc.ts'
 import type { Stats } from '../../rpc/stats/stats.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
 import { libp2pWire } from '../../rpc/wire/wire.ts'
+import { GATEWAY_PROBE_MS } from '../gateway/limits.ts'
 import { callerThrough } from './guest-caller.ts'
 import { covers, type Right } from '../../rpc/access/rights.ts'
-
-/** A guest has no failure detector. It probes its gateway this often, and waits this long for the answer. */
-export const GATEWAY_PROBE_MS = 30_000
 
 /** A guest's connection to its gateway. After a loss, the next call dials again. */
 export interface GatewayLink {

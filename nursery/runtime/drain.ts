@@ -6,6 +6,7 @@ import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/can
 import { now } from '../../node/scopes/clock.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
+import type { Task } from '../../rpc/callee/task.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { ActorProcess } from '../process/actor-process.ts'
@@ -28,6 +29,8 @@ const POLL_MS = 10
 export class Drain {
   /** Added by services and the gateway. Each stops calling a draining member, and resolves when its calls have ended. */
   readonly onMemberDraining = new Set<(peer: string) => Promise<void>>()
+  /** Set by a gateway. The calls that it forwards for guests count as this actor's own. */
+  gateway: { forwardedCalls(): Task[]; refuseCalls(): void } | undefined
   readonly #discovery: Discovery
   readonly #rpc: Rpc
   readonly #children: Children
@@ -83,6 +86,7 @@ export class Drain {
   run(askedMs?: number): Promise<boolean> {
     return (this.#running ??= this.prepare(askedMs).then(async (isComplete) => {
       this.#rpc.refuseCalls()
+      this.gateway?.refuseCalls()
       return (await this.#finishCalls(this.#leftMs, [])) && isComplete
     }))
   }
@@ -101,6 +105,7 @@ export class Drain {
     this.#leftMs = Math.max(0, deadline + heldMs(SHUTDOWN) - now())
     if (!isComplete && !this.#discovery.scope.cancelled) {
       const running = [...new Set(this.#rpc.activeCalls().served.map(({ functionId }) => functionId))]
+      if (this.gateway?.forwardedCalls().length) running.push('calls of guests')
       const what = running.length === 0 ? 'a caller has not answered' : `still running: ${running.join(', ')}`
       areaLog('nursery').warn(`the drain time of ${ms} ms is over (drainMs extends it); ${what}`)
     }
@@ -110,7 +115,10 @@ export class Drain {
 
   async #finishCalls(ms: number, callers: readonly string[]): Promise<boolean> {
     const begun = performance.now()
-    const isDone = (): boolean => this.#rpc.activeCalls().served.every(({ since }) => since > begun)
+    const forwarded = new Set(this.gateway?.forwardedCalls())
+    const isDone = (): boolean =>
+      this.#rpc.activeCalls().served.every(({ since }) => since > begun) &&
+      !this.gateway?.forwardedCalls().some((call) => forwarded.has(call))
     return await this.#within(ms, 'draining its calls', async () => {
       // A caller that cannot be reached sends no more calls either.
       await Promise.allSettled(callers.map(async (id) => await this.#notify(id)))

@@ -2,6 +2,7 @@ import { readOptions } from '../../node/input/read-options.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { openNursery } from '../../nursery/nursery.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { loadPlacement } from '../../nursery/spawn.ts'
 import { CALL_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
 import { poolMap } from './pool-map.ts'
@@ -17,6 +18,7 @@ export async function runPool<T>(options: PoolOptions, body: (pool: Pool) => T |
   const settings = poolSettings(options, runtime)
   // The nursery ties the pool to its actor, whatever scope the caller is in.
   return await openNursery(async function pool() {
+    if (settings.on !== undefined) await loadPlacement(runtime)
     const scope = new CancelScope(currentScope())
     const scheduler = new Scheduler(runtime, settings, scope)
     const unregister = runtime.patterns.add(() => scheduler.figures)

@@ -418,7 +418,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   /** Returns the function id to send. @throws NotGranted if this portal does not allow the call */
   #authorise(functionId: string, args: readonly unknown[]): string {
     if (!this.#caller.canLend && args.some(isPortal))
-      throw new InvalidArgument('only a member can lend a portal: make the call inside run() or after joinMesh()')
+      throw new InvalidArgument('only a member can lend a portal: a guest or an observer must send a name instead')
     if (this.#restriction === undefined) return functionId
     const { loan } = this.#restriction
     if (loan?.life.cancelled === true) throw loanOverError()

@@ -12,8 +12,10 @@ import {
   invite,
   type InviteOptions,
   joinMesh,
+  listGrants,
   observeMesh,
   openNursery,
+  openPool,
   service,
   topic,
   waitForActor,
@@ -23,7 +25,7 @@ import { encodeGuestInvitation, readGuestInvitation } from '../../../rpc/guest/g
 import { failureOf } from '../../support/failure-of.ts'
 import type { Program } from '../../support/program.ts'
 import { makeRuntimeDir, type RuntimeDir } from '../../support/runtime-dir.ts'
-import { askShop, count, doubler, echo, hang, price, sum } from './fixtures/shop.ts'
+import { askShop, count, doubler, echo, hang, price, shop as shopModule, sum } from './fixtures/shop.ts'
 import { open } from './fixtures/vault.ts'
 import { joinAsGuest, startOffice, untilRunning } from './support.ts'
 
@@ -137,6 +139,21 @@ test('no other kind of request gets round the rights', async () => {
   await expect(claim('till')).rejects.toMatchObject({ code: 'ONLY_A_GUEST' })
 })
 
+test('a guest is given only advice that it can follow', async () => {
+  await using _guest = await joinAsGuest('call shop#price')
+  const shop = await waitForActor('shop')
+  await expect(shop.stats()).rejects.toThrow(/invite --can 'see'$/)
+  await expect(shop.cancelActor()).rejects.toThrow(/invite --can 'end' --can see$/)
+  await expect(shop.call('greenroom#debug')).rejects.toThrow(/a guest cannot have it/)
+  const placed = { modules: [shopModule], on: 'office' }
+  for (const attempt of [
+    () => listGrants(),
+    () => openNursery((nursery) => nursery.startActor('placed', placed)),
+    () => openPool(placed, () => {}),
+  ])
+    await expect(attempt()).rejects.toMatchObject({ code: 'ONLY_A_GUEST' })
+})
+
 test('a guest publishes and subscribes, over WebSocket too', async () => {
   const both = readGuestInvitation(await invite('market', { can: 'publish prices, subscribe prices' }))
   const addresses = both.addresses.filter((address) => address.includes('/ws/'))
@@ -192,7 +209,11 @@ test('a guest machine stores only its invitation, and cannot act as a member', a
   await expect(acceptInvitation(invitation)).rejects.toMatchObject({ code: 'MESH_NAME_IN_USE' })
   using _machine = makeRuntimeDir()
   expect(await acceptInvitation(`Hello!\n"${invitation}"`)).toMatchObject({ guest: { can: ['call shop#price'] } })
-  for (const attempt of [() => invite('market'), () => joinMesh({ mesh: 'market', allowSpawn: true })])
+  for (const attempt of [
+    () => invite('market'),
+    () => listGrants({ mesh: 'market' }),
+    () => joinMesh({ mesh: 'market', allowSpawn: true }),
+  ])
     await expect(attempt()).rejects.toMatchObject({ code: 'ONLY_A_GUEST' })
   await using _guest = await joinMesh({ mesh: 'market' })
   expect(await askShop(1)).toBe(3)

@@ -7,15 +7,19 @@ import {
   acceptInvitation,
   findActors,
   invite,
+  issueGrant,
   joinMesh,
   listGrants,
+  machineId,
   observeMesh,
+  openNursery,
   readHistory,
   revokeGrant,
   service,
   topic,
   waitForActor,
 } from '../../../index.ts'
+import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { encodeGuestInvitation, readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
 import { greenroom, greenroomWith, type Ran, startGreenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -117,6 +121,9 @@ test('invitations and revocations survive a rotation and a restart, and the gues
   await first[Symbol.asyncDispose]()
   await expect(subscription.next()).rejects.toMatchObject({ code: 'ACTOR_DIED' })
   await expect(before.run(price, 1)).rejects.toMatchObject({ code: 'ACTOR_DIED' })
+  const { code, stderr } = await greenroomWith({ GREENROOM_JOIN: revoked }, 'actors', '--mesh', 'market')
+  expect([code, stderr]).toEqual([3, expect.stringContaining("the gateway of mesh 'market' does not answer")])
+  expect(stderr).not.toContain('greenroom up')
 
   await using _second = await startOffice(addresses[0]!.replace(/\/p2p\/.*/, ''))
   expect(await (await waitForActor('shop')).run(price, 2)).toBe(6)
@@ -145,6 +152,55 @@ test("a guest's service calls lose nothing while a member drains", LONG, async (
     stop.abort()
     await load
   }
+})
+
+test("a gateway's drain waits for forwarded calls, and then refuses new ones", LONG, async () => {
+  await using _office = await startOffice()
+  await using _gateway = await joinMesh({ ...MARKET, gateway: '127.0.0.1:0' })
+  await waitForActor('shop')
+  await using guest = await observeMesh({ join: await invite('market', { can: 'call shop#*, subscribe prices' }) })
+  const shop = guest.portal((await guest.members())[0]!)
+  // A subscription never ends, so it must not hold the drain up.
+  await using subscription = shop.stream('greenroom#subscribe', 'prices')
+  await subscription.next()
+  const stop = new AbortController()
+  const early = failureOf(shop.with({ signal: stop.signal }).invoke('shop#hang'), 60_000)
+  await untilRunning(1)
+  let isDrained = false
+  const drained = currentRuntime()
+    .drain.run(120_000)
+    .finally(() => (isDrained = true))
+  await using late = await shop.openContext(doubler, '')
+  expect(await shop.run(price, 1)).toBe(3)
+  stop.abort('enough')
+  expect(await early).toBe('enough')
+  const refusal = await eventually('a refusal', () =>
+    shop.run(price, 1).then(
+      () => undefined,
+      (error: unknown) => error,
+    ),
+  )
+  expect(refusal).toMatchObject({ code: 'ACTOR_DIED', mayHaveRun: false })
+  expect(isDrained).toBe(false)
+  late.stream().end()
+  expect([await late.result(), await drained]).toEqual(['done', true])
+})
+
+test('a gateway that lacks a grant says so, without naming hidden actors', LONG, async () => {
+  await using _office = await startOffice('127.0.0.1:0')
+  await using _root = await joinMesh({ ...MARKET, name: 'hidden', grants: 'required' })
+  await using guest = await observeMesh({ join: await invite('market', { can: 'call shop#price' }) })
+  await openNursery(async (nursery) => {
+    const { id } = await nursery.startActor('till', { modules: [shopModule] })
+    const member = await eventually('it is seen', async () => (await guest.members()).find((one) => one.id === id))
+    const till = guest.portal(member!)
+    const refusal = String(await failureOf(till.run(price, 1)))
+    expect(refusal).toContain("the gateway lacks the right 'call shop#price'")
+    expect(refusal).not.toMatch(/hidden|12D3/)
+    await issueGrant({ to: await machineId(), can: 'call shop#price' })
+    expect(await eventually('the grant is shown', () => till.run(price, 1).catch(() => undefined))).toBe(3)
+    nursery.cancel()
+  })
 })
 
 test('the commands serve a guest machine', LONG, async () => {
