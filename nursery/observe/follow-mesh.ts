@@ -250,7 +250,8 @@ class MeshFollower {
     for (let past = recent; this.#live.has(root.id); past = 0) {
       try {
         let first = true
-        for await (const batch of this.#observe(root, { ...request, recent: past })) {
+        // A root that restarts with its identity may have new addresses.
+        for await (const batch of this.#observe(this.#live.get(root.id)!, { ...request, recent: past })) {
           if (first && this.#recalling !== undefined) this.#recall(root.id, batch)
           else for (const item of batch) this.#take(root, item)
           first = false
