@@ -2,7 +2,7 @@ import { explainActor, GreenroomError } from '../../index.ts'
 import { showHistoryGap } from '../output/show-entry.ts'
 import { refOf } from './actor-rows.ts'
 import type { Ref, TimelineRow, Why } from './messages.ts'
-import { entryRow } from './timeline-rows.ts'
+import { entryRow, refersTo } from './timeline-rows.ts'
 
 const HOW_TO_RECORD = "causes need a history, which 'greenroom up' and programs with history: true record"
 
@@ -17,11 +17,12 @@ export async function explainEnd(
   given: string,
 ): Promise<Why> {
   const recorded = mesh === undefined ? undefined : await fromHistory(mesh, given)
-  const chain = events.filter(({ ended }) => ended === given).reverse()
+  // Of several actors with the given name, the last to end.
+  const named = events
+    .flatMap(({ parts, ended }) => parts.filter((part): part is Ref => refersTo(part, given) && part.id === ended))
+    .at(-1)
+  const chain = events.filter(({ ended }) => ended === (named?.id ?? given)).reverse()
   if (recorded !== undefined && (recorded.state !== 'unknown' || chain.length === 0)) return recorded
-  const named = chain
-    .flatMap(({ parts }) => parts)
-    .find((part): part is Ref => typeof part !== 'string' && part.id === given)
   const actor = named ?? refOf({ name: given, id: given })
   return { actor, state: chain.length > 0 ? 'ended' : 'unknown', chain, complete: false, gaps: [HOW_TO_RECORD] }
 }

@@ -2,7 +2,7 @@ import { readHistory } from '../../index.ts'
 import { MAX_MODEL_EVENTS } from '../model/mesh-model.ts'
 import { showHistoryGap } from '../output/show-entry.ts'
 import type { Timeline, TimelineQuery, TimelineRow } from './messages.ts'
-import { entryRow } from './timeline-rows.ts'
+import { entryRow, refersTo } from './timeline-rows.ts'
 
 /** Rows on one page of the timeline. */
 const PAGE_ROWS = 100
@@ -37,7 +37,7 @@ export async function readTimeline(
     if (!isOff || !collector.isEmpty) return collector.result(false, gaps)
   }
   for (const row of events) {
-    const isAbout = actor === undefined || row.parts.some((part) => typeof part !== 'string' && part.id === actor)
+    const isAbout = actor === undefined || row.parts.some((part) => refersTo(part, actor))
     if (row.at >= since && isAbout) collector.add(row)
   }
   return collector.result(true, [...gaps, `these are live events, of which at most ${MAX_MODEL_EVENTS} are kept`])

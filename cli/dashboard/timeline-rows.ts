@@ -53,6 +53,11 @@ export function eventRow(event: MeshEvent, repeat: Repeat | undefined): Timeline
   return repeat === undefined ? row : { ...row, parts: [...row.parts, ` (${repeat.times} times)`] }
 }
 
+/** Whether a part of a row links to the actor with this id or name. */
+export function refersTo(part: string | Ref, given: string): part is Ref {
+  return typeof part !== 'string' && (part.id === given || part.name === given)
+}
+
 /** The most frequent events are shorter than in the terminal, to fit beside the map. */
 function sentenceOf(event: MeshEvent): string {
   if (event.type === 'down' && event.why === 'subtree') return `${showRef(event.actor)} ended with its parent`

@@ -54,7 +54,8 @@ export const departedHosts = computed(() => {
 export const openedId = computed(() => {
   const given = route.value.view === 'actor' ? route.value.choices['id'] : undefined
   if (!given || actors.value.has(given)) return given || undefined
-  return [...actors.value.values()].find(({ name }) => name === given)?.id ?? given
+  const isNamed = ({ name }: ActorRow): boolean => name === given
+  return ([...actors.value.values()].find(isNamed) ?? departed.value.findLast(isNamed))?.id ?? given
 })
 
 export function applyUpdate(update: Update): void {

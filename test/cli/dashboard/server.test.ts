@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { explainEnd } from '../../../cli/dashboard/explain-end.ts'
 import { MAX_PAGE_LOG_LINES, type TimelineRow } from '../../../cli/dashboard/messages.ts'
 import { readDashboardAddress } from '../../../cli/dashboard/read-address.ts'
 import { readTimeline } from '../../../cli/dashboard/read-timeline.ts'
@@ -127,6 +128,19 @@ test('the pages of a timeline hold every matching row once', async () => {
     read.push(...page.rows)
   }
   expect(read).toEqual(rows.filter(({ tone }) => tone === 'bad').reverse())
+})
+
+test('live events are found by the name of an actor as well as by its id', async () => {
+  const rows = ['cart', 'cart', 'till'].map((name, at): TimelineRow => {
+    return { id: `${at}`, at, type: 'ended', tone: 'dim', parts: [{ name, id: `id-${at}` }], ended: `id-${at}` }
+  })
+  for (const given of ['cart', 'id-1'])
+    expect(await explainEnd(undefined, rows, given)).toMatchObject({
+      actor: { name: 'cart', id: 'id-1' },
+      state: 'ended',
+      chain: [rows[1]],
+    })
+  expect((await readTimeline(undefined, rows, { actor: 'cart' })).rows).toEqual([rows[1], rows[0]])
 })
 
 test('vitals count the traffic with each other tree', async () => {

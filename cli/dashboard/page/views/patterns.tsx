@@ -29,7 +29,11 @@ interface Pattern {
 const KINDS = {
   pool: { unit: 'tasks/s', user: 'Owner', fields: ['workers', 'running', 'queued', 'failed', 'retried', 'replaced'] },
   service: { unit: 'calls/s', user: 'Caller', fields: ['running', 'queued', 'failed', 'retried', 'avoided'] },
-  topic: { unit: 'messages/s', user: 'Actor', fields: ['subscribers', 'published', 'delivered', 'queued', 'lost'] },
+  topic: {
+    unit: 'published + delivered/s',
+    user: 'Actor',
+    fields: ['subscribers', 'published', 'delivered', 'queued', 'lost'],
+  },
 } as const
 const FAILURES = new Set(['failed', 'lost', 'avoided'])
 
