@@ -101,7 +101,8 @@ export class CopySender {
         if (after !== undefined && batches.length === 0) peer.version = version
         else {
           peer.reply = await this.#request(peer, after ?? '', batches)
-          if (peer.reply.head === undefined || peer.reply.head === after) return
+          if (peer.reply === undefined) peer.retryAt = Infinity
+          if (peer.reply?.head === undefined || peer.reply.head === after) return
           const last = splitBatches(batches).at(-1)
           if (last !== undefined && headOf(last) === peer.reply.head) peer.taken = peer.reply.head
         }
@@ -112,10 +113,13 @@ export class CopySender {
     }
   }
 
-  async #request({ record }: Peer, after: string, batches: Buffer): Promise<CopyReply> {
+  /** Undefined if the root keeps no history. */
+  async #request({ record }: Peer, after: string, batches: Buffer): Promise<CopyReply | undefined> {
     const portal = this.#runtime.rpc.portal(targetOf(record))
     const call = (): Promise<unknown> => portal.call(builtinId('historyCopy'), this.#log.id, after, batches)
-    const { keeper, head } = (await failAfterLoopTime(REQUEST_TIMEOUT_MS, call)) as Record<string, unknown>
+    const reply = await failAfterLoopTime(REQUEST_TIMEOUT_MS, call)
+    if (reply === null) return undefined
+    const { keeper, head } = reply as Record<string, unknown>
     return { keeper: String(keeper), head: typeof head === 'string' ? head : undefined }
   }
 

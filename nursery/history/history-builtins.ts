@@ -7,7 +7,7 @@ export type HistoryBuiltins = Pick<BuiltinTable, 'historyList' | 'historyRead' |
 /** The history extension puts its root's implementations here. */
 export const historyServers = new WeakMap<ActorRuntime, HistoryBuiltins>()
 
-/** The built-in functions of the history. They throw `NO_HISTORY` except in a root that keeps one. */
+/** The built-in functions of the history. Reads throw `NO_HISTORY` except in a root that keeps one. */
 export function historyBuiltins(runtime: ActorRuntime): HistoryBuiltins {
   const refuse = (): never => {
     throw new GreenroomError('NO_HISTORY', `${runtime.self.name} is not a root with the option history: true`)
@@ -17,7 +17,8 @@ export function historyBuiltins(runtime: ActorRuntime): HistoryBuiltins {
       historyList: refuse,
       historyRead: refuse,
       historyBytes: refuse,
-      historyCopy: refuse,
+      // Every new root is asked, and an error would show as a failed call in the sender's figures.
+      historyCopy: () => null,
     }
   )
 }

@@ -1,7 +1,15 @@
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { acceptInvitation, explainActor, joinMesh, members, openNursery, verifyHistory } from '../../../index.ts'
+import {
+  acceptInvitation,
+  currentActor,
+  explainActor,
+  joinMesh,
+  members,
+  openNursery,
+  verifyHistory,
+} from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -31,8 +39,8 @@ async function up(host: Machine, name: string, ...args: string[]): Promise<Progr
 }
 
 /** Starts the first host, and lets this process join its mesh. */
-async function found(host: Machine): Promise<{ peer: Program; invitation: string }> {
-  const peer = await up(host, 'berlin')
+async function found(host: Machine, ...args: string[]): Promise<{ peer: Program; invitation: string }> {
+  const peer = await up(host, 'berlin', ...args)
   const address = (await peer.waitForLine('/ip4/127.0.0.1/')).trim()
   const invitation = await host.run('invite', '--address', address, '--uses', '5')
   await acceptInvitation(invitation)
@@ -176,3 +184,14 @@ test(
     await stop(peer)
   },
 )
+
+test('offering a copy to a root without history is not a failed call', LONG, async () => {
+  const { peer } = await found(machine('berlin'), '--no-history')
+  {
+    await using _ = await joinMesh({ ...STUDIO, history: true })
+    const made = () => currentActor().stats().made
+    await eventually('the offer is answered', () => made().succeeded + made().failed > 0, 30_000)
+    expect(made().failed).toBe(0)
+  }
+  await stop(peer)
+})
