@@ -2,7 +2,7 @@ import { type HistorySourceOptions, readHistory, verifyHistory } from '../../ind
 import { EXIT } from '../exit-code.ts'
 import { type MeshCommandOptions, withMeshName } from '../mesh/with-mesh.ts'
 import type { Output } from '../output/output.ts'
-import { showEntry, showHistoryGap } from '../output/show-entry.ts'
+import { ENTRY_TYPES, showEntry, showHistoryGap } from '../output/show-entry.ts'
 import { shortId, visible } from '../output/text.ts'
 
 export interface HistoryCommandOptions extends MeshCommandOptions {
@@ -20,9 +20,14 @@ export async function history(options: HistoryCommandOptions): Promise<number> {
   const { since, actor: actors, type: types, follow, timeout: timeoutMs } = options
   return await withMeshName(options, async (mesh, output) => {
     if (options.verify === true) return await verify({ mesh, timeoutMs }, output)
+    // An unknown name is no error, because programs name their own entries.
+    const unknown = new Set(types?.filter((type) => !ENTRY_TYPES.includes(type)))
+    // With --follow, the loop below does not end.
+    if (follow === true) noteUnknown(unknown, output)
     let isEmpty = true
     for await (const item of readHistory({ mesh, timeoutMs, since, actors, types, follow })) {
       isEmpty &&= 'missing' in item
+      if (!('missing' in item)) unknown.delete(item.type === 'custom' ? (item.what ?? '') : item.type)
       if (output.json) await output.item(item)
       else if ('missing' in item) output.note(`missing: ${showHistoryGap(item)}`)
       else await output.line(showEntry(item))
@@ -30,8 +35,17 @@ export async function history(options: HistoryCommandOptions): Promise<number> {
     const isFiltered = (since ?? actors ?? types) !== undefined
     if (isEmpty && !output.json)
       output.note(isFiltered ? `no entry of mesh '${mesh}' matches` : `mesh '${mesh}' has no entries: ${HOW_TO_RECORD}`)
+    if (follow !== true) noteUnknown(unknown, output)
     return EXIT.done
   })
+}
+
+function noteUnknown(names: ReadonlySet<string>, output: Output): void {
+  if (names.size === 0 || output.json) return
+  const given = Array.from(names, (name) => `'${visible(name)}'`).join(' or ')
+  output.note(
+    `no built-in type is called ${given}: --type takes ${ENTRY_TYPES.join(', ')}, or a name given to recordHistory`,
+  )
 }
 
 async function verify(source: HistorySourceOptions, output: Output): Promise<number> {

@@ -1,6 +1,39 @@
 import type { ActorRef, HistoryEntry, HistoryGap } from '../../index.ts'
 import { showMs, showRef, showTime, visible } from './text.ts'
 
+/** The entry types that this release writes. */
+export const ENTRY_TYPES: readonly string[] = [
+  'started',
+  'spawned',
+  'cancel',
+  'stopping',
+  'forced',
+  'lost',
+  'ended',
+  'restarting',
+  'error',
+  'act',
+  'up',
+  'down',
+  'suspected',
+  'refuted',
+  'accused',
+  'conflict',
+  'stands',
+  'arbiter',
+  'claimed',
+  'claimLost',
+  'granted',
+  'revoked',
+  'refused',
+  'guest',
+  'banned',
+  'unbanned',
+  'rotated',
+  'custom',
+  'gap',
+]
+
 const OUTCOMES = new Map([
   ['done', 'was done'],
   ['cancelled', 'was cancelled'],

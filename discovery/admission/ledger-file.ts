@@ -11,7 +11,7 @@ const VERSION = 1
 
 /** Reads the ledger of a mesh; undefined when there is none. @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE` */
 export async function readLedger(path: string, mesh: string): Promise<Ledger | undefined> {
-  const bytes = await readPrivateFile(path, MAX_LEDGER_FILE_BYTES)
+  const bytes = await readPrivateFile(path, MAX_LEDGER_FILE_BYTES, { holdsMeshSecret: true })
   if (bytes === undefined) return undefined
   try {
     return new Ledger(mesh, contentOf(JSON.parse(decodeText(bytes, path)), mesh))

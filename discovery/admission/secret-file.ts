@@ -21,7 +21,7 @@ export async function readGivenSecret(): Promise<Uint8Array | undefined> {
 export async function readRuntimeSecret(directory: string): Promise<Uint8Array | undefined> {
   const path = join(directory, 'secret')
   if ((await kindOf(path)) === 'mounted') return await readMounted(path)
-  const bytes = await readPrivateFile(path, MAX_SECRET_FILE_BYTES)
+  const bytes = await readPrivateFile(path, MAX_SECRET_FILE_BYTES, { holdsMeshSecret: true })
   return bytes === undefined ? undefined : decode(bytes, path)
 }
 
@@ -35,7 +35,7 @@ export async function createRuntimeSecret(directory: string, secret: Uint8Array)
 export async function updateRuntimeSecret(directory: string, secret: Uint8Array): Promise<void> {
   const path = join(directory, 'secret')
   if ((await kindOf(path)) !== 'own') return
-  const stored = await readPrivateFile(path, MAX_SECRET_FILE_BYTES)
+  const stored = await readPrivateFile(path, MAX_SECRET_FILE_BYTES, { holdsMeshSecret: true })
   if (stored !== undefined && !Buffer.from(stored).equals(secret)) await replacePrivateFile(path, secret)
 }
 

@@ -42,7 +42,7 @@ export async function readMembership(
   mesh: string,
   paths: MeshPaths = meshPaths(mesh),
 ): Promise<Membership | undefined> {
-  const bytes = await readPrivateFile(paths.membership, MAX_MEMBERSHIP_BYTES)
+  const bytes = await readPrivateFile(paths.membership, MAX_MEMBERSHIP_BYTES, { holdsMeshSecret: true })
   if (bytes === undefined) return await readFormerFile(paths)
   const membership = decode(bytes)
   if (membership !== undefined) return membership

@@ -59,7 +59,11 @@ export async function namesIn(directory: string): Promise<string[]> {
  *
  * @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE`
  */
-export async function readPrivateFile(path: string, mostBytes: number): Promise<Uint8Array | undefined> {
+export async function readPrivateFile(
+  path: string,
+  mostBytes: number,
+  { holdsMeshSecret = false }: { holdsMeshSecret?: boolean } = {},
+): Promise<Uint8Array | undefined> {
   const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(
     (error: unknown) => {
       if (codeOf(error) === 'ENOENT') return undefined
@@ -75,7 +79,7 @@ export async function readPrivateFile(path: string, mostBytes: number): Promise<
     if (othersMay('use', stat)) {
       throw unsafe(
         `${path} has mode ${showMode(stat.mode)}, so other users may have read it`,
-        `run chmod 600 ${path}, and 'greenroom rotate' if the secret may have leaked`,
+        `run chmod 600 ${path}${holdsMeshSecret ? ", and 'greenroom rotate' if the secret may have leaked" : ''}`,
       )
     }
     if (stat.size > mostBytes) {
@@ -203,10 +207,10 @@ function showMode(mode: number): string {
 }
 
 function unsafe(what: string, todo: string): GreenroomError {
-  return new GreenroomError('RENDEZVOUS_UNSAFE', `the rendezvous is not safe: ${what}; ${todo}`)
+  return new GreenroomError('RENDEZVOUS_UNSAFE', `${what}; ${todo}`)
 }
 
 function unusable(what: string, cause: unknown, todo: string): GreenroomError {
   const why = cause === undefined ? '' : ` (${describeError(cause)})`
-  return new GreenroomError('RENDEZVOUS_UNUSABLE', `the rendezvous cannot be used: ${what}${why}; ${todo}`, { cause })
+  return new GreenroomError('RENDEZVOUS_UNUSABLE', `${what}${why}; ${todo}`, { cause })
 }

@@ -145,7 +145,7 @@ describe('the secret', () => {
     await writeFile(file, new Uint8Array(33))
     await expect(open()).rejects.toThrow(/33 bytes instead of 32/)
     await chmod(file, 0o644)
-    await expect(open()).rejects.toThrow(/mode 0644, so other users may have read it; run chmod 600/)
+    await expect(open()).rejects.toThrow(/mode 0644, so other users may have read it; run chmod 600.*greenroom rotate/)
   })
 })
 

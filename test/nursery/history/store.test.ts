@@ -1,8 +1,9 @@
-import { appendFileSync, cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { appendFileSync, chmodSync, cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { ENTRY_TYPES } from '../../../cli/output/show-entry.ts'
 import { explainActor, verifyHistory } from '../../../index.ts'
 import { HybridClock, MAX_CLOCK_LEAD_MS, stampOf, timeOf } from '../../../node/history/hybrid-clock.ts'
 import { appendToSpool, MAX_SPOOL_BYTES } from '../../../node/history/spool.ts'
@@ -10,6 +11,7 @@ import { historyDirectory } from '../../../nursery/history/store/history-files.t
 import { keepCopy } from '../../../nursery/history/store/keep-copy.ts'
 import { sealSpool } from '../../../nursery/history/store/seal-spool.ts'
 import { SEGMENT_BYTES, SegmentLog, sizeOf } from '../../../nursery/history/store/segment-log.ts'
+import { greenroom } from '../../cli/support/greenroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { openStore, readAll, STUDIO, type TestStore } from './support.ts'
 
@@ -167,4 +169,29 @@ test('a clock that is far ahead drags no other along', () => {
   const clock = new HybridClock()
   clock.observe(stampOf(1_001 + MAX_CLOCK_LEAD_MS), 1_000)
   expect(timeOf(clock.next(1_000))).toBe(1_000)
+})
+
+test('a key that others can read is refused, with advice about that file alone', async () => {
+  const key = join((await openStore()).writer.directory, 'key')
+  chmodSync(key, 0o644)
+  await expect(openStore()).rejects.toMatchObject({
+    message: `${key} has mode 0644, so other users may have read it; run chmod 600 ${key}`,
+  })
+})
+
+test('history --type lists the documented types when a name is neither a type nor recorded', async () => {
+  await (await openStore()).add('deploy')
+  const { code, stdout, stderr } = await greenroom('history', '--mesh', 'studio', '--type', 'deploy,exit,ended')
+  expect({ code, stdout }).toEqual({ code: 0, stdout: expect.stringContaining('recorded deploy') })
+  expect(stderr).toContain(`no built-in type is called 'exit': --type takes ${ENTRY_TYPES.join(', ')}`)
+  const guide = readFileSync(new URL('../../../docs/history-format.md', import.meta.url), 'utf8')
+  const table = /^\| `type` \| Meaning.*\n((?:\|.*\n)+)/im.exec(guide)![1]!
+  expect(
+    new Set(
+      table
+        .match(/^\|[^|]+/gm)!
+        .join()
+        .match(/\w+/g),
+    ),
+  ).toEqual(new Set(ENTRY_TYPES))
 })
