@@ -27,6 +27,7 @@ export interface NngOptions extends MeshChoice {
   readonly timeout?: number
   readonly name: string
   readonly profile?: ProfileName
+  readonly history?: boolean
   readonly json?: boolean
 }
 
@@ -46,8 +47,13 @@ export async function nng(options: NngOptions): Promise<void> {
     const why = `this machine is not in mesh '${mesh}': run 'greenroom up --mesh ${mesh}' or 'greenroom join <invitation>'`
     throw new CommandError('NOBODY_THERE', EXIT.unreachable, why, { mesh })
   }
-  const { name, profile } = options
-  await run(async () => await serve(plan, options), { mesh, name, ...(profile === undefined ? {} : { profile }) })
+  const { name, profile, history = false } = options
+  await run(async () => await serve(plan, options), {
+    mesh,
+    name,
+    history,
+    ...(profile === undefined ? {} : { profile }),
+  })
 }
 
 async function serve(

@@ -17,6 +17,7 @@ export function declareNng(declaration: Declaration): void {
     .addOption(new Option('--format <format>', 'encoding for --pub').choices(['json', 'msgpack']).default('json'))
     .option('--timeout <time>', 'time limit of each call; default 10m', readTimeout)
     .option('--name <name>', 'actor name of the bridge', 'nng')
+    .option('--history', "records history, as 'greenroom up' does")
     .addOption(
       new Option('--profile <profile>', "network type; default that of 'greenroom up'").choices(Object.keys(profiles)),
     )

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest'
 import { MAX_NNG_REMEMBERED, MAX_NNG_REPLY_BYTES, NNG_REMEMBER_MS } from '../../../cli/nng/limits.ts'
 import { readLocalEndpoint } from '../../../cli/nng/local-endpoint.ts'
 import { ReplyCache } from '../../../cli/nng/reply-cache.ts'
-import { issueGrant, machineId, run, topic } from '../../../index.ts'
+import { issueGrant, machineId, readHistory, run, topic } from '../../../index.ts'
 import { hasLibnng, startForwarder } from '../../node/network/transports/support/forwarder.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -238,6 +238,14 @@ test('a subscriber that does not read misses messages, and delays no other', asy
     slow.resume()
     expect(await bridge.program.waitForLine('a slow subscriber')).toMatch(/has missed \d+ messages/)
   })
+})
+
+test('with --history, the bridge records its start and end', async () => {
+  await inShop(async () => {
+    await using _ = await startBridge('--rep', TCP, '--can', 'call shop#*', '--history')
+  })
+  const items = await Array.fromAsync(readHistory({ mesh: 'market', actors: ['nng'], types: ['started', 'ended'] }))
+  expect(items.filter((item) => 'type' in item)).toMatchObject([{ type: 'started' }, { type: 'ended' }])
 })
 
 test('the reply cache drops replies before it forgets that their requests ran', () => {
