@@ -36,6 +36,7 @@ export const LONG_TESTS = [
   'patterns/{topic/faults,operators/libraries}',
   'cli/commands/topic',
   'cli/dashboard/page',
+  'nursery/observe/follow-mesh',
   'rpc/codec/released-codec',
   'cli/{command,commands/completion,commands/membership}',
   'nursery/history/{why,hosts,durability}',
