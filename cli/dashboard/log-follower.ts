@@ -14,11 +14,13 @@ const RETRY_MS = 5_000
 export class LogFollower {
   readonly #onChange: () => void
   readonly #switched = new Wakeup()
+  readonly #rootOf: (actor: string) => string | undefined
   #observer: MeshObserver | undefined
   #actor: string | undefined
   #unsent: { actor: string; reset: boolean; lines: LogRow[]; skipped: number } | undefined
 
-  constructor(onChange: () => void) {
+  constructor(onChange: () => void, rootOf: (actor: string) => string | undefined) {
+    this.#rootOf = rootOf
     this.#onChange = onChange
   }
 
@@ -50,9 +52,12 @@ export class LogFollower {
     this.#onChange()
     try {
       let isFirst = true
+      const root = this.#rootOf(actor)
       for await (const line of observer.logs({ actors: [actor], recent: MAX_PAGE_LOG_LINES - 1, follow: true })) {
         if (!('text' in line)) {
-          this.#push(actor, gap(showGap(line)))
+          // The observer reports the gaps of every tree.
+          if (line.actor === undefined || line.actor.id === (root ?? this.#rootOf(actor)))
+            this.#push(actor, gap(showGap(line)))
           continue
         }
         const { at, level, area, text, seq } = line

@@ -24,7 +24,10 @@ export class PageStream implements Viewer {
   readonly #feed: MeshFeed
   readonly #response: ServerResponse
   readonly #changed = new Wakeup()
-  readonly #log = new LogFollower(() => this.notify())
+  readonly #log = new LogFollower(
+    () => this.notify(),
+    (actor) => this.#feed.model.actor(actor)?.member.root,
+  )
   /** The JSON that was last sent for each field. */
   readonly #sent = new Map<string, string>()
   #sentActors: Map<string, ActorRow> | undefined

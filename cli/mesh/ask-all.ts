@@ -1,5 +1,6 @@
 import { describeFailure } from '../command-error.ts'
 import { moveOnAfter } from '../../index.ts'
+import { isNotGranted } from '../../rpc/access/decide.ts'
 
 /** Maximum concurrent requests. */
 export const MAX_ASKED_AT_ONCE = 64
@@ -8,7 +9,7 @@ export const ANSWER_MS = 1_000
 
 export type Answer<T> =
   | { readonly value: T; readonly silent?: undefined }
-  | { readonly value?: undefined; readonly silent: string }
+  | { readonly value?: undefined; readonly silent: string; readonly isRefused?: boolean }
 
 /** Sends one request per target, with bounded concurrency. Failures and timeouts are returned, not thrown. */
 export async function askAll<Asked, T>(
@@ -31,6 +32,6 @@ async function askOne<T>(ask: () => Promise<T>, timeoutMs: number): Promise<Answ
     const { cancelled, value } = await moveOnAfter(timeoutMs, ask)
     return cancelled ? { silent: `no answer within ${timeoutMs} ms` } : { value: value as T }
   } catch (error) {
-    return { silent: describeFailure(error) }
+    return { silent: describeFailure(error), ...(isNotGranted(error) && { isRefused: true }) }
   }
 }

@@ -14,6 +14,8 @@ export interface ActorView {
   readonly vitals: ActorVitals | undefined
   /** Why the last poll failed, if it did. */
   readonly silent: string | undefined
+  /** With `silent`: the actor answered, but this machine lacks the right to see it. */
+  readonly isRefused?: boolean | undefined
   /** Measured only for roots. */
   readonly rttMs: number | undefined
   /** Computed from the last two readings. */
@@ -135,9 +137,9 @@ export class MeshModel {
     this.#actors.set(id, { ...known, vitals, silent: undefined, rates, askedAt: at })
   }
 
-  takeSilence(id: string, why: string, at: number): void {
+  takeSilence(id: string, why: string, at: number, isRefused?: boolean): void {
     const known = this.#actors.get(id)
-    if (known !== undefined) this.#actors.set(id, { ...known, silent: why, rates: undefined, askedAt: at })
+    if (known !== undefined) this.#actors.set(id, { ...known, silent: why, isRefused, rates: undefined, askedAt: at })
   }
 
   takeRoundTrip(id: string, rttMs: number | undefined): void {

@@ -62,8 +62,8 @@ export class MeshReader {
       await this.#ask(member, member.id === options.detailId, timeoutMs)
     const answers = await askAll(chosen, ask, timeoutMs)
     for (const [i, { id }] of chosen.entries()) {
-      const { silent } = answers[i]!
-      if (silent !== undefined) model.takeSilence(id, silent, Date.now())
+      const answer = answers[i]!
+      if (answer.silent !== undefined) model.takeSilence(id, answer.silent, Date.now(), answer.isRefused)
     }
   }
 

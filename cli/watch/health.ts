@@ -5,9 +5,9 @@ import type { Span } from './line.ts'
 const LATE_LOOP_MS = 100
 
 /** An actor's health label. The most severe condition wins. */
-export function healthOf({ member, silent, vitals }: ActorView): Span {
+export function healthOf({ member, silent, isRefused, vitals }: ActorView): Span {
   if (member.status === 'suspect') return { text: 'SUSPECT', tone: 'bad' }
-  if (silent !== undefined) return { text: 'SILENT', tone: 'bad' }
+  if (silent !== undefined) return isRefused ? { text: 'private', tone: 'dim' } : { text: 'SILENT', tone: 'bad' }
   if (member.status === 'leaving') return { text: 'leaving', tone: 'warn' }
   if (vitals === undefined) return { text: 'unasked', tone: 'dim' }
   if (vitals.draining === true) return { text: 'drains', tone: 'warn' }

@@ -6,7 +6,7 @@ import { readTimeline } from '../../../cli/dashboard/read-timeline.ts'
 import { MAX_DASHBOARD_PAGES } from '../../../cli/dashboard/routes.ts'
 import { type Dashboard, serveDashboard } from '../../../cli/dashboard/server.ts'
 import { MAX_ASKED_A_SECOND_A_HOST, MAX_ASKED_AT_ONCE_A_HOST } from '../../../cli/model/mesh-reader.ts'
-import { expose, readVitals, waitForActor } from '../../../index.ts'
+import { expose, NotGranted, readVitals, waitForActor } from '../../../index.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { Client } from './support/client.ts'
@@ -115,6 +115,21 @@ describe('the live stream', () => {
       'line 1500',
     ])
   })
+})
+
+test('an actor that requires a grant is not unhealthy, and a log has only the gaps of its own tree', async () => {
+  const small = new LargeMesh(2, 2)
+  small.failures.set(idOf('host-1'), new NotGranted('see', 'refused')).set(idOf('host-2'), new Error('unreachable'))
+  for (const name of ['host-1', 'host-2'])
+    small.gaps.push({ at: 0, type: 'silent', actor: { name, id: idOf(name) }, why: 'no answer' })
+  await using own = await serveDashboard(':0', { ...options, connect: small.connect })
+  using page = await new Client(own.url).live()
+  const failed = (name: string, why: string) =>
+    page.next(({ actors }) => actors?.set.find((row) => row.name === name && row.silent?.includes(why)))
+  expect(await failed('host-1', 'refused')).toMatchObject({ health: 'private', tone: 'dim' })
+  expect(await failed('host-2', 'unreachable')).toMatchObject({ health: 'silent', tone: 'bad' })
+  await page.focus(idOf('worker-2-1'))
+  expect((await page.next(({ log }) => log?.lines[0])).text).toContain('host-2')
 })
 
 test('the pages of a timeline hold every matching row once', async () => {

@@ -14,7 +14,7 @@ test('logs --follow continues with a root that restarts at once, with its identi
   await gate.waitForLine('is ready', 20_000)
   await using logs = await startGreenroom('logs', '--follow', '--mesh', 'studio')
   // The command must connect through the root that stays.
-  await greenroom('call', 'gate', 'troupe#mutter', 'hello', '--mesh', 'studio')
+  expect(await greenroom('call', 'gate', 'troupe#mutter', '"hello"', '--mesh', 'studio')).toMatchObject({ code: 0 })
   await logs.waitForLine('hello', 15_000)
   const ids = new Set<string>()
   for (const life of ['first life', 'second life']) {

@@ -133,7 +133,7 @@ function Running({ actor }: { actor: ActorRow }): VNode {
       </div>
       {silent && (
         <p class="note" role="alert">
-          {name} is busy or out of reach: {silent}
+          {name} {health === 'private' ? 'requires a grant' : 'is busy or out of reach'}: {silent}
         </p>
       )}
       <Plots samples={readings.get(id)} />

@@ -6,6 +6,10 @@ export class LargeMesh {
   readonly members: MemberSnapshot[] = []
   /** The ids of the polled actors, in order. */
   readonly polled: string[] = []
+  /** Polls of these ids throw. */
+  readonly failures = new Map<string, Error>()
+  /** Sent before the log lines. */
+  readonly gaps: object[] = []
   observers = 0
   logLines = 0
   readonly #hosts: number
@@ -48,15 +52,16 @@ export class LargeMesh {
       }),
       events: () => thenWait([]),
       logs: () =>
-        thenWait(
-          Array.from({ length: logLines }, (_, i) => ({
+        thenWait([
+          ...this.gaps,
+          ...Array.from({ length: logLines }, (_, i) => ({
             at: i,
             seq: i + 1,
             level: 'info',
             area: 'actor',
             text: `line ${i + 1}`,
           })),
-        ),
+        ]),
       leave: async () => void (this.observers -= 1),
     }
     this.observers += 1
@@ -65,6 +70,7 @@ export class LargeMesh {
 
   #vitals(member: MemberSnapshot): object {
     this.polled.push(member.id)
+    if (this.failures.has(member.id)) throw this.failures.get(member.id)!
     const index = this.members.indexOf(member)
     const uptimeMs = performance.now()
     const started = Math.round((uptimeMs * (1 + (index % 17))) / 100)
