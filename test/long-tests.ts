@@ -41,7 +41,7 @@ export const LONG_TESTS = [
   'cli/{command,commands/completion,commands/membership}',
   'nursery/history/{why,hosts,durability}',
   'nursery/placement/placement',
-  'nursery/gateway/lifecycle',
+  'nursery/gateway/{lifecycle,limits,silent-gateway}',
   'nursery/supervision/{supervision,supervision-methods}',
   'nursery/joining/{membership,named-mesh}',
   'nursery/mesh/{broadcast,claims,quorum}',
