@@ -27,7 +27,3 @@ function readTwoByteText(bytes: number[]): string | undefined {
   for (let i = 0; i < length; i++) codes[i] = bytes[i]!
   return String.fromCharCode.apply(undefined, codes)
 }
-
-export function readLatin1(bytes: Buffer, start: number, end: number): string {
-  return bytes.toString('latin1', start, end)
-}

@@ -4,20 +4,28 @@ export const MAX_SHAPE_CACHE_BYTES = 64 * 1024
 export const MAX_COMPILED_SHAPES = 128
 /** Objects read before compiling pays. */
 const COMPILE_AFTER = 512
+/** Remembered key sets that share a constructor until they are compiled. The first ones use `{}`. */
+const SHAPES_PER_CONSTRUCTOR = 128
 
 interface ValueSource {
   value(): unknown
 }
 type Build = new (source: ValueSource) => object
+type Empty = new () => Record<string, unknown>
 
-const cache = new Map<string, RecordShape>()
+/** By the hash of the encoded keys. Of two shapes with one hash, the later stays. */
+const cache = new Map<number, RecordShape>()
 let cachedBytes = 0
 let compiled = 0
 let serial = 0
+let sharedEmpty: Empty | undefined
 
 /** Builds the objects of one key set. */
 export class RecordShape {
   readonly #keys: readonly string[]
+  /** The bytes of a remembered key set, as Latin-1. */
+  #encoded = ''
+  #empty: Empty | undefined
   #build: Build | undefined
   /** Zero if the shape is not to be compiled. */
   #untilCompiled = 0
@@ -31,32 +39,63 @@ export class RecordShape {
     })
   }
 
-  /** @param encoded the bytes of the key set, as Latin-1 */
-  static find(encoded: string): RecordShape | undefined {
-    return cache.get(encoded)
+  /** Finds a shape by its encoded keys. Making a string of them for the look-up would cost more than the object. */
+  static find(bytes: Buffer, start: number, end: number): RecordShape | undefined {
+    const shape = cache.get(hashBytes(bytes, start, end))
+    if (shape === undefined || shape.#encoded.length !== end - start) return undefined
+    const encoded = shape.#encoded
+    for (let at = start; at < end; at++) if (bytes[at] !== encoded.charCodeAt(at - start)) return undefined
+    return shape
   }
 
   /** Lets later messages {@link find} this shape. */
-  remember(encoded: string): this {
+  remember(bytes: Buffer, start: number, end: number): this {
+    const encoded = bytes.toString('latin1', start, end)
     if (cachedBytes + encoded.length > MAX_SHAPE_CACHE_BYTES) {
       cache.clear()
       cachedBytes = compiled = 0
     }
-    cache.set(encoded, this)
+    if (cache.size >= SHAPES_PER_CONSTRUCTOR) {
+      if (cache.size % SHAPES_PER_CONSTRUCTOR === 0) sharedEmpty = emptyConstructor()
+      this.#empty = sharedEmpty
+    }
+    cache.set(hashBytes(bytes, start, end), this)
     cachedBytes += encoded.length
+    this.#encoded = encoded
     this.#untilCompiled = COMPILE_AFTER
     return this
   }
 
   read(source: ValueSource): object {
-    if (this.#build !== undefined) return new this.#build(source)
+    return this.#build === undefined ? this.#readByKey(source) : new this.#build(source)
+  }
+
+  #readByKey(source: ValueSource): object {
     const keys = this.#keys
     if (this.#untilCompiled > 0 && --this.#untilCompiled === 0 && compiled++ < MAX_COMPILED_SHAPES)
       this.#build = compile(keys)
-    const object: Record<string, unknown> = {}
+    const object = this.#empty === undefined ? {} : new this.#empty()
     for (let i = 0; i < keys.length; i++) object[keys[i]!] = source.value()
     return object
   }
+}
+
+/** FNV-1a, cut to a small integer. */
+function hashBytes(bytes: Buffer, start: number, end: number): number {
+  let hash = 0x811c9dc5 | 0
+  for (let at = start; at < end; at++) hash = Math.imul(hash ^ bytes[at]!, 0x01000193)
+  return hash >>> 2
+}
+
+/**
+ * Returns a new constructor of plain objects. V8 keeps hidden classes for about 1,500 first keys of each constructor, and
+ * all `{}` count as one. Beyond that, it makes new hidden classes for every object.
+ */
+function emptyConstructor(): Empty {
+  // Debuggers show this name as the class of the objects.
+  const { Object: Plain } = { Object: function (this: void): void {} }
+  Plain.prototype = Object.prototype
+  return Plain as unknown as Empty
 }
 
 /**

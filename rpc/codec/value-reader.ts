@@ -2,7 +2,7 @@ import { noteBuffer } from '../../node/system/early-gc.ts'
 import { fromGraph } from './decode-graph.ts'
 import { decodeErrorValue } from './error-codec.ts'
 import { EXTENSION, FIRST_RECORD, Unpackr } from './msgpack.ts'
-import { readLatin1, readText } from './read-text.ts'
+import { readText } from './read-text.ts'
 import { RecordShape } from './record-shape.ts'
 
 /** An object with more keys is probably a dictionary, whose key set will not come again. */
@@ -23,9 +23,8 @@ export class ValueReader {
   readonly #bytes: Buffer
   readonly #makesViews: boolean
   readonly #view: DataView
-  /** Key sets with one-byte ids. Null marks the first byte of a two-byte id. */
+  /** Key sets by id. Null marks the first byte of a two-byte id; see {@link wideIndex}. */
   readonly #shapes: (RecordShape | null | undefined)[] = []
-  #wideShapes: Map<number, RecordShape> | undefined
   /** Array items that may still be announced. Each takes at least a byte. */
   #itemsLeft: number
 
@@ -130,8 +129,8 @@ export class ValueReader {
     // Plain msgpack has integers here.
     if (shape === undefined) return token
     if (shape !== null) return shape.read(this)
-    const wide = this.#wideShapes!.get(((token - FIRST_RECORD) << 8) | this.#uint8())
-    if (wide === undefined) throw new TypeError('a record has an unknown key set')
+    const wide = this.#shapes[wideIndex(token - FIRST_RECORD, this.#uint8())]
+    if (!wide) throw new TypeError('a record has an unknown key set')
     return wide.read(this)
   }
 
@@ -139,16 +138,16 @@ export class ValueReader {
     const id = this.#uint8() % FIRST_RECORD
     const second = isWide ? this.#uint8() : 0
     const shape = this.#shape()
-    if (isWide) (this.#wideShapes ??= new Map()).set((id << 8) | second, shape)
+    if (isWide) this.#shapes[wideIndex(id, second)] = shape
     this.#shapes[id] = isWide ? null : shape
     return shape.read(this)
   }
 
   #shape(): RecordShape {
-    const end = endOfShortKeys(this.#view, this.at)
+    const { at } = this
+    const end = endOfShortKeys(this.#view, at)
     if (end === 0 || end > this.#bytes.length) return new RecordShape(this.value())
-    const encoded = readLatin1(this.#bytes, this.at, end)
-    const shape = RecordShape.find(encoded) ?? new RecordShape(this.value()).remember(encoded)
+    const shape = RecordShape.find(this.#bytes, at, end) ?? new RecordShape(this.value()).remember(this.#bytes, at, end)
     this.at = end
     return shape
   }
@@ -169,6 +168,11 @@ export class ValueReader {
     if (size !== 1) throw new TypeError(`the extension ${type} with ${size} bytes is unknown`)
     return type === EXTENSION.undefined ? undefined : fromTagged(type, this.value())
   }
+}
+
+/** Two-byte ids follow the one-byte ids, in the order in which writers use them. */
+function wideIndex(first: number, second: number): number {
+  return (second + 1) * FIRST_RECORD + first
 }
 
 function fromTagged(type: number, content: unknown): unknown {

@@ -62,7 +62,8 @@ export class ValueWriter {
     else if (value === undefined) this.#tag(EXTENSION.undefined)
     else if (typeof value !== 'object') this.#copy(packr.pack(value))
     else if (Array.isArray(value)) this.#array(value)
-    else if (value.constructor === Object) this.#record(value)
+    // Reading `constructor` instead is slow when a value has many key sets.
+    else if (Object.getPrototypeOf(value) === Object.prototype) this.#record(value)
     else this.#instance(value)
   }
 

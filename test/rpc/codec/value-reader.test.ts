@@ -64,6 +64,17 @@ test('a record with the key __proto__ keeps its prototype', () => {
   expect(objects.filter((object) => Object.getPrototypeOf(object) !== Object.prototype)).toEqual([])
 })
 
+test('key sets with the same hash stay apart', () => {
+  // These two collide in `hashBytes`.
+  const value = [{ dfnyri: 1 }, { wmzxlu: 2 }]
+  expect(list(2, () => copyValue(value, 'value'))).toEqual([value, value])
+})
+
+test('objects that share no key are plain objects, whether or not their keys are remembered', () => {
+  const value = list(1_000, (i) => ({ [`only${i}`]: i, [`nested${i}`]: {} }))
+  expect(() => assert.deepStrictEqual(copyValue(copyValue(value, 'value'), 'copy'), value)).not.toThrow()
+})
+
 test('the number of compiled key sets is bounded', () => {
   const sources = watchCompiler()
   for (let i = 0; i < MAX_COMPILED_SHAPES + 5; i++) decode(encode(list(MANY, () => ({ [`k${i}`]: i }))))
