@@ -2,8 +2,6 @@ import { isTuned } from './process-tuning.ts'
 
 /** Bytes of new buffers that force a minor garbage collection. */
 export const BYTES_PER_COLLECTION = 4 * 1024 * 1024
-/** The lower threshold that applies while waiting for another process. */
-export const BYTES_PER_PAUSE = 2 * 1024 * 1024
 
 type Collector = (options: { readonly type: 'minor'; readonly execution: 'sync' }) => void
 
@@ -18,24 +16,7 @@ let collectYoung: (() => void) | undefined
  */
 export function noteBuffer(bytes: number): void {
   uncollected += bytes
-  if (uncollected >= BYTES_PER_COLLECTION) collect()
-}
-
-/**
- * Collects early just after a call or reply was sent, while the other process is working. A collection during the
- * arrival of a reply would add to tail latency.
- */
-export function notePause(): void {
-  if (uncollected >= BYTES_PER_PAUSE) collect()
-}
-
-/** Empties the young generation, so that no collection is due soon. Live objects are promoted after two. */
-export function emptyYoung(): void {
-  collect()
-  collect()
-}
-
-function collect(): void {
+  if (uncollected < BYTES_PER_COLLECTION) return
   uncollected = 0
   if (!isTuned('GREENROOM_EARLY_GC')) return
   collectYoung ??= findCollector()

@@ -8,7 +8,6 @@ import { type Identity, openIdentity } from '../../node/network/security/identit
 import { areaLog, setLogLevel } from '../../node/actor/log.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { ownProcess } from '../../node/system/process-tuning.ts'
-import { emptyYoung } from '../../node/system/early-gc.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { encodeFailure } from '../../rpc/codec/error-codec.ts'
 import { LANE_PROTOCOL } from '../../rpc/wire/protocol.ts'
@@ -92,8 +91,6 @@ async function prepare({ secrets: known, relay, parent: { id, addresses }, depth
   const early = openEarly(host, id, addresses)
   prepared = { identity, host, early, warm: { relay } }
   await early.stream
-  // Collect garbage now. During the boot it would take a fifth of the time to the first reply.
-  emptyYoung()
   await parent.send({ type: 'prepared' })
 }
 

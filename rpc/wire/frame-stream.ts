@@ -1,5 +1,4 @@
 import { LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
-import { notePause } from '../../node/system/early-gc.ts'
 import { FrameReader, type FrameReceiver, MAX_FRAME_BYTES } from './frame-reader.ts'
 import { FrameWriter } from './frame-writer.ts'
 import { FRAME_TIMEOUT_MS, type Stallable, unwatchStall, watchStall } from './frame-timeout.ts'
@@ -218,7 +217,6 @@ export class FrameStream implements Stallable {
     this.bytesSent += bytes.byteLength
     try {
       this.#leave(this.#wire.send(bytes))
-      if (this.#defer === queueMicrotask) notePause()
     } catch (error) {
       this.#close(error as Error)
     }

@@ -10,5 +10,3 @@ export function areaLog(): Console {
 }
 
 export function noteBuffer(): void {}
-
-export function notePause(): void {}

@@ -1,14 +1,7 @@
 import { constants, PerformanceObserver } from 'node:perf_hooks'
-import { getHeapSpaceStatistics } from 'node:v8'
 import { beforeEach, expect, test } from 'vitest'
 import { ownProcess } from '../../../node/system/process-tuning.ts'
-import {
-  BYTES_PER_COLLECTION,
-  BYTES_PER_PAUSE,
-  emptyYoung,
-  noteBuffer,
-  notePause,
-} from '../../../node/system/early-gc.ts'
+import { BYTES_PER_COLLECTION, noteBuffer } from '../../../node/system/early-gc.ts'
 import { eventually } from '../../support/eventually.ts'
 
 beforeEach(ownProcess)
@@ -27,10 +20,8 @@ function watchCollections(): { readonly minor: number; readonly major: number; s
   return Object.assign(counts, { stop: () => observer.disconnect() })
 }
 
-test.each([
-  ['for every BYTES_PER_COLLECTION of them', BYTES_PER_COLLECTION, () => {}],
-  ['for every BYTES_PER_PAUSE of them where there are pauses', BYTES_PER_PAUSE, notePause],
-])('buffers that are done with are collected %s, without a collection of the whole heap', async (_, every, pause) => {
+test('unused buffers are collected every BYTES_PER_COLLECTION, without a collection of the whole heap', async () => {
+  const every = BYTES_PER_COLLECTION
   const piece = 64 * 1024
   const rounds = 200
   const watch = watchCollections()
@@ -38,7 +29,6 @@ test.each([
   let most = 0
   for (let bytes = 0; bytes < rounds * every; bytes += piece) {
     noteBuffer(piece)
-    pause()
     new Uint8Array(piece).fill(1)
     if (bytes % every === 0) most = Math.max(most, process.memoryUsage().arrayBuffers - before)
   }
@@ -48,18 +38,6 @@ test.each([
   // One may have been due before.
   expect(watch.major).toBeLessThanOrEqual(1)
   expect(most).toBeLessThan(4 * every)
-})
-
-test('an emptied young generation holds nothing, not even what is still in use', () => {
-  const young = (): number =>
-    getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space')!.space_used_size
-  emptyYoung()
-  const before = young()
-  const inUse = Array.from({ length: 2_000 }, (_, index) => ({ index, text: [index] }))
-  expect(young()).toBeGreaterThan(before + 100_000)
-  emptyYoung()
-  expect(young()).toBeLessThan(before + 50_000)
-  expect(inUse).toHaveLength(2_000)
 })
 
 test('a program sees no collector that it did not ask for', () => {
