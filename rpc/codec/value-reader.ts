@@ -9,6 +9,10 @@ import { RecordShape } from './record-shape.ts'
 const MAX_REMEMBERED_KEYS = 64
 /** Smaller buffers come with enough objects to trigger collections themselves. */
 const NOTED_BYTES = 16 * 1024
+/** V8 treats an array of a few more items as a large object. */
+const PART_ITEMS = 16_000
+/** The items of a longer array outgrow the young generation anyway. */
+const MAX_PARTS = 8
 
 /** Decodes the extensions that contain no other value: large bigints, typed arrays and distant dates. */
 const unpackr = new Unpackr({ structuredClone: false })
@@ -111,11 +115,19 @@ export class ValueReader {
 
   #array(length: number): unknown[] {
     if (length > this.#itemsLeft) throw new RangeError('the message ends inside an array')
+    if (length > PART_ITEMS && length <= MAX_PARTS * PART_ITEMS) return this.#arrayInParts(length)
     this.#itemsLeft -= length
     // oxlint-disable-next-line unicorn/no-new-array -- `Array.from` is much slower
     const items = new Array<unknown>(length)
     for (let i = 0; i < length; i++) items[i] = this.value()
     return items
+  }
+
+  /** A minor collection promotes a large array, which then keeps its items alive. So it is allocated last. */
+  #arrayInParts(length: number): unknown[] {
+    const parts: unknown[][] = []
+    for (let left = length; left > 0; left -= PART_ITEMS) parts.push(this.#array(Math.min(left, PART_ITEMS)))
+    return ([] as unknown[]).concat(...parts)
   }
 
   #map(size: number): Map<unknown, unknown> {

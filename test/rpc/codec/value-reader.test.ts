@@ -34,6 +34,7 @@ test.each<[string, unknown[]]>([
   ],
   ['dates', [0, 1, 1_999, -1, 2 ** 32 * 1_000 + 1, 2 ** 34 * 1_000, 8.64e15].map((ms) => new Date(ms))],
   ['key sets', [list(300, (i) => Object.fromEntries(list(i % 70, (n) => [`é${'k'.repeat(i % 35)}${n}`, n])))]],
+  ['long arrays', [16_000, 16_001, 32_000].map((length) => list(length, (i) => (i % 100 === 0 ? [i] : i)))],
   ['random values', list(300, () => random.value(3))],
 ])('%s that msgpackr wrote are read exactly', (_, values) => {
   const packr = new Packr({ moreTypes: true })
