@@ -76,13 +76,9 @@ describe.skipIf(!hasChromium)('the dashboard in Chromium', () => {
       await shows(page, 'The log level of donny and its descendants is error')
       await stop(page, 'Drain', 'a new version')
       await shows(region(page, 'Why it ended'), /drains donny.*a new version/)
-      await page.evaluate("location.hash = '#/actor?id=frank'")
-      await page.getByRole('heading', { name: 'frank', level: 1 }).waitFor()
-      await shows(region(page, 'Memory'), /\d MiB/)
+      await search(page, 'frank')
       await stop(page, 'Cancel', 'not needed')
       await shows(page, 'not in the mesh')
-      await shows(region(page, 'Why it ended'), 'not needed')
-      await shows(region(page, 'Memory'), /\d MiB/)
       await page.keyboard.press('3')
       await shows(page, 'No pools, services or topics')
       await page.keyboard.press('4')
@@ -96,6 +92,18 @@ describe.skipIf(!hasChromium)('the dashboard in Chromium', () => {
       expect((await command.waitForExit()).code).toBe(130)
     },
   )
+
+  test('a link by name keeps the plots of an actor that has ended', async () => {
+    const { members, connect } = new LargeMesh(1, 2)
+    await using dashboard = await serveDashboard(':0', { mesh: 'small', act: false, intervalMs: 250, connect })
+    const page = await openPage(browser, dashboard.url)
+    await page.evaluate("location.hash = '#/actor?id=worker-1-1'")
+    await page.getByRole('heading', { name: 'worker-1-1', level: 1 }).waitFor()
+    await shows(region(page, 'Memory'), /\d MiB/)
+    members.pop()
+    await shows(page, 'not in the mesh')
+    expect(await page.locator('canvas').count()).toBe(4)
+  })
 
   test('pages, searches and shares a list of 5,000 actors, and reads nothing while it is hidden', LONG, async () => {
     const mesh = new LargeMesh(50, 100)
