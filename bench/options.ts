@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
 import type { Measure } from './runner/measure.ts'
-import { chooseMeasures } from './measures.ts'
+import { chooseMeasures, MEASURES } from './measures.ts'
 import { type Column, COLUMNS, type LinkPlan, LINKS, systemOf } from './network/plan.ts'
 import { type PairName, PAIRS } from './runner/pair.ts'
 
@@ -22,13 +22,14 @@ const PAIR_NAMES = [...Object.keys(PAIRS), 'grpc']
 
 const USAGE = `npm run bench                                   both tables
 npm run bench -- --only=network                 two hosts: ${LINKS.map(({ id }) => id).join(', ')}
-npm run bench -- --only=calls,stream            some measures: calls (calls-1, calls-64, calls-256), stream, bulk,
-                                                beside, cold, spawn, discovery, pool, hosts, topic, transport, allocation, step, metrics, values
+npm run bench -- --only=calls,stream            some groups of rows, or one row such as calls-64
 npm run bench -- --pairs=greenroom,libp2p       some columns: ${PAIR_NAMES.join(', ')}
 npm run bench -- --rounds=9 --window=1000       more rounds (default 5), longer windows (default 400 ms)
 npm run bench -- --json                         as JSON, with the number of every round
 npm run bench -- --profile=calls-64             CPU profiles of both ends while one measure runs (--pairs=libp2p for
-                                                a floor's)`
+                                                a floor's)
+
+Groups: ${[...new Set(MEASURES.map(({ id }) => id.split('-')[0]))].join(', ')}`
 
 /**
  * Parses the command line. For `--help`, prints the usage and returns `undefined`.
