@@ -5,6 +5,7 @@ import type { Task } from '../../rpc/callee/task.ts'
 import { decide, type Principal, refusal } from '../../rpc/access/decide.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
+import { TransientMap } from '../../rpc/queues/transient-map.ts'
 import { recordRefusal } from '../grants/record-access.ts'
 import { ByteLimiter } from './byte-limiter.ts'
 import type { StoredInvitation } from './gateway-files.ts'
@@ -24,7 +25,7 @@ export class GuestAccount {
   /** Open libp2p streams. */
   streams = 0
   readonly #history: HistoryWriter | undefined
-  readonly #calls = new Set<Task>()
+  readonly #calls = new TransientMap<Task, Task>()
   readonly #recorded = new Map<string, { readonly since: number; count: number }>()
   readonly #principal: Principal
   #ended: string | undefined
@@ -76,7 +77,7 @@ export class GuestAccount {
         'GUEST_CALLS',
         `${this.#calls.size} calls run under this invitation: await some first, or ask for a higher --max-calls`,
       )
-    call.countedIn = this.#calls.add(call)
+    call.countedIn = this.#calls.set(call, call)
     call.ackMs = GUEST_CANCEL_MS
   }
 
@@ -96,7 +97,7 @@ export class GuestAccount {
     if (this.#ended !== undefined) return
     this.#ended = why
     const reason = new Cancelled('the gateway', `the guest's invitation ${this.invitation.id} ${why}`)
-    for (const call of this.#calls) {
+    for (const call of this.#calls.values()) {
       call.ackMs = CANCEL_ACK_MS
       call.cancel(reason)
     }

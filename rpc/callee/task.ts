@@ -5,6 +5,7 @@ import type { TraceSpan } from '../../node/scopes/tracing.ts'
 import type { CallCounter, BatchTime } from '../stats/stats.ts'
 import type { Need } from '../access/needs.ts'
 import { postpone } from '../../node/scopes/holds.ts'
+import type { TransientMap } from '../queues/transient-map.ts'
 
 /** An incoming call, and the cancel scope that it runs in. */
 export class Task extends CancelScope {
@@ -18,8 +19,8 @@ export class Task extends CancelScope {
   began: BatchTime | undefined
   /** Whether the function was entered. Until then, the caller may safely send the call elsewhere. */
   started = false
-  /** A set that the task leaves once its reply has been sent. */
-  countedIn: Set<Task> | undefined
+  /** A map that the task leaves once its reply has been sent. */
+  countedIn: TransientMap<Task, Task> | undefined
   /** Set by the guard, which cancels the task if the caller loses one of them. */
   needs: readonly Need[] | undefined
   #timer: NodeJS.Timeout | ClockTimer | undefined
