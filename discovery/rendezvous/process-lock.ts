@@ -1,5 +1,5 @@
 import { link, stat, unlink, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { isSameProcess, ownStartTime } from '../../node/system/platform.ts'
 import { codeOf, readPrivateFile, temporaryName } from './private-files.ts'
 
@@ -36,15 +36,42 @@ export async function lockForProcess(path: string): Promise<ProcessLock | number
       } catch (error) {
         if (codeOf(error) !== 'EEXIST') throw error
       }
-      const there = await read(path)
-      const owner = await lockHolder(path)
-      const here = owner?.pid === process.pid && owner.startedAt === ownStartTime()
-      if (owner !== undefined && (!here || held.has(path))) return owner.pid
-      if ((await read(path)) === there) await unlink(path).catch(() => {})
+      const state = await stateOf(path)
+      const holder = state === 'stale' ? await removeStale(path) : state
+      if (typeof holder === 'number') return holder
     }
     return ownerOf(await read(path))?.pid ?? 0
   } finally {
     await unlink(temporary).catch(() => {})
+  }
+}
+
+/** Returns the pid of a lock's running owner. `changed` means that the lock was released or replaced meanwhile. */
+async function stateOf(path: string): Promise<number | 'stale' | 'changed'> {
+  const text = await read(path)
+  const file = await stat(path).catch(() => undefined)
+  if (text === undefined || file === undefined) return 'changed'
+  const owner = ownerOf(text)
+  const isOwn = owner?.pid === process.pid && owner.startedAt === ownStartTime()
+  if (owner !== undefined && !isOwn && isSameProcess(owner.pid, owner.startedAt, file.mtimeMs) !== false)
+    return owner.pid
+  // The owner may have released the lock before it ended.
+  if ((await read(path)) !== text) return 'changed'
+  return isOwn && held.has(path) ? process.pid : 'stale'
+}
+
+/**
+ * Removes a stale lock, or returns the pid of another process that is doing so. This takes a lock of its own, because the
+ * slower of two processes would otherwise remove the faster one's new lock.
+ */
+async function removeStale(path: string): Promise<number | undefined> {
+  const takeover = await lockForProcess(join(dirname(path), `.takeover-${basename(path)}`))
+  if (typeof takeover === 'number') return takeover
+  try {
+    if ((await stateOf(path)) === 'stale') await unlink(path).catch(() => {})
+    return undefined
+  } finally {
+    await takeover.release()
   }
 }
 
