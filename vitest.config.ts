@@ -8,6 +8,9 @@ process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('node_modules/.cache
 /** The longest that one test, or one hook, may take, in milliseconds. */
 const limit = 60_000
 
+/** Its 48 processes need both cores. Beside another heavy file, they miss its bounds on detection times. */
+const STORM = 'test/hosts/storm.test.ts'
+
 export default defineConfig({
   test: {
     pool: 'forks',
@@ -35,10 +38,12 @@ export default defineConfig({
         test: {
           name: 'long',
           include: LONG_TESTS,
+          exclude: [...configDefaults.exclude, STORM],
           maxWorkers: 2,
           sequence: { groupOrder: 1 },
         },
       },
+      { extends: true, test: { name: 'storm', include: [STORM], sequence: { groupOrder: 2 } } },
     ],
   },
 })

@@ -128,7 +128,8 @@ async function checkPackage(): Promise<CommandResult> {
 }
 
 async function runTests(): Promise<CommandResult> {
-  if (!quickOnly) return await runVitest([...(values.long === true ? ['--project=long'] : []), ...positionals])
+  if (!quickOnly)
+    return await runVitest([...(values.long === true ? ['--project=long', '--project=storm'] : []), ...positionals])
   const quick = await runVitest(['--project=quick'])
   if (interrupted) return quick
   // A second run, because vitest applies a tag filter to every project.
