@@ -118,17 +118,19 @@ test.each([
   ],
   ['no message', () => ({ type: 'nonsense' })],
   ['something else', () => 7],
-])('%s is refused, counted, and a breach of whoever sent it', (_, value) => {
-  expect(intake.receive('a', 'gossip', value(), 10)).toBe('refused')
+])('%s is refused, counted, and a breach of whoever sent it', async (_, value) => {
+  expect(await verdictOn('a', 'gossip', value(), 10)).toBe('refused')
   expect(taken).toEqual([])
   expect(breaches).toEqual(['a'])
   expect(intake.refusals.refusedMessages).toBe(1)
 })
 
-test('a page of forged records costs one signature', () => {
-  const started = performance.now()
-  expect(intake.receive('a', 'stream', page(4_000, 'forged'), 1_000_000)).toBe('refused')
-  expect(performance.now() - started).toBeLessThan(100)
+test('a page of forged records costs one signature', async () => {
+  const open = vi.fn(slowly)
+  const inbox = new Inbox({ open, onMessage: () => {}, onViolation: () => {} })
+  expect(await inbox.receive('a', 'stream', page(4_000, 'forged'), 1_000_000)).toBe('refused')
+  inbox.close()
+  expect(open).toHaveBeenCalledOnce()
 })
 
 test('messages above the rate of one peer are left out, and strikes when it goes on; others are heard', () => {
