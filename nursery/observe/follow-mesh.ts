@@ -153,6 +153,12 @@ class MeshFollower {
     return roots
   }
 
+  /** Applies the joins and exits that happened between the subscriptions to two gates. */
+  async #catchUp(): Promise<void> {
+    const current = new Set((await this.#addCurrentRoots()).map(({ id }) => id))
+    for (const id of this.#live.keys()) if (!current.has(id)) this.#live.delete(id)
+  }
+
   async #past(): Promise<Followed[]> {
     if (this.#recalling === undefined) return []
     const late = Promise.withResolvers<void>()
@@ -190,6 +196,7 @@ class MeshFollower {
   /** Follows the gate's discovery events. Switches to another root if the gate stops answering. */
   async #followGate(onSubscribed: () => void): Promise<void> {
     const { follow, actors } = this.#request
+    let hasSwitched = false
     while (!this.#scope.cancelled) {
       const { gate } = this.#connection
       const recent = this.#recalling?.has(GATE_HISTORY) === true ? this.#request.recent : 0
@@ -201,13 +208,17 @@ class MeshFollower {
             this.#recall(GATE_HISTORY, [])
           } else for (const item of batch) this.#onDiscovery(gate, item)
           if (!follow) return
+          if (hasSwitched) await this.#catchUp()
+          hasSwitched = false
         }
         throw new ActorDied(gate, 'its event stream ended')
       } catch (error) {
         if (this.#scope.cancelled) return
         try {
           this.#connection.leaveGate(gate, error)
+          // Unlike a subscription, this passes over further roots that do not answer.
           await this.#addCurrentRoots()
+          hasSwitched = true
         } catch (cause) {
           this.#fail(cause)
           return
