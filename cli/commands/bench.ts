@@ -48,7 +48,9 @@ function choose(meshView: MeshView, given: readonly string[]): [from: MemberSnap
     throw new CommandError(
       'NO_BENCH',
       EXIT.failed,
-      "the mesh has no host peer to benchmark: start one with 'greenroom up'",
+      meshView.isPartial
+        ? `this guest sees no host peer to benchmark: ask for an invitation with --can 'call ${NAMESPACE}#*'`
+        : "the mesh has no host peer to benchmark: start one with 'greenroom up'",
     )
   return second === undefined ? [undefined, first] : [first, second]
 }
