@@ -10,7 +10,7 @@ import { privateMesh } from '../nursery/runtime/runtime-options.ts'
 import { startRuntime } from '../nursery/runtime/start-runtime.ts'
 import { serveBuiltins } from '../nursery/observe/builtins.ts'
 import { HOSTS_GROUP } from '../nursery/placement/host-choice.ts'
-import { openHosting } from '../nursery/placement/hosting.ts'
+import { offerHosting, openHosting } from '../nursery/placement/hosting.ts'
 import { type HostingOptions, hostingSettings } from '../nursery/placement/hosting-options.ts'
 import { ignoreUnhandledCancellations } from '../nursery/root/unhandled-cancellations.ts'
 import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
@@ -166,7 +166,10 @@ class InProcessMesh implements TestMesh {
         })
         serveBuiltins(runtime)
         const hosting = hostingSettings(allowSpawn)
-        if (hosting !== undefined) await runtime.scope.run(async () => await openHosting(runtime, hosting))
+        if (hosting !== undefined) {
+          await offerHosting(runtime.host, runtime.discovery.metadata)
+          await runtime.scope.run(async () => await openHosting(runtime, hosting))
+        }
         this.#carriers.add(runtime)
         const caller = this.#test?.runtime.rpc ?? runtime.rpc
         const actor = new LiveActor(runtime, caller, async (ended) => await this.#forget(ended))

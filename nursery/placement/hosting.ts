@@ -1,3 +1,5 @@
+import type { OwnMetadata } from '../../discovery/shell/own-metadata.ts'
+import type { Host } from '../../node/network/host.ts'
 import { type CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
@@ -29,7 +31,13 @@ export const MAX_SILENT_SPAWNS = 256
 
 const hostings = new WeakMap<ActorRuntime, Hosting>()
 
-/** Starts accepting spawn requests in this root, and joins the group of hosts. */
+/** Joins the group of hosts, so that no peer finds this root without it. Requests wait for {@link openHosting}. */
+export async function offerHosting(host: Host, metadata: OwnMetadata): Promise<void> {
+  await host.expect(SPAWN_PROTOCOL)
+  metadata.join(HOSTS_GROUP)
+}
+
+/** Starts accepting spawn requests in this root. */
 export async function openHosting(runtime: ActorRuntime, settings: Required<HostingOptions>): Promise<void> {
   const hosting = new Hosting(runtime, settings)
   hostings.set(runtime, hosting)
@@ -95,7 +103,6 @@ class Hosting {
         else hosted.forget()
       }
     })
-    discovery.metadata.join(HOSTS_GROUP)
   }
 
   accept(wire: Wire, peer: string): void {

@@ -55,6 +55,7 @@ async function runStages(options: RuntimeOptions, extensions: readonly Extension
     // The handshake mostly waits for the other process, so it overlaps with loading the modules.
     const parentStream = dialParent(boot, host)
     const namespaces = await loadModules(boot, local, calls)
+    for (const extension of extensions) await extension.beforeAnnounce?.(host, local.metadata)
     const discovery = await announceActor(boot, local, calls, namespaces, parentStream)
     const runtime = createRuntime(boot, local, calls, discovery)
     for (const extension of extensions) await extension.beforeJoin?.(runtime)

@@ -18,6 +18,7 @@ import {
   type Portal,
   RemoteActorError,
   sleep,
+  waitForActor,
 } from '../../../index.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
@@ -81,6 +82,15 @@ async function eventuallyGone(pid: number, ms = 3_000): Promise<void> {
 const swift = { strategy: 'one-for-one', backoff: { firstMs: 1 } } as const
 
 describe('an actor on another host', () => {
+  test('starts on a host that was found a moment ago', async () => {
+    running.push(await startProgram(program, { args: [JSON.stringify({ name: 'alpha', allowSpawn: true })] }))
+    const on = await waitForActor('alpha')
+    await openNursery(async (nursery) => {
+      const portal = await nursery.runInActor({ name: 'walter', on }, whereAmI)
+      expect(await portal.result()).toMatchObject({ parent: running[0]!.pid })
+    })
+  })
+
   test('runs below the host peer, belongs to its nursery, and is gone there when that ends', async () => {
     const { alpha } = await startHosts('alpha')
     let pids: number[] = []
