@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { open, readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import {
@@ -128,7 +129,7 @@ async function upHere(mesh: string, founded: boolean, options: UpOptions): Promi
       if (options.allowSpawn !== undefined) console.log('it starts actors for others of the mesh')
     }
     process.send?.(report)
-    await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
+    if (!signal.aborted) await once(signal, 'abort')
   }
   await runHostPeer(main, {
     mesh,
