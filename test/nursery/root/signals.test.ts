@@ -1,5 +1,9 @@
-import { expect, test } from 'vitest'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
+import { expect, onTestFinished, test } from 'vitest'
 import { SIGNAL_GRACE_MS } from '../../../nursery/root/stop-deadline.ts'
+import { bundled } from '../../support/bundled.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
@@ -10,6 +14,7 @@ import { type Program, startProgram } from '../../support/program.ts'
 expectNothingLeft()
 
 const program = new URL('../fixtures/described.ts', import.meta.url)
+const quiet = new URL('../fixtures/quiet-root.ts', import.meta.url)
 
 async function startOpera(...args: string[]): Promise<{ root: Program; pids: number[] }> {
   const root = await startProgram(program, { args })
@@ -34,6 +39,15 @@ test('a terminal that goes away tells the whole group, and the tree still ends i
   expect(await root.waitForExit()).toEqual({ code: 129, signal: null })
   expect(root.stderr).toEqual([])
   expect(root.stdout).toContain('the root has cleaned up')
+})
+
+test('a reader of its output that has gone does not change the exit code', async () => {
+  const root = spawn(process.execPath, [...(await bundled()), fileURLToPath(quiet)], { stdio: 'pipe' })
+  onTestFinished(() => void root.kill('SIGKILL'))
+  await once(root.stdout, 'data')
+  await once(root.stdout.destroy(), 'close')
+  root.kill('SIGTERM')
+  expect(await once(root, 'close')).toEqual([143, null])
 })
 
 test('the first signal that asks for the end says the exit code', async () => {
