@@ -3,7 +3,7 @@ import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { Subscriber } from '../../rpc/streams/subscriber.ts'
-import { Backlog } from './backlog.ts'
+import { Backlog, MAX_TOPIC_BUFFER_BYTES } from './backlog.ts'
 import type { Batch } from './batch.ts'
 import type { TurnBudget } from './turn-budget.ts'
 
@@ -99,7 +99,8 @@ export class TopicSubscription {
       missed,
       this.#buffer,
       `${missed} messages of topic '${this.#topic.name}' were lost, because this subscriber was too slow or cut off: ` +
-        `subscribe with a buffer above ${this.#buffer}, or with an onLag function to read on`,
+        `it keeps ${this.#buffer} unread messages (buffer), within ${MAX_TOPIC_BUFFER_BYTES / 2 ** 20} MiB. ` +
+        'To read on after a loss, subscribe with an onLag function',
     )
   }
 }

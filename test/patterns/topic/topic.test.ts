@@ -165,7 +165,7 @@ test('unread and unsent messages are limited in bytes', async () => {
     const outcomes = await Promise.allSettled(Array.from({ length: 69 }, () => topic('large').publish(megabyte)))
     expect(outcomes.slice(67)).toMatchObject([{ status: 'fulfilled' }, { reason: { limit: 'MAX_UNSENT_TOPIC_BYTES' } }])
     await topic('large').flush()
-    await expect(messages.next()).rejects.toMatchObject({ missed: 1 })
+    await expect(messages.next()).rejects.toMatchObject({ missed: 1, message: expect.stringContaining('64 MiB') })
   })
 })
 
