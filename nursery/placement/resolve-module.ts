@@ -18,7 +18,9 @@ export function resolveModule(name: string, directory: string): string {
   const candidates = name.startsWith('./') ? [join(directory, name)] : candidatePaths(name, directory)
   const file = candidates.find(isFile) ?? (name.startsWith('./') ? undefined : resolvedByNode(name, directory))
   if (file !== undefined) return pathToFileURL(file).href
-  throw new InvalidArgument(`module '${name}' was not found: looked for ${candidates.join(', ')}`)
+  // The owner names a module of an unnamed package this way.
+  const cure = name.startsWith('./') ? ". Run the host in the package's folder, or give its package.json a name" : ''
+  throw new InvalidArgument(`module '${name}' was not found: looked for ${candidates.join(', ')}${cure}`)
 }
 
 function candidatePaths(name: string, directory: string): string[] {
