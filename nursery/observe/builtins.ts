@@ -111,7 +111,8 @@ export function serveBuiltins(runtime: ActorRuntime): void {
       const act = note('drain', by, { why: reason })
       const audited = runtime.options.parent === undefined ? sendAuditCopies(rpc, discovery, act) : undefined
       const [isComplete] = await Promise.all([runtime.drain.run(drainMs), audited, delay(EVENT_FLUSH_MS)])
-      runtime.scope.cancel(because(new Cancelled(showRequester(by), `it was drained: ${reason}`), act))
+      runtime.drain.stopReason ??= because(new Cancelled(showRequester(by), `it was drained: ${reason}`), act)
+      runtime.scope.cancel(runtime.drain.stopReason)
       return isComplete
     },
     drainTree: async (peer, ms) => {

@@ -55,7 +55,7 @@ export class ProcessSignals {
   }
 
   /**
-   * Exits if a signal was received, and otherwise removes the handlers.
+   * Exits if a signal was received or a drain cancelled the program, and otherwise removes the handlers.
    *
    * @param thrown the program's error. It is printed after a signal, because the exit code does not show it.
    */
@@ -66,9 +66,11 @@ export class ProcessSignals {
     if (this.#received !== undefined) {
       if (thrown !== undefined && !isCancellationError(thrown, this.#reason))
         process.stderr.write(`${inspect(thrown)}\n`)
-      await Promise.all([process.stdout, process.stderr].map(untilWritten))
-      process.exit(EXIT_CODES[this.#received])
+      await exitWhenWritten(EXIT_CODES[this.#received])
     }
+    // A service manager would take an uncaught cancellation for a crash, and restart the drained program.
+    const drained = this.#runtime?.drain.stopReason
+    if (drained !== undefined && isCancellationError(thrown, drained)) await exitWhenWritten(0)
     for (const signal of ENDING_SIGNALS) process.off(signal, this.#onEnd)
     process.off('SIGUSR2', this.#onShow)
   }
@@ -116,6 +118,11 @@ export class ProcessSignals {
       this.#showing = false
     }
   }
+}
+
+async function exitWhenWritten(code: number): Promise<never> {
+  await Promise.all([process.stdout, process.stderr].map(untilWritten))
+  process.exit(code)
 }
 
 /** Ignores write errors on a closed terminal, so that they do not interrupt clean-up. */

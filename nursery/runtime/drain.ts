@@ -1,10 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { areaLog } from '../../node/actor/log.ts'
+import { type Cancelled, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
 import { heldMs, HoldableTimer, SHUTDOWN } from '../../node/scopes/holds.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
+import { isNotGranted } from '../../rpc/access/decide.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
@@ -20,22 +23,24 @@ const POLL_MS = 10
 /**
  * Lets an actor finish its calls before it stops.
  *
- * 1. It leaves its groups and tells the actors that call it through a service. Gossip alone would not say when the last
- *    of their calls has arrived.
+ * 1. It leaves its groups and tells the actors that call it through a service or a pool. Gossip alone would not say
+ *    when the last of their calls has arrived.
  * 2. It waits for those callers, and for the calls in flight. It still takes new calls, on which these may depend.
  * 3. Its children do the same. They come second, because its calls may use them.
  * 4. It refuses new calls, and waits for those that began in the meantime.
  */
 export class Drain {
-  /** Added by services and the gateway. Each stops calling a draining member, and resolves when its calls have ended. */
+  /** Added by services, pools and the gateway. Each stops calling a draining actor, and waits for its calls to it. */
   readonly onMemberDraining = new Set<(peer: string) => Promise<void>>()
   /** Set by a gateway. The calls that it forwards for guests count as this actor's own. */
   gateway: { forwardedCalls(): Task[]; refuseCalls(): void } | undefined
+  /** The cancel that stopped this actor after an operator's drain. */
+  stopReason: Cancelled | undefined
   readonly #discovery: Discovery
   readonly #rpc: Rpc
   readonly #children: Children
   readonly #ownMs: number | undefined
-  /** Peer ids of the actors that call this one through a service. */
+  /** Peer ids of the actors that call this one through a service or a pool. */
   readonly #callers = new Set<string>()
   #askedMs: number | undefined
   /** The part of the time that steps 1 and 2 have left for step 4. */
@@ -172,6 +177,17 @@ export class Drain {
 
   #msOf({ drainMs }: ActorProcess): number {
     return drainMs === 0 ? 0 : (this.#askedMs ?? drainMs ?? this.#ms())
+  }
+}
+
+/** Asks an actor to tell this one when it drains. Returns false if it drains already. @throws if it cannot be reached */
+export async function registerCaller(portal: Portal): Promise<boolean> {
+  try {
+    return (await portal.call(builtinId('useService'))) === true
+  } catch (error) {
+    // An older build lacks the built-in, and never drains. Without a grant, the call itself names the missing right.
+    if ((error instanceof RemoteActorError && error.cause instanceof NotExposed) || isNotGranted(error)) return true
+    throw error
   }
 }
 

@@ -159,7 +159,7 @@ export class WorkerCall implements TaskHolder {
 
   /** The worker finishes its other tasks and then exits, upon which it is replaced. */
   #onDraining(task: PoolTask): void {
-    this.#worker.isSuspect = true
+    this.#worker.isDraining = true
     this.#sink.lose(task, new ActorDied(this.#worker.portal, 'it was drained', { mayHaveRun: false }))
   }
 

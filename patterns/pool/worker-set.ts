@@ -79,7 +79,7 @@ export class WorkerSet {
   free(): Worker | undefined {
     let best: Worker | undefined
     for (const worker of this.#all) {
-      if (worker.state !== 'ready' || worker.isSuspect) continue
+      if (worker.state !== 'ready' || worker.isSuspect || worker.isDraining) continue
       if (worker.load === 0) return worker
       if (worker.load < (best?.load ?? this.#settings.concurrency)) best = worker
     }

@@ -6,6 +6,7 @@ import { type Nursery, openNursery } from '../../nursery/nursery.ts'
 import type { ActorProcess } from '../../nursery/process/actor-process.ts'
 import { JournalReader } from '../../nursery/process/batch-journal.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { pollUntil, registerCaller } from '../../nursery/runtime/drain.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { PoolSettings } from './pool-settings.ts'
@@ -25,8 +26,10 @@ export class Worker {
   readonly ended: Promise<void>
   /** A `retiring` worker finishes its calls and then stops. */
   state: 'starting' | 'ready' | 'retiring' | 'stopped' = 'starting'
-  /** A suspect worker gets no tasks: it is draining, or has yet to prove that it is alive. */
+  /** A suspect worker gets no tasks until it has proved that it is alive. */
   isSuspect = false
+  /** A draining worker gets no more tasks. It is replaced when it has exited. */
+  isDraining = false
   /** Calls in flight. */
   load = 0
   wasUsed = false
@@ -36,7 +39,7 @@ export class Worker {
   readonly #runtime: ActorRuntime
   readonly #settings: PoolSettings
   readonly #events: WorkerEvents
-  readonly #drained = Promise.withResolvers<void>()
+  readonly #callsEnded = Promise.withResolvers<void>()
   #portal: Portal | undefined
   #process: ActorProcess | undefined
 
@@ -54,7 +57,7 @@ export class Worker {
     this.scope = new CancelScope(parent)
     this.scope.onCancel(() => {
       this.state = 'stopped'
-      if (this.load === 0) this.#drained.resolve()
+      if (this.load === 0) this.#callsEnded.resolve()
     })
     this.ended = this.scope.run(async () => await this.#run(hostId))
   }
@@ -77,7 +80,7 @@ export class Worker {
     if (--this.load > 0) return
     this.idleSince = now()
     if (this.state === 'retiring') this.retire()
-    else if (this.state === 'stopped') this.#drained.resolve()
+    else if (this.state === 'stopped') this.#callsEnded.resolve()
   }
 
   retire(): void {
@@ -114,7 +117,16 @@ export class Worker {
     }
   }
 
+  /** A task that is sent just as the actor stops could not be told from one that has run, so its drain waits for this. */
+  readonly #onDraining = async (peer: string): Promise<void> => {
+    // In this actor's own drain, its last calls may still need the pool.
+    if (peer !== this.#portal?.id || this.#runtime.drain.hasBegun) return
+    this.isDraining = true
+    await pollUntil(() => this.load === 0)
+  }
+
   async #run(hostId: string | undefined): Promise<void> {
+    this.#runtime.drain.onMemberDraining.add(this.#onDraining)
     try {
       await openNursery(async (nursery) => await this.#start(nursery, hostId))
     } catch (error) {
@@ -123,7 +135,8 @@ export class Worker {
         this.#events.onBootFailed(error)
       }
     }
-    await this.#drained.promise
+    await this.#callsEnded.promise
+    this.#runtime.drain.onMemberDraining.delete(this.#onDraining)
     this.journal?.close()
     this.scope.close()
   }
@@ -137,8 +150,8 @@ export class Worker {
     this.#process = process
     void process.crashed.then((death) => this.lose(death))
     void process.exited.then(({ death }) => this.lose(death ?? new ActorDied(portal, 'it was cancelled')))
-    // Connect now, so that no task's timeout includes the handshake.
-    await portal.ping()
+    // This also connects, so that no task's timeout includes the handshake.
+    if (!(await registerCaller(portal)) && !this.#runtime.drain.hasBegun) this.isDraining = true
     if (hostId === undefined && concurrency === 1 && this.#runtime.options.sharesProcess !== true)
       await this.#openJournal()
     if (this.state !== 'starting') return

@@ -1,11 +1,9 @@
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
-import { NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { registerCaller } from '../../nursery/runtime/drain.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { isNotGranted } from '../../rpc/access/decide.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
 import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
 import { MemberLoad } from './balancer.ts'
 
@@ -72,12 +70,7 @@ export class Member extends MemberLoad {
   }
 
   async #register(): Promise<void> {
-    try {
-      if ((await this.portal.call(builtinId('useService'))) !== true) this.isDraining = true
-    } catch (error) {
-      // An older build lacks the built-in, and never drains. Without a grant, the call itself names the missing right.
-      if (!(error instanceof RemoteActorError && error.cause instanceof NotExposed) && !isNotGranted(error)) throw error
-    }
+    if (!(await registerCaller(this.portal))) this.isDraining = true
     this.isRegistered = true
     this.avoidedUntil = 0
   }

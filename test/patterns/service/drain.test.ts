@@ -97,8 +97,7 @@ test('greenroom drain waits for the calls in flight, and is recorded as an act',
   await portal.run(open)
   expect(await call).toBe('a')
   expect(JSON.parse((await command).stdout)).toEqual({ name: 'a', id: portal.id, act: 'drain', reason: 'upgrade' })
-  await replica.waitForLine('it was drained: upgrade')
-  await replica.waitForExit()
+  expect([await replica.waitForExit(), replica.stderr]).toEqual([{ code: 0, signal: null }, []])
   expect((await greenroom('events', ...MESH)).stdout).toMatch(/an observer, drains a \(\w+\), because: upgrade/)
 })
 
@@ -161,6 +160,37 @@ test('draining a busy worker of a pool fails no task', async () => {
     load.isOver = true
     expect((await results).filter((value, i) => value !== i)).toEqual([])
   })
+})
+
+test("a pool's task that crosses its worker's drain is not lost", async () => {
+  await using _mesh = await joinMesh({ logLevel: 'error' })
+  await openPool({ modules: [shop], size: 1, name: 'worker' }, async (pool) => {
+    const drained = (await waitForActor('worker')).drainActor()
+    await delay(5)
+    // Time for the worker to stop, during which the pool cannot learn of it.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000)
+    expect(await pool.run(who)).toBe('worker')
+    expect(await drained).toEqual({ complete: true })
+  })
+})
+
+test('draining a host fails no task of a pool that has a worker there', async () => {
+  await using _mesh = await joinMesh({ mesh: 'market', logLevel: 'error' })
+  const [drained, other] = await Promise.all([startReplica('host', 'drained'), startReplica('host', 'other')])
+  const [host] = await Promise.all([waitForActor('drained'), waitForActor('other')])
+  await openPool({ modules: [shop], size: 2, on: ['drained', 'other'], statespace: { delayMs: 5 } }, async (pool) => {
+    const load = { isOver: false }
+    function* inputs(): Generator<number> {
+      for (let i = 0; !load.isOver; i++) yield i
+    }
+    const outcomes = Array.fromAsync(pool.mapSettled(work, inputs(), { readAhead: 8 }))
+    expect(await host.drainActor()).toEqual({ complete: true })
+    await drained.waitForExit()
+    load.isOver = true
+    expect((await outcomes).filter(({ status }) => status === 'rejected')).toEqual([])
+  })
+  other.kill('SIGTERM')
+  await other.waitForExit()
 })
 
 test('a slow reader gets all of a large stream from a member that drains', async () => {
