@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
+import { describeError } from '../../../node/errors/errors.ts'
 import type { HistoryEntry } from '../../../node/history/history-entry.ts'
 import { LOST_FILE, SEALING_FILE, SPOOL_FILE } from '../../../node/history/spool.ts'
 import type { HistoryGap } from '../history-types.ts'
@@ -28,6 +29,7 @@ export class LocalSource implements HistorySource {
   async list(filter: EntryFilter): Promise<Listing> {
     // Entries move from the spool to the log. Reading in that order misses none.
     const unsealed = await this.#unsealed(filter)
+    const gaps = [...unsealed.gaps]
     const own = await ownLogIn(this.#directory)
     const known = new Map<string, Segment>()
     for (const id of await logsIn(this.#directory)) {
@@ -35,11 +37,16 @@ export class LocalSource implements HistorySource {
       const files = await log.files()
       for (const file of files) {
         const key = `${id}/${file.name} ${file.size} ${file.changedAt}`
-        known.set(key, this.#known.get(key) ?? (await this.#index(log, file.name, file === files.at(-1), id === own)))
+        try {
+          known.set(key, this.#known.get(key) ?? (await this.#index(log, file.name, file === files.at(-1), id === own)))
+        } catch (error) {
+          const why = `${join(log.folder, file.name)} cannot be read: ${describeError(error)}`
+          gaps.push({ missing: 'damaged', host: this.#host, why })
+        }
       }
     }
     this.#known = known
-    return { ...unsealed, host: this.#host, own, segments: [...known.values()].filter(({ size }) => size > 0) }
+    return { ...unsealed, gaps, host: this.#host, own, segments: [...known.values()].filter(({ size }) => size > 0) }
   }
 
   async read(segment: SegmentRef, filter: EntryFilter, start: number): Promise<Page> {

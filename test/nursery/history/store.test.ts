@@ -1,4 +1,14 @@
-import { appendFileSync, chmodSync, cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import * as fc from 'fast-check'
@@ -61,6 +71,15 @@ test('verify names an entry that was changed along with its checksum', async () 
   expect((await verifyHistory(STUDIO)).problems).toMatchObject([
     { missing: 'damaged', host: 'berlin', first: 2, last: 2 },
   ])
+})
+
+test('a segment that cannot be read is a problem, and hides no other', async () => {
+  const store = await openStore()
+  await store.add('a')
+  mkdirSync(join(store.log.folder, '0000000002.jsonl'))
+  expect(await names()).toEqual(['a'])
+  const problems = [{ missing: 'damaged', why: expect.stringContaining('0000000002.jsonl cannot be read') }]
+  expect(await verifyHistory(STUDIO)).toMatchObject({ ok: false, problems })
 })
 
 test('a torn tail is a gap, its whole entries are kept, and the log goes on', async () => {
