@@ -1,4 +1,4 @@
-import { explainActor, type Explanation, type HistoryEntry } from '../../index.ts'
+import { explainActor, type Explanation, type HistoryEntry, type HistorySourceOptions } from '../../index.ts'
 import { type MeshCommandOptions, withMeshName } from '../mesh/with-mesh.ts'
 import { describeEntry, showActor, showEntry, showHistoryGap } from '../output/show-entry.ts'
 import { shortId } from '../output/text.ts'
@@ -6,10 +6,11 @@ import { shortId } from '../output/text.ts'
 /** Prints why an actor ended. Returns the exit code. */
 export async function why(actor: string, options: MeshCommandOptions): Promise<number> {
   return await withMeshName(options, async (mesh, output) => {
-    const explanation = await explainActor(actor, { mesh, timeoutMs: options.timeout })
+    const source = { mesh, timeoutMs: options.timeout }
+    const explanation = await explainActor(actor, source)
     if (output.json) return await output.document(explanation)
     for (const gap of explanation.gaps) output.note(`missing: ${showHistoryGap(gap)}`)
-    for (const line of linesOf(explanation)) await output.line(line)
+    for (const line of await linesOf(explanation, source)) await output.line(line)
   })
 }
 
@@ -19,15 +20,23 @@ function showStep(entry: HistoryEntry, index: number, chain: readonly HistoryEnt
   return `  ${showEntry(isRepeated ? { ...entry, why: undefined } : entry)}`
 }
 
-function linesOf({ actor, state, chain, cause, complete }: Explanation): string[] {
+/** @param id a peer id, or an entry id, which ends with the id suffix of the actor that recorded it */
+async function nameOf(id: string, source: HistorySourceOptions): Promise<string> {
+  const known = await explainActor(shortId(id), source).catch(() => undefined)
+  return known === undefined ? `actor ${shortId(id)}` : showActor(known.actor)
+}
+
+async function linesOf(
+  { actor, state, chain, cause, complete }: Explanation,
+  source: HistorySourceOptions,
+): Promise<string[]> {
   const name = showActor(actor)
   if (state === 'running') return [`${name} is running`]
   if (cause === undefined)
     return [`no end of ${name} is recorded: it was killed, its host went down, or it runs out of reach`]
   const lines = [`${name} has ended. Each line was caused by the next:`, ...chain.map(showStep)]
   if (complete) return [...lines, `first cause: ${describeEntry(cause)}`]
-  // An entry id ends with the id suffix of the actor that recorded it.
-  const silent = cause.cause === undefined ? showActor(cause.subject) : `actor ${shortId(cause.cause)}`
+  const silent = cause.cause === undefined ? showActor(cause.subject) : await nameOf(cause.cause, source)
   return [
     ...lines,
     `earliest known cause: ${describeEntry(cause)}`,

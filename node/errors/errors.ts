@@ -8,7 +8,8 @@ export interface ActorRef {
 
 /** Formats an actor as `name (abcd1234)`. Peer ids share a prefix, so the suffix is shown. */
 export function showActor(actor: ActorRef): string {
-  return `${actor.name} (${actor.id.slice(-8)})`
+  // An actor that never started has no id.
+  return actor.id === '' ? actor.name : `${actor.name} (${actor.id.slice(-8)})`
 }
 
 /**

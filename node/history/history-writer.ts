@@ -155,8 +155,9 @@ function causeInside(error: object): string | object | undefined {
   return undefined
 }
 
-/** The file name and line of the first frame of a stack trace. */
+/** The file name and line of the first frame in the program's own code, or else of the first frame. */
 function placeIn(stack: string | undefined): string | undefined {
-  const frame = stack?.split('\n').find((line) => line.startsWith('    at '))
+  const frames = stack?.split('\n').filter((line) => line.startsWith('    at ') && /:\d+\)?$/.test(line))
+  const frame = frames?.find((line) => !/[\\/]node_modules[\\/]|[( ]node:/.test(line)) ?? frames?.[0]
   return /([^\\/( ]+:\d+):\d+\)?$/.exec(frame?.slice(-200) ?? '')?.[1]
 }

@@ -5,8 +5,10 @@ import type { EntryLookup } from './entry-lookup.ts'
 
 /** Entries in one explanation. */
 export const MAX_CHAIN_LENGTH = 256
-/** Milliseconds after a fault is over, or a root is back, in which a peer may still report the loss. */
+/** Milliseconds after a root is back in which a peer may still report its loss. */
 const LATE_REPORT_MS = 60_000
+/** Milliseconds after a fault is over in which a peer's silence may still be blamed on it. */
+const FAULT_AFTERMATH_MS = 10_000
 /** Milliseconds by which the record of an end may follow a peer's report of it. */
 const LATE_RECORD_MS = 5_000
 
@@ -107,7 +109,9 @@ export class CauseChain {
     const faults = [...lineage, ...(await this.lineage(report.actor.id))]
       .flat()
       .filter((entry) => entry.act === 'fault' && !isEnding(entry) && isBefore(entry))
-    const recent = [...faults.filter((fault) => at - overAt(fault) <= LATE_REPORT_MS), ...former.filter(this.#isNew)]
+    const since = suspectedSince(present.filter(isBefore), at)
+    const possible = faults.filter((fault) => since - overAt(fault) <= FAULT_AFTERMATH_MS)
+    const recent = [...possible, ...former.filter(this.#isNew)]
     const [latest] = recent.sort((a, b) => isDelay(a) - isDelay(b) || overAt(b) - overAt(a))
     const soon = endings.find(({ id }) => timeOf(id) - at <= LATE_RECORD_MS)
     if (latest !== undefined && !isDelay(latest) && at - overAt(latest) <= LATE_RECORD_MS) return latest
@@ -115,6 +119,14 @@ export class CauseChain {
     const down = present.find(({ type, id }) => type === 'down' && Math.abs(timeOf(id) - at) <= LATE_REPORT_MS)
     return soon ?? latest ?? down
   }
+}
+
+/** When the suspicion began that led to a loss at `at`. Without one, the loss was noticed at once. */
+function suspectedSince(entries: Entries, at: number): number {
+  const clearedAt = entries.reduce((last, { type, id }) => (type === 'refuted' && id > last ? id : last), '')
+  return entries
+    .filter(({ type, id }) => type === 'suspected' && id > clearedAt && at - timeOf(id) <= LATE_REPORT_MS)
+    .reduce((first, { id }) => Math.min(first, timeOf(id)), at)
 }
 
 /** When a fault was undone. */

@@ -45,7 +45,11 @@ async function explainIn(survey: Survey, given: string): Promise<Explanation> {
     const isRestart = entries.some(({ type, actor: by }) => type === 'restarting' && by.id === start.actor.id)
     if (above !== undefined || !isRestart) [actor, end] = [start.subject, above]
   }
-  if (end !== undefined) await chain.follow(end)
+  const replaced = end && replacedBy(end, entries)
+  const death = replaced && endOf(lives.find((life) => life.includes(replaced))!)
+  // A restart that fails says why the actor is not back, but not why it went.
+  if (death !== undefined) chain.entries.push(end!)
+  if (end !== undefined) await chain.follow(death ?? end)
   const { name, id } = actor
   const cause = chain.entries.at(-1)
   const state = end !== undefined ? 'ended' : live.some((member) => member.id === id) ? 'running' : 'unknown'
@@ -65,6 +69,15 @@ function endOf(life: readonly HistoryEntry[]): HistoryEntry | undefined {
     life.findLast(isEnding) ??
     sinceUp.find(({ type }) => type === 'down')
   )
+}
+
+/** For the end of a restart that never got a peer id, the `restarting` entry about the last life that had one. */
+function replacedBy(end: HistoryEntry, entries: readonly HistoryEntry[]): HistoryEntry | undefined {
+  if (end.subject?.id !== '') return undefined
+  const before = entries.findLast(
+    ({ id, type, actor }) => id < end.id && actor.id === end.actor.id && (type === 'restarting' || type === 'ended'),
+  )
+  return before?.type === 'restarting' ? before : undefined
 }
 
 /** An actor ends with the processes above it, even if nobody is left to record that. */

@@ -127,6 +127,7 @@ test.each([
   await program.waitForExit()
   expect(await explainActor('clerk')).toMatchObject(expected)
   expect((await explainActor('owner')).state).toBe(how === 'SIGKILL' ? 'unknown' : 'ended')
+  expect((await greenroom('why', 'clerk')).stdout).toMatch(expected.complete ? /first cause/ : /no entry of owner \(/)
 })
 
 test('a signalled root stops in time although its disk hangs, and loses no entry', async () => {
