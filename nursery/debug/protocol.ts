@@ -179,6 +179,7 @@ export interface PauseContext {
 export interface InspectorEntry {
   keep(key: object, frames: readonly ScopedFrame[], closures: readonly FrameClosure[]): void
   pauseContext(): PauseContext
+  record(viewer: string, what: string): void
 }
 
 /** What an actor is asked to hold. */

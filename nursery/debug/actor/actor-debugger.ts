@@ -165,7 +165,7 @@ export class ActorDebugger implements DebugHooks {
     const agent = this.#agent
     if (agent?.viewer === undefined) return undefined
     const site = new Error()
-    // DevTools stops here. For a prompt, the agent keeps the frames and resumes at once.
+    // For DevTools, the agent steps out to the caller. For a prompt, it keeps the frames and resumes at once.
     this.#capture(site)
     return agent.viewer === 'prompt' ? this.#stops.stop(agent.calls, site).then(() => {}) : Promise.resolve()
   }

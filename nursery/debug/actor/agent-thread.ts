@@ -52,8 +52,7 @@ export class AgentThread {
       run: async (...args) => await stops.run(...args),
       answer: async (...args) => await stops.answer(...args),
       resume: (stop, verdict) => stops.resume(stop, verdict),
-      record: (viewer, what) =>
-        recordAct(runtime, this.#requesters.get(viewer) ?? requesterOf(undefined, viewer), runtime.self, what),
+      record: (viewer, what) => this.#record(viewer, what),
       secrets: () => runtime.options.secrets.valid(),
       // A new viewer's admission may have crossed this message.
       idle: (admitted) => void (admitted === this.#admitted && this.close()),
@@ -67,6 +66,7 @@ export class AgentThread {
     const entry: InspectorEntry = {
       keep: (key, frames, closures) => stops.keep(key, { frames, closures }),
       pauseContext: () => pauseContext(runtime),
+      record: (viewer, what) => this.#record(viewer, what),
     }
     Object.defineProperty(globalThis, Symbol.for(INSPECTOR_ENTRY), { value: entry, configurable: true })
     exposeSkipTime()
@@ -104,6 +104,12 @@ export class AgentThread {
     process.off('exit', this.#disconnect)
     Reflect.deleteProperty(globalThis, Symbol.for(INSPECTOR_ENTRY))
     await this.#worker.terminate()
+  }
+
+  #record(viewer: string, what: string): void {
+    const { discovery, self } = this.#runtime
+    // Only a root's own terminal is a viewer without a request.
+    recordAct(this.#runtime, this.#requesters.get(viewer) ?? requesterOf(discovery, self.id), self, what)
   }
 
   #updateGrants(viewer: string, by: Actant): ViewerGrants | undefined {

@@ -99,7 +99,7 @@ class Agent {
       async function* (...args: Args): AsyncGenerator<T> {
         yield* viewers.stream(() => open(...args))
       }
-    const record = (what: string): void => this.#actor?.notify('record', viewers.caller().admitted, what)
+    const record = (what: string): void => stops.record(viewers.caller().admitted, what)
     return {
       renew: checked(() => {}),
       leave: () => viewers.remove(viewers.caller().peer),

@@ -3,12 +3,14 @@ import { MAX_SHOWN_CHARACTERS } from '../limits.ts'
 
 /* Source text that V8 evaluates in a frame of the actor. Values are formatted there, so that only text is sent. */
 
-const INSPECT = "globalThis.process.getBuiltinModule('node:util').inspect"
+/** A variable of the frame may hide any global name. V8 evaluates in sloppy mode, where this gives the global object. */
+const GLOBAL = '(function () { return this })()'
+const INSPECT = `${GLOBAL}.process.getBuiltinModule('node:util').inspect`
 const BRIEF =
   '{ depth: 1, maxArrayLength: 10, maxStringLength: 120, breakLength: Infinity, compact: true, showProxy: true }'
 /** An unhandled rejection of a promise that was typed at the prompt would crash the actor. */
 const SHOW = `((value) => {
-  if (value instanceof Promise) value.catch(() => {})
+  if (value instanceof ${GLOBAL}.Promise) value.catch(() => {})
   const text = ${INSPECT}(value, { depth: 4 })
   return text.length > ${MAX_SHOWN_CHARACTERS} ? text.slice(0, ${MAX_SHOWN_CHARACTERS}) + '…' : text
 })`
@@ -30,7 +32,8 @@ export function awaits(code: string): boolean {
 export function valueOf(typed: string): string {
   const code = typed.replace(/;\s*$/, '')
   const isExpression = parses(`async () => (${code}\n)`)
-  if (awaits(code)) return isExpression ? `(async () => (${code}\n))()` : `(async () => { ${typed}\n})()`
+  if (awaits(code))
+    return isExpression ? `(async () => (${code}\n))()` : `(async () => { ${returningLast(code) ?? typed}\n})()`
   return isExpression ? `(${code}\n)` : `eval(${JSON.stringify(typed)})`
 }
 
@@ -47,23 +50,36 @@ export function localsOf(names: readonly string[]): string {
 }
 
 /** Evaluates to the property names at a path, without running getters. Large arrays skip their own, numeric, names. */
-export function propertiesAt([first = 'globalThis', ...rest]: readonly string[]): string {
-  if (!isIdentifier(first)) return '[]'
+export function propertiesAt([first, ...rest]: readonly string[]): string {
+  if (first !== undefined && !isIdentifier(first)) return '[]'
   return `((value) => {
+    const { Array, ArrayBuffer, Object } = ${GLOBAL}
     const chain = (from) => (from == null ? [] : [Object(from), ...chain(Object.getPrototypeOf(from))])
     for (const key of ${JSON.stringify(rest)})
       value = chain(value).map((one) => Object.getOwnPropertyDescriptor(one, key)).find(Boolean)?.value
     const isLarge = (Array.isArray(value) || ArrayBuffer.isView(value) || typeof value === 'string') && value.length > 1000
     return chain(value).slice(isLarge ? 1 : 0).flatMap((one) => Object.getOwnPropertyNames(one).slice(0, 1000))
-  })(${first})`
+  })(${first ?? GLOBAL})`
+}
+
+/** Makes statements return their final expression, if it follows a semicolon. V8 decides which semicolon that is. */
+function returningLast(code: string): string | undefined {
+  for (let at = code.lastIndexOf(';'); at > 0; at = code.lastIndexOf(';', at - 1)) {
+    const [head, last] = [code.slice(0, at + 1), code.slice(at + 1)]
+    // As an expression, a declaration would no longer be hoisted.
+    if (/^\s*(async\s+)?function\b/.test(last)) return undefined
+    const body = `${head} return (${last}\n)`
+    if (parses(`async () => { ${head}\n}`) && parses(`async () => { ${body} }`)) return body
+  }
+  return undefined
 }
 
 function parses(code: string): boolean {
   try {
-    void new Script(code)
-    return true
-  } catch (error) {
     // A private name is valid in the frame, although not here.
-    return (error as Error).message.startsWith('Private field')
+    void new Script(code.replaceAll('#', '_'))
+    return true
+  } catch {
+    return false
   }
 }

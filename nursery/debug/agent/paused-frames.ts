@@ -12,10 +12,12 @@ export const UNTIL_RESUME = 'backtrace'
 /** The user's frames of a paused thread. */
 export class PausedFrames {
   readonly frames: readonly Debugger.CallFrame[]
+  readonly #top: Debugger.CallFrame | undefined
   readonly #session: Inspector
   readonly #sources: Sources
 
   constructor(session: Inspector, sources: Sources, all: readonly Debugger.CallFrame[]) {
+    this.#top = all[0]
     this.#session = session
     this.#sources = sources
     this.frames = sources.select(all, (frame) => sources.fileOf(frame))
@@ -37,18 +39,22 @@ export class PausedFrames {
 
   /** Evaluates in a frame, or in the global scope if there is none. */
   async run(frame: number, expression: string): Promise<Evaluated> {
-    const callFrameId = this.frames[frame]?.callFrameId
-    const method = callFrameId === undefined ? 'Runtime.evaluate' : 'Debugger.evaluateOnCallFrame'
+    const own = this.frames[frame]
     const params = {
-      callFrameId,
-      expression,
+      // During a pause, `Runtime.evaluate` ignores its timeout, so the top frame stands in.
+      callFrameId: (own ?? this.#top)?.callFrameId,
+      // An indirect eval cannot see or change the variables of Node or the library.
+      expression: own === undefined ? `(0, eval)(${JSON.stringify(expression)})` : expression,
       returnByValue: true,
       silent: true,
       timeout: EVALUATE_MS,
       objectGroup: UNTIL_RESUME,
     }
     try {
-      const { result, exceptionDetails } = await this.#session.post<Runtime.EvaluateReturnType>(method, params)
+      const { result, exceptionDetails } = await this.#session.post<Runtime.EvaluateReturnType>(
+        'Debugger.evaluateOnCallFrame',
+        params,
+      )
       if (exceptionDetails === undefined) return { value: result.value }
       const { description, value } = exceptionDetails.exception ?? result
       return { error: (description ?? String(value)).split('\n    at ')[0]! }

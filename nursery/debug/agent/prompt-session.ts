@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import type { Debugger, Runtime } from 'node:inspector'
 import { hostname } from 'node:os'
 import { MAX_KEPT_THROWS } from '../limits.ts'
-import { CAPTURE_SCRIPT, type Step, type Stop } from '../protocol.ts'
+import { CAPTURE_SCRIPT, INSPECTOR_ENTRY, type Step, type Stop } from '../protocol.ts'
 import { InspectorSession } from './inspector-session.ts'
 import { type AgentContext, PauseHold } from './pause-hold.ts'
 import { PausedFrames, UNTIL_RESUME } from './paused-frames.ts'
@@ -64,6 +64,12 @@ export class PromptSession {
     this.paused?.hold.skipTime()
     this.#session.send(`Debugger.${step === undefined ? 'resume' : STEPS[step]}`, {})
     this.#endPause()
+  }
+
+  /** Records an act during a pause. The thread reads no messages then, and may die before it resumes. */
+  record(viewer: string, what: string): void {
+    const expression = `globalThis[Symbol.for('${INSPECTOR_ENTRY}')].record(...${JSON.stringify([viewer, what])})`
+    this.#session.send('Runtime.evaluate', { expression, silent: true, objectGroup: UNTIL_RESUME })
   }
 
   close(): void {

@@ -39,10 +39,14 @@ export class Sources {
     return this.#fileOfScript.get(location.scriptId) ?? ''
   }
 
+  /** Whether a file is greenroom's own. */
+  isHidden(file: string): boolean {
+    return this.#hidden.some((folder) => file.startsWith(folder))
+  }
+
   /** Selects the user's frames. Those in packages count only if there are no others, as in an installed actor module. */
   select<T>(frames: readonly T[], fileOf: (frame: T) => string): T[] {
-    const isHidden = (frame: T): boolean => this.#hidden.some((folder) => fileOf(frame).startsWith(folder))
-    const visible = frames.filter((frame) => isAbsolute(fileOf(frame)) && !isHidden(frame))
+    const visible = frames.filter((frame) => isAbsolute(fileOf(frame)) && !this.isHidden(fileOf(frame)))
     const own = visible.filter((frame) => !fileOf(frame).includes(PACKAGES))
     return (own.length > 0 ? own : visible).slice(0, MAX_DEBUG_FRAMES)
   }

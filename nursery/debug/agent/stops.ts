@@ -121,6 +121,13 @@ export class Stops {
     this.#session?.pause()
   }
 
+  /** Records a viewer's act in the actor, ahead of any expression that is sent afterwards. */
+  record(viewer: string, what: string): void {
+    if (this.#actor === undefined) return
+    if (this.#session?.paused === undefined) this.#actor.notify('record', viewer, what)
+    else this.#session.record(viewer, what)
+  }
+
   async #run(id: string, frame: number, expression: string): Promise<Evaluated> {
     const paused = this.#session?.paused
     if (paused?.id === id) return await paused.stack.run(frame, expression)

@@ -1,6 +1,9 @@
-import { InspectorSession } from './inspector-session.ts'
+import type { Debugger } from 'node:inspector'
+import { CAPTURE_SCRIPT } from '../protocol.ts'
+import { type InspectorEvent, InspectorSession } from './inspector-session.ts'
 import { Outbox } from './outbox.ts'
 import { type AgentContext, PauseHold } from './pause-hold.ts'
+import { Sources } from './sources.ts'
 
 /** These domains lead to other threads. A client that paused the agent's would cut itself off. */
 const OTHER_THREADS = /^(NodeWorker|Target)\./
@@ -22,7 +25,9 @@ export async function* tunnel(context: AgentContext, messages: AsyncIterable<str
     hold?.release()
     hold = undefined
   }
+  const leavesBreakpoint = stepOutOfBreakpoints(session, new Sources(context.config.hidden))
   session.onEvent = (event) => {
+    if (leavesBreakpoint(event)) return
     if (event.method === 'Debugger.paused') hold ??= new PauseHold(context, session)
     if (event.method === 'Debugger.resumed') release()
     send(event)
@@ -53,5 +58,22 @@ export async function* tunnel(context: AgentContext, messages: AsyncIterable<str
     hold?.skipTime()
     session.close()
     release()
+  }
+}
+
+/**
+ * `breakpoint()` pauses inside the library, so this steps out to its caller. The returned listener says whether an
+ * event belongs to those steps, which the client must not see.
+ */
+function stepOutOfBreakpoints(session: InspectorSession, sources: Sources): (event: InspectorEvent) => boolean {
+  let isLeaving = false
+  return ({ method, params }) => {
+    if (method === 'Debugger.scriptParsed') sources.add(params as Debugger.ScriptParsedEventDataType)
+    if (method !== 'Debugger.paused') return isLeaving && method === 'Debugger.resumed'
+    const [top] = (params as Debugger.PausedEventDataType).callFrames
+    const file = top === undefined ? '' : sources.fileOf(top)
+    isLeaving = file === CAPTURE_SCRIPT || (isLeaving && sources.isHidden(file))
+    if (isLeaving) session.send('Debugger.stepOut', {})
+    return isLeaving
   }
 }

@@ -81,6 +81,8 @@ export class Renderer {
       )
     if (kind === 'error' && frames[0]?.locals === undefined)
       lines.unshift('No variables were kept: the error came from an await, is no object, or was one of very many.')
+    if (kind === 'pause' && frames.length === 0)
+      lines.unshift('None of your code is running. Expressions see only globals.')
     return lines.map((line) => this.paint('dim', ` ${line}`))
   }
 

@@ -64,6 +64,38 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
     expect((await greenroom('events')).stdout).toMatch(/debugs miner .*: prompt[^]*debugs miner .*: answer 50/)
   })
 
+  test.each(['process', 'thread'])('ends an endless expression in an idle %s that was paused', async (method) => {
+    await using served = await serve(method)
+    using session = debug('miner')
+    await session.see(/miner>$/)
+    const paused = await session.type('pause', /paused[^]*miner>$/)
+    expect(await session.type('while (true) {}')).toContain('terminated')
+    expect(paused).toContain('None of your code is running')
+    expect(await session.type('this === globalThis')).toContain('\ntrue\n')
+    await session.type('quit', /exit code 0/)
+    expect(await served.miner.run(price, 'tea')).toBe(3)
+  })
+
+  test('records each expression of a pause once, even if the actor never resumes', async () => {
+    await using served = await serve('history')
+    const id = await served.miner.run(pid)
+    using session = debug('miner')
+    await session.see(/miner>$/)
+    for (const code of ['count = 7', 'count = 99']) {
+      const halted = served.miner.run(halt, 0).catch(() => {})
+      await session.see(/paused[^]*miner>$/)
+      await session.type(code)
+      if (code === 'count = 7') await session.type('c', /running[^]*miner>$/)
+      else process.kill(id, 'SIGKILL')
+      await halted
+    }
+    await served.program.waitForExit()
+    const { entries } = await readAll({ mesh: 'default', types: ['act'] })
+    expect(entries).toMatchObject(
+      ['prompt', 'evaluate count = 7', 'evaluate count = 99'].map((what) => ({ what, by: entries[0]!.by })),
+    )
+  })
+
   test('keeps a paused root in the mesh', async () => {
     await using _served = await serve()
     using session = debug('director')
@@ -156,6 +188,24 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
     await delay(deadline(1_200))
     await client.type('cont')
     expect(await halted).toBe(16)
+    await client.type('.exit', /exit code/)
+    expect((await attach.waitForExit()).code).toBe(0)
+  })
+
+  test("attach stops at breakpoint() in the caller's frame", async () => {
+    await using served = await serve()
+    const attach = await startGreenroom('attach', 'miner', '--json')
+    const { address } = JSON.parse(await attach.waitForLine('address', 20_000)) as { address: string }
+    using client = new Session(directory.path, [process.execPath, 'inspect', address])
+    await client.see(/debug>$/)
+    await client.type('exec process.title', /greenroom: miner/)
+    const waited = served.miner.run(wait, 0)
+    waited.catch(() => {})
+    const shown = await client.see(/(break|step) in [^]*debug>$/)
+    expect(shown.match(/(break|step) in .*/g)).toEqual([expect.stringContaining('shop.ts')])
+    await client.type('exec basket.apples = 8', /\n8\n/)
+    await client.type('cont')
+    expect(await waited).toBe('8 apples')
     await client.type('.exit', /exit code/)
     expect((await attach.waitForExit()).code).toBe(0)
   })

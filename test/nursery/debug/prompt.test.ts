@@ -6,6 +6,7 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { isAlive } from '../../support/process-watcher.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { readAll } from '../history/support.ts'
 import { GREENROOM, PROGRAM, Session } from './support/session.ts'
 
 describe('greenroom run --debug', { timeout: deadline(60_000) }, () => {
@@ -82,6 +83,32 @@ describe('greenroom run --debug', { timeout: deadline(60_000) }, () => {
       await session.expectExit(0)
     },
   )
+
+  test('evaluates in a frame whose variables are named like globals', async () => {
+    using session = start('shadowed')
+    await session.see(/director>$/)
+    for (const next of [/paused[^]*director>$/, /sum: 6/]) {
+      expect(await session.type('locals')).toContain('Promise = 2')
+      expect(await session.type('globalThis + Promise')).toContain('\n3\n')
+      session.terminal.press('structuredCl', 'Tab')
+      await session.see(/director> structuredClone$/)
+      await session.type('.name')
+      await session.type('c', next)
+    }
+    await session.expectExit(0)
+  })
+
+  test("records expressions at the root's own prompt under the root's name", async () => {
+    using session = start('shadowed', 'history')
+    await session.see(/director>$/)
+    await session.type('6 * 7')
+    await session.type('quit', /exit code/)
+    const { entries } = await readAll({ mesh: 'default', types: ['act'] })
+    expect(entries).toMatchObject([
+      { what: 'prompt', by: { name: 'director' } },
+      { what: 'evaluate 6 * 7', by: entries[0]!.by },
+    ])
+  })
 
   test('holds deadlines for longer than a lease, and lets them run on afterwards', async () => {
     using session = start('deadlines', String(deadline(1_000)))
