@@ -1,12 +1,13 @@
 import { fileURLToPath } from 'node:url'
 import { configDefaults, defineConfig } from 'vitest/config'
 import { LONG_TESTS } from './test/long-tests.ts'
+import { deadline } from './test/support/headroom.ts'
 
 // Hundreds of test processes load the same sources. The cache spares them type stripping and compilation.
 process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('node_modules/.cache/compiled', import.meta.url))
 
-/** The longest that one test, or one hook, may take, in milliseconds. */
-const limit = 60_000
+/** The longest that one test, or one hook, may take, in milliseconds. It scales as the waits inside a test do. */
+const limit = deadline(60_000)
 
 /** Its 48 processes need both cores. Beside another heavy file, they miss its bounds on detection times. */
 const STORM = 'test/hosts/storm.test.ts'

@@ -44,7 +44,7 @@ import type { RandomSource } from '../fixtures/random.ts'
 import { RecordingWire } from '../fixtures/recording-wire.ts'
 import { add, choir, count, echo, resetStage, stage } from '../fixtures/stage.ts'
 
-/** Milliseconds that one piece of hostile input may hold up everybody else. */
+/** Milliseconds of CPU time for which one piece of hostile input may hold up everybody else. */
 const HOLD_UP_MS = 200
 /** Bytes by which the heap may grow over all cases of one law. */
 const GROWTH_BYTES = 24 * 1024 * 1024
@@ -59,14 +59,15 @@ function heap(): number {
 
 /** Does something with hostile input: it gives a value or raises a ProtocolError, soon, and leaves prototypes alone. */
 function survive<T>(work: () => T): T | undefined {
-  const start = performance.now()
+  const start = process.threadCpuUsage()
   try {
     return work()
   } catch (error) {
     expect(error).toBeInstanceOf(ProtocolError)
     return undefined
   } finally {
-    expect(performance.now() - start).toBeLessThan(deadline(HOLD_UP_MS))
+    const { user, system } = process.threadCpuUsage(start)
+    expect((user + system) / 1_000).toBeLessThan(deadline(HOLD_UP_MS))
     expect(({} as Record<string, unknown>)['polluted']).toBeUndefined()
   }
 }
