@@ -1,4 +1,11 @@
-import { ActorDied, InvalidArgument, NotExposed, NotGranted, RemoteActorError } from '../../node/errors/errors.ts'
+import {
+  ActorDied,
+  Cancelled,
+  InvalidArgument,
+  NotExposed,
+  NotGranted,
+  RemoteActorError,
+} from '../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { shellQuote } from '../../rpc/access/decide.ts'
 import type { Task } from '../../rpc/callee/task.ts'
@@ -116,6 +123,13 @@ export class GuestFunctions extends Builtins {
     }
     if (error instanceof RemoteActorError && wasRefused(error) && error.cause instanceof NotGranted)
       return gatewayLacks(error.cause, error.origin.name)
+    // The gateway's grant ended during the call.
+    if (
+      error instanceof RemoteActorError &&
+      error.cause instanceof Cancelled &&
+      error.cause.cause instanceof NotGranted
+    )
+      return gatewayLacks(error.cause.cause, error.origin.name)
     if (!(error instanceof RemoteActorError && error.cause instanceof NotExposed)) return error
     const { functionName } = error.cause
     const cause = new NotExposed(functionName, `${error.origin.name} does not expose ${functionName}`)
