@@ -5,6 +5,7 @@ import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { isRights, isSubset, parseRights } from '../../rpc/access/rights.ts'
+import { isGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 import { type Chain, LATEST_EXPIRY, readChain, signLink, type Terms } from './format/chain.ts'
 import { GRANT_PREFIX, grantText, readGrantText } from './format/grant-text.ts'
 import { MAX_REVOKE_REASON, readRevocation, signRevocation } from './format/revocation.ts'
@@ -66,7 +67,8 @@ export async function revoke(
   options: GrantMeshOptions & { readonly why?: string },
 ): Promise<RevokedGrants> {
   const { mesh, why = '' } = readOptions('revokeGrant', options, { mesh: text, why: option.string(MAX_REVOKE_REASON) })
-  const wanted = unquote(text(given, 'a grant'))
+  const invitation = isGuestInvitation(text(given, 'a grant')) ? readGuestInvitation(given) : undefined
+  const wanted = invitation?.id ?? unquote(given)
   const session = await openSession(mesh)
   const { store, keys, by } = session
   const chains = wanted.includes(GRANT_PREFIX)
@@ -87,7 +89,8 @@ export async function revoke(
   const revoked = [...revocations.map(({ chain }) => store.infoOf(chain)), ...infosIn(guests)]
   if (revoked.length === 0)
     throw unknownGrant(
-      `nothing that can be revoked from here matches ${showGiven(wanted)}: revoke a grant on a machine that signed it, and a guest on its gateway's`,
+      `nothing that can be revoked from here matches ${showGiven(wanted)}: give a whole id. ` +
+        "Revoke a grant on a machine that signed it, and a guest's invitation on its gateway's machine, while the gateway runs",
     )
   return { revoked, untold: untoldIn(answers) }
 }
