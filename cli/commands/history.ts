@@ -24,15 +24,16 @@ export async function history(options: HistoryCommandOptions): Promise<number> {
     const unknown = new Set(types?.filter((type) => !ENTRY_TYPES.includes(type)))
     // With --follow, the loop below does not end.
     if (follow === true) noteUnknown(unknown, output)
+    const isFiltered = (since ?? actors ?? types) !== undefined
     let isEmpty = true
     for await (const item of readHistory({ mesh, timeoutMs, since, actors, types, follow })) {
-      isEmpty &&= 'missing' in item
+      // A host that was not read may well have entries.
+      isEmpty &&= 'missing' in item && (isFiltered || item.missing !== 'unreachable')
       if (!('missing' in item)) unknown.delete(item.type === 'custom' ? (item.what ?? '') : item.type)
       if (output.json) await output.item(item)
       else if ('missing' in item) output.note(`missing: ${showHistoryGap(item)}`)
       else await output.line(showEntry(item))
     }
-    const isFiltered = (since ?? actors ?? types) !== undefined
     if (isEmpty && !output.json)
       output.note(isFiltered ? `no entry of mesh '${mesh}' matches` : `mesh '${mesh}' has no entries: ${HOW_TO_RECORD}`)
     if (follow !== true) noteUnknown(unknown, output)

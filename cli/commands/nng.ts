@@ -1,5 +1,6 @@
 import { once } from 'node:events'
-import { secretHere } from '../../discovery/admission/stored-mesh.ts'
+import { onlyAGuest, secretHere } from '../../discovery/admission/stored-mesh.ts'
+import { guestInvitationOf, readJoinTarget } from '../../nursery/joining/find-seeds.ts'
 import { currentSignal, type ProfileName, run, topic } from '../../index.ts'
 import type { SpEndpoint } from '../../node/network/transports/transport-addresses.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
@@ -44,6 +45,7 @@ export async function nng(options: NngOptions): Promise<void> {
   const mesh = chooseMesh(options)
   // Joining an unknown mesh would found it.
   if ((await secretHere(mesh)) === undefined) {
+    if ((await guestInvitationOf(readJoinTarget(mesh))) !== undefined) throw onlyAGuest(mesh, 'the bridge')
     const why = `this machine is not in mesh '${mesh}': run 'greenroom up --mesh ${mesh}' or 'greenroom join <invitation>'`
     throw new CommandError('NOBODY_THERE', EXIT.unreachable, why, { mesh })
   }

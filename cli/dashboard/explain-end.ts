@@ -24,7 +24,8 @@ export async function explainEnd(
   const chain = events.filter(({ ended }) => ended === (named?.id ?? given)).reverse()
   if (recorded !== undefined && (recorded.state !== 'unknown' || chain.length === 0)) return recorded
   const actor = named ?? refOf({ name: given, id: given })
-  return { actor, state: chain.length > 0 ? 'ended' : 'unknown', chain, complete: false, gaps: [HOW_TO_RECORD] }
+  const gap = mesh === undefined ? HOW_TO_RECORD : `the history has no end of it: check the name; ${HOW_TO_RECORD}`
+  return { actor, state: chain.length > 0 ? 'ended' : 'unknown', chain, complete: false, gaps: [gap] }
 }
 
 async function fromHistory(mesh: string, given: string): Promise<Why | undefined> {

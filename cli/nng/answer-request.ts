@@ -45,7 +45,8 @@ function readRequest(value: unknown): { actor: string; functionId: string; args:
   const [unknown] = Object.keys(rest)
   if (unknown !== undefined) throw invalid(`a request has no field ${showGiven(unknown)}`)
   if (typeof actor !== 'string') throw invalid(`"actor" must be an actor's name`)
-  if (typeof functionId !== 'string' || isBuiltin(functionId)) throw invalid('"function" must name an exposed function')
+  if (typeof functionId !== 'string' || !functionId.includes('#') || isBuiltin(functionId))
+    throw invalid('"function" must name an exposed function, as namespace#name')
   if (args !== null && !Array.isArray(args)) throw invalid('"args" must be an array')
   return { actor, functionId, args: (args ?? []) as unknown[] }
 }

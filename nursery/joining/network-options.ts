@@ -12,12 +12,12 @@ export type RelayOption = 'offer' | 'use' | 'auto' | readonly string[]
 /** Valid addresses for error messages. */
 const EXAMPLES = { listen: '/ip4/0.0.0.0/tcp/4001', announce: '/dns4/studio.example/tcp/4001' } as const
 
-/** The type of the `listen` or `announce` option. */
+/** The type of a `listen` or `announce` option, of a root or of its gateway. */
 export function addressesType(use: keyof typeof EXAMPLES): OptionType<readonly string[]> {
   return (value, path) => {
     const addresses = readAddresses(value, path, use)
-    checkAddresses(use, addresses)
-    if (use === 'listen') for (const address of addresses) checkPlainWebSocket(address)
+    checkAddresses(path, EXAMPLES[use], addresses)
+    if (use === 'listen') for (const address of addresses) checkPlainWebSocket(path, address)
     return addresses
   }
 }
@@ -43,19 +43,20 @@ export const portMappingType: OptionType<boolean | readonly string[]> = (value, 
 }
 
 /** @throws InvalidArgument naming the first address that is malformed or has no supported transport */
-function checkAddresses(option: keyof typeof EXAMPLES, addresses: readonly string[]): void {
+function checkAddresses(option: string, example: string, addresses: readonly string[]): void {
   const wrong = addresses.find((address) => !hasTransport(address))
   if (wrong === undefined) return
   throw new InvalidArgument(
-    `${option} cannot use the address ${showGiven(wrong)}: give one like '${EXAMPLES[option]}', 'host:4001' or ':4001'`,
+    `${option} cannot use the address ${showGiven(wrong)}: give one like '${example}', 'host:4001' or ':4001'`,
   )
 }
 
-function checkPlainWebSocket(address: string): void {
+function checkPlainWebSocket(option: string, address: string): void {
   const endpoint = webSocketEndpoint(address)
+  const announce = option.startsWith('gateway') ? 'gateway.announce (--gateway-announce)' : "'announce'"
   if (endpoint !== undefined && (endpoint.isSecure || endpoint.hasPath))
     throw new InvalidArgument(
-      `listen cannot use ${endpoint.url}: TLS and paths are a proxy's job. Listen on an address like 'ws://127.0.0.1:4002', and give the proxy's URL to 'announce'`,
+      `${option} cannot use ${endpoint.url}: TLS and paths are a proxy's job. Listen on an address like 'ws://127.0.0.1:4002', and give the proxy's URL to ${announce}`,
     )
 }
 

@@ -109,6 +109,7 @@ describe.skipIf(!hasTools('nngcat'))('with nngcat (needs nng-utils)', () => {
         ['{"actor":"shop","function":"shop#price","arg":[1]}', "no field 'arg'"],
         ['{"actor":"shop","function":"shop#price","args":14}', 'must be an array'],
         ['{"actor":"shop","function":"greenroom#describe"}', 'an exposed function'],
+        ['{"actor":"shop","function":"price"}', 'as namespace#name'],
         ['{"actor":"shoe","function":"shop#price"}', "no reachable actor is called 'shoe'"],
         [request('missing'), 'shop#missing'],
         [request('items'), 'stream'],

@@ -1,5 +1,6 @@
 import { mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { inspect } from 'node:util'
 import { expect, test, vi } from 'vitest'
 import { encodeInvitation, joinKeyOf } from '../../../discovery/admission/invitation-format.ts'
 import { secretHere } from '../../../discovery/admission/stored-mesh.ts'
@@ -189,7 +190,7 @@ test("a gateway's drain waits for forwarded calls, and then refuses new ones", L
 test('a gateway that lacks a grant says so, without naming hidden actors', LONG, async () => {
   await using _office = await startOffice('127.0.0.1:0')
   await using _root = await joinMesh({ ...MARKET, name: 'hidden', grants: 'required' })
-  await using guest = await observeMesh({ join: await invite('market', { can: 'call shop#price' }) })
+  await using guest = await observeMesh({ join: await invite('market', { can: 'call shop#*' }) })
   await openNursery(async (nursery) => {
     const { id } = await nursery.startActor('till', { modules: [shopModule] })
     const member = await eventually('it is seen', async () => (await guest.members()).find((one) => one.id === id))
@@ -197,10 +198,27 @@ test('a gateway that lacks a grant says so, without naming hidden actors', LONG,
     const refusal = String(await failureOf(till.run(price, 1)))
     expect(refusal).toContain("the gateway lacks the right 'call shop#price'")
     expect(refusal).not.toMatch(/hidden|12D3/)
-    await issueGrant({ to: await machineId(), can: 'call shop#price' })
+    const grant = await issueGrant({ to: await machineId(), can: 'call shop#*' })
     expect(await eventually('the grant is shown', () => till.run(price, 1).catch(() => undefined))).toBe(3)
+    const running = failureOf(till.run(hang))
+    await eventually('the call runs', async () => (await (await waitForActor('till')).stats()).served.inFlight > 0)
+    await revokeGrant(grant.id, { why: 'a private reason' })
+    expect(String(await running)).toContain("the gateway lacks the right 'call shop#hang'")
+    expect(inspect(await running)).not.toMatch(/hidden|12D3|private reason/)
     nursery.cancel()
   })
+})
+
+test('an invitation is revoked by its text', async () => {
+  await using _root = await joinMesh({ ...MARKET, gateway: '127.0.0.1:0' })
+  const invitation = await invite('market', { can: 'call shop#price' })
+  expect((await revokeGrant(`"${invitation}"\n`)).revoked).toMatchObject([{ id: readGuestInvitation(invitation).id }])
+  await expect(observeMesh({ join: invitation })).rejects.toMatchObject({ code: 'INVITATION_REFUSED' })
+})
+
+test("a gateway's address errors name its own options", async () => {
+  await expect(joinMesh({ ...MARKET, gateway: '4002' })).rejects.toThrow("gateway cannot use the address '4002'")
+  await expect(joinMesh({ ...MARKET, gateway: 'wss://shop.example' })).rejects.toThrow('to gateway.announce')
 })
 
 test('the commands serve a guest machine', LONG, async () => {
@@ -208,8 +226,12 @@ test('the commands serve a guest machine', LONG, async () => {
   await using _office = await startOffice()
   const home = join(directory.path, 'guest')
   mkdirSync(home, { mode: 0o700 })
-  const guest = (line: string): Promise<Ran> =>
-    greenroomWith({ XDG_RUNTIME_DIR: home, XDG_STATE_HOME: home, GREENROOM_MESH: 'market' }, ...line.split(' '))
+  const guest = (line: string, ...more: string[]): Promise<Ran> =>
+    greenroomWith(
+      { XDG_RUNTIME_DIR: home, XDG_STATE_HOME: home, GREENROOM_MESH: 'market' },
+      ...line.split(' '),
+      ...more,
+    )
   const says = (pattern: RegExp): object => ({ code: 0, stdout: expect.stringMatching(pattern) })
   const invited = await greenroom('invite', '--mesh', 'market', '--can', 'call shop#price', '--can', 'publish orders')
   expect(await guest(`join ${invited.stdout}`)).toMatchObject(says(/is a guest of mesh 'market'/))
@@ -221,6 +243,8 @@ test('the commands serve a guest machine', LONG, async () => {
   for (const command of ['arbiter', 'logs', 'events'])
     expect(JSON.stringify(await guest(command))).toMatch(/the right '(see|logs)' is missing/)
   expect((await guest('bench')).stderr).toContain("--can 'call greenroom-bench#*'")
+  expect((await guest('history')).stderr).not.toContain('has no entries')
+  expect((await guest('nng --rep tcp://127.0.0.1:0', '--can', 'call shop#price')).stderr).toContain('needs a member')
   expect((await guest('rotate')).stderr).toContain('needs a member')
   expect(await greenroom(.../revoke .*/.exec(invited.stderr)![0].split(' '))).toMatchObject(says(/^revoked/))
   expect((await guest('actors')).stderr).toContain('was revoked')
