@@ -124,12 +124,19 @@ export class Drain {
     const isDone = (): boolean =>
       this.#rpc.activeCalls().served.every(({ since }) => since > begun) &&
       !this.gateway?.forwardedCalls().some((call) => forwarded.has(call))
-    return await this.#within(ms, 'draining its calls', async () => {
+    // A pool stops its worker after the last task. A cancel like that cuts nothing off.
+    let wasIdleAtCancel = false
+    const unlisten = this.#discovery.scope.onCancel(() => {
+      wasIdleAtCancel = this.#rpc.activeCalls().served.length === 0 && !this.gateway?.forwardedCalls().length
+    })
+    const hasFinished = await this.#within(ms, 'draining its calls', async () => {
       // A caller that cannot be reached sends no more calls either.
       await Promise.allSettled(callers.map(async (id) => await this.#notify(id)))
       await pollUntil(isDone)
       return true
     })
+    unlisten()
+    return hasFinished || wasIdleAtCancel
   }
 
   async #notify(id: string): Promise<void> {
