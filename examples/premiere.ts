@@ -25,7 +25,7 @@ import { Program } from './premiere/program.ts'
 import { Screen, seconds } from './premiere/screen.ts'
 
 /** Timeout for one scene. */
-const SCENE_MS = 12_000
+const SCENE_MS = 90_000
 const HOUSES = ['rex', 'odeon', 'lyric']
 
 const screen = new Screen()

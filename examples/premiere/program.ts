@@ -5,7 +5,7 @@ import { currentSignal, failAfter } from '../../index.ts'
 import type { HouseReport } from './house.ts'
 
 /** Timeouts for a program to start and to stop. */
-const START_MS = 10_000
+const START_MS = 30_000
 const END_MS = 3_000
 
 /** A separate program on this machine: a plain child process, outside any nursery. */
