@@ -1,3 +1,5 @@
+import { generateKeyPair } from '@libp2p/crypto/keys'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { ActorStats } from '../../../node/actor/actor-stats.ts'
 import type { Host } from '../../../node/network/host.ts'
@@ -143,7 +145,8 @@ describe('calls are counted on both sides, by how they end', () => {
 
   test('those whose actor cannot be reached have failed', async () => {
     const before = (await statsOf(a)).made
-    const nobody = a.rpc.portal({ name: 'nobody', id: b.id.replace(/.$/, 'x'), addresses: ['/ip4/127.0.0.1/tcp/1'] })
+    const id = peerIdFromPrivateKey(await generateKeyPair('Ed25519')).toString()
+    const nobody = a.rpc.portal({ name: 'nobody', id, addresses: ['/ip4/127.0.0.1/tcp/1'] })
     await expect(within('the call', nobody.run(add, 1, 2))).rejects.toThrow(/nobody/)
     expect(difference(before, (await statsOf(a)).made)).toEqual(counts({ started: 1, failed: 1 }))
   })
