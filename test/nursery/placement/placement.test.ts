@@ -63,15 +63,18 @@ afterEach(async () => {
 /** Starts roots, and waits until those that allow spawns are known here. */
 async function startHosts<N extends string>(...hosts: (N | HostOptions<N>)[]): Promise<Record<N, HostPeer>> {
   const started: [string, HostPeer][] = []
+  const hosting: string[] = []
   for (const host of hosts) {
     const options = typeof host === 'string' ? { name: host } : host
     const root = await startProgram(program, { args: [JSON.stringify({ allowSpawn: true, ...options })] })
     running.push(root)
     const [, id = ''] = /^up (\S+)/.exec(await root.waitForLine(/^up/)) ?? []
     started.push([options.name, Object.assign(root, { id })])
+    if (typeof host === 'string' || host.allowSpawn !== false) hosting.push(id)
   }
-  const hosting = hosts.filter((host) => typeof host === 'string' || host.allowSpawn !== false)
-  await eventually('the hosts are known', () => members('greenroom:hosts').length === hosting.length)
+  await eventually('the hosts are known', () =>
+    hosting.every((id) => members('greenroom:hosts').some((member) => member.id === id)),
+  )
   return Object.fromEntries(started) as Record<N, HostPeer>
 }
 
@@ -327,7 +330,6 @@ describe('a host', () => {
       nursery.cancel()
     })
     const { large } = await startHosts('large')
-    await eventually('both are known', () => members('greenroom:hosts').length === 2)
     await openNursery(async (nursery) => {
       const parents = new Set<number>()
       for (const name of ['one', 'two', 'three']) {
