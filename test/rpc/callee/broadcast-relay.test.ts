@@ -16,11 +16,11 @@ import { ProtocolError } from '../../../node/errors/errors.ts'
 import type { ReadyRequest } from '../../../rpc/streams/large-values.ts'
 import { MAX_PIECE_BYTES } from '../../../rpc/wire/protocol.ts'
 import { eventually } from '../../support/eventually.ts'
-import { deadline } from '../../support/headroom.ts'
 import type { InProcessActor, InProcessMesh } from '../../support/mesh-in-process.ts'
 import { meshInProcess } from '../../support/mesh-in-process.ts'
 import { within } from '../../support/within.ts'
 import { events, resetStage, SoldOut, stage } from '../fixtures/stage.ts'
+import { timedOnceBegun } from '../fixtures/timed-once-begun.ts'
 
 let mesh: InProcessMesh
 let caller: InProcessActor
@@ -108,7 +108,10 @@ describe('a relay', () => {
   })
 
   test('that is cancelled has stopped in every actor when it rejects', async () => {
-    const { cancelled } = await moveOnAfter(deadline(300), async () => await relay(call('hang')))
+    const { cancelled } = await timedOnceBegun(
+      () => events.length === 4,
+      async () => await moveOnAfter(50, async () => await relay(call('hang'))),
+    )
     expect(cancelled).toBe(true)
     expect(events.filter((event) => event === 'hang began')).toHaveLength(4)
     expect(events.filter((event) => event.startsWith('hang cleaned up'))).toHaveLength(4)

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { Cancelled, DeadlineExceeded } from '../../../node/errors/errors.ts'
 import { cancelScope, failAfter, moveOnAfter, sleep } from '../../../node/scopes/timeouts.ts'
+import { fakeClock } from '../../../testing/fake-clock.ts'
 import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
 import type { InProcessActor, InProcessMesh } from '../../support/mesh-in-process.ts'
@@ -26,6 +27,7 @@ import {
   resetStage,
   stage,
 } from '../fixtures/stage.ts'
+import { timedOnceBegun } from '../fixtures/timed-once-begun.ts'
 
 let mesh: InProcessMesh
 let a: InProcessActor
@@ -140,11 +142,14 @@ describe('streams and contexts', () => {
   })
 
   test('a time limit of the portal ends a stream with DeadlineExceeded', async () => {
-    // long enough for the stream to begin, on this machine
-    const timeout = deadline(50)
-    const reading = (async () => {
-      for await (const _ of a.portalTo(b).with({ timeout }).run(flood));
-    })()
+    const timeout = 50
+    let items = 0
+    const reading = timedOnceBegun(
+      () => items > 0,
+      async () => {
+        for await (const _ of a.portalTo(b).with({ timeout }).run(flood)) items += 1
+      },
+    )
     await expect(within('the loop', reading)).rejects.toThrow(
       `not done within ${timeout} ms, while calling stage#flood in b`,
     )
@@ -152,7 +157,10 @@ describe('streams and contexts', () => {
   })
 
   test('a time limit ends a context: its result rejects with DeadlineExceeded, and its stream as well', async () => {
-    await using context = await a.portalTo(b).with({ timeout: 100 }).openContext(contextThatHangs)
+    // The clock stands still until the context is open, so that the limit cannot end the opening.
+    const clock = fakeClock()
+    const opening = a.portalTo(b).with({ timeout: 100 }).openContext(contextThatHangs)
+    await using context = await within('the context', opening).finally(() => clock[Symbol.dispose]())
     const reading = context.stream()[Symbol.asyncIterator]().next()
     await expect(within('the stream', reading)).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' })
     await expect(within('the result', context.result())).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED', ms: 100 })

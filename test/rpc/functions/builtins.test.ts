@@ -8,7 +8,7 @@ import { failureOf } from '../../support/failure-of.ts'
 import { deadline } from '../../support/headroom.ts'
 import { type InProcessActor, type InProcessMesh, meshInProcess } from '../../support/mesh-in-process.ts'
 import { within } from '../../support/within.ts'
-import { add, resetStage, stage } from '../fixtures/stage.ts'
+import { add, gate, resetStage, stage } from '../fixtures/stage.ts'
 
 let mesh: InProcessMesh
 let a: InProcessActor
@@ -29,7 +29,7 @@ beforeAll(async () => {
       note(peer, functionId, as)
       return b.rpc.perform(peer, String(functionId), 'stream', args)
     },
-    vitals: async (_peer, ms) => await new Promise((resolve) => setTimeout(resolve, Number(ms))),
+    vitals: async () => await gate.promise,
   } as Partial<BuiltinTable> as BuiltinTable
   b.rpc.serveBuiltins(table)
 })
@@ -68,12 +68,16 @@ describe('what every actor answers', () => {
 
   test('a peer that asks too much at a time is refused, and others are not', async () => {
     const portal = a.portalTo(b)
-    const asked = Array.from({ length: MAX_BUILTIN_CALLS + 3 }, async () => await portal.call('greenroom#vitals', 200))
-    const outcomes = await Promise.allSettled(asked)
+    const asked = Array.from({ length: MAX_BUILTIN_CALLS + 3 }, async () => await portal.call('greenroom#vitals'))
+    const settling = Promise.allSettled(asked)
+    // Calls start in order, over several turns. None may end before the last one is refused.
+    await failureOf(asked.at(-1)!)
+    gate.resolve()
+    const outcomes = await settling
     const refused = outcomes.filter(({ status }) => status === 'rejected')
     expect(refused).toHaveLength(3)
     expect(refused[0]).toMatchObject({ reason: { cause: { limit: 'MAX_BUILTIN_CALLS' } } })
-    expect(await portal.call('greenroom#vitals', 0)).toBeUndefined()
+    expect(await portal.call('greenroom#vitals')).toBeUndefined()
   })
 
   test('one that is asked before it knows what to do answers when it does', async () => {

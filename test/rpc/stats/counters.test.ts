@@ -3,7 +3,7 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { ActorStats } from '../../../node/actor/actor-stats.ts'
 import type { Host } from '../../../node/network/host.ts'
-import { moveOnAfter } from '../../../node/scopes/timeouts.ts'
+import { cancelScope, moveOnAfter } from '../../../node/scopes/timeouts.ts'
 import { LANE_PROTOCOL } from '../../../rpc/wire/protocol.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type InProcessActor, type InProcessMesh, meshInProcess } from '../../support/mesh-in-process.ts'
@@ -24,6 +24,7 @@ import {
   resetStage,
   stage,
 } from '../fixtures/stage.ts'
+import { timedOnceBegun } from '../fixtures/timed-once-begun.ts'
 
 let mesh: InProcessMesh
 let a: InProcessActor
@@ -125,10 +126,11 @@ describe('calls are counted on both sides, by how they end', () => {
     const portal = a.portalTo(b)
     let during: ActorStats | undefined
     const { served, made } = await added(async () => {
-      await moveOnAfter(50, async () => {
+      await cancelScope(async (scope) => {
         const hanging = portal.run(hang)
         await eventually('it runs', () => events.length === 1)
         during = await statsOf(b)
+        scope.cancel()
         await hanging
       })
     })
@@ -198,7 +200,10 @@ describe('streams', () => {
 test('latencies are those of the calls: from the request to its answer', async () => {
   const portal = a.portalTo(b)
   const before = (await statsOf(b)).served.latency.count
-  await moveOnAfter(60, async () => await portal.run(hang, 'slow'))
+  await timedOnceBegun(
+    () => events.includes('slow began'),
+    async () => await moveOnAfter(60, async () => await portal.run(hang, 'slow')),
+  )
   const { functions, served } = await statsOf(b)
   const slow = functions.find(({ id }) => id === 'stage#hang')!
   expect(slow.latency.maxUs).toBeGreaterThan(40_000)

@@ -35,6 +35,7 @@ import {
   ways,
   zip,
 } from '../fixtures/listeners.ts'
+import { timedOnceBegun } from '../fixtures/timed-once-begun.ts'
 
 let mesh: InProcessMesh
 let a: InProcessActor
@@ -402,7 +403,10 @@ describe('a call that is cancelled ends its sources and its consumer', () => {
       'by a deadline',
       /^source left: .+, listener cleaned up: .+$/,
       async () => {
-        const late = failAfter(100, async () => await a.portalTo(b).run(listen, oneThenWait()))
+        const late = timedOnceBegun(
+          () => heard.includes('heard 1'),
+          async () => await failAfter(100, async () => await a.portalTo(b).run(listen, oneThenWait())),
+        )
         await expect(late).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' })
       },
     ],
