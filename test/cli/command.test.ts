@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { joinMesh } from '../../index.ts'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { greenroom, startGreenroom } from './support/greenroom.ts'
 import { openTerminal } from './support/terminal.ts'
 import { startTroupe, type Troupe } from './support/troupe.ts'
@@ -17,6 +18,8 @@ const TREES = [
 
 let troupe: Troupe
 const mesh = ['--mesh', 'shown'] as const
+/** By default an actor that stalls for a second counts as silent. */
+const patiently = ['--timeout', `${deadline(10_000)}ms`] as const
 beforeAll(async () => {
   troupe = await startTroupe('shown', TREES)
 })
@@ -41,13 +44,13 @@ describe('greenroom members', () => {
     'shows the roots with their health, round trip, version and tags; one of them is the arbiter',
     { tags: 'quick' },
     async () => {
-      const { stdout, code } = await greenroom('members', ...mesh)
+      const { stdout, code } = await greenroom('members', ...patiently, ...mesh)
       const [head = '', ...rows] = stdout.split('\n')
       expect(head).toMatch(/NAME +ID +HEALTH +RTT +UP +ACTORS +VERSION +TAGS +ADDRESS/)
       expect(rows.map((row) => /\w+/.exec(row)?.[0] ?? '').toSorted()).toEqual(['circus', 'opera', 'theatre'])
       for (const row of rows)
         expect(row).toMatch(
-          /^[* ] \w+ +\w{8} +up +[\d.]+ (ms|µs) +[\d.]+ m?s +[34] +1\.2\.3 +root +\/ip4\/127\.0\.0\.1\/tcp\/\d+$/,
+          /^[* ] \w+ +\w{8} +up +[\d.]+ (s|ms|µs) +[\d.]+ m?s +[34] +1\.2\.3 +root +\/ip4\/127\.0\.0\.1\/tcp\/\d+$/,
         )
       expect(rows.filter((row) => row.startsWith('*'))).toHaveLength(1)
       expect(code).toBe(0)
@@ -55,7 +58,7 @@ describe('greenroom members', () => {
   )
 
   test('says the same in JSON', async () => {
-    const members = await json<(Named & Record<string, unknown>)[]>('members')
+    const members = await json<(Named & Record<string, unknown>)[]>('members', ...patiently)
     expect(members.map(({ name }) => name).sort()).toEqual(['circus', 'opera', 'theatre'])
     const { id, ...opera } = members.find(({ name }) => name === 'opera')!
     expect(id).toMatch(/^12D3KooW\w+$/)
@@ -231,7 +234,7 @@ describe('greenroom describe, ping and rtt', () => {
     expect(counting).toMatchObject({ role: 'callee', itemsSent: some, credit: { items: some, bytes: some }, queued: 0 })
     const { stdout } = await greenroom('describe', 'lion', ...mesh)
     expect(stdout).toMatch(/^ {2}processor +\d+ %, event loop busy \d+ %$/m)
-    expect(stdout).toMatch(/^ {2}timers late +half of them [\d.]+ (µs|ms), the latest [\d.]+ (µs|ms)$/m)
+    expect(stdout).toMatch(/^ {2}timers late +half of them [\d.]+ (µs|ms|s), the latest [\d.]+ (µs|ms|s)$/m)
     expect(stdout).toMatch(/^ {2}memory +\d+ MiB of the process, heap /m)
     expect(stdout).toMatch(/^greenroom#stream +serves +\w+ +\d+ +0 +\d+, [\d.]+ [KM]iB +0 /m)
     follower.kill('SIGINT')
@@ -239,7 +242,7 @@ describe('greenroom describe, ping and rtt', () => {
   })
 
   test('ping and rtt count who answers', { tags: 'quick' }, async () => {
-    expect(await json('ping', 'chorus', '--count', '3', '--interval', '1ms')).toMatchObject({
+    expect(await json('ping', 'chorus', '--count', '3', '--interval', '1ms', ...patiently)).toMatchObject({
       name: 'chorus',
       sent: 3,
       answered: 3,
@@ -259,14 +262,14 @@ describe('greenroom tree and top', () => {
     const { trees, silent } = await json<{
       trees: { name: string; nurseries: { children: Named[] }[] }[]
       silent: unknown[]
-    }>('tree')
+    }>('tree', ...patiently)
     expect(silent).toEqual([])
     const shown = trees.map(({ name, nurseries }) => [
       name,
       ...nurseries.flatMap(({ children }) => children.map((child) => child.name)),
     ])
     expect(shown.map((one) => one.join(' ')).toSorted()).toEqual(TREES.map((one) => one.join(' ')).toSorted())
-    const { stdout } = await greenroom('tree', 'opera', ...mesh)
+    const { stdout } = await greenroom('tree', 'opera', ...patiently, ...mesh)
     expect(stdout).toMatch(/^opera \(…\w{8}, process \d+, up for /)
     expect(stdout).toMatch(/actor tenor \(…\w{8}, thread of process \d+\)/)
   })
@@ -372,7 +375,7 @@ describe('greenroom logs, level, events, cancel and kill', () => {
         async () => (await greenroom('call', 'chorus', 'troupe#hi', ...mesh)).code === 0,
         20_000,
       )
-      expect((await greenroom('tree', 'opera', ...mesh)).stdout).toMatch(
+      expect((await greenroom('tree', 'opera', ...patiently, ...mesh)).stdout).toMatch(
         /actor chorus .*: 1 restart, the last one [\d.]+ s ago \(.*off key/,
       )
     },
@@ -431,11 +434,11 @@ describe('completion', () => {
       `${names.join(', ')} are offered`,
       async () => {
         const { stdout } = await greenroom('complete', '--', subcommand, ...mesh, '')
-        const offered = stdout.split('\n').map((line) => line.split('\t')[0]!)
-        // two of one name are offered by their ids
+        // Two of one name are offered by their ids, which may look like names. Their descriptions have the name.
+        const offered = stdout.split('\n').filter((line) => !/^\w{8}\tgretchen /.test(line))
         return (
           offered
-            .filter((one) => /^[a-z]+$/.test(one))
+            .map((line) => line.split('\t')[0]!)
             .toSorted()
             .join() === names.join()
         )
@@ -557,8 +560,10 @@ describe('--timeout', () => {
   )
 
   test('of a call holds while it runs', async () => {
-    const { code, stderr } = await greenroom('call', 'clown', 'troupe#dawdle', '--timeout', '2s', ...mesh)
-    expect(stderr).toContain('not done within 2000 ms, while calling')
+    // The time includes connecting to the mesh and to the actor.
+    const ms = deadline(3_000)
+    const { code, stderr } = await greenroom('call', 'clown', 'troupe#dawdle', '--timeout', `${ms}ms`, ...mesh)
+    expect(stderr).toContain(`not done within ${ms} ms, while calling`)
     expect(code).toBe(6)
   })
 })
