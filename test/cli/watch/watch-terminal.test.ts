@@ -160,7 +160,8 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
   test('sorts, filters, looks into an actor and goes back', async () => {
     narrow.press('2', 's')
     const byName = await shows(narrow, 'they are sorted by name', (text) => text.includes(' by name'))
-    const names = [...byName.matchAll(/^[> ] \*?(\w+) +(?:up|late|unsure)/gm)].map(([, name]) => name)
+    // An actor that has missed one poll is shown as silent until its next turn.
+    const names = [...byName.matchAll(/^[> ] \*?(\w+) +(?:up|late|unsure|SILENT|SUSPECT)/gm)].map(([, name]) => name)
     expect(names).toEqual(EVERYBODY.toSorted())
     narrow.press('s')
     await shows(narrow, 'the busiest is first', (text) => /by calls[^]*?HEALTH.*\n..\W*(tenor|lion) /.test(text))
@@ -222,7 +223,8 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
     await shows(narrow, 'it asks again', /really kill chorus \(\w{8}\)\? capital Y: yes/)
     narrow.press('y', 'Y')
     await shows(narrow, 'it is done', /chorus \(\w{8}\) was killed/)
-    expect((await memberOf('chorus'))?.id).not.toBe(id)
+    // The observer's root may learn of it by gossip.
+    await eventually('it is no member any more', async () => (await memberOf('chorus'))?.id !== id)
     await shows(wide, 'its end is told', /an observer, kills chorus/)
     await shows(wide, 'and that it is there again', /opera \(\w{8}\) starts chorus \(\w{8}\) again in /)
   })
