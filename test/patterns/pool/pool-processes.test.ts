@@ -93,7 +93,8 @@ test.each(['process', 'thread'] as const)(
   async (startMethod) => {
     await withBatchingPool({ size: 1, startMethod, shutdownMs: 50 }, async (pool) => {
       const before = pool.workers
-      const limited = pool.with({ timeout: deadline(300), retry: 'idempotent' })
+      // The other 99 tasks have this timeout too, so it must outlast a stall of the worker.
+      const limited = pool.with({ timeout: deadline(1_500), retry: 'idempotent' })
       expect(await outcomes(limited, jobs({ 5: { act: 'block' } }))).toEqual(ALL.with(5, expect.any(DeadlineExceeded)))
       expect(pool.workers).not.toEqual(before)
     })
