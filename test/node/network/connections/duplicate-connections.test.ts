@@ -193,8 +193,11 @@ test.each([
     const dial = async (port: number): Promise<unknown> =>
       await from.dialAddress(`/ip4/127.0.0.1/tcp/${port}`, AbortSignal.timeout(10_000))
     await dial(slow.port)
+    // The end of its handshake waits, however long the second dial takes.
+    const release = slow.hold()
     await dial(portOf(to))
     await eventually('the other end knows the second one', () => to.connections().length === 1)
+    release()
     expect(from.connections()).toHaveLength(2)
     const lasting = await Promise.all([openLasting(from, to), openLasting(to, from)])
     await eventually('one is left', () => dialsOf(pair).flat().join() === `${one},${one}`)
@@ -210,9 +213,14 @@ test('of three that one end has dialled one is left, also when the one that was 
   // the other end knows them in the opposite order
   await using slowest = await startLossyPath(portOf(to), 800)
   await using slow = await startLossyPath(portOf(to), 150)
-  for (const port of [slowest.port, slow.port, portOf(to)])
-    await from.dialAddress(`/ip4/127.0.0.1/tcp/${port}`, AbortSignal.timeout(10_000))
+  const releases: (() => void)[] = []
+  for (const path of [slowest, slow]) {
+    await from.dialAddress(`/ip4/127.0.0.1/tcp/${path.port}`, AbortSignal.timeout(10_000))
+    releases.push(path.hold())
+  }
+  await dialAnyway(from, to)
   await eventually('the other end knows one', () => to.connections().length > 0)
+  for (const release of releases) release()
   await from.handle('/long/1', (stream) => stream.addEventListener('remoteCloseWrite', () => void stream.close()))
   const used: Connection[] = []
   const long: Stream[] = []
@@ -255,11 +263,14 @@ test('gossip that each end has begun over another one goes on both ways when one
   const { lower: from, higher: to } = pair
   for (const { gossip } of [from, to]) gossip!.subscribe(TOPIC)
   await using slow = await startLossyPath(portOf(to), 100)
-  for (const port of [slow.port, portOf(to)])
-    await from.dialAddress(`/ip4/127.0.0.1/tcp/${port}`, AbortSignal.timeout(10_000))
+  await from.dialAddress(`/ip4/127.0.0.1/tcp/${slow.port}`, AbortSignal.timeout(10_000))
+  // The end of its handshake waits, however long the second dial takes.
+  const release = slow.hold()
+  await dialAnyway(from, to)
   await eventually('the other end knows the second one', () => to.connections().length === 1)
   from.introduce(to.peerId)
   to.introduce(from.peerId)
+  release()
   await eventually('both gossip', async () => await gossipsBothWays(pair))
   slow.cut()
   await eventually('the slow one is gone', () => dialsOf(pair).flat().join() === 'lower,lower')
