@@ -1,9 +1,11 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { request } from 'node:http'
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { redirectLogs } from '../../node/actor/log.ts'
 import { type MetricsEndpoint, serveText } from '../../telemetry/endpoint.ts'
 import { readEndpointAddress } from '../../nursery/root/root-config.ts'
+import { eventually } from '../support/eventually.ts'
 import { failureOf } from '../support/failure-of.ts'
 
 let endpoint: MetricsEndpoint | undefined
@@ -68,10 +70,15 @@ test('several who ask at a time are answered with one reading', async () => {
     await go.promise
     return 'a 1\n'
   })
+  let arrived = 0
+  const count = (): void => void arrived++
+  subscribe('http.server.request.start', count)
+  onTestFinished(() => void unsubscribe('http.server.request.start', count))
   const asked = [ask('/metrics'), ask('/metrics'), ask('/metrics')]
-  setTimeout(go.resolve, 100)
+  await eventually('all three have arrived', () => arrived === 3)
+  go.resolve()
   expect((await Promise.all(asked)).map(({ status }) => status)).toEqual([200, 200, 200])
-  expect(readings).toBeLessThanOrEqual(2)
+  expect(readings).toBe(1)
 })
 
 test('a reading that fails is told as such, without what is nobody else’s business', async () => {

@@ -14,6 +14,7 @@ import {
   countThenRaise,
   deaf,
   doubler,
+  events,
   flood,
   giveBytes,
   hang,
@@ -258,9 +259,9 @@ describe('an error', () => {
     start()
     await failureOf(a.portalTo(b).run(raise, 'huge'))
     await failureOf(a.portalTo(b).run(raise, 'value'))
-    for (const { events, status } of await sdk.spans(4)) {
+    for (const { events: recorded, status } of await sdk.spans(4)) {
       expect(status.message!.length).toBeLessThanOrEqual(1_000)
-      expect(JSON.stringify(events).length).toBeLessThan(20_000)
+      expect(JSON.stringify(recorded).length).toBeLessThan(20_000)
     }
   })
 
@@ -279,8 +280,8 @@ describe('what was cancelled', () => {
   test('says by whom and why along the whole trace, and is no error', async () => {
     start()
     await cancelScope(async (scope) => {
-      setTimeout(() => scope.cancel('enough'), 50)
-      await a.portalTo(b).run(hangAlong, ['c'])
+      const reached = eventually('the call has reached c', () => events.includes('end began'))
+      await Promise.all([a.portalTo(b).run(hangAlong, ['c']), reached.then(() => scope.cancel('enough'))])
     })
     for (const { status, attributes } of await sdk.spans(4)) {
       expect(status.code).toBe(SpanStatusCode.UNSET)

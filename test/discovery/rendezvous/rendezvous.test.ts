@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { openMesh } from '../../../discovery/admission/mesh-files.ts'
 import { type Entry, Rendezvous } from '../../../discovery/rendezvous/rendezvous.ts'
+import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
 const runtime = useRuntimeDir()
@@ -30,6 +31,9 @@ async function open(mesh = 'demo', rescan = 100) {
   const keyFor = (name: string) => files.keyFor(name)
   return Object.assign(rendezvous, { directory, secret: files.ledger.newest, keyFor })
 }
+
+/** By default `expect.poll` gives up after one second, however slow the machine is. */
+const patience = { timeout: deadline(5_000) }
 
 const kept = 'state/greenroom/demo.kept'
 const keyFiles = async (): Promise<string[]> =>
@@ -269,7 +273,7 @@ describe('forgetting', () => {
     one.watch(() => {})
     expect(await two.entries()).toHaveLength(1)
     await two.forget('a')
-    await expect.poll(async () => (await two.entries()).length).toBe(1)
+    await expect.poll(async () => (await two.entries()).length, patience).toBe(1)
   })
 })
 
@@ -278,11 +282,11 @@ describe('watching', () => {
     const [one, two] = [await open('demo', 60_000), await open()]
     const seen: string[] = []
     one.watch((entries) => seen.push(entries.map(({ peerId }) => peerId).join()))
-    await expect.poll(() => seen).toEqual([''])
+    await expect.poll(() => seen, patience).toEqual([''])
     await two.announce(announcement('b'))
-    await expect.poll(() => seen).toEqual(['', 'b'])
+    await expect.poll(() => seen, patience).toEqual(['', 'b'])
     await two.close()
-    await expect.poll(() => seen).toEqual(['', 'b', ''])
+    await expect.poll(() => seen, patience).toEqual(['', 'b', ''])
   })
 
   test('notices a program that was killed, which no file tells of', async () => {
@@ -291,9 +295,9 @@ describe('watching', () => {
     const rendezvous = await open()
     const seen: number[] = []
     rendezvous.watch((entries) => seen.push(entries.length))
-    await expect.poll(() => seen).toEqual([1])
+    await expect.poll(() => seen, patience).toEqual([1])
     await program.end('SIGKILL')
-    await expect.poll(() => seen).toEqual([1, 0])
+    await expect.poll(() => seen, patience).toEqual([1, 0])
   })
 
   test('ends when it is stopped', async () => {
@@ -301,10 +305,10 @@ describe('watching', () => {
     const [seen, other]: [number[], number[]] = [[], []]
     const stop = one.watch((entries) => seen.push(entries.length))
     one.watch((entries) => other.push(entries.length))
-    await expect.poll(() => [seen.length, other.length]).toEqual([1, 1])
+    await expect.poll(() => [seen.length, other.length], patience).toEqual([1, 1])
     stop()
     await two.announce(announcement('b'))
-    await expect.poll(() => other).toEqual([0, 1])
+    await expect.poll(() => other, patience).toEqual([0, 1])
     expect(seen).toEqual([0])
   })
 })

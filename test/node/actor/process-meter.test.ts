@@ -12,6 +12,7 @@ import { eventually } from '../../support/eventually.ts'
 let meter: ProcessMeter
 afterEach(() => {
   vi.useRealTimers()
+  vi.restoreAllMocks()
   meter.close()
 })
 
@@ -33,21 +34,29 @@ test('a process is measured from the first question on, and anew from each quest
 })
 
 test('the second reading tells of the event loop soon after the first one, later ones are further apart', async () => {
+  const now = vi.spyOn(performance, 'now').mockReturnValue(1_000)
   meter = new ProcessMeter(false)
   meter.read()
-  await sleep(FIRST_METER_WINDOW_MS + 10)
+  // A sample needs two timer ticks, and one sleep in a stalled process gives only one.
+  for (let i = 0; i < 3; i++) await sleep((FIRST_METER_WINDOW_MS + 10) / 3)
+  now.mockReturnValue(1_000 + FIRST_METER_WINDOW_MS + 10)
   const second = meter.read()
   expect(second.eventLoop.delayMs).not.toBeNull()
-  compute(FIRST_METER_WINDOW_MS + 10)
+  now.mockReturnValue(1_000 + 2 * (FIRST_METER_WINDOW_MS + 10))
   expect(meter.read()).toBe(second)
 })
 
 test('a busy process has a share of a processor and no idle loop', () => {
   meter = new ProcessMeter(false)
+  const began = performance.now()
   meter.read()
+  const before = process.cpuUsage()
   compute(2 * METER_WINDOW_MS)
+  const { user, system } = process.cpuUsage(before)
   const { cpu, eventLoop } = meter.read()
-  expect(cpu.share).toBeGreaterThan(0.2)
+  // A loaded machine grants only a small part of a processor.
+  const granted = (user + system) / 1_000 / (performance.now() - began)
+  expect(cpu.share).toBeGreaterThan(0.9 * granted)
   expect(eventLoop.utilization).toBeGreaterThan(0.9)
 })
 

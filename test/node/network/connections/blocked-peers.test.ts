@@ -1,12 +1,14 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { BlockedPeers, MAX_BLOCKED_PEERS } from '../../../../node/network/connections/blocked-peers.ts'
 
-test('a peer is barred for its time, and nobody else is', async () => {
+test('a peer is barred for its time, and nobody else is', () => {
+  const now = vi.spyOn(performance, 'now').mockReturnValue(1_000)
+  onTestFinished(() => now.mockRestore())
   const barred = new BlockedPeers()
   barred.block('one', 20)
   expect([barred.has('one'), barred.has('other')]).toEqual([true, false])
-  await delay(25)
+  now.mockReturnValue(1_025)
   expect(barred.has('one')).toBe(false)
 })
 
