@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -6,6 +6,7 @@ import { ActorDied, joinMesh, nurseryReports, openNursery, RemoteActorError, sle
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
+import { deadline } from '../../support/headroom.ts'
 import { startProgram } from '../../support/program.ts'
 import {
   careless,
@@ -18,6 +19,7 @@ import {
   throwTwice,
   wait,
 } from '../fixtures/careless.ts'
+import { cleanUpSecond, patient } from './fixtures/patient.ts'
 
 /** The rules of docs/lifetimes.md for what nobody catches. */
 expectNothingLeft()
@@ -116,24 +118,26 @@ test('its callers hear of the death, and what its tasks answer to the cancel is 
 
 test('its siblings are cancelled at once, not after its clean-up', async () => {
   await using _mesh = await joinMesh({ name: 'root' })
-  const ends: string[] = []
   await failureOf(
-    openNursery(async (nursery) => {
-      const portal = await nursery.startActor('actor', { modules })
-      nursery.start(async () => {
-        try {
-          await sleep(600_000)
-        } finally {
-          ends.push(`sibling, with ${written().length} lines of clean-up`)
-        }
-      })
-      nursery.start(async () => await portal.run(holdOn, file, 'cancel'))
-      await portal.run(throwLater, 'error')
-      await sleep(600_000)
-    }),
+    openNursery(
+      async (nursery) => {
+        const portal = await nursery.startActor('actor', { modules: [careless, patient] })
+        nursery.start(async () => {
+          try {
+            await sleep(600_000)
+          } finally {
+            appendFileSync(file, 'finally of sibling\n')
+          }
+        })
+        // If the sibling's cancel waited for this clean-up, the actor would be killed before it wrote its line.
+        nursery.start(async () => await portal.run(cleanUpSecond, file))
+        await portal.run(throwLater, 'error')
+        await sleep(600_000)
+      },
+      { graceMs: deadline(5_000) },
+    ),
   )
-  expect(ends).toEqual(['sibling, with 0 lines of clean-up'])
-  expect(written()).toEqual(['finally of actor'])
+  expect(written()).toEqual(['finally of sibling', 'finally of actor'])
 })
 
 test('the main task of a one-shot that crashes counts once', async () => {
