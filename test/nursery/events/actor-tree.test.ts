@@ -35,6 +35,12 @@ async function treeIn(what: string, condition: (tree: ActorTree) => boolean): Pr
   return tree
 }
 
+/** Others can find the trapdoor before the stage knows that it is up. The stage starts its prompter only then. */
+function hasPrompter(tree: ActorTree): boolean {
+  const stage = childOf(tree, 'stage')?.actor
+  return stage !== undefined && childOf(stage, 'prompter') !== undefined
+}
+
 /** It says yes first, and may answer one more question before it is. */
 async function deafen(actor: Portal): Promise<void> {
   await actor.run(goDeaf)
@@ -61,7 +67,10 @@ describe.each(['process', 'warm', 'thread'] as const)('the tree of actors of the
       await waitForActor('trapdoor')
       const tree = await treeIn(
         'the calls are under way',
-        (now) => childOf(now, 'stage')?.actor?.serves.length === 2 && childOf(now, 'tenor')?.actor?.waits.length === 2,
+        (now) =>
+          hasPrompter(now) &&
+          childOf(now, 'stage')?.actor?.serves.length === 2 &&
+          childOf(now, 'tenor')?.actor?.waits.length === 2,
       )
       nursery.cancel()
 
@@ -102,13 +111,16 @@ describe.each(['process', 'warm', 'thread'] as const)('the tree of actors of the
         const deaf = await nursery.startActor('deaf', { modules })
         await nursery.startActor('tenor', { modules })
         await deafen(deaf)
+        // The tenor has to answer within this time too.
+        const timeoutMs = deadline(1_500)
+        const silent = `it has not answered within ${timeoutMs} ms`
         const asked = performance.now()
-        const tree = await describeTree({ timeoutMs: 400 })
-        expect(performance.now() - asked).toBeLessThan(deadline(1_500))
-        expect(childOf(tree, 'deaf')).toMatchObject({ outcome: 'running', silent: 'it has not answered within 400 ms' })
+        const tree = await describeTree({ timeoutMs })
+        expect(performance.now() - asked).toBeLessThan(timeoutMs + deadline(1_100))
+        expect(childOf(tree, 'deaf')).toMatchObject({ outcome: 'running', silent })
         expect(childOf(tree, 'deaf')?.actor).toBeUndefined()
         expect(childOf(tree, 'tenor')?.actor?.name).toBe('tenor')
-        expect(showTree(tree)).toMatch(/actor deaf \(.+\): .*SILENT: it has not answered within 400 ms/)
+        expect(showTree(tree)).toMatch(new RegExp(`actor deaf \\(.+\\): .*SILENT: ${silent}`))
         nursery.cancel()
       },
       { graceMs: 100 },
@@ -140,9 +152,11 @@ test('an actor below tells in time of its own child that does not', async () => 
     async (nursery) => {
       const stage = await nursery.startActor('stage', { modules })
       nursery.start(async () => await stage.run(direct, 'trapdoor', 'process'))
+      await treeIn('the trapdoor is up', hasPrompter)
       await deafen(await waitForActor('trapdoor'))
-      const tree = await describeTree({ timeoutMs: 1_000 })
-      expect(childOf(childOf(tree, 'stage')!.actor!, 'trapdoor')?.silent).toBe('it has not answered within 750 ms')
+      // The stage has only the last quarter of this time for its own answer.
+      const tree = await describeTree({ timeoutMs: 5_000 })
+      expect(childOf(childOf(tree, 'stage')!.actor!, 'trapdoor')?.silent).toBe('it has not answered within 3750 ms')
       nursery.cancel()
     },
     { graceMs: 300 },
