@@ -7,6 +7,7 @@ import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import {
   ACCEPTED,
   BEAT,
+  BEAT_BACK,
   END,
   PLACEMENT_ID_LENGTH,
   parseHostFrame,
@@ -22,6 +23,7 @@ import { libp2pWire } from '../../../rpc/wire/wire.ts'
 import { ProtocolError } from '../../../node/errors/errors.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { isAlive } from '../../support/process-watcher.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { placed, whereAmI } from '../fixtures/placed.ts'
@@ -148,15 +150,25 @@ describe('a member that asks a host ill', () => {
 
   test('an owner that does not answer beats loses what it has placed, though its stream stands', async () => {
     const { frames, stream } = await open()
-    stream.send([SPAWN, number(), order])
-    await eventually('it is up', () => frames.some((frame) => frame[0] === TOLD))
+    const lostAfterMs = deadline(2_000)
+    const beats = (): unknown[][] => frames.filter((frame) => frame[0] === BEAT)
+    stream.send([SPAWN, number(), { ...order, lostAfterMs }])
+    // The host counts from the spawn, so the owner answers for as long as the boot takes.
+    await eventually('it is up', () => {
+      const beat = beats().at(-1)
+      if (beat !== undefined) stream.send([BEAT_BACK, beat[1]])
+      return frames.some((frame) => frame[0] === TOLD)
+    })
+    const answered = beats().length
     const pid = frames.find((frame) => frame[0] === ACCEPTED)?.[1] as number
     expect(isAlive(pid)).toBe(true)
     await eventually('it is told', () =>
-      frames.some((frame) => frame[0] === TOLD && /did not answer for 1000 ms/.test(JSON.stringify(frame[2]))),
+      frames.some(
+        (frame) => frame[0] === TOLD && JSON.stringify(frame[2]).includes(`did not answer for ${lostAfterMs} ms`),
+      ),
     )
     await eventually('it is gone', () => !isAlive(pid))
-    expect(frames.filter((frame) => frame[0] === BEAT).length).toBeGreaterThan(2)
+    expect(beats().length - answered).toBeGreaterThan(2)
     await eventually('its name too', () => findActors('walter').length === 0)
     stream.close()
   })

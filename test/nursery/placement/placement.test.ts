@@ -1,5 +1,6 @@
+import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import {
   ActorDied,
@@ -35,7 +36,7 @@ import { toldUntil } from '../../support/told-until.ts'
 import { within } from '../../support/within.ts'
 import { busyLoop, crash, exit, nest, Overbooked, note, overbook, placed, whereAmI, write } from '../fixtures/placed.ts'
 
-useRuntimeDir()
+const runtimeDir = useRuntimeDir()
 expectNothingLeft()
 
 const program = new URL('../fixtures/host-program.ts', import.meta.url)
@@ -244,8 +245,9 @@ describe('an actor on another host', () => {
         nursery = opened
         const portal = await nursery.startActor('deaf', { modules, on: 'alpha' })
         ;({ pid } = await portal.run(whereAmI))
-        void portal.run(busyLoop).catch(() => {})
-        await sleep(100)
+        const file = join(runtimeDir.path, 'deaf')
+        void portal.run(busyLoop, file).catch(() => {})
+        await eventually('it is deaf', () => existsSync(file))
         nursery.cancel()
       },
       { graceMs: 200 },
@@ -388,6 +390,8 @@ describe('a host', () => {
       const killedAt = performance.now()
       first.kill('SIGKILL')
       await eventuallyGone(before.pid)
+      // A call on a connection whose end has not been read yet may have run, so it would not be sent again.
+      await eventually('its connection has closed', () => !currentRuntime().host.isConnected(before.id))
       const whileItIsDown = portal.run(whereAmI)
       await eventually('it is restarted', () => nursery.report.children[0]?.restartCount === 1)
       expect(performance.now() - killedAt).toBeLessThan(deadline(3_000))
