@@ -1,6 +1,7 @@
+import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { saveMembership } from '../../../discovery/rendezvous/membership.ts'
@@ -54,10 +55,16 @@ async function startInviter(): Promise<Program & { addresses: string[] }> {
 const inviteTo = async (addresses: string[], limits = {}): Promise<string> =>
   await onMachine('inviter', async () => await invite('studio', { addresses, ...limits }))
 
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
+/** A port that stays free: the system hands out only those from 32,768 on to others who listen or dial. */
+async function freePort(above = randomInt(20_000, 30_000)): Promise<number> {
+  const port = above + 1
+  const server = createServer().listen(port, '127.0.0.1')
+  try {
+    await once(server, 'listening')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
+    return await freePort(port)
+  }
   server.close()
   await once(server, 'close')
   return port
@@ -146,7 +153,8 @@ describe('with an invitation', () => {
   test('members find each other again after a restart of all machines, also when whoever has invited them is gone', async () => {
     const root = await startInviter()
     const line = await inviteTo(root.addresses)
-    const members = { bert: await freePort(), carl: await freePort() }
+    const port = await freePort()
+    const members = { bert: port, carl: await freePort(port) }
     const start = async (name: keyof typeof members): Promise<Program> =>
       await onMachine(name, async () => {
         await acceptInvitation(line)

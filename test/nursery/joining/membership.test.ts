@@ -163,8 +163,11 @@ describe('rotateSecret', () => {
       for (const [i, [method, on]] of kinds.entries()) await one.startActor(`old ${i}`, method, on)
       await using observer = await observeMesh({ mesh: 'hosts' })
       const heard: string[] = []
+      // A past event arrives only after the subscription, which the rotation must not overtake.
+      const events = observer.events({ recent: 1 })
+      await within('a past event', events.next())
       const following = (async () => {
-        for await (const event of observer.events()) {
+        for await (const event of events) {
           if (event.type === 'rotated') heard.push(event.type)
           if (event.type === 'up' && event.actor.name.startsWith('young')) heard.push(event.actor.name)
           if (event.type === 'up' && event.actor.name === 'young 3') return

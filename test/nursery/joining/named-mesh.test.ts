@@ -60,8 +60,10 @@ describe('programs of one mesh name', () => {
     const names = ['a', 'b', 'c', 'd', 'e', 'f']
     const roots = await Promise.all(names.map((name) => startRoot(name)))
     for (const root of roots) for (const name of names) await root.waitForLine(`up ${name}`)
-    await eventually('all name the same arbiter last', () => new Set(roots.map(lastArbiter)).size === 1)
-    expect(roots.map((root) => root.id)).toContain(lastArbiter(roots[0]!))
+    // They also agree while nobody rules yet.
+    await eventually('all name the same one of them as the arbiter last', () =>
+      roots.some(({ id }) => roots.every((root) => lastArbiter(root) === id)),
+    )
     await endInOrder(...roots)
   })
 
@@ -190,6 +192,8 @@ describe('looking up', () => {
     await eventually('it is called dead', () => findActors('twin').length === 1, 10_000)
     expect((await within('the look-up', found, 1_000))?.id).toBe(next.id)
     await expect(within('a call', portal!.run(hello), 3_000)).rejects.toBeInstanceOf(ActorDied)
+    // The election has timers of its own, and may end after the verdict.
+    await eventually('another one rules', () => [next.id, mesh.actor.id].includes(lastArbiter(next)))
     const thawed = Date.now()
     frozen.kill('SIGCONT')
     await eventually('it is found again', async () => (await findActor('twin'))?.id === frozen.id)
@@ -198,7 +202,7 @@ describe('looking up', () => {
     const past: MeshEvent[] = []
     await using observer = await observeMesh()
     for await (const event of observer.events({ recent: 1_000, follow: false })) past.push(event)
-    const meanwhile = past.filter(({ at }) => at < thawed)
+    const meanwhile = past.filter(({ at }) => at <= thawed)
     expect(meanwhile).toContainEqual(expect.objectContaining({ type: 'down', why: 'dead' }))
     const rulers = meanwhile.flatMap((event) => (event.type === 'arbiter' ? (event.actor?.id ?? []) : []))
     expect([next.id, mesh.actor.id]).toContain(rulers.at(-1))
