@@ -35,6 +35,9 @@ async function serve(method = 'process'): Promise<AsyncDisposable & { program: P
   }
 }
 
+/** The timeout of a call that pauses. It runs until the debugger has dialled the caller and told it of the pause. */
+const TIMEOUT_MS = deadline(3_000)
+
 const hasPort = (id: number): boolean => execFileSync('ss', ['-ltnp'], { encoding: 'utf8' }).includes(`pid=${id},`)
 
 describe.skipIf(process.platform !== 'linux')('debugging a running program', { timeout: deadline(60_000) }, () => {
@@ -100,10 +103,10 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
     await using _served = await serve()
     using session = debug('director')
     await session.see(/director>$/)
-    const halted = (await waitForActor('director')).with({ timeout: deadline(1_000) }).run(halt, 0)
+    const halted = (await waitForActor('director')).with({ timeout: TIMEOUT_MS }).run(halt, 0)
     await session.see(/paused[^]*director>$/)
     // Twice the time after which a silent root is declared dead.
-    await delay(5_000)
+    await delay(Math.max(5_000, TIMEOUT_MS))
     await using mesh = await observeMesh()
     expect((await mesh.members()).map(({ status }) => status)).toEqual(['up', 'up', 'up'])
     await session.type('quit', /exit code/)
@@ -159,6 +162,7 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
   test('the prompt interrupts a spinning thread, and can end its loop', async () => {
     await using served = await serve('thread')
     const spun = served.miner.with({ timeout: deadline(15_000) }).run(spin, 'done')
+    await served.program.waitForLine('spinning')
     using session = debug('miner')
     await session.see(/paused[^]*miner>$/)
     await session.type('state.isDone = true')
@@ -181,11 +185,11 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
     using client = new Session(directory.path, [process.execPath, 'inspect', address])
     await client.see(/debug>$/)
     await client.type('exec process.title', /greenroom: miner/)
-    const halted = served.miner.with({ timeout: deadline(1_000) }).run(halt, 0)
+    const halted = served.miner.with({ timeout: TIMEOUT_MS }).run(halt, 0)
     await client.see(/break in .*shop.ts[^]*debug>$/)
     expect([hasPort(attach.pid), hasPort(id)]).toEqual([true, false])
     await client.type('exec count = 8', /\n8\n/)
-    await delay(deadline(1_200))
+    await delay(TIMEOUT_MS + 200)
     await client.type('cont')
     expect(await halted).toBe(16)
     await client.type('.exit', /exit code/)
@@ -218,6 +222,7 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
     expect((await greenroom('heap', 'director')).stderr).toContain('--force')
     expect((JSON.parse(readFileSync(heap, 'utf8')) as { strings: string[] }).strings.includes('shop#price')).toBe(true)
     served.miner.run(spin, '').catch(() => {})
+    await served.program.waitForLine('spinning')
     expect((await greenroom('profile', 'miner', '--for', '300ms', '-o', profile)).stderr).toBe('')
     const { nodes } = JSON.parse(readFileSync(profile, 'utf8')) as { nodes: { callFrame: { functionName: string } }[] }
     expect(nodes.map(({ callFrame }) => callFrame.functionName)).toContain('spin')

@@ -111,9 +111,11 @@ describe('greenroom run --debug', { timeout: deadline(60_000) }, () => {
   })
 
   test('holds deadlines for longer than a lease, and lets them run on afterwards', async () => {
-    using session = start('deadlines', String(deadline(1_000)))
+    // The deadlines run until three debuggers have told the caller of their stops.
+    const timeoutMs = deadline(3_000)
+    using session = start('deadlines', String(timeoutMs))
     expect(await session.see(/\w+>$/)).toMatch(/held: .*deadline in director \([\d.]+ s left\)/)
-    const outlasted = delay(10_000 + deadline(1_000))
+    const outlasted = delay(10_000 + timeoutMs)
     for (let turn = 0; turn < 3; turn++) {
       expect(await session.type('for (;;) {}')).toMatch(/timed out|terminated/)
       expect(await session.type('skip')).toContain('1 of 4 waiting')
