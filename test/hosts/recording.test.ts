@@ -48,6 +48,10 @@ describe.skipIf(reason !== undefined)(`a recording between hosts${reason === und
     })
     expect(client.stdout.slice(0, 2)).toEqual(['persimmon-result-tamarillo-argument', '20'])
     await sayInClear(machines, two, one)
+    // A stopped tcpdump discards the packets that it has not read yet.
+    await eventually('the control is recorded', () =>
+      readFileSync(join(machines.directory, 'recorded.pcap')).includes(IN_CLEAR),
+    )
     const streams = await recording.stop()
     const all = Buffer.concat(streams)
     // what libp2p says in clear before it encrypts, and the control
@@ -63,6 +67,5 @@ describe.skipIf(reason !== undefined)(`a recording between hosts${reason === und
     const inside = invitation.slice(invitation.indexOf(':') + 1)
     for (let part = 0; part + 16 <= inside.length; part += 16)
       expect(all.includes(inside.slice(part, part + 16))).toBe(false)
-    expect(readFileSync(join(machines.directory, 'recorded.pcap')).includes(IN_CLEAR)).toBe(true)
   }, 120_000)
 })

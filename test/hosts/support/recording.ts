@@ -19,7 +19,8 @@ export interface Recording {
 /** Captures a host's TCP traffic. @param file where tcpdump writes */
 export async function record(host: Host, file: string): Promise<Recording> {
   const [ip = '', ...inHost] = host.command
-  const options = ['-i', 'eth0', '-s', '0', '-U', '--immediate-mode', '-Z', 'root', '-w', file]
+  // Each packet takes a slot of 64 KiB. The default buffer overflows if tcpdump waits for a CPU during a handshake.
+  const options = ['-i', 'eth0', '-s', '0', '-B', '65536', '-U', '--immediate-mode', '-Z', 'root', '-w', file]
   const tcpdump = spawn(ip, [...inHost, 'tcpdump', ...options, 'tcp'], { stdio: ['ignore', 'ignore', 'pipe'] })
   const exited = once(tcpdump, 'exit')
   let said = ''
