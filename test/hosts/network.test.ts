@@ -1,5 +1,6 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
@@ -13,6 +14,11 @@ const reason = whyNoNetwork()
 function namespaces(pid = process.pid): string[] {
   const { stdout } = spawnSync('ip', ['netns', 'list'], { encoding: 'utf8' })
   return stdout.split('\n').filter((line) => line.startsWith(`greenroom-${pid}-`))
+}
+
+/** `ip netns exec` enters the namespace some time after its start, and then becomes the program. */
+async function untilAsleepInHost(pid: number): Promise<void> {
+  await eventually('it runs in the host', () => readFileSync(`/proc/${pid}/comm`, 'utf8') === 'sleep\n')
 }
 
 describe.skipIf(reason !== undefined)(`a network of hosts${reason === undefined ? '' : `: ${reason}`}`, () => {
@@ -73,7 +79,7 @@ describe.skipIf(reason !== undefined)(`a network of hosts${reason === undefined 
     const [command, ...args] = [...network.hosts[0]!.command, 'sleep', '600']
     const child = spawn(command!, args, { stdio: 'ignore' })
     await once(child, 'spawn')
-    await eventually('it runs in the host', () => isAlive(child.pid!))
+    await untilAsleepInHost(child.pid!)
     const exited = once(child, 'exit')
     network[Symbol.dispose]()
     expect((await exited)[1]).toBe('SIGKILL')
@@ -89,10 +95,11 @@ describe.skipIf(reason !== undefined)(`a network of hosts${reason === undefined 
       setInterval(() => {}, 1_000)`
     const run = spawn(process.execPath, ['--input-type=module', '-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
     const [said] = (await once(run.stdout, 'data')) as [Buffer]
+    await untilAsleepInHost(Number(said))
+    // Once the run is dead, any test file that makes a network removes these.
+    expect(namespaces(run.pid)).toHaveLength(2)
     run.kill('SIGKILL')
     await once(run, 'exit')
-    expect(namespaces(run.pid)).toHaveLength(2)
-    expect(isAlive(Number(said))).toBe(true)
     makeNetwork(1)[Symbol.dispose]()
     expect(namespaces(run.pid)).toEqual([])
     await eventually('its process is gone', () => !isAlive(Number(said)))
