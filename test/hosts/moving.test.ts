@@ -22,6 +22,15 @@ const MOVED_MS = 2 * ADDRESS_CHECK_MS + dialFallback + 2 * dialTimeout
 /** Both are gone for each other, and one looks a name up again. */
 const MET_AGAIN_MS = suspicion.max + 3 * lostRetry
 
+/** Invitations come from the root's file, which is rewritten some time after the root's next look at its interfaces. */
+async function expectInvitesTo(member: Member, host: Host): Promise<void> {
+  await eventually('its invitations name only the new address', async () => {
+    const { addresses } = readInvitation(await member.invite())
+    expect(addresses).toEqual([`/ip4/${host.address}/tcp/${PORT}/p2p/${member.id}`])
+    return true
+  })
+}
+
 describe.skipIf(reason !== undefined)(`an address that changes${reason === undefined ? '' : `: ${reason}`}`, () => {
   const runtime = useRuntimeDir()
   expectNothingLeft()
@@ -73,9 +82,8 @@ describe.skipIf(reason !== undefined)(`an address that changes${reason === undef
       MOVED_MS,
     )
     await expectAgreement(members, names, 10_000)
-    const { addresses } = readInvitation(await b.invite())
-    expect(addresses).toEqual([`/ip4/${moving.address}/tcp/${PORT}/p2p/${b.id}`])
-    expect(addresses.join()).not.toContain(before)
+    await expectInvitesTo(b, moving)
+    expect(moving.address).not.toBe(before)
     // the call between the other two was not disturbed
     expect(undisturbed).toBe(true)
     for (const member of [c, b, a]) await member.leave()
@@ -97,8 +105,7 @@ describe.skipIf(reason !== undefined)(`an address that changes${reason === undef
     network.heal()
     await expectAgreement([a, b], ['a', 'b'], MET_AGAIN_MS)
     await expectFoundEverywhere([a, b], ['a', 'b'])
-    const { addresses } = readInvitation(await b.invite())
-    expect(addresses).toEqual([`/ip4/${two.address}/tcp/${PORT}/p2p/${b.id}`])
+    await expectInvitesTo(b, two)
     for (const member of [b, a]) await member.leave()
   })
 

@@ -131,6 +131,8 @@ describe.skipIf(reason !== undefined)(`hosts behind routers${reason === undefine
       const c = await startMember({ ...at(2), ...others, name: 'c', actors: ['gretchen'], profile: 'loopback' })
       const p = await startMember({ ...at(3), ...others, name: 'p', actors: ['donny'] })
       const names = ['r', 'o', 'c', 'p', 'donny', 'gretchen']
+      // A dial-back fails after 3 s, but the start of c waits only 2 s for it.
+      await eventually('c has its place', async () => (await placesOf(c)) === 1, 20_000)
       await expectAgreement([r, o, c, p], names, 20_000)
       expect([await placesOf(o), await placesOf(c), await placesOf(p)]).toEqual([0, 1, 0])
       expect(readInvitation(await p.invite()).addresses).toContain(
