@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto'
+import { randomBytes, randomInt } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -33,19 +33,14 @@ test('roots without a common directory meet by an address and the secret, and fi
 test('a root that was named but is not up yet is met when it comes', async () => {
   const [one, two] = directories(2) as [string, string]
   shareSecret('hosts', [one, two], randomBytes(32))
-  const listen = ['/ip4/127.0.0.1/tcp/0']
+  // The system hands out no port in this range, so no other test takes it while the root is down.
+  const listen = [`/ip4/127.0.0.1/tcp/${randomInt(20_000, 30_000)}`]
   const before = await startMember({ name: 'late', runtimeDir: one, identity: 'kept', listen })
   const [address = ''] = before.addresses
   await before.leave()
   const early = await startMember({ name: 'early', runtimeDir: two, join: [address] })
   expect((await early.sight()).actors.map(({ name }) => name)).toEqual(['early'])
-  const [, port = ''] = /\/tcp\/(\d+)/.exec(address) ?? []
-  const late = await startMember({
-    name: 'late',
-    runtimeDir: one,
-    identity: 'kept',
-    listen: [`/ip4/127.0.0.1/tcp/${port}`],
-  })
+  const late = await startMember({ name: 'late', runtimeDir: one, identity: 'kept', listen })
   await expectAgreement([early, late], ['early', 'late'], 15_000)
   for (const member of [late, early]) await member.leave()
 })

@@ -42,18 +42,10 @@ describe.skipIf(reason !== undefined)(`a local network${reason === undefined ? '
     )
     expect((await stranger.sight()).actors.map(({ name }) => name)).toEqual(['stranger'])
     const said = ear.heard.filter(({ from }) => from !== outside.address).map(({ bytes }) => bytes)
-    const never = [
-      secret,
-      secret.toString('hex'),
-      'hosts',
-      'mirabelle',
-      'rambutan',
-      a.id,
-      b.id,
-      one.address,
-      String(PORT),
-    ]
+    const never = [secret, secret.toString('hex'), 'hosts', 'mirabelle', 'rambutan', a.id, b.id, one.address]
     for (const word of never) expect(said.some((bytes) => bytes.includes(word))).toBe(false)
+    // The random name is hexadecimal, so it may contain the port's digits by chance.
+    for (const bytes of said) expect(bytes.toString('latin1').replace(/[\da-f]{32}/, '')).not.toContain(String(PORT))
     // of one size, each under a name of its own: which ones are of one mesh, or of one root, they do not tell
     expect(new Set(said.map(({ length }) => length)).size).toBe(1)
     expect(new Set(said.map((bytes) => bytes.toString('hex', 12, 50))).size).toBe(said.length)
