@@ -5,6 +5,8 @@ import { type Host, whyNoNetwork } from './support/network.ts'
 import { firewalledHosts, freeze, PORT, startRoot, startUp } from './support/routes.ts'
 
 const reason = whyNoNetwork()
+/** On a loaded machine, the default grace period ends with a warning. */
+const PATIENT = { shutdownMs: 30_000 }
 
 describe.skipIf(reason !== undefined)(`a host with one open port${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft()
@@ -18,11 +20,11 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     const client = await startRoot(machines, two, { name: 'client', join: [`${one.address}:${PORT}`], profile: 'lan' })
     await client.call('server', 'pid')
     const pids = {
-      hosted: await client.spawn('client', 'hosted', { on: 'server' }),
-      warm: await server.spawn('server', 'warm'),
-      grandchild: await server.spawn('warm', 'grandchild', { startMethod: 'process' }),
+      hosted: await client.spawn('client', 'hosted', { ...PATIENT, on: 'server' }),
+      warm: await server.spawn('server', 'warm', PATIENT),
+      grandchild: await server.spawn('warm', 'grandchild', { ...PATIENT, startMethod: 'process' }),
     }
-    await server.spawn('warm', 'thread', { startMethod: 'thread' })
+    await server.spawn('warm', 'thread', { ...PATIENT, startMethod: 'thread' })
     expect(await client.call('thread', 'pid')).toBe(pids.warm)
     expect(await client.call('client', 'routesTo', 'thread')).toEqual(['relayed'])
     for (const name of Object.keys(pids)) {
