@@ -71,6 +71,10 @@ export async function chat(stage: Stage): Promise<void> {
 export async function visitGreeters(stage: Stage): Promise<void> {
   await using rex = await stage.start('greeters', ['rex'], 0)
   await using odeon = await stage.start('greeters', ['odeon'], 1)
+  // The 40 visits take two seconds, in which a greeter may not even have started. A first client waits for both.
+  await using scout = await stage.start('greeters', ['client', '--visits', '10000'], 2)
+  for (const house of ['rex', 'odeon']) await scout.waitForLine(`this is ${house}`, LIMIT)
+  await leave(scout)
   await using client = await stage.start('greeters', ['client', '--visits', '40'], 2)
   await client.waitForLine('this is rex', LIMIT)
   await client.waitForLine('this is odeon', LIMIT)
