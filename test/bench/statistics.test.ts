@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { Meter } from '../../bench/timing/meter.ts'
 import { selfTimes } from '../../bench/runner/profile.ts'
 import { percentile, summarise } from '../../bench/timing/statistics.ts'
@@ -14,6 +14,10 @@ test('a summary has the median, the extremes and half the distance between the q
 })
 
 test('a meter counts from the first item until its window is over', () => {
+  // On the real clock, one stall can use up the window within the first item.
+  let now = 0
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now++)
+  onTestFinished(() => clock.mockRestore())
   const meter = new Meter(5, 1)
   let items = 1
   while (meter.take()) items += 1
