@@ -120,7 +120,8 @@ test('the channel to the parent is private: what a library says to a process man
     expect(await portal.run(reportReady)).toBe(false)
     const call = portal.run(cleanUpAloud)
     call.catch(() => {})
-    await sleep(50)
+    // Calls begin in order, so the first one runs when this one is answered.
+    await portal.run(name)
     nursery.cancel()
     await expect(call).rejects.toMatchObject({ cause: { message: 'the clean-up was here' } })
   })

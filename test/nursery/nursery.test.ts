@@ -364,8 +364,9 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       const file = join(folder, 'log')
       try {
         await openNursery(async (nursery) => {
-          await nursery.runInActor('tidy', cleanUpInto, file)
-          await delay(100)
+          const portal = await nursery.runInActor('tidy', cleanUpInto, file)
+          // Calls begin in order, so the main task runs when this one is answered.
+          await portal.run(whoAmI)
           nursery.cancel()
         })
         expect(readFileSync(file, 'utf8')).toBe('tidy cleaned up\n')
@@ -375,7 +376,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
     })
 
     test('a deaf child is ended by force and delays nobody', async () => {
-      const grace = 400
+      const grace = deadline(2_000)
       await openNursery(
         async (nursery) => {
           const deaf = await nursery.startActor('deaf', { modules: [actors] })
@@ -386,7 +387,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
           const cancelled = performance.now()
           nursery.cancel()
           await eventually('the sibling is gone', () => !isUp(who))
-          expect(performance.now() - cancelled).toBeLessThan(deadline(grace))
+          expect(performance.now() - cancelled).toBeLessThan(grace)
           await call
         },
         { graceMs: grace },

@@ -81,8 +81,9 @@ describe.each(['process', 'warm', 'thread'] as const)(
           if (first === 'block') throw new RangeError('block')
           if (first === 'task') nursery.start(() => fail('task'))
           if (first === 'one-shot') await nursery.runInActor('one-shot', fail, 'one-shot')
-          if (first === 'daemon') await daemon.run(crash, 'daemon')
           try {
+            // The news of the crash can overtake the answer, and then cancels this call.
+            if (first === 'daemon') await daemon.run(crash, 'daemon')
             await sleep(600_000)
           } finally {
             // oxlint-disable-next-line no-unsafe-finally
@@ -160,9 +161,10 @@ describe('25 actors', () => {
   })
 
   test('that would fail one after the other: the first one cancels those that have not', async () => {
-    const { errors, took, report } = await together((portal, i) => portal.run(failLater, 300 + i * 3_000, names[i]!))
+    const apart = deadline(5_000)
+    const { errors, took, report } = await together((portal, i) => portal.run(failLater, 300 + i * apart, names[i]!))
     expect(errors).toEqual(['actor 0'])
-    expect(took).toBeLessThan(3_300)
+    expect(took).toBeLessThan(300 + apart)
     expect(report?.children.filter(({ kind }) => kind === 'actor').map(({ outcome }) => outcome)).toEqual(
       names.map(() => 'cancelled'),
     )

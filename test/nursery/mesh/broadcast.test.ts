@@ -132,7 +132,8 @@ describe('a broadcast', () => {
     const ship = await startCrew('ship', 3)
     await using _mesh = await joinMesh({ mesh: 'test', name: 'port' })
     await known(3)
-    const timeout = deadline(500)
+    // The others must answer within it, on connections that are not open yet.
+    const timeout = deadline(2_000)
     const outcomes = await broadcast({ group: 'hands', timeout }, sleepIfTagged, 'nr=0')
     expect(outcomes).toMatchObject([
       { status: 'rejected', reason: { code: 'DEADLINE_EXCEEDED', ms: timeout } },

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, describe, expect, test } from 'vitest'
+import { profiles } from '../../../discovery/records/profile.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { type Program, startProgram } from '../../support/program.ts'
@@ -18,9 +19,9 @@ afterEach(async () => {
 const program = new URL('../fixtures/mesh-program.ts', import.meta.url)
 
 /** A root of mesh `test`; what it knows of the arbiter are lines `… rules in term …` or `nobody rules`. */
-async function startElector(name: string, quorum: string): Promise<Program> {
+async function startElector(name: string, quorum: string, file = program): Promise<Program> {
   const env = { GREENROOM_QUORUM: quorum, XDG_STATE_HOME: join(runtimeDir.path, 'state') }
-  const root = await startProgram(program, { args: ['test', name], env })
+  const root = await startProgram(file, { args: ['test', name], env })
   started.push(root)
   await root.waitForLine(/^joined/)
   return root
@@ -100,7 +101,9 @@ describe('an elector', () => {
 })
 
 test('an arbiter that is ended in order hands its office over well within a lease', { tags: 'quick' }, async () => {
-  const roots = await Promise.all(['a', 'b', 'c'].map((name) => startElector(name, 'a,b,c')))
+  // The bound comes from the lease and cannot scale with the machine, so these electors have a longer lease.
+  const onLan = new URL('../fixtures/elector-program.ts', import.meta.url)
+  const roots = await Promise.all(['a', 'b', 'c'].map((name) => startElector(name, 'a,b,c', onLan)))
   await complete(3)
   const first = await commonTerm(roots)
   const arbiter = roots.find((root) => {
@@ -112,6 +115,7 @@ test('an arbiter that is ended in order hands its office over well within a leas
   const asked = performance.now()
   const others = roots.filter((root) => root !== arbiter)
   await eventually('the others have a later term', () => others.every((root) => (termSeenBy(root) ?? 0) > first))
-  expect(performance.now() - asked).toBeLessThan(1_000)
+  // At least this much of the lease is left at any moment.
+  expect(performance.now() - asked).toBeLessThan(profiles.lan.lease - profiles.lan.heartbeat)
   await arbiter.waitForExit()
 })

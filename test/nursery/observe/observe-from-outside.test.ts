@@ -29,6 +29,8 @@ import { chatter, crash, goDeaf, hello, say } from '../fixtures/observed.ts'
 const rootProgram = new URL('../fixtures/observed-program.ts', import.meta.url)
 const observerProgram = new URL('../fixtures/observer-program.ts', import.meta.url)
 const mesh = 'observed'
+/** How long an observer dials the oldest root alone. */
+const HEAD_START_MS = 250
 
 let runtimeDir: RuntimeDir
 let frank: Program
@@ -39,9 +41,10 @@ beforeAll(async () => {
   runtimeDir = makeRuntimeDir()
   frank = await startProgram(rootProgram, { args: [mesh, 'frank'] })
   await frank.waitForLine(/^up/)
+  // Before rita is there, who would become the gate if frank were slow to answer.
+  observer = await observeMesh({ mesh, name: 'a test' })
   rita = await startProgram(rootProgram, { args: [mesh, 'rita'] })
   await rita.waitForLine(/^up/)
-  observer = await observeMesh({ mesh, name: 'a test' })
   await eventually('all are members', async () => (await observer.members()).length === 6)
 })
 afterAll(async () => {
@@ -98,8 +101,11 @@ describe('an observer from outside', () => {
     const frankIs = await member('frank')
     const elsewhere = [`/ip4/127.0.0.1/tcp/1/p2p/${(await member('rita')).id}`]
     for (let i = 0; i < 5; i++) {
+      const asked = performance.now()
       await using another = await observeMesh({ mesh, join: elsewhere })
-      expect(another.gate).toMatchObject({ id: frankIs.id, name: 'frank' })
+      // After the head start, whoever answers first is the gate.
+      const gates = performance.now() - asked < HEAD_START_MS ? [frankIs] : [frankIs, await member('rita')]
+      expect(gates.map(({ id, name }) => [id, name])).toContainEqual([another.gate.id, another.gate.name])
     }
   })
 
@@ -141,7 +147,7 @@ describe('an observer from outside', () => {
       expect(own.actors).toBeGreaterThanOrEqual(5)
     }
     expect(root?.connections.map(({ peer }) => peer.name)).toContain('alice of frank')
-    const { connections } = await readVitals(observer.portal(await member('frank')), { roundTripMs: 300 })
+    const { connections } = await readVitals(observer.portal(await member('frank')), { roundTripMs: deadline(2_000) })
     expect(connections.some(({ roundTripMs }) => roundTripMs !== null && roundTripMs > 0)).toBe(true)
   })
 
@@ -197,10 +203,12 @@ describe('an observer from outside', () => {
     const reading = toldUntil(events, (all) => all.some((event) => event.type === 'spawned'))
     await eventually('rita is observed', async () => await isObserved('rita'))
     await observer.portal(deaf).run(goDeaf, 60_000)
-    await new Promise((resolve) => setTimeout(resolve, 100))
-    const trees = await observer.trees({ timeoutMs: 600 })
-    const shown = trees.trees.find(({ name }) => name === 'rita')?.nurseries[0]?.children
-    expect(shown?.find(({ name }) => name === 'alice of rita')?.silent).toContain('it has not answered within')
+    const silent = await eventually('alice is shown as silent', async () => {
+      const { trees } = await observer.trees({ timeoutMs: 600 })
+      const shown = trees.find(({ name }) => name === 'rita')?.nurseries[0]?.children
+      return shown?.find(({ name }) => name === 'alice of rita')?.silent
+    })
+    expect(silent).toContain('it has not answered within')
     await within('the end of the deaf actor', observer.cancel(deaf, { reason: 'it hears nothing' }))
     const all = await reading
     expect(all.find(({ type }) => type === 'act')).toMatchObject({

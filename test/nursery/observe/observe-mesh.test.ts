@@ -46,6 +46,17 @@ async function member(name: string): Promise<MemberSnapshot> {
   return found
 }
 
+/** An actor is a member a moment before its parent hears that it is ready. Until then it cannot be ended by hand. */
+async function untilUp(parent: TestActor, child: string): Promise<void> {
+  await eventually(`${child} is a member`, async () => await member(child))
+  await eventually(`${child} runs`, async () => {
+    const { nurseries } = await parent.act(async () => await describeTree())
+    return nurseries.some(({ children }) =>
+      children.some(({ name, outcome }) => name === child && outcome === 'running'),
+    )
+  })
+}
+
 /** Starts something and waits until it runs; the returned function ends it. */
 async function running(
   actor: TestActor,
@@ -55,7 +66,7 @@ async function running(
   const end = new AbortController()
   const call = mesh.act(async () => await actor.portal.with({ signal: end.signal }).run(direct, child, restart))
   call.catch(() => {})
-  await eventually(`${child} is a member`, async () => (await observer.members()).some(({ name }) => name === child))
+  await untilUp(actor, child)
   return async () => {
     end.abort()
     await failureOf(call)
@@ -288,7 +299,7 @@ describe('an end by hand', () => {
           return 'the block has ended'
         }),
     )
-    await eventually('guest is a member', async () => (await observer.members()).some(({ name }) => name === 'guest'))
+    await untilUp(rita, 'guest')
     await observer.cancel(await member('guest'), { reason: 'the show is over' })
     expect(await within('the end of the block', done)).toBe('the block has ended')
   })
@@ -302,7 +313,7 @@ describe('an end by hand', () => {
           }),
       ),
     )
-    await eventually('victim is a member', async () => (await observer.members()).some(({ name }) => name === 'victim'))
+    await untilUp(rita, 'victim')
     await observer.kill(await member('victim'), { reason: 'a test' })
     expect(await within('the failure', failing)).toMatchObject({
       code: 'ACTOR_DIED',

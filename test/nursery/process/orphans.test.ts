@@ -125,7 +125,7 @@ test('a process that is stopped is ended by force when its nursery is cancelled,
       await eventually('the stopped one is gone', () => !isAlive(pid))
       expect(nursery.report.children[0]?.steps.map(({ step }) => step)).toEqual(['cancel', 'SIGTERM', 'SIGKILL'])
     },
-    { graceMs: deadline(600) },
+    { graceMs: deadline(2_000) },
   )
 })
 

@@ -7,6 +7,7 @@ import type { CarrierEvents } from '../../../nursery/process/carrier.ts'
 import type { StepName } from '../../../nursery/events/report.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
+import { isAlive } from '../../support/process-watcher.ts'
 import { within } from '../../support/within.ts'
 import { actors, whoAmI } from '../fixtures/actors.ts'
 
@@ -63,10 +64,14 @@ test('a parent that was starved past its whole ladder uses no force against a pr
     async (opened) => {
       nursery = opened
       const portal = await opened.startActor('obedient', { modules: [actors] })
-      await portal.run(whoAmI)
+      const { pid } = await portal.run(whoAmI)
+      const starveUntilLate = (): void => {
+        for (const end = performance.now() + deadline(5_000); isAlive(pid) && performance.now() < end;) starve(10)
+        starve(1.5 * graceMs)
+      }
       opened.cancel()
-      // The request leaves in this turn; nothing is heard for longer than all steps take.
-      setImmediate(() => setImmediate(() => starve(1.5 * graceMs)))
+      // The request leaves in this turn; nothing is heard until the process has ended and all steps are due.
+      setImmediate(() => setImmediate(starveUntilLate))
     },
     { graceMs },
   )

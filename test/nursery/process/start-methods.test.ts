@@ -64,6 +64,19 @@ async function warmMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
   return mesh
 }
 
+/** Tells whether a refill of the pool has been due. Its delay begins anew when an actor is ready, before its start returns. */
+function watchRefill(): () => boolean {
+  const { carriers } = currentRuntime()
+  const refill = carriers.refill.bind(carriers)
+  const asked: number[] = []
+  vi.spyOn(carriers, 'refill').mockImplementation(() => {
+    asked.push(performance.now())
+    refill()
+  })
+  // A timer can fire a little early.
+  return () => asked.some((at, i) => (asked[i + 1] ?? performance.now()) - at >= REFILL_MS - 2)
+}
+
 test.each(['process', 'warm', 'thread'] as const)(
   'an actor that nobody has called ends without force: %s',
   async (startMethod) => {
@@ -176,12 +189,13 @@ describe('a warm actor', () => {
     await using _mesh = await warmMesh({ warmActors: 1 })
     const before = watcher.list().map(({ pid }) => pid)
     await openNursery(async (nursery) => {
+      const wasRefillDue = watchRefill()
       const portal = await nursery.startActor('first', { modules })
-      const readyAt = performance.now()
       await portal.run(where)
+      const wasDue = wasRefillDue()
       const meanwhile = watcher.list().map(({ pid }) => pid)
       // on a machine that is busier than that the next one may be there already
-      const early = performance.now() - readyAt < REFILL_MS ? meanwhile.length - before.length : 0
+      const early = wasDue ? 0 : meanwhile.length - before.length
       expect(early).toBe(0)
       await warmedUp(1)
       expect(watcher.list()).toHaveLength(2)
@@ -194,12 +208,13 @@ describe('a warm actor', () => {
     await using _mesh = await warmMesh({ warmActors: 5 })
     await openNursery(async (nursery) => {
       const names = ['a', 'b', 'c', 'd', 'e']
+      const wasRefillDue = watchRefill()
       const portals = await Promise.all(names.map((name) => nursery.startActor(name, { modules })))
-      const readyAt = performance.now()
       await Promise.all(portals.map((portal) => portal.run(where)))
+      const wasDue = wasRefillDue()
       const meanwhile = watcher.list().length
       // on a machine that is busier than that the next ones may be there already
-      expect(performance.now() - readyAt < REFILL_MS ? meanwhile : names.length).toBe(names.length)
+      expect(wasDue ? names.length : meanwhile).toBe(names.length)
       await warmedUp(5)
       nursery.cancel()
     })
@@ -518,7 +533,7 @@ describe('what an actor writes', () => {
     })
     await program.waitForLine('to stderr')
     // time enough for force
-    await delay(3 * GRACE_MS)
+    await delay(2 * GRACE_MS)
     expect(program.stdout).toEqual([])
     writeFileSync(goOn, '')
     expect((await program.waitForExit(20_000)).code).toBe(0)

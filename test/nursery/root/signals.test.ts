@@ -72,21 +72,24 @@ test.each(['process', 'warm', 'thread'])(
   'SIGUSR2 prints the live tree of actors of the kind %s, as often as it comes, and ends nobody',
   async (method) => {
     const { root } = await startOpera(method)
-    root.kill('SIGUSR2')
-    await root.waitForLine(/^opera \(….{8}, process \d+, up for/)
-    await eventually('the tree was printed', () => root.stderr.some((line) => line.includes('actor trapdoor')))
-    const text = root.stderr.join('\n')
+    const print = async (): Promise<string> => {
+      const from = root.stderr.length
+      root.kill('SIGUSR2')
+      await eventually('the tree was printed', () => root.stderr.slice(from).some((line) => line.includes('trapdoor')))
+      return root.stderr.slice(from).join('\n')
+    }
+    // The root can find the trapdoor before the stage hears that it is ready, and starts the prompter.
+    await eventually('the prompter is there', async () => (await print()).includes('task prompter'))
+    const text = await print()
+    expect(text).toMatch(/^opera \(….{8}, process \d+, up for/m)
+    expect(text).toContain('actor trapdoor')
     expect(text).toContain('is calling described#sing in tenor (')
     expect(text).toContain('is calling described#rehearse in stage (')
     expect(text).toContain('runs described#direct for opera (')
     expect(text).toContain('is sleeping for 600000 ms (')
     expect(text).toContain('task prompter: since')
     expect(text).not.toContain('SILENT')
-    root.kill('SIGUSR2')
-    await eventually(
-      'it was printed again',
-      () => root.stderr.filter((line) => line.startsWith('opera (')).length === 2,
-    )
+    expect(text.match(/^opera \(/gm)).toHaveLength(1)
     root.kill('SIGTERM')
     expect(await root.waitForExit()).toEqual({ code: 143, signal: null })
   },

@@ -146,14 +146,16 @@ describe('strategies', () => {
     await stage(
       { strategy: 'one-for-one', backoff: { firstMs: 600, maxMs: 600_000 } },
       { a: 'permanent', b: 'permanent' },
-      async ({ puppets, log }) => {
+      async ({ puppets, log, nursery }) => {
         await eventually('both run', () => log.length === 2)
         const failed = performance.now()
         puppets['a']!.end('fail')
         puppets['b']!.end('fail')
+        // This timer is due before either backoff, however late it fires. Both are counting by then.
+        await sleep(1)
+        expect(nursery.report.children.map(({ outcome }) => outcome)).toEqual(['restarting', 'restarting'])
         await eventually('both run again', () => puppets['a']!.runs === 2 && puppets['b']!.runs === 2)
         expect(performance.now() - failed).toBeGreaterThanOrEqual(300)
-        expect(performance.now() - failed).toBeLessThan(1_100)
       },
     )
   })
