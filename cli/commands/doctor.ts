@@ -44,7 +44,8 @@ export async function doctor(options: DoctorOptions): Promise<number> {
         // A guest cannot dial the roots.
         if (machine.mesh?.guest === true) return void findings.push(ok('gateway', 'the gateway admits this guest'))
         const facts = await readMesh(meshView, options.timeout ?? EXAMINE_MS)
-        findings.push(...judgeMesh({ ...facts, joined: machine.mesh?.joined === true }))
+        const { joined = false, programs = 0 } = machine.mesh ?? {}
+        findings.push(...judgeMesh({ ...facts, joined, programs }))
       })
     } catch (error) {
       findings.push(problem('mesh', `mesh '${mesh}' cannot be looked into`, describeFailure(error)))

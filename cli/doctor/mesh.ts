@@ -31,6 +31,8 @@ export interface MeshFacts {
   readonly host: string
   /** Whether this machine joined the mesh instead of founding it. */
   readonly joined: boolean
+  /** How many of the mesh's programs run on this machine. */
+  readonly programs: number
 }
 
 export function judgeMesh(facts: MeshFacts): Finding[] {
@@ -68,8 +70,9 @@ function judgeArbiter({ snapshot: { arbiter, election } }: MeshFacts): Finding[]
 }
 
 /** A machine cut off from the mesh that it joined would pass all other checks. */
-function judgeIsolation({ roots, host, joined }: MeshFacts): Finding[] {
-  if (!joined || roots.some(({ vitals }) => vitals?.host !== host)) return []
+function judgeIsolation({ roots, host, joined, programs }: MeshFacts): Finding[] {
+  // Machines that were made from one image often have one name, so the roots are counted too.
+  if (!joined || roots.length > programs || roots.some(({ vitals }) => vitals?.host !== host)) return []
   return [
     warning(
       'company',

@@ -12,7 +12,7 @@ const MAX_DIALS = 8
 const DIAL_MS = 1_500
 
 /** Reads each root's vitals and dials its addresses. */
-export async function readMesh(meshView: MeshView, timeoutMs: number): Promise<Omit<MeshFacts, 'joined'>> {
+export async function readMesh(meshView: MeshView, timeoutMs: number): Promise<Omit<MeshFacts, 'joined' | 'programs'>> {
   const roots = meshView
     .members()
     .filter(({ parent }) => parent === null)

@@ -118,9 +118,12 @@ describe('a mesh', () => {
   })
 
   test('that this machine has joined has somebody on another one', () => {
-    const joined = (...roots: RootFacts[]): string[] => findings(judgeMesh({ ...mesh(roots), joined: true }), 'company')
+    const joined = (...roots: RootFacts[]): string[] =>
+      findings(judgeMesh({ ...mesh(roots), joined: true, programs: 2 }), 'company')
     expect(joined(root('a'), root('b'))).toEqual(['warning'])
     expect(joined(root('a'), root('b', {}, { host: 'there' }))).toEqual([])
+    // The third root is on a machine of the same name.
+    expect(joined(root('a'), root('b'), root('c'))).toEqual([])
   })
 
   test('of several hosts needs addresses that mean something on the others', () => {
