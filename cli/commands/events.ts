@@ -1,6 +1,7 @@
 import type { MeshEvent } from '../../index.ts'
 import { includesName } from '../../node/input/names.ts'
 import { CommandError } from '../command-error.ts'
+import { EXIT } from '../exit-code.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { showEvent } from '../output/show-event.ts'
@@ -34,14 +35,21 @@ export async function events(given: readonly string[], options: EventsOptions): 
       ...(given.length === 0 ? {} : { actors }),
       ...(timeout === undefined ? {} : { timeoutMs: timeout }),
     })
-    const isWanted = (event: MeshEvent): boolean => type === undefined || type.includes(event.type)
+    let isRefused = false
+    const isWanted = (event: MeshEvent): boolean => {
+      if (event.type === 'silent' && event.refused === true) isRefused = true
+      if (type === undefined || type.includes(event.type)) return true
+      // The tree would otherwise seem to have no event of these types.
+      if (event.type === 'silent' && !output.json) output.note(showEvent(event))
+      return false
+    }
     const print = async (event: MeshEvent): Promise<void> => {
       if (output.json) await output.item(event)
       else await output.line(`${showTime(event.at)} ${showEvent(event)}`)
     }
     if (follow) {
       for await (const event of all) if (isWanted(event)) await print(event)
-      return
+      return EXIT.done
     }
     const known: MeshEvent[] = []
     for await (const event of all) if (isWanted(event)) known.push(event)
@@ -49,6 +57,7 @@ export async function events(given: readonly string[], options: EventsOptions): 
     if (known.length === 0) for (const one of given) if (!includesName(names, one)) meshView.member(one)
     if (known.length === 0 && !output.json) output.note('no recent event matches')
     for (const event of known.slice(Math.max(0, known.length - recent))) await print(event)
+    return isRefused && known.every((event) => event.type === 'silent') ? EXIT.failed : EXIT.done
   })
 }
 

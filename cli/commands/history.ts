@@ -26,10 +26,16 @@ export async function history(options: HistoryCommandOptions): Promise<number> {
     if (follow === true) noteUnknown(unknown, output)
     const isFiltered = (since ?? actors ?? types) !== undefined
     let isEmpty = true
+    let hasEntries = false
+    let isRefused = false
     for await (const item of readHistory({ mesh, timeoutMs, since, actors, types, follow })) {
       // A host that was not read may well have entries.
       isEmpty &&= 'missing' in item && (isFiltered || item.missing !== 'unreachable')
-      if (!('missing' in item)) unknown.delete(item.type === 'custom' ? (item.what ?? '') : item.type)
+      if ('missing' in item) isRefused ||= item.refused === true
+      else {
+        hasEntries = true
+        unknown.delete(item.type === 'custom' ? (item.what ?? '') : item.type)
+      }
       if (output.json) await output.item(item)
       else if ('missing' in item) output.note(`missing: ${showHistoryGap(item)}`)
       else await output.line(showEntry(item))
@@ -37,7 +43,7 @@ export async function history(options: HistoryCommandOptions): Promise<number> {
     if (isEmpty && !output.json)
       output.note(isFiltered ? `no entry of mesh '${mesh}' matches` : `mesh '${mesh}' has no entries: ${HOW_TO_RECORD}`)
     if (follow !== true) noteUnknown(unknown, output)
-    return EXIT.done
+    return isRefused && !hasEntries ? EXIT.failed : EXIT.done
   })
 }
 

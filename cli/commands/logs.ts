@@ -2,6 +2,7 @@ import { styleText } from 'node:util'
 import type { FindOptions, LogLine, LogLevel } from '../../index.ts'
 import { escapeLogText } from '../../node/actor/escape-controls.ts'
 import { includesName } from '../../node/input/names.ts'
+import { EXIT } from '../exit-code.ts'
 import { findEach } from '../mesh/find-one.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
@@ -19,16 +20,27 @@ export interface LogsOptions extends MeshCommandOptions {
 
 /** Prints the logs of all actors, or of the given ones. Returns the exit code. */
 export async function logs(given: readonly string[], options: LogsOptions): Promise<number> {
-  const { level = 'trace', recent = RECENT_LINES, follow = false } = options
+  const { level = 'trace', recent = RECENT_LINES, follow = false, timeout } = options
   return await withMesh(options, async (meshView, output) => {
-    const lines = meshView.observer.logs({ level, recent, follow, ...namesOf(meshView, given) })
+    const lines = meshView.observer.logs({
+      level,
+      recent,
+      follow,
+      ...(timeout === undefined ? {} : { timeoutMs: timeout }),
+      ...namesOf(meshView, given),
+    })
     let isSilent = true
+    let hasLines = false
+    let isRefused = false
     for await (const line of lines) {
       isSilent = false
+      if ('text' in line) hasLines = true
+      else if (line.type === 'silent' && line.refused === true) isRefused = true
       if (output.json) await output.item(line)
       else await output.line('text' in line ? showLine(line) : showGap(line))
     }
     if (isSilent && !output.json) output.note('no log line matches')
+    return isRefused && !hasLines ? EXIT.failed : EXIT.done
   })
 }
 

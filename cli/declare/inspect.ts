@@ -61,6 +61,7 @@ export function declareInspect(declaration: Declaration): void {
       ),
     )
     .option('-n, --recent <number>', 'number of past lines, at most 1000; default 100', readRecent)
+    .option(...TIMEOUT)
     .action(act(async (actors: string[], options) => await (await import('../commands/logs.ts')).logs(actors, options)))
   look('events', 'prints mesh events and their causes: joins, deaths, elections, restarts, operator actions', [
     'greenroom events',

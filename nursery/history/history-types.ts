@@ -36,6 +36,8 @@ export interface HistoryGap {
   readonly host: string
   /** A description for people. */
   readonly why: string
+  /** True if the host is `unreachable` because the reader lacks a right. */
+  readonly refused?: boolean
   /** The numbers of the first and last entry concerned, if known. */
   readonly first?: number
   readonly last?: number

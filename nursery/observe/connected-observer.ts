@@ -39,8 +39,9 @@ const FOLLOW_OPTIONS = {
   recent: option.integer(0, MAX_RECALLED_ITEMS),
   follow: option.flag,
   actors: option.list(option.string(), MAX_NAMED_ACTORS),
+  ...TREE_OPTIONS,
 }
-const EVENT_OPTIONS: OptionTypes<EventOptions> = { ...FOLLOW_OPTIONS, ...TREE_OPTIONS }
+const EVENT_OPTIONS: OptionTypes<EventOptions> = FOLLOW_OPTIONS
 const LOG_OPTIONS: OptionTypes<LogOptions> = { ...FOLLOW_OPTIONS, level: option.oneOf(LOG_LEVELS) }
 const END_OPTIONS = { reason: option.string(MAX_REASON) }
 
@@ -125,13 +126,14 @@ export class ConnectedObserver implements MeshObserver {
   }
 
   logs(options: LogOptions = {}): AsyncGenerator<LogLine | Gap, void> {
-    const { recent = RECENT_LINES, level = 'trace', follow = false, actors } = readOptions('logs', options, LOG_OPTIONS)
+    const checked = readOptions('logs', options, LOG_OPTIONS)
+    const { recent = RECENT_LINES, level = 'trace', follow = false, actors, timeoutMs = RECALLED_MS } = checked
     const request: FollowRequest = {
       events: false,
       level,
       discovery: false,
       recent,
-      timeoutMs: RECALLED_MS,
+      timeoutMs,
       follow,
       ...(actors === undefined ? {} : { actors }),
     }

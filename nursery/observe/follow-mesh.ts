@@ -89,8 +89,8 @@ class MeshFollower {
   #allRecalled = Promise.withResolvers<void>()
   #failure: { readonly error: unknown } | undefined
   #left = false
-  /** Trees that refused their history. Without a gap, they would look empty. */
-  readonly #refusals: Followed[] = []
+  /** Trees that refused their history, or did not send it in time. Without a gap, they would look empty. */
+  readonly #unread: Followed[] = []
 
   constructor(connection: ObserverConnection, request: FollowRequest) {
     this.#connection = connection
@@ -109,7 +109,7 @@ class MeshFollower {
       currentScope().throwIfCancelled()
       this.#scope.throwIfCancelled()
       await this.#begin()
-      yield* select([...(await this.#past()), ...this.#refusals])
+      yield* select([...(await this.#past()), ...this.#unread])
       while (this.#request.follow && !this.#left) {
         await untilCancelled(this.#scope, this.#queue.waitForItems())
         if (this.#failure !== undefined) throw this.#failure.error
@@ -168,6 +168,8 @@ class MeshFollower {
     } finally {
       timer.stop()
     }
+    // A follower gets late items with the live ones.
+    if (!this.#request.follow) this.#reportLate(this.#recalling)
     this.#recalling = undefined
     // Fall back to the gate's history if none of the oldest roots answered.
     const histories = this.#oldestHistories.some((history) => history !== undefined)
@@ -180,6 +182,12 @@ class MeshFollower {
       from: sources.get(item) ?? this.#connection.gate,
       item,
     }))
+  }
+
+  #reportLate(sources: ReadonlySet<string>): void {
+    const why = `no answer within ${this.#request.timeoutMs} ms`
+    for (const root of this.#live.values())
+      if (sources.has(root.id)) this.#unread.push({ gap: { at: Date.now(), type: 'silent', actor: refOf(root), why } })
   }
 
   #addRoot(root: Target): void {
@@ -273,8 +281,10 @@ class MeshFollower {
         this.#recall(root.id, [])
         if (this.#scope.cancelled || !this.#live.has(root.id)) return
         const why = describeError(error)
-        const gaps = !this.#request.follow && isNotGranted(error) ? this.#refusals : this.#queue
-        if (why !== lastError) gaps.push({ gap: { at: Date.now(), type: 'silent', actor: refOf(root), why } })
+        const refused = isNotGranted(error)
+        const gaps = !this.#request.follow && refused ? this.#unread : this.#queue
+        if (why !== lastError)
+          gaps.push({ gap: { at: Date.now(), type: 'silent', actor: refOf(root), why, ...(refused && { refused }) } })
         lastError = why
         try {
           await sleep(OBSERVE_AGAIN_MS)

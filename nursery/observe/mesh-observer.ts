@@ -110,7 +110,11 @@ export type Gap = {
   (
     | { readonly type: 'lagged'; readonly missed: number; readonly actor: ActorRef | undefined }
     /** An actor and its descendants cannot be observed. The observer retries while the actor is a member. */
-    | ({ readonly type: 'silent' } & Silence)
+    | ({
+        readonly type: 'silent'
+        /** True if the actor refused, because the observer lacks a right. */
+        readonly refused?: boolean
+      } & Silence)
   )
 
 /** An item of `MeshObserver.events`. */
@@ -119,13 +123,16 @@ export type MeshEvent = ActorEvent | (DiscoveryEvent & { readonly seenBy: ActorR
 export interface FollowOptions {
   /** Names or peer ids of up to 64 actors to include, even if they start later. Default: all. */
   readonly actors?: readonly string[]
+  /**
+   * Milliseconds to wait for past items: above 0, at most 60,000. Default 1,500. Without `follow`, each root that takes
+   * longer yields a `silent` gap.
+   */
+  readonly timeoutMs?: number
 }
 
 export interface EventOptions extends FollowOptions {
   /** Number of past events to yield first, 0 to 1,000. Default 0. */
   readonly recent?: number
-  /** Milliseconds to wait for past events: above 0, at most 60,000. Default 1,500. */
-  readonly timeoutMs?: number
   /** Whether to continue with new events. Default true. */
   readonly follow?: boolean
 }

@@ -4,6 +4,7 @@ import { describeError, GreenroomError, showActor } from '../../../node/errors/e
 import { readEnv } from '../../../node/input/environment.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { failAfter } from '../../../node/scopes/timeouts.ts'
+import { isNotGranted } from '../../../rpc/access/decide.ts'
 import { MAX_ASKED_AT_ONCE } from '../../observe/connected-observer.ts'
 import { mapConcurrently } from '../../observe/map-concurrently.ts'
 import type { MeshObserver } from '../../observe/mesh-observer.ts'
@@ -100,7 +101,7 @@ export class MeshStores {
       currentScope().throwIfCancelled()
       await this.close()
       const why = error instanceof GreenroomError ? error.message : describeError(error)
-      gaps.push({ missing: 'unreachable', host: '', why: `only this machine's files were read: ${why}` })
+      gaps.push(unreachable('', `only this machine's files were read: ${why}`, error))
       return []
     }
   }
@@ -111,5 +112,9 @@ async function hasAccess(mesh: string): Promise<boolean> {
 }
 
 export function unreadable(host: string, error: unknown): HistoryGap {
-  return { missing: 'unreachable', host, why: `its history cannot be read: ${describeError(error)}` }
+  return unreachable(host, `its history cannot be read: ${describeError(error)}`, error)
+}
+
+function unreachable(host: string, why: string, error: unknown): HistoryGap {
+  return { missing: 'unreachable', host, why, ...(isNotGranted(error) && { refused: true }) }
 }

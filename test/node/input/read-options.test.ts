@@ -53,7 +53,7 @@ test('everything that takes options refuses an unknown option, and a wrong type 
         ['a look-up: use where', () => observer.members(typo)],
         ['trees: use timeoutMs', () => observer.trees(typo)],
         ['events: use recent, follow, actors or timeoutMs', () => observer.events(typo)],
-        ['logs: use recent, follow, actors or level', () => observer.logs(typo)],
+        ['logs: use recent, follow, actors, timeoutMs or level', () => observer.logs(typo)],
         ['setLogLevel: use where or forMs', () => observer.setLogLevel('warn', typo)],
         ['cancel: use reason', () => observer.cancel(member!, typo)],
         ['kill: use reason', () => observer.kill(member!, typo)],

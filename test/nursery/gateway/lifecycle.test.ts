@@ -240,10 +240,13 @@ test('the commands serve a guest machine', LONG, async () => {
   expect(await guest('describe shop')).toMatchObject(says(/shop#price/))
   expect(await guest('publish orders tea')).toMatchObject({ code: 0, stderr: '' })
   expect((await guest('call shop vault#open')).stderr).toContain("greenroom invite --can 'call vault#open'")
-  for (const command of ['arbiter', 'logs', 'events'])
-    expect(JSON.stringify(await guest(command))).toMatch(/the right '(see|logs)' is missing/)
+  for (const command of ['arbiter', 'logs', 'events']) {
+    const refused = await guest(command)
+    expect(JSON.stringify(refused)).toMatch(/the right '(see|logs)' is missing/)
+    expect(refused).toMatchObject({ code: 1 })
+  }
   expect((await guest('bench')).stderr).toContain("--can 'call greenroom-bench#*'")
-  expect((await guest('history')).stderr).not.toContain('has no entries')
+  expect(await guest('history')).toMatchObject({ code: 1, stderr: expect.not.stringContaining('has no entries') })
   expect((await guest('nng --rep tcp://127.0.0.1:0', '--can', 'call shop#price')).stderr).toContain('needs a member')
   expect((await guest('rotate')).stderr).toContain('needs a member')
   expect(await greenroom(.../revoke .*/.exec(invited.stderr)![0].split(' '))).toMatchObject(says(/^revoked/))

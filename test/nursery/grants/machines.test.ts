@@ -40,11 +40,8 @@ test('the command grants, accepts, lists and revokes, across restarts, and the h
     expect(await command(a, 0, 'call', 'shop', 'shop#refund')).toContain('refunded')
     expect(await call(owner.address, 5)).toContain("greenroom grant ID 'call shop#price' --at 'shop'")
     const remote = { ...b, GREENROOM_JOIN: owner.address }
-    await eventually(
-      'logs says why',
-      async () => (await command(remote, 0, 'logs')).includes("'logs' is missing"),
-      30_000,
-    )
+    for (const args of [['logs'], ['events', '--type', 'ended'], ['history']])
+      expect(await command(remote, 1, ...args, '--timeout', '30s')).toMatch(/the right '\w+' is missing/)
   }
   const [holder] = /12D3\w+/.exec(await command(b, 0, 'can'))!
   const printed = await command(a, 0, 'grant', holder, 'call shop#price', '--at', 'shop', '--expires', '1h')

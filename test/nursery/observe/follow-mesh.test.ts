@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { currentActor, joinMesh } from '../../../index.ts'
+import { currentActor, joinMesh, observeMesh, waitForActor } from '../../../index.ts'
 import { greenroom, startGreenroom } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { startProgram } from '../../support/program.ts'
@@ -8,8 +8,9 @@ import { useRuntimeDir } from '../../support/runtime-dir.ts'
 useRuntimeDir()
 expectNothingLeft()
 
+const troupe = new URL('../../cli/fixtures/troupe.ts', import.meta.url)
+
 test('logs --follow continues with a root that restarts at once, with its identity and a new address', async () => {
-  const troupe = new URL('../../cli/fixtures/troupe.ts', import.meta.url)
   await using gate = await startProgram(troupe, { args: ['studio', '1', 'gate'] })
   await gate.waitForLine('is ready', 20_000)
   await using logs = await startGreenroom('logs', '--follow', '--mesh', 'studio')
@@ -29,5 +30,28 @@ test('logs --follow continues with a root that restarts at once, with its identi
   for (const program of [logs, gate]) {
     program.kill('SIGTERM')
     await program.waitForExit()
+  }
+})
+
+test.each(['logs', 'events'] as const)('past %s name a root that does not answer in time', async (kind) => {
+  await using _ = await joinMesh({ mesh: 'studio', name: 'rex' })
+  await using busy = await startProgram(troupe, { args: ['studio', '1', 'busy'] })
+  await busy.waitForLine('is ready', 20_000)
+  const { id } = await waitForActor('busy')
+  await using observer = await observeMesh()
+  busy.kill('SIGSTOP')
+  try {
+    expect(await Array.fromAsync<object>(observer[kind]({ recent: 10, follow: false, timeoutMs: 500 }))).toContainEqual(
+      {
+        at: expect.any(Number),
+        type: 'silent',
+        actor: { name: 'busy', id },
+        why: 'no answer within 500 ms',
+      },
+    )
+  } finally {
+    busy.kill('SIGCONT')
+    busy.kill('SIGTERM')
+    await busy.waitForExit()
   }
 })
