@@ -103,7 +103,7 @@ async function newExamples(): Promise<Map<string, readonly string[]>> {
     return outputs
   } finally {
     for (const child of children) child.kill('SIGTERM')
-    await Promise.all(children.map(async (child) => child.exitCode ?? (await once(child, 'exit'))))
+    await Promise.all(children.map(async (child) => child.exitCode ?? child.signalCode ?? (await once(child, 'exit'))))
   }
 }
 
@@ -135,7 +135,7 @@ async function startAndWait(args: string[], words: string): Promise<void> {
   const late = setTimeout(() => child.kill('SIGKILL'), LIMIT_MS)
   for await (const line of createInterface({ input: child.stdout })) if (line.includes(words)) break
   clearTimeout(late)
-  if (child.exitCode !== null) throw new Error(`${args.join(' ')} ended before it said '${words}'`)
+  if (child.killed || child.exitCode !== null) throw new Error(`${args.join(' ')} ended before it said '${words}'`)
   child.stdout.resume()
 }
 
