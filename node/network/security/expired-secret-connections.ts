@@ -6,6 +6,7 @@ import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
 import { LoopTimer, withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { deriveFrom, MAX_SECRETS, type MeshSecrets } from './mesh-secrets.ts'
+import { NOISE_PROTOCOL } from './secret-noise.ts'
 
 /** A challenge and response that proves, on an open connection, which secrets a peer knows. */
 export const KNOWS_PROTOCOL = '/greenroom/knows/1'
@@ -46,6 +47,8 @@ export class ExpiredSecretConnections {
       )
       setImmediate(() => this.#scheduleCheck())
     })
+    // A handshake can outlast its secret, and so miss the check at the expiry.
+    node.addEventListener('connection:open', this.#onOpen)
     this.#scheduleCheck()
   }
 
@@ -63,6 +66,7 @@ export class ExpiredSecretConnections {
   close(): void {
     this.#closing.abort(new Error('the actor is stopping'))
     this.#unlisten()
+    this.#node.removeEventListener('connection:open', this.#onOpen)
     clearTimeout(this.#timer)
   }
 
@@ -111,9 +115,18 @@ export class ExpiredSecretConnections {
   }
 
   #checkPeers(): void {
-    for (const [peer, connections] of this.#connected())
-      if (!this.#priorMembers.has(peer) && !this.#secrets.hasValid(peer)) void this.#verify(peer, connections)
+    // Scheduled first, so that a secret that expires during this check gets one of its own.
     this.#scheduleCheck()
+    for (const [peer, connections] of this.#connected()) this.#check(peer, connections)
+  }
+
+  readonly #onOpen = ({ detail }: CustomEvent<Connection>): void => {
+    // A connection to the join endpoint needs no secret.
+    if (detail.encryption === NOISE_PROTOCOL) this.#check(detail.remotePeer.toString(), [detail])
+  }
+
+  #check(peer: string, connections: readonly Connection[]): void {
+    if (!this.#priorMembers.has(peer) && !this.#secrets.hasValid(peer)) void this.#verify(peer, connections)
   }
 
   async #verify(peer: string, connections: readonly Connection[]): Promise<void> {

@@ -5,7 +5,7 @@ import { offerKeys, SecretRefused, takeOffer } from './secret-offer.ts'
 import { throwIfWrongPeer } from './wrong-peer.ts'
 
 /** The members' handshake: an offer of secrets, then Noise XX with the agreed secret in its prologue. */
-const NOISE_PROTOCOL = '/greenroom/noise/1'
+export const NOISE_PROTOCOL = '/greenroom/noise/1'
 
 type MakeNoise = ReturnType<typeof noise>
 type Components = Parameters<MakeNoise>[0]

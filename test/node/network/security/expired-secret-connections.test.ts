@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Host } from '../../../../node/network/host.ts'
 import { redirectLogs, setLogLevel } from '../../../../node/actor/log.ts'
 import { MeshSecrets, type TimedSecret } from '../../../../node/network/security/mesh-secrets.ts'
@@ -83,6 +83,20 @@ test('a host that starts while a former secret is valid cuts off who has come by
   await eventually('it is cut off', () => !young.host.isConnected(stranger.id))
   expect(Date.now()).toBeGreaterThanOrEqual(until)
   expect(lines.join()).toMatch(/proved no valid secret: UnsupportedProtocolError/)
+})
+
+test('a connection does not outlive a secret that expired during its handshake', async () => {
+  await using ada = await Peer.start(changed(Date.now() + 3_600_000))
+  await using stranger = await Peer.start()
+  const prove = ada.secrets.prove.bind(ada.secrets)
+  const handshake = vi.spyOn(ada.secrets, 'prove').mockImplementation((peer, secret) => {
+    ada.secrets.set(changed(Date.now()))
+    prove(peer, secret)
+  })
+  // The dial may fail, if the connection is cut before it returns.
+  await ada.meet(stranger).catch(() => {})
+  expect(handshake).toHaveBeenCalledOnce()
+  await eventually('it is cut off', () => !ada.host.isConnected(stranger.id))
 })
 
 test('what a member shows is of no use to whoever passes it on', async () => {
