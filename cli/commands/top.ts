@@ -58,7 +58,7 @@ export async function top(options: TopOptions): Promise<number> {
   return await withMesh(options, async (meshView, output) => {
     const reader = new MeshReader(meshView)
     const follow = options.follow === true
-    const everybody = { most: MAX_TOP_ASKED, unthrottled: !follow }
+    const everybody = { most: MAX_TOP_ASKED, unthrottled: !follow, timeoutMs: options.timeout }
     await reader.read(everybody)
     do {
       await sleep(interval)

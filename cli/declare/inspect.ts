@@ -47,6 +47,7 @@ export function declareInspect(declaration: Declaration): void {
     .option('-n, --limit <number>', 'number of actors to show; default 20', readCount)
     .option('-i, --interval <time>', 'sampling interval; default 1s', readTimeout)
     .option('-f, --follow', 'refreshes until Ctrl-C')
+    .option(...TIMEOUT)
     .action(act(async (options) => await (await import('../commands/top.ts')).top(options)))
   look('logs', 'prints the logs of all actors, or of the given actors', [
     'greenroom logs',

@@ -13,6 +13,8 @@ import { isNotGranted } from '../../rpc/access/decide.ts'
 
 /** Milliseconds for which CPU and event loop are sampled. */
 const SAMPLE_MS = 27
+/** Maximum such samples of one actor. */
+const MAX_SAMPLES = 5
 
 /** One actor, as `describe --json` prints it. */
 export interface ActorDescription {
@@ -88,10 +90,12 @@ export async function readActor(meshView: MeshView, given: string, timeoutMs: nu
 
 type SelfReport = Pick<ActorDescription, 'silent' | 'rttMs' | 'functions' | 'stats' | 'vitals'>
 
-/** Reads twice if the first reading had to start the sampling. */
+/** The first reading may only start the sampling, and an actor that gets no CPU takes longer to have a sample. */
 async function sampleVitals(portal: Portal): Promise<ActorVitals> {
-  const first = await readVitals(portal)
-  if (first.eventLoop.delayMs !== null) return first
-  await sleep(SAMPLE_MS)
-  return await readVitals(portal)
+  let vitals = await readVitals(portal)
+  for (let i = 0; i < MAX_SAMPLES && vitals.eventLoop.delayMs === null; i++) {
+    await sleep(SAMPLE_MS)
+    vitals = await readVitals(portal)
+  }
+  return vitals
 }

@@ -27,7 +27,7 @@ export interface ReadOptions {
   readonly most?: number
   /** Skip the per-host rate limit, for commands that poll only once or twice. */
   readonly unthrottled?: boolean
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 /** Updates a {@link MeshModel} by polling. The caller sets the pace. */

@@ -283,6 +283,7 @@ describe('greenroom tree and top', () => {
       '4',
       '--interval',
       '500ms',
+      ...patiently,
     )
     expect(reports).toHaveLength(4)
     expect(reports.map(({ cpuShare }) => cpuShare)).toEqual(
