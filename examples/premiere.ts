@@ -156,10 +156,9 @@ async function failTogether(): Promise<Act> {
   let failed = 0
   try {
     await openNursery(async (nursery) => {
-      for (const portal of await Promise.all(dancers.map((name) => nursery.startActor(name, { modules: [cast] }))))
-        pids.push(await portal.run(processId))
+      await Promise.all(dancers.map((name) => nursery.startActor(name, { modules: [cast] })))
       const frank = await nursery.runInActor('frank', countDown)
-      pids.push(await frank.run(processId))
+      pids.push(...nursery.report.children.flatMap(({ pid }) => pid ?? []))
       await frank.result().catch(() => {
         failed = performance.now()
       })
