@@ -152,7 +152,7 @@ async function beside(subject: Subject, windowMs: number): Promise<Reading> {
   })
   await Promise.race([started.promise, pulled])
   const before = pieces
-  const { us, ms } = await roundTrips(windowMs, call)
+  const { us, ms } = await roundTrips(windowMs, call, () => pieces > before)
   const bulk = ((pieces - before) * PIECE_BYTES) / ms / 1_000
   streaming = false
   await pulled

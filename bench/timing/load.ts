@@ -7,23 +7,24 @@ export async function ratePerSecond(
   const start = performance.now()
   let done = 0
   const loop = async (): Promise<void> => {
-    while (performance.now() - start < windowMs) {
+    do {
       await once()
       done += 1
-    }
+    } while (performance.now() - start < windowMs)
   }
   await Promise.all(Array.from({ length: inFlight }, loop))
   return { rate: (done * 1_000) / (performance.now() - start), done }
 }
 
-/** One round trip after another for about `windowMs`, with the microseconds of each. */
+/** One round trip after another for about `windowMs` and until `isDone`, with the microseconds of each. */
 export async function roundTrips(
   windowMs: number,
   once: () => Promise<unknown>,
+  isDone: () => boolean = () => true,
 ): Promise<{ rate: number; ms: number; us: number[] }> {
   const us: number[] = []
   const start = performance.now()
-  for (let before = start; before - start < windowMs;) {
+  for (let before = start; before - start < windowMs || !isDone();) {
     await once()
     const after = performance.now()
     us.push((after - before) * 1_000)
