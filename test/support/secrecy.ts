@@ -53,10 +53,13 @@ export function openToOthers(directory: string): string[] {
     directory,
     ...readdirSync(directory, { recursive: true, encoding: 'utf8' }).map((name) => join(directory, name)),
   ]
-  return all
-    .map((path) => ({ path, stat: statSync(path) }))
-    .filter(({ stat }) => (stat.mode & 0o777) !== (stat.isDirectory() ? 0o700 : 0o600))
-    .map(({ path, stat }) => `${(stat.mode & 0o777).toString(8)} ${path}`)
+  return all.flatMap((path) => {
+    // A running peer renames its temporary files.
+    const stat = statSync(path, { throwIfNoEntry: false })
+    if (stat === undefined) return []
+    const mode = stat.mode & 0o777
+    return mode === (stat.isDirectory() ? 0o700 : 0o600) ? [] : [`${mode.toString(8)} ${path}`]
+  })
 }
 
 function around(text: string, found: string): string {
