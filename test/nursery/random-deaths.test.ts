@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { findActors, joinMesh, type NurseryReport, openNursery, type Strategy, watchActors } from '../../index.ts'
+import { findActors, joinMesh, type Nursery, openNursery, type Strategy, watchActors } from '../../index.ts'
 import { STRATEGIES } from '../../nursery/supervision/restart-policy.ts'
 import { seeded } from '../simulator/rng.ts'
 import { eventually } from '../support/eventually.ts'
@@ -119,7 +119,7 @@ test.each([
     const processes = watchProcesses()
     await using _mesh = await joinMesh({ name: 'top' })
     let cancelled = 0
-    let report: NurseryReport | undefined
+    let opened: Nursery | undefined
     await openNursery(
       async (nursery) => {
         for (let i = 0; i < breadth; i++) await nursery.runInActor(`t.${i}`, growTree, breadth, depth - 1, 'asleep')
@@ -132,13 +132,13 @@ test.each([
         await delay(300)
         cancelled = performance.now()
         nursery.cancel()
-        report = nursery.report
+        opened = nursery
         // on a slow machine the ladder takes its time as well
       },
       { graceMs: deadline(1_000) },
     )
     // What is below an actor that was ended by force is an orphan, and has a moment of its own.
-    const forced = report!.children.some(({ steps }) => steps.some(({ step }) => step !== 'cancel'))
+    const forced = opened!.report.children.some(({ steps }) => steps.some(({ step }) => step !== 'cancel'))
     if (forced) await eventually('the orphans are gone', () => processes.list().length === 0)
     expect(processes.list()).toEqual([])
     expect(performance.now() - cancelled).toBeLessThan(deadline(GONE_MS))
