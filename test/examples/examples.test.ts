@@ -283,7 +283,8 @@ describe('the premiere', () => {
       /^ {3}gretchen +\(to donny\) +Hi my name is gretchen$/m,
       /^ {3}donny +\(to gretchen\) +Hi my name is donny$/m,
       /^ {3}aggregator +I delivered 1,000 unique values\.$/m,
-      /^ {3}narrator +I heard the same: (odeon|lyric), term \d+, [\d.]+ s after the kill\.$/m,
+      // The narrator votes too, and older roots have only a short head start.
+      /^ {3}narrator +I heard the same: (odeon|lyric|narrator), term \d+, [\d.]+ s after the kill\.$/m,
       /^ {3}frank +28 days, 6 hours, 42 minutes, 12 seconds are over! \(RangeError\)$/m,
       /^That was it, in [\d.]+ s$/m,
     ])

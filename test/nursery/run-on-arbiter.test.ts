@@ -141,26 +141,31 @@ describe('what runs on the arbiter', () => {
 
   test('is served by one actor at a time, below the arbiter, when the office is handed over', () =>
     withPrograms(['first', 'second'], 'module', async (first, second) => {
-      await using _mesh = await joinMesh({ mesh: 'singletons', name: 'watcher' })
-      const portal = await failAfter(deadline(5_000), () => waitForActor('singleton'))
-      const rulesAbove = async (singletonNow: typeof portal): Promise<boolean> => {
-        const { id } = (await getArbiter()).portal
-        const ruler = [first, second].find(({ stdout }) => stdout.includes(`joined ${id}`))
-        return (await singletonNow.run(parentProcessId)) === ruler?.pid
-      }
-      expect(await rulesAbove(portal)).toBe(true)
-      const before = await portal.run(token)
-      first.kill('SIGTERM')
-      await first.waitForExit()
-      const after = await eventually(
-        'another one is there',
-        async () => {
-          expect(findActors('singleton').length).toBeLessThanOrEqual(1)
-          const next = await waitForActor('singleton')
-          return next.id !== portal.id && (await rulesAbove(next)) ? await next.run(token) : undefined
-        },
-        10_000,
-      )
-      expect(after?.order ?? '').toSatisfy((order: string) => order > before.order)
+      await using mesh = await joinMesh({ mesh: 'singletons', name: 'watcher' })
+      await openNursery(async (nursery) => {
+        // This root can be the successor too.
+        nursery.start(async () => await runOnArbiter(singleton))
+        const portal = await failAfter(deadline(5_000), () => waitForActor('singleton'))
+        const rulesAbove = async (singletonNow: typeof portal): Promise<boolean> => {
+          const { id } = (await getArbiter()).portal
+          const ruler = [first, second].find(({ stdout }) => stdout.includes(`joined ${id}`))
+          return (await singletonNow.run(parentProcessId)) === (id === mesh.actor.id ? process.pid : ruler?.pid)
+        }
+        expect(await rulesAbove(portal)).toBe(true)
+        const before = await portal.run(token)
+        first.kill('SIGTERM')
+        await first.waitForExit()
+        const after = await eventually(
+          'another one is there',
+          async () => {
+            if (findActors('singleton').length > 1) return undefined
+            const next = await waitForActor('singleton')
+            return next.id !== portal.id && (await rulesAbove(next)) ? await next.run(token) : undefined
+          },
+          10_000,
+        )
+        expect(after?.order ?? '').toSatisfy((order: string) => order > before.order)
+        nursery.cancel()
+      })
     }))
 })
