@@ -35,29 +35,27 @@ export async function events(given: readonly string[], options: EventsOptions): 
       ...(given.length === 0 ? {} : { actors }),
       ...(timeout === undefined ? {} : { timeoutMs: timeout }),
     })
-    let isRefused = false
-    const isWanted = (event: MeshEvent): boolean => {
-      if (event.type === 'silent' && event.refused === true) isRefused = true
-      if (type === undefined || type.includes(event.type)) return true
-      // The tree would otherwise seem to have no event of these types.
-      if (event.type === 'silent' && !output.json) output.note(showEvent(event))
-      return false
-    }
+    const isWanted = (event: MeshEvent): boolean => type === undefined || type.includes(event.type)
     const print = async (event: MeshEvent): Promise<void> => {
-      if (output.json) await output.item(event)
-      else await output.line(`${showTime(event.at)} ${showEvent(event)}`)
+      if (isWanted(event))
+        await (output.json ? output.item(event) : output.line(`${showTime(event.at)} ${showEvent(event)}`))
+      // Even with --type, say which root's events are missing.
+      else if (event.type === 'silent' && !output.json) output.note(showEvent(event))
     }
     if (follow) {
-      for await (const event of all) if (isWanted(event)) await print(event)
+      for await (const event of all) await print(event)
       return EXIT.done
     }
-    const known: MeshEvent[] = []
-    for await (const event of all) if (isWanted(event)) known.push(event)
+    const past = await Array.fromAsync(all)
+    // Gaps do not count towards --recent.
+    const gaps = past.filter((event) => event.type === 'silent')
+    const known = past.filter((event) => event.type !== 'silent' && isWanted(event))
+    const isRefused = known.length === 0 && gaps.some(({ refused }) => refused === true)
     // The name may be mistyped. The lookup then throws an error that lists candidates.
-    if (known.length === 0) for (const one of given) if (!includesName(names, one)) meshView.member(one)
-    if (known.length === 0 && !output.json) output.note('no recent event matches')
-    for (const event of known.slice(Math.max(0, known.length - recent))) await print(event)
-    return isRefused && known.every((event) => event.type === 'silent') ? EXIT.failed : EXIT.done
+    if (known.length === 0 && !isRefused) for (const one of given) if (!includesName(names, one)) meshView.member(one)
+    if (known.length === 0 && !gaps.some(isWanted) && !output.json) output.note('no recent event matches')
+    for (const event of [...known.slice(Math.max(0, known.length - recent)), ...gaps]) await print(event)
+    return isRefused ? EXIT.failed : EXIT.done
   })
 }
 

@@ -33,25 +33,39 @@ test('logs --follow continues with a root that restarts at once, with its identi
   }
 })
 
-test.each(['logs', 'events'] as const)('past %s name a root that does not answer in time', async (kind) => {
-  await using _ = await joinMesh({ mesh: 'studio', name: 'rex' })
-  await using busy = await startProgram(troupe, { args: ['studio', '1', 'busy'] })
+/** Starts a root named `busy`, and freezes it once this process has found it. */
+async function startFrozen(): Promise<AsyncDisposable & { id: string }> {
+  const busy = await startProgram(troupe, { args: ['studio', '1', 'busy'] })
   await busy.waitForLine('is ready', 20_000)
   const { id } = await waitForActor('busy')
-  await using observer = await observeMesh()
   busy.kill('SIGSTOP')
-  try {
-    expect(await Array.fromAsync<object>(observer[kind]({ recent: 10, follow: false, timeoutMs: 500 }))).toContainEqual(
-      {
-        at: expect.any(Number),
-        type: 'silent',
-        actor: { name: 'busy', id },
-        why: 'no answer within 500 ms',
-      },
-    )
-  } finally {
-    busy.kill('SIGCONT')
-    busy.kill('SIGTERM')
-    await busy.waitForExit()
+  return {
+    id,
+    [Symbol.asyncDispose]: async () => {
+      busy.kill('SIGCONT')
+      busy.kill('SIGTERM')
+      await busy.waitForExit()
+    },
   }
+}
+
+test.each(['logs', 'events'] as const)('past %s name a root that does not answer in time', async (kind) => {
+  await using _ = await joinMesh({ mesh: 'studio', name: 'rex' })
+  await using observer = await observeMesh()
+  await using busy = await startFrozen()
+  expect(await Array.fromAsync<object>(observer[kind]({ recent: 10, follow: false, timeoutMs: 500 }))).toContainEqual({
+    at: expect.any(Number),
+    type: 'silent',
+    actor: { name: 'busy', id: busy.id },
+    why: 'no answer within 500 ms',
+  })
+})
+
+test.each([
+  ['the latest event', ['--recent', '1'], { code: 0, stdout: expect.stringContaining('"seenBy"') }],
+  ['a mistyped name', ['nobody'], { code: 4 }],
+])('events still reports %s while a root does not answer', async (_, args, expected) => {
+  await using _mesh = await joinMesh({ mesh: 'studio', name: 'rex' })
+  await using _busy = await startFrozen()
+  expect(await greenroom('events', ...args, '--json', '--mesh', 'studio')).toMatchObject(expected)
 })
