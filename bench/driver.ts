@@ -146,13 +146,15 @@ async function beside(subject: Subject, windowMs: number): Promise<Reading> {
   let pieces = 0
   let streaming = true
   const started = Promise.withResolvers<void>()
-  const pulled = subject.pull('pieces', () => {
-    if (++pieces === 8) started.resolve()
-    return streaming
-  })
+  const pulled = subject
+    .pull('pieces', () => {
+      if (++pieces === 8) started.resolve()
+      return streaming
+    })
+    .finally(() => (streaming = false))
   await Promise.race([started.promise, pulled])
   const before = pieces
-  const { us, ms } = await roundTrips(windowMs, call, () => pieces > before)
+  const { us, ms } = await roundTrips(windowMs, call, () => pieces > before || !streaming)
   const bulk = ((pieces - before) * PIECE_BYTES) / ms / 1_000
   streaming = false
   await pulled
