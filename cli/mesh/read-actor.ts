@@ -90,7 +90,7 @@ export async function readActor(meshView: MeshView, given: string, timeoutMs: nu
 
 type SelfReport = Pick<ActorDescription, 'silent' | 'rttMs' | 'functions' | 'stats' | 'vitals'>
 
-/** The first reading may only start the sampling, and an actor that gets no CPU takes longer to have a sample. */
+/** Reads until the timer delay is known. It is null in the first reading, and stays null while the actor gets no CPU. */
 async function sampleVitals(portal: Portal): Promise<ActorVitals> {
   let vitals = await readVitals(portal)
   for (let i = 0; i < MAX_SAMPLES && vitals.eventLoop.delayMs === null; i++) {

@@ -35,14 +35,13 @@ export const ACT_TIMEOUT_MS = 5_000
 /** Default number of past log lines. */
 const RECENT_LINES = 100
 
-const FOLLOW_OPTIONS = {
+const EVENT_OPTIONS: OptionTypes<EventOptions> = {
   recent: option.integer(0, MAX_RECALLED_ITEMS),
   follow: option.flag,
   actors: option.list(option.string(), MAX_NAMED_ACTORS),
   ...TREE_OPTIONS,
 }
-const EVENT_OPTIONS: OptionTypes<EventOptions> = FOLLOW_OPTIONS
-const LOG_OPTIONS: OptionTypes<LogOptions> = { ...FOLLOW_OPTIONS, level: option.oneOf(LOG_LEVELS) }
+const LOG_OPTIONS: OptionTypes<LogOptions> = { ...EVENT_OPTIONS, level: option.oneOf(LOG_LEVELS) }
 const END_OPTIONS = { reason: option.string(MAX_REASON) }
 
 /** Implements MeshObserver by calling actors' built-in functions. */

@@ -168,7 +168,7 @@ class MeshFollower {
     } finally {
       timer.stop()
     }
-    // A follower gets late items with the live ones.
+    // With `follow`, a slow root's past items still arrive later, so nothing is missing.
     if (!this.#request.follow) this.#reportLate(this.#recalling)
     this.#recalling = undefined
     // Fall back to the gate's history if none of the oldest roots answered.
