@@ -450,10 +450,13 @@ describe('completion', () => {
 })
 
 describe('docs/cli.md', () => {
-  /** Fields, and theirs, that one of two values has and the other one lacks; of a list those of its first item, when both have one. */
+  /** Paths of the fields that only one of two values has. The first item of a list in `a` must match some item in `b`. */
   const differences = (a: unknown, b: unknown, at = ''): string[] => {
-    if (Array.isArray(a) && Array.isArray(b))
-      return a.length === 0 || b.length === 0 ? [] : differences(a[0], b[0], `${at}[]`)
+    if (Array.isArray(a) && Array.isArray(b)) {
+      if (a.length === 0 || b.length === 0) return []
+      const byItem = b.map((item) => differences(a[0], item, `${at}[]`))
+      return byItem.some(({ length }) => length === 0) ? [] : byItem[0]!
+    }
     const isObject = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null
     if (!isObject(a) || !isObject(b)) return isObject(a) === isObject(b) ? [] : [at]
     const names = new Set([...Object.keys(a), ...Object.keys(b)])
@@ -464,6 +467,12 @@ describe('docs/cli.md', () => {
     )
   }
   const page = readFileSync(new URL('../../docs/cli.md', import.meta.url), 'utf8')
+
+  test('may show several shapes of a list item, and no other one passes', () => {
+    const shown = [{ arbiter: null }, { arbiter: { name: 'opera' } }]
+    expect(differences([{ arbiter: { name: 'circus' } }], shown)).toEqual([])
+    expect(differences([{ arbiter: { title: 'circus' } }], shown)).toEqual(['[].arbiter'])
+  })
 
   test.each([
     ['actors --where name=tenor'],
