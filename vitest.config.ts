@@ -1,6 +1,5 @@
 import { fileURLToPath } from 'node:url'
 import { configDefaults, defineConfig } from 'vitest/config'
-import { LONG_TESTS } from './test/long-tests.ts'
 import { deadline } from './test/support/headroom.ts'
 
 // Hundreds of test processes load the same sources. The cache spares them type stripping and compilation.
@@ -9,8 +8,19 @@ process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('node_modules/.cache
 /** The longest that one test, or one hook, may take, in milliseconds. It scales as the waits inside a test do. */
 const limit = deadline(60_000)
 
-/** Its 48 processes need both cores. Beside another heavy file, they miss its bounds on detection times. */
-const STORM = 'test/hosts/storm.test.ts'
+/**
+ * The tiers, in the order in which they run. A file's suffix is its tier, and a file without one is `quick`.
+ *
+ * No tier has more workers than CI has cores. Roots in separate processes give each other 150 ms for a probe and 1.5 s
+ * for a lease, and a neighbour that starts 25 processes can stall them for longer. So those files run alone.
+ */
+const TIERS = [
+  { name: 'quick', workers: 2 },
+  { name: 'process', workers: 2 },
+  { name: 'cluster', workers: 1 },
+  { name: 'release', workers: 1 },
+]
+const filesOf = (tier: string): string => `{test,examples}/**/*${tier === 'quick' ? '' : `.${tier}`}.test.ts`
 
 export default defineConfig({
   test: {
@@ -19,32 +29,17 @@ export default defineConfig({
     testTimeout: limit,
     hookTimeout: limit,
     retry: 0,
-    tags: [{ name: 'quick', description: 'A test of a long file that npm test runs too, to cover its feature.' }],
     // the sources run on Node's own type stripping, as they do for a person and in the children that tests start
     experimental: { viteModuleRunner: false },
-    projects: [
-      {
-        extends: true,
-        test: {
-          name: 'quick',
-          include: ['test/**/*.test.ts', 'examples/**/*.test.ts'],
-          exclude: [...configDefaults.exclude, ...LONG_TESTS],
-          // More than the cores, because these tests often wait.
-          maxWorkers: 3,
-          sequence: { groupOrder: 0 },
-        },
+    projects: TIERS.map(({ name, workers }, groupOrder) => ({
+      extends: true,
+      test: {
+        name,
+        include: [filesOf(name)],
+        exclude: [...configDefaults.exclude, ...TIERS.slice(groupOrder + 1).map((later) => filesOf(later.name))],
+        maxWorkers: workers,
+        sequence: { groupOrder },
       },
-      {
-        extends: true,
-        test: {
-          name: 'long',
-          include: LONG_TESTS,
-          exclude: [...configDefaults.exclude, STORM],
-          maxWorkers: 2,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      { extends: true, test: { name: 'storm', include: [STORM], sequence: { groupOrder: 2 } } },
-    ],
+    })),
   },
 })

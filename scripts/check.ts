@@ -9,7 +9,6 @@ import { existsSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync } 
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { parseArgs } from 'node:util'
-import { LONG_TESTS } from '../test/long-tests.ts'
 import { endCommands, root, runCommand } from './run-command.ts'
 import type { CommandResult } from './run-command.ts'
 
@@ -128,16 +127,7 @@ async function checkPackage(): Promise<CommandResult> {
 }
 
 async function runTests(): Promise<CommandResult> {
-  if (!quickOnly)
-    return await runVitest([...(values.long === true ? ['--project=long', '--project=storm'] : []), ...positionals])
-  const quick = await runVitest(['--project=quick'])
-  if (interrupted) return quick
-  // A second run, because vitest applies a tag filter to every project.
-  const files = globSync(LONG_TESTS, { cwd: root }).filter((file) =>
-    /tags: .*'quick'/.test(readFileSync(join(root, file), 'utf8')),
-  )
-  const tagged = await runVitest(['--project=long', '--maxWorkers=3', ...files], 'quick')
-  return { ok: quick.ok && tagged.ok, output: quick.output + tagged.output }
+  return await runVitest(positionals)
 }
 
 /** Runs vitest and adds its report to `results`. */

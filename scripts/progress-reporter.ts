@@ -1,15 +1,10 @@
 import { relative } from 'node:path'
-import type { Reporter, TestModule, Vitest } from 'vitest/node'
+import type { Reporter, TestModule } from 'vitest/node'
 
 /** Prints a line as each test file ends, with its failures and skips, so that a long run shows where it is. */
 export default class ProgressReporter implements Reporter {
   #total = 0
   #done = 0
-  #taggedOnly = false
-
-  onInit({ config }: Vitest): void {
-    this.#taggedOnly = config.tagsFilter !== undefined
-  }
 
   onTestRunStart(files: readonly unknown[]): void {
     this.#total = files.length
@@ -20,7 +15,6 @@ export default class ProgressReporter implements Reporter {
     const seconds = (file.diagnostic().duration / 1000).toFixed(1).padStart(6)
     console.log(`${file.ok() ? 'ok    ' : 'FAILED'} ${count} ${seconds} s  ${relative('.', file.moduleId)}`)
     for (const test of file.children.allTests()) {
-      if (this.#taggedOnly && test.tags.length === 0) continue
       const result = test.result()
       if (result.state === 'failed')
         console.log(`       failed: ${test.fullName}: ${result.errors[0]?.message.slice(0, 500)}`)

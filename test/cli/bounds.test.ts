@@ -92,6 +92,7 @@ describe('the bounds of the command', () => {
     expect(new Set(ids).size).toBe(2 + 3 * MAX_UNSEEN_A_ROUND)
   })
 
+  // Security: Overload hosts with `greenroom watch`
   test('a host is asked so many questions at first and then a second, whatever runs there and however often one looks; the actors in turn', async () => {
     vi.useFakeTimers({ toFake: ['performance', 'Date'] })
     const { sight, asked } = sightOf(12, 'x0')
@@ -190,6 +191,7 @@ describe('the bounds of the command', () => {
     await expect(measureTo('x', MAX_BENCH_MS + 1)).rejects.toThrow(`1 to ${MAX_BENCH_MS} ms`)
   })
 
+  // Security: Overload hosts with `greenroom bench`
   test('a member can have another one run one bench at a time, to a member that serves it, and for no longer than its bound', async () => {
     await using mesh = await openTestMesh()
     const [one, two, bare] = [

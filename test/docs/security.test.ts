@@ -1,14 +1,16 @@
+import { globSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { evidence } from './security-evidence.ts'
 import { readProjectFile } from './sources.ts'
 
-test('docs/security.md has a test for each attempt', () => {
+/** A test claims a row of docs/security.md with a `// Security: <attempt>` comment directly above it. */
+const CLAIM = /^ *\/\/ Security: (.+)$(?=(?:\n *\/\/.*)*\n *(?:test|describe)\b(?!\.(?:skip|todo)\b))/gm
+
+test('every attempt in docs/security.md has a test, and no test claims an undocumented attempt', () => {
   const tables = readProjectFile('docs/security.md').matchAll(/^\| Attempt .*\n.*\n((?:\|.*\n)+)/gm)
   const attempts = [...tables].flatMap(([, rows = '']) => rows.match(/(?<=^\| )[^|]+(?= \|)/gm) ?? [])
+  const claimed = globSync('test/**/*.test.ts', { cwd: new URL('../..', import.meta.url) }).flatMap((file) =>
+    [...readProjectFile(file).matchAll(CLAIM)].map(([, attempt]) => attempt),
+  )
   expect(attempts.length).toBeGreaterThan(15)
-  expect(attempts).toEqual(Object.keys(evidence))
-})
-
-test.each(Object.values(evidence))('%s has the test: %s', (file, title) => {
-  expect(readProjectFile(file)).toContain(title)
+  expect(new Set(claimed)).toEqual(new Set(attempts))
 })

@@ -49,6 +49,7 @@ test.each(['', '9464', ':', ':x', ':70000', 'a b:1', 'http://localhost:9464', ':
   },
 )
 
+// Security: Read the metrics endpoint
 test('serves its text at /metrics and nothing else, to those who ask by a name of this machine', async () => {
   endpoint = await serveText(LOCAL, async () => await Promise.resolve('a 1\n'))
   expect(endpoint.url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/metrics$/)

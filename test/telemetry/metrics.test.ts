@@ -93,6 +93,7 @@ describe('the text for Prometheus', () => {
     expect(sum).toBe(5 * Object.values(many).reduce((a, b) => a + b))
   })
 
+  // Security: Inject metrics through names
   test('cannot be added to by what an actor says', () => {
     const evil = readingOf('evil"} 1\nforged_metric{x="', { 'film#"}\nforged 1': 1 })
     const lying = { ...evil, connections: { length: '1\nforged 2' } as unknown as unknown[] }

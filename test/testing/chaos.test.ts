@@ -7,7 +7,6 @@ import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 
 expectNothingLeft()
 
-const QUICK = { tags: 'quick' }
 const SHORT = { maxFaultMs: 20, pauseMs: 0 }
 /** Far longer than three calls, and shorter than the failure detector's verdict. */
 const forMs = 1_000
@@ -19,7 +18,7 @@ async function failureOf(options: ChaosOptions): Promise<ChaosFailed> {
   return error as ChaosFailed
 }
 
-test('a seed fixes the schedule across restarts, and a supervised actor recovers from every kind', QUICK, async () => {
+test('a seed fixes the schedule across restarts, and a supervised actor recovers from every kind', async () => {
   await using mesh = await openTestMesh()
   await mesh.startActor('shop')
   await mesh.act(() =>
@@ -39,7 +38,7 @@ test('a seed fixes the schedule across restarts, and a supervised actor recovers
   )
 })
 
-test('a broken invariant fails with the seed, the schedule and its error', QUICK, async () => {
+test('a broken invariant fails with the seed, the schedule and its error', async () => {
   await using mesh = await openTestMesh()
   const shop = await mesh.startActor('shop', { modules })
   const invariant = async (): Promise<string> => await shop.portal.run(echo, 'hi')

@@ -11,22 +11,18 @@ expectNothingLeft()
 const HOUR_MS = 3_600_000
 
 describe('a fake clock', () => {
-  test(
-    'stands still until it is told to advance, and then wakes whoever is due, in order',
-    { tags: 'quick' },
-    async () => {
-      using clock = fakeClock()
-      const woken: string[] = []
-      const late = sleep(2_000).then(() => woken.push(`late at ${clock.now()}`))
-      const soon = sleep(1_000).then(() => woken.push(`soon at ${clock.now()}`))
-      await clock.advance(999)
-      expect([woken, clock.pending, clock.now()]).toEqual([[], 2, 999])
-      await clock.advance(5_000)
-      expect(woken).toEqual(['soon at 1000', 'late at 2000'])
-      expect([clock.pending, clock.now()]).toEqual([0, 5_999])
-      await Promise.all([late, soon])
-    },
-  )
+  test('stands still until it is told to advance, and then wakes whoever is due, in order', async () => {
+    using clock = fakeClock()
+    const woken: string[] = []
+    const late = sleep(2_000).then(() => woken.push(`late at ${clock.now()}`))
+    const soon = sleep(1_000).then(() => woken.push(`soon at ${clock.now()}`))
+    await clock.advance(999)
+    expect([woken, clock.pending, clock.now()]).toEqual([[], 2, 999])
+    await clock.advance(5_000)
+    expect(woken).toEqual(['soon at 1000', 'late at 2000'])
+    expect([clock.pending, clock.now()]).toEqual([0, 5_999])
+    await Promise.all([late, soon])
+  })
 
   test('lets what was woken run until it waits again: a loop that sleeps goes round as often as there is time', async () => {
     using clock = fakeClock()
@@ -43,7 +39,7 @@ describe('a fake clock', () => {
     expect((await loop).cancelled).toBe(true)
   })
 
-  test('decides when scopes are over: failAfter, and a shield that holds', { tags: 'quick' }, async () => {
+  test('decides when scopes are over: failAfter, and a shield that holds', async () => {
     using clock = fakeClock()
     const failing = failureOf(failAfter(HOUR_MS, async () => await sleep(2 * HOUR_MS)))
     const held = moveOnAfter(100, async () => await shield(500, async () => await sleep(400)))
@@ -53,23 +49,19 @@ describe('a fake clock', () => {
     expect(await failing).toBeInstanceOf(DeadlineExceeded)
   })
 
-  test(
-    'decides when calls between actors of the process are late, on both sides, and ends nobody of the mesh',
-    { tags: 'quick' },
-    async () => {
-      await using mesh = await openTestMesh()
-      const donny = await mesh.startActor('donny', { modules: [film] })
-      using clock = fakeClock()
-      const rested = donny.portal.run(rest, HOUR_MS)
-      const late = failureOf(donny.portal.with({ timeout: 60_000 }).run(rest, 2 * HOUR_MS))
-      const bounded = failureOf(failAfter(30_000, async () => await donny.portal.run(rest, HOUR_MS)))
-      await clock.advance(HOUR_MS)
-      expect(await rested).toBe('rested')
-      expect(await late).toBeInstanceOf(DeadlineExceeded)
-      expect(await bounded).toBeInstanceOf(DeadlineExceeded)
-      expect(await donny.portal.run(hi)).toBe('Hi my name is donny')
-    },
-  )
+  test('decides when calls between actors of the process are late, on both sides, and ends nobody of the mesh', async () => {
+    await using mesh = await openTestMesh()
+    const donny = await mesh.startActor('donny', { modules: [film] })
+    using clock = fakeClock()
+    const rested = donny.portal.run(rest, HOUR_MS)
+    const late = failureOf(donny.portal.with({ timeout: 60_000 }).run(rest, 2 * HOUR_MS))
+    const bounded = failureOf(failAfter(30_000, async () => await donny.portal.run(rest, HOUR_MS)))
+    await clock.advance(HOUR_MS)
+    expect(await rested).toBe('rested')
+    expect(await late).toBeInstanceOf(DeadlineExceeded)
+    expect(await bounded).toBeInstanceOf(DeadlineExceeded)
+    expect(await donny.portal.run(hi)).toBe('Hi my name is donny')
+  })
 
   test('decides when a supervisor starts a task again, and within which time restarts are counted', async () => {
     using clock = fakeClock()

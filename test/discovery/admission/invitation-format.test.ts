@@ -81,6 +81,7 @@ describe('an invitation', () => {
 })
 
 describe('a grant', () => {
+  // Security: Change its expiry, count or mesh
   test('is genuine for the members of its mesh alone, as it was made', () => {
     const grant = newGrant(secret, 'studio', { expires: 5, uses: 2 })
     expect(isGenuine(secret, readGrant(decode(encodeGrant(grant))))).toBe(true)
@@ -121,6 +122,7 @@ describe('a machine', () => {
     expect(await machine().admit(grant, 'sixth')).toContain('5 times already')
   })
 
+  // Security: Use it late or too often
   test('lets in as many as it says, whoever asks at the same moment, and the same one again', async () => {
     const uses = 3
     const grant = await machine().issue({ uses })

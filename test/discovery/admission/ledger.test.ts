@@ -80,6 +80,7 @@ describe('a ban', () => {
     expect(one.banOf(eve.peerId)?.banned).toBe(true)
   })
 
+  // Security: Forge a ban's author
   test('is signed by who says it, for one mesh', () => {
     const { bytes, signature } = ban(fresh(), eve.peerId)
     expect(openBan(bytes, signature, mesh).ban).toMatchObject({ peer: eve.peerId, by: { id: ada.peerId } })
@@ -102,6 +103,7 @@ describe('a ban', () => {
 })
 
 describe('a change of the secret', () => {
+  // Security: Fetch the new secret during the overlap
   test('is told to those who were known when it was made, and to nobody who comes later with the former secret', () => {
     const ledger = fresh()
     ban(ledger, eve.peerId)
@@ -186,6 +188,7 @@ describe('a change of the secret', () => {
     expect(one.secrets).toHaveLength(4)
   })
 
+  // Security: Rotate with an old secret
   test('is not taken from who has a former secret alone', () => {
     const ledger = fresh()
     const evil = fresh()

@@ -67,6 +67,7 @@ class Root implements AsyncDisposable {
   }
 }
 
+// Security: Stay after joining just before a rotation
 test('who joined before a change of the secret, unseen by whoever made it, is told by who had seen it', async () => {
   await using ada = await Root.start()
   await using bob = await Root.start()

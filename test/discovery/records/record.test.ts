@@ -90,6 +90,7 @@ describe('a signed record', () => {
     expect(() => openRecord(signRecord(root, key), 'other')).toThrow("it is for mesh 'demo', this is mesh 'other'")
   })
 
+  // Security: Forge another actor's record
   test('cannot be signed for another peer id', () => {
     expect(() => signRecord({ ...root, peerId: otherId, root: otherId }, key)).toThrow(
       'can only be signed with the key',

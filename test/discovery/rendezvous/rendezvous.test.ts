@@ -79,6 +79,7 @@ describe('the directory', () => {
     expect(await modeOf(kept, key ?? '')).toBe('600')
   })
 
+  // Security: Read or plant files
   test('is refused when others can get at it', async () => {
     await mkdir(join(runtimeDir, user))
     await chmod(join(runtimeDir, user), 0o755)

@@ -139,6 +139,7 @@ test.each([
   await expectVictimWell()
 })
 
+// Security: Flood discovery
 test('a neighbour that floods is kept out', async () => {
   const connection = await stranger.connect(mesh.actor.id, mesh.actor.addresses)
   const stream = await connection.newStream(DISCOVERY_PROTOCOL)

@@ -17,7 +17,7 @@ import * as shop from '../fixtures/shop.ts'
 
 const { Cancelled, DeadlineExceeded, GreenroomError, InvalidArgument } = errors
 
-test('the built-in classes and those of greenroom are known from the start', { tags: 'quick' }, () => {
+test('the built-in classes and those of greenroom are known from the start', () => {
   expect(errorClass('RangeError')).toBe(RangeError)
   expect(errorClass('AggregateError')).toBe(AggregateError)
   expect(errorClass('DOMException')).toBe(DOMException)
@@ -32,7 +32,7 @@ test('a class of greenroom is not known by its bare name: others may have one of
   expect(classId(Impostor.prototype)).toBeUndefined()
 })
 
-test('a registered class is known by its name, however often it is registered', { tags: 'quick' }, () => {
+test('a registered class is known by its name, however often it is registered', () => {
   class Rained extends Error {}
   registerError(Rained)
   registerError(Rained)
@@ -89,22 +89,18 @@ describe('copies of a module', () => {
   const load = async (query: string): Promise<typeof shop> =>
     (await import(`../fixtures/shop.ts?${query}`)) as typeof shop
 
-  test(
-    'have one class: instanceof holds for the errors of each copy in the code of every other',
-    { tags: 'quick' },
-    async () => {
-      const copies = [shop, await load('copy=1'), await load('copy=2')]
-      expect(new Set(copies.map((copy) => copy.SoldOut)).size).toBe(3)
-      for (const thrower of copies)
-        for (const catcher of copies) {
-          expect(catcher.isSoldOut(new thrower.SoldOut())).toBe(true)
-          expect(new thrower.Closed()).toBeInstanceOf(catcher.Closed)
-          expect(new thrower.VerySoldOut()).toBeInstanceOf(catcher.SoldOut)
-        }
-      expect(classId(copies[2]!.SoldOut.prototype)).toBe('SoldOut')
-      expect(copies.map((copy) => copy.SoldOut)).toContain(errorClass('SoldOut'))
-    },
-  )
+  test('have one class: instanceof holds for the errors of each copy in the code of every other', async () => {
+    const copies = [shop, await load('copy=1'), await load('copy=2')]
+    expect(new Set(copies.map((copy) => copy.SoldOut)).size).toBe(3)
+    for (const thrower of copies)
+      for (const catcher of copies) {
+        expect(catcher.isSoldOut(new thrower.SoldOut())).toBe(true)
+        expect(new thrower.Closed()).toBeInstanceOf(catcher.Closed)
+        expect(new thrower.VerySoldOut()).toBeInstanceOf(catcher.SoldOut)
+      }
+    expect(classId(copies[2]!.SoldOut.prototype)).toBe('SoldOut')
+    expect(copies.map((copy) => copy.SoldOut)).toContain(errorClass('SoldOut'))
+  })
 
   test('change nothing for other values, for other classes, and for subclasses that are not registered', async () => {
     const copy = await load('copy=3')

@@ -75,6 +75,9 @@ describe('who gets in', () => {
     unlink()
   })
 
+  // Security: Connect
+  // Security: Spoof DNS
+  // Security: Connect to a local port or socket
   test('a host with another secret cannot finish the handshake, and is not held against the others', async () => {
     const secret = newSecret()
     await using trio = await hosts(3, [secret, newSecret(), secret])
@@ -86,6 +89,7 @@ describe('who gets in', () => {
     expect(a.isConnected(c.peerId)).toBe(true)
   })
 
+  // Security: Answer at an actor's address
   test('a dial that finds another peer at the address fails', async () => {
     await using trio = await hosts(3)
     const [a, b, c] = trio
@@ -127,6 +131,7 @@ describe('who gets in', () => {
     for (const twin of twins) await twin.stop()
   })
 
+  // Security: Send garbage
   test('bytes that are no handshake disturb nobody', async () => {
     await using pair = await hosts(2)
     const [a, b] = pair

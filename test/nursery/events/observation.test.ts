@@ -125,6 +125,7 @@ describe('an actor', () => {
     observation.observe(all, true).close()
   })
 
+  // Security: Send malformed events or log lines
   test('passes on what its children tell, as far as that can be what they tell', () => {
     const { observation } = opened()
     const queue = observation.observe(all, true)

@@ -43,6 +43,7 @@ const ALLOWS = new Map<Right, readonly Right[]>([
   ['end', ['end']],
 ])
 
+// Security: Widen a grant when passing it on
 test('no chain allows what one of its links does not', async () => {
   const change = fc.record(
     {
@@ -84,6 +85,7 @@ test('a grant or revocation with a changed byte is refused', async () => {
   for (const at of revocation.keys()) expect(unlessBad(() => readRevocation(changed(revocation, at), 'm'))).toEqual([])
 })
 
+// Security: Show a stolen, foreign or expired grant
 test('a grant is honoured only for its peer, mesh, root and time, and only from the right signers', async () => {
   const mostly = <T>(right: T, wrong: T): fc.Arbitrary<T> => fc.constantFrom(right, right, right, wrong)
   const cases = fc.tuple(

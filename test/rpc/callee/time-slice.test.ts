@@ -36,6 +36,7 @@ function burst(functionId: string, count: number, padding = ''): unknown[][] {
   ])
 }
 
+// Security: Monopolise the CPU with calls
 test.each(['stage#compute', 'stage#computeLater'])(
   'a peer that sends many calls of %s in one go does not hold up the call of another one until all have run',
   async (functionId) => {

@@ -113,6 +113,7 @@ describe('the allow-list', () => {
     expect(() => a.portalTo(b).run(notExposed)).toThrow('call expose(import.meta, { notExposed })')
   })
 
+  // Security: Call a function outside the actor's `modules`
   test('a function of a module that the actor was not given cannot be called, though the process has it', async () => {
     const refused = a.portalTo(b).run(secret)
     await expect(refused).rejects.toMatchObject({

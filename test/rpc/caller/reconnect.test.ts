@@ -130,22 +130,18 @@ describe('with two connections between the same two actors', () => {
 })
 
 describe('calls start in the order in which they were made', () => {
-  test(
-    'while the lane is being opened, while places are taken, and while the callee reads slowly',
-    { tags: 'quick' },
-    async () => {
-      const [mesh, a, b] = await two()
-      await using _ = mesh
-      const portal = a.portalTo(b)
-      const ballast = new Uint8Array(100_000)
-      const calls = MAX_CALLS_IN_FLIGHT + 500
-      const outcomes = Array.from({ length: calls }, async (_call, i) =>
-        i % 40 === 0 ? await portal.run(note, i, 0, ballast) : await portal.run(note, i, i % 3),
-      )
-      await within('all calls', Promise.all(outcomes), 20_000)
-      expect(order).toEqual(Array.from({ length: calls }, (_call, i) => i))
-    },
-  )
+  test('while the lane is being opened, while places are taken, and while the callee reads slowly', async () => {
+    const [mesh, a, b] = await two()
+    await using _ = mesh
+    const portal = a.portalTo(b)
+    const ballast = new Uint8Array(100_000)
+    const calls = MAX_CALLS_IN_FLIGHT + 500
+    const outcomes = Array.from({ length: calls }, async (_call, i) =>
+      i % 40 === 0 ? await portal.run(note, i, 0, ballast) : await portal.run(note, i, i % 3),
+    )
+    await within('all calls', Promise.all(outcomes), 20_000)
+    expect(order).toEqual(Array.from({ length: calls }, (_call, i) => i))
+  })
 
   test('a newcomer does not overtake those that wait, at any moment', async () => {
     const [mesh, a, b] = await two()
@@ -190,7 +186,7 @@ describe('retry', () => {
     return { portal, lanes: () => lanes }
   }
 
-  test('without it a call that may have run is never sent again', { tags: 'quick' }, async () => {
+  test('without it a call that may have run is never sent again', async () => {
     const [mesh, a] = await two()
     await using _ = mesh
     const { portal, lanes } = await cutter(mesh, a)
@@ -203,18 +199,14 @@ describe('retry', () => {
     expect(lanes()).toBe(1)
   })
 
-  test(
-    'with it a call is sent MAX_CALL_ATTEMPTS times, then rejects with what the last one met',
-    { tags: 'quick' },
-    async () => {
-      const [mesh, a] = await two()
-      await using _ = mesh
-      const { portal, lanes } = await cutter(mesh, a)
-      const failure = await within('the call', failureOf(portal.with({ retry: 'idempotent' }).run(note, 1)))
-      expect(failure).toMatchObject({ code: 'ACTOR_DIED', mayHaveRun: true })
-      expect(lanes()).toBe(MAX_CALL_ATTEMPTS)
-    },
-  )
+  test('with it a call is sent MAX_CALL_ATTEMPTS times, then rejects with what the last one met', async () => {
+    const [mesh, a] = await two()
+    await using _ = mesh
+    const { portal, lanes } = await cutter(mesh, a)
+    const failure = await within('the call', failureOf(portal.with({ retry: 'idempotent' }).run(note, 1)))
+    expect(failure).toMatchObject({ code: 'ACTOR_DIED', mayHaveRun: true })
+    expect(lanes()).toBe(MAX_CALL_ATTEMPTS)
+  })
 
   test('it ends with the call: one that was cancelled, or whose time is over, is not sent again', async () => {
     const [mesh, a] = await two()

@@ -279,7 +279,7 @@ describe('between actors', () => {
     for (let i = 0; i < items; i++) yield await Promise.resolve(String.fromCodePoint(97 + i).repeat(size))
   }
 
-  test('large items stream in both directions at once', { tags: 'quick' }, async () => {
+  test('large items stream in both directions at once', async () => {
     const sizes: number[] = []
     for await (const text of a.portalTo(b).run(upper, texts(3 * MIB, 8))) {
       expect(text.startsWith(String.fromCodePoint(65 + sizes.length))).toBe(true)

@@ -49,7 +49,7 @@ describe.each([
     },
   )
 
-  test('several arguments, shared parts and all, go together', { tags: 'quick' }, async () => {
+  test('several arguments, shared parts and all, go together', async () => {
     const shared = { text: 'y'.repeat(MIB) }
     const [left, right] = (await within('the call', portal().run(echo, [shared, shared]))) as [object, object]
     expect(left).toEqual(shared)

@@ -119,6 +119,7 @@ describe('on the lane', () => {
     expect(answers.frames).toEqual([[REFUSAL, 0, expect.stringMatching(/^ProtocolError: ./)]])
   })
 
+  // Security: Send invalid trace contexts
   test('a trace that cannot be is counted, and its call runs', async () => {
     const before = b.rpc.portal(b.target)
     const counted = (await before.stats()).refused.traces
@@ -227,6 +228,7 @@ describe('on the lane', () => {
 })
 
 describe('on a stream of a call', () => {
+  // Security: Exhaust memory
   test('1,000 streams that say nothing cost only the peer its places', async () => {
     const opened: Stream[] = []
     // a stream above the limit may be closed while it is being opened
@@ -287,6 +289,7 @@ describe('on a stream of a call', () => {
 })
 
 describe('when it goes on', () => {
+  // Security: Violate the protocol repeatedly
   test('after MAX_STRIKES breaches one more cuts it off, and it is not let in again for its time', async () => {
     for (let i = 0; i < MAX_STRIKES; i++) {
       const answers = await (i % 2 === 0 ? lane() : data())

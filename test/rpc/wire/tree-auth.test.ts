@@ -64,6 +64,7 @@ describe('a proof', () => {
     expect(peer.sameTree).toBe(true)
   })
 
+  // Security: Read a host's stacks through a hosted actor
   test('who is of another tree is kin by a key of its own, and makes nobody else kin', () => {
     const own = key()
     const walter = new TreeAuth('walter', own, 'tree')
@@ -200,6 +201,7 @@ describe('between actors', () => {
     return { lane, replies, id: host.peerId }
   }
 
+  // Security: Read another tree's error stacks
   test('a stranger that proves nothing, or something else, is served without stacks and learns nothing', async () => {
     const [, b] = await meshOf(newTree(), newTree())
     const { lane, replies } = await rawLane(b!)

@@ -258,6 +258,7 @@ describe('bounds', () => {
     expect(registry.size).toBe(0)
   })
 
+  // Security: Fill the registry with fake actors
   test('a full registry refuses new actors, takes news of the known, and gives hidden ones up first', () => {
     const registry = new Registry(times, { ...coreLimits, members: 2 })
     merge(registry, recordFact('hidden', { parent: 'r' }))

@@ -33,6 +33,7 @@ async function expectGone(pair: HostPair): Promise<void> {
 }
 
 describe.each(PAIRS)('%s', (_, dialler, listener) => {
+  // Security: Tamper with traffic
   test.each([50, 600, 30_000, 100_000])(
     'ciphertext of %d bytes that was tampered with ends the connection with an error, and nothing else',
     async (size) => {

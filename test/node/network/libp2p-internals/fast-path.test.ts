@@ -19,7 +19,7 @@ const WINDOW_UPDATE = 1
 const FULL_FRAME = 65_519 - 12
 
 describe('which path a host takes', () => {
-  test('the fast one, unless the option or the environment says off; the option wins', { tags: 'quick' }, async () => {
+  test('the fast one, unless the option or the environment says off; the option wins', async () => {
     for (const [option, environment, fast] of [
       [undefined, undefined, true],
       [undefined, 'off', false],
@@ -73,32 +73,28 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
     }
   })
 
-  test(
-    'a message is sent as it was when send was called, and lists of parts arrive like one array',
-    { tags: 'quick' },
-    async () => {
-      await using pair = await hostPair(dialler, listener)
-      const [near, far] = await pair.open()
-      const sink = new Sink(far)
-      const list = (parts: Uint8Array[]): Parameters<Stream['send']>[0] => {
-        const { readBuffer } = near as unknown as { readBuffer: object }
-        const List = readBuffer.constructor as new (
-          ...parts: Uint8Array[]
-        ) => Exclude<Parameters<Stream['send']>[0], Uint8Array>
-        return new List(...parts)
-      }
-      const small = Buffer.from('small')
-      near.send(small)
-      small.fill(0)
-      const large = Buffer.alloc(100_000, 1)
-      near.send(list([large.subarray(0, 10), large.subarray(10)]))
-      large.fill(0)
-      near.send(new Uint8Array())
-      near.send(list([Buffer.from('a'), Buffer.alloc(0), Buffer.from('b')]))
-      await eventually('everything arrives', () => sink.bytes === 100_007)
-      expect(digestOf(sink.all())).toBe(digestOf(Buffer.from('small'), Buffer.alloc(100_000, 1), Buffer.from('ab')))
-    },
-  )
+  test('a message is sent as it was when send was called, and lists of parts arrive like one array', async () => {
+    await using pair = await hostPair(dialler, listener)
+    const [near, far] = await pair.open()
+    const sink = new Sink(far)
+    const list = (parts: Uint8Array[]): Parameters<Stream['send']>[0] => {
+      const { readBuffer } = near as unknown as { readBuffer: object }
+      const List = readBuffer.constructor as new (
+        ...parts: Uint8Array[]
+      ) => Exclude<Parameters<Stream['send']>[0], Uint8Array>
+      return new List(...parts)
+    }
+    const small = Buffer.from('small')
+    near.send(small)
+    small.fill(0)
+    const large = Buffer.alloc(100_000, 1)
+    near.send(list([large.subarray(0, 10), large.subarray(10)]))
+    large.fill(0)
+    near.send(new Uint8Array())
+    near.send(list([Buffer.from('a'), Buffer.alloc(0), Buffer.from('b')]))
+    await eventually('everything arrives', () => sink.bytes === 100_007)
+    expect(digestOf(sink.all())).toBe(digestOf(Buffer.from('small'), Buffer.alloc(100_000, 1), Buffer.from('ab')))
+  })
 
   test('what a listener keeps, and what a sender sent, stays as it was', async () => {
     await using pair = await hostPair(dialler, listener)
@@ -354,7 +350,7 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
 })
 
 describe('what the fast path saves', () => {
-  test('a batch is one socket write, whatever is in it', { tags: 'quick' }, async () => {
+  test('a batch is one socket write, whatever is in it', async () => {
     await using pair = await hostPair('on', 'on')
     const [near, far] = await pair.open()
     const sink = new Sink(far)

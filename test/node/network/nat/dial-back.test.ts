@@ -159,6 +159,7 @@ test('what a relay alone gets to says nothing of others: itself, and containers 
   expect(await asking(handler, [INSIDE], INSIDE, peerIds[2]).ask()).toBe(true)
 })
 
+// Security: Scan ports by dial-back
 test('that it cannot connect a relay says after DIAL_BACK_MS, and never sooner: else it would tell which ports of others are open', async () => {
   const over = new AbortController()
   vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) =>
@@ -180,6 +181,7 @@ test('that it cannot connect a relay says after DIAL_BACK_MS, and never sooner: 
   expect(refused).toBe(1)
 })
 
+// Security: Aim dial-back at a third party
 test('a relay dials ports of other machines alone, a few of them, and whoever answers has to be the member', async () => {
   hurry()
   const dialled: string[] = []
@@ -226,6 +228,7 @@ test(`one that nothing answers is given up after DIAL_BACK_MS (${DIAL_BACK_MS} m
   expect(new Set(await Promise.all(asked))).toEqual(new Set([false]))
 })
 
+// Security: Report a false address as a relay
 test('an answer that is not the address of a port is told to nobody', async () => {
   for (const answer of ['/dns4/example.org/tcp/80', '/unix/x', 'nonsense']) {
     const { ask, found } = asking((far) => void lpStream(far).write(Buffer.from(answer)), [INSIDE], OUTSIDE)

@@ -144,6 +144,7 @@ test(`an end does so with MAX_PUNCHING (${MAX_PUNCHING}) others at a time, over 
   expect(a.asked).toBe(1)
 })
 
+// Security: Aim hole punching at a third party
 test.each(['/dns4/example.org/tcp/80', '/ip4/203.0.113.9/udp/53', '/unix/x', 'nonsense', ''])(
   'an end that says it is at %j is not dialled',
   async (address) => {

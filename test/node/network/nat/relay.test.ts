@@ -27,6 +27,7 @@ async function host(
 }
 
 describe('a root that relays', () => {
+  // Security: Read relayed traffic
   test('passes on whole connections, without the limits for strangers, and both ends know each other', async () => {
     await using root = await host({ relays: true })
     const relay = relayAddress(root.addresses())!

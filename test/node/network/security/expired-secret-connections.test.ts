@@ -45,6 +45,7 @@ const changed = (until: number): TimedSecret[] => [
   { secret: former, until },
 ]
 
+// Security: Keep an unregistered connection through a rotation
 test('a connection ends with the secret that it was made with, unless its peer was a member before or shows a valid one', async () => {
   await using ada = await Peer.start()
   await using member = await Peer.start()
@@ -99,6 +100,7 @@ test('a connection does not outlive a secret that expired during its handshake',
   await eventually('it is cut off', () => !ada.host.isConnected(stranger.id))
 })
 
+// Security: Replay that proof
 test('what a member shows is of no use to whoever passes it on', async () => {
   await using ada = await Peer.start()
   await using honest = await Peer.start()

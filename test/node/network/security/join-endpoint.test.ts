@@ -38,6 +38,7 @@ describe('the door of a host', () => {
     expect(Buffer.from(answer).toString()).toBe(`may I ${identity.peerId}`)
   })
 
+  // Security: Make calls through the join endpoint
   test('a visitor never becomes a connection of the host', async () => {
     const asked = Promise.withResolvers<void>()
     const answered = Promise.withResolvers<void>()
@@ -57,6 +58,7 @@ describe('the door of a host', () => {
     expect(met).toEqual([])
   })
 
+  // Security: Use the join endpoint without an invitation
   test('with another key nobody gets as far as to ask', async () => {
     let questions = 0
     await using host = await hostWithDoor(async () => {
@@ -115,6 +117,7 @@ describe('the door of a host', () => {
     await within('one more', visit())
   })
 
+  // Security: Stall the join endpoint
   test('who says nothing is shown out within VISIT_TIMEOUT_MS', async () => {
     await using host = await hostWithDoor()
     const [, port] = /\/tcp\/(\d+)/.exec(ports(host)[0]!)!

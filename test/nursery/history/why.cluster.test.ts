@@ -1,0 +1,171 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import {
+  claim,
+  explainActor,
+  joinMesh,
+  type Nursery,
+  type NurseryOptions,
+  observeMesh,
+  openNursery,
+  readHistory,
+  recordHistory,
+  run,
+  verifyHistory,
+} from '../../../index.ts'
+import { greenroom } from '../../cli/support/greenroom.ts'
+import { eventually } from '../../support/eventually.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { startProgram } from '../../support/program.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { crash, keepChild, pid, price, shop } from './fixtures/shop.ts'
+import { readAll, untilRecorded } from './support.ts'
+
+const runtime = useRuntimeDir()
+expectNothingLeft()
+
+const SHOP = { modules: [shop] }
+
+async function inNursery(body: (nursery: Nursery) => Promise<unknown>, options?: NurseryOptions): Promise<void> {
+  await run(() => openNursery(body, options), { history: true })
+}
+
+test('why follows a cancel through three processes to the error, after the program has ended', async () => {
+  const program = inNursery(async (nursery) => {
+    await nursery.runInActor('opera', keepChild, 'chorus')
+    await untilRecorded({ types: ['child is up'] })
+    await nursery.runInActor('miner', price, 'gold')
+  })
+  await expect(program).rejects.toThrow('no price for gold')
+
+  const cause = { type: 'error', subject: { name: 'miner' }, why: 'RangeError: no price for gold' }
+  for (const name of ['chorus', 'opera', 'miner', 'root'])
+    expect(await explainActor(name)).toMatchObject({ actor: { name }, state: 'ended', complete: true, cause })
+  const { entries } = await readAll({ types: ['ended'] })
+  expect(Object.fromEntries(entries.map(({ subject, what }) => [subject?.name, what]))).toEqual({
+    chorus: 'cancelled',
+    opera: 'cancelled',
+    miner: 'failed',
+    root: 'stopped',
+  })
+  const { stdout } = await greenroom('why', 'chorus')
+  expect(stdout).toMatch(/first cause: miner \(\w+\) raised an error: RangeError: no price for gold \(shop\.ts:4\)$/)
+  expect(await verifyHistory()).toMatchObject({ ok: true, logs: [{ entries: (await readAll()).entries.length }] })
+})
+
+test('a sibling that is restarted with a crashed actor has the crash as its cause', async () => {
+  await inNursery(
+    async (nursery) => {
+      const [first, second] = await Promise.all([nursery.startActor('first', SHOP), nursery.startActor('second')])
+      const { id } = second
+      expect(await explainActor('second')).toMatchObject({ state: 'running', chain: [] })
+      await first.run(crash)
+      await eventually('the sibling is back', () => second.id !== id)
+      const cause = { type: 'error', subject: { name: 'first' }, why: 'RangeError: no price for tin' }
+      expect(await explainActor('second')).toMatchObject({ actor: { id }, cause })
+      expect((await readAll({ types: ['restarting'] })).entries).toHaveLength(2)
+      nursery.cancel()
+    },
+    { strategy: 'one-for-all' },
+  )
+  expect((await explainActor('second')).cause).toMatchObject({ type: 'cancel', why: 'root: nursery.cancel()' })
+})
+
+test("an operator's kill explains the actor and its orphan", async () => {
+  const program = inNursery(async (nursery) => {
+    const { id } = await nursery.runInActor('opera', keepChild, 'chorus')
+    await untilRecorded({ types: ['child is up'] })
+    await using mesh = await observeMesh()
+    await mesh.kill(
+      (await mesh.members()).find((member) => member.id === id)!,
+      { reason: 'it is stuck' },
+    )
+  })
+  await expect(program).rejects.toThrow('it is stuck')
+  for (const name of ['opera', 'chorus', 'root'])
+    expect((await explainActor(name)).cause).toMatchObject({ type: 'act', act: 'kill', why: 'it is stuck' })
+})
+
+test.each(['SIGKILL', 'SIGTERM'])('a %s from outside is the cause for the whole nursery', async (signal) => {
+  const program = inNursery(async (nursery) => {
+    await nursery.startActor('sibling', { startMethod: 'thread' })
+    process.kill(await (await nursery.startActor('victim', SHOP)).run(pid), signal)
+  })
+  await expect(program).rejects.toThrow(signal)
+  expect((await explainActor('sibling')).cause).toMatchObject({
+    subject: { name: 'victim' },
+    why: expect.stringContaining(signal),
+  })
+})
+
+test('a failed start and a finished one-shot are explained', async () => {
+  await inNursery(async (nursery) => {
+    await expect(openNursery((inner) => inner.startActor('slow'), { bootTimeoutMs: 1 })).rejects.toThrow('not ready')
+    await nursery.runInActor('quick', pid)
+  })
+  expect((await explainActor('slow')).cause?.why).toContain('not ready within 1 ms')
+  expect((await explainActor('quick')).chain[0]).toMatchObject({ type: 'ended', what: 'done' })
+})
+
+test.each([
+  [
+    'SIGINT',
+    { complete: true, cause: { subject: { name: 'owner' }, why: 'the operating system: SIGINT was received' } },
+  ],
+  ['an uncaught error', { complete: true, cause: { type: 'error', why: 'RangeError: no price for lead' } }],
+  ['SIGKILL', { complete: false, cause: { type: 'stopping', subject: { name: 'clerk' } } }],
+] as const)('a child is explained after %s has ended its root', async (how, expected) => {
+  const program = await startProgram(new URL('fixtures/program.ts', import.meta.url))
+  await program.waitForLine('ready')
+  if (how === 'an uncaught error') program.type('now')
+  else program.kill(how)
+  await program.waitForExit()
+  expect(await explainActor('clerk')).toMatchObject(expected)
+  expect((await explainActor('owner')).state).toBe(how === 'SIGKILL' ? 'unknown' : 'ended')
+  expect((await greenroom('why', 'clerk')).stdout).toMatch(expected.complete ? /first cause/ : /no entry of owner \(/)
+})
+
+test('a signalled root stops in time although its disk hangs, and loses no entry', async () => {
+  const program = await startProgram(new URL('fixtures/slow-disk.ts', import.meta.url))
+  await program.waitForLine('ready')
+  program.kill('SIGTERM')
+  expect((await program.waitForExit()).code).toBe(143)
+  expect(program.stderr).toEqual([])
+  expect((await explainActor('owner')).chain).toMatchObject([{ type: 'ended', what: 'stopped' }, { type: 'stopping' }])
+})
+
+test('with history off, nothing is stored', async () => {
+  expect(await run(() => recordHistory('deploy'))).toBe(false)
+  await expect(explainActor('root')).rejects.toMatchObject({ code: 'NOT_IN_HISTORY' })
+  expect(existsSync(join(runtime.path, 'state'))).toBe(false)
+})
+
+test('a program records entries of its own, and bad ones are refused', async () => {
+  await using _ = await joinMesh({ history: true })
+  const text = 'é\n{"seal":1 \u2028 \ud800'
+  expect(await recordHistory('deploy', { text, ids: new Set([1n]), error: new TypeError('x') })).toBe(true)
+  await expect(recordHistory('')).rejects.toThrow('1 to 256 characters')
+  await expect(recordHistory('list', [1])).rejects.toThrow('must be an object')
+  await expect(recordHistory('large', { text: 'x'.repeat(70_000) })).rejects.toThrow('MAX_ENTRY_DATA_BYTES')
+  await expect(readAll({ since: new Date('never') })).rejects.toThrow('since must be a date')
+  expect((await readAll({ types: ['custom'] })).entries).toMatchObject([
+    { what: 'deploy', data: { text, ids: ['1'], error: 'TypeError: x' } },
+  ])
+})
+
+test('elections and claims are recorded, and a follower sees each entry once', async () => {
+  await using _ = await joinMesh({ mesh: 'studio', history: true })
+  {
+    await using _held = await claim('printer')
+  }
+  const seen: string[] = []
+  for await (const item of readHistory({ follow: true, types: ['arbiter', 'claimed', 'claimLost', 'last'] })) {
+    seen.push('missing' in item ? item.why : item.type)
+    if (seen.at(-1) === 'custom') break
+    if (seen.at(-1) !== 'claimLost') continue
+    await eventually('all is sealed', async () => (await readAll()).entries.every(({ number }) => number !== undefined))
+    await recordHistory('last')
+  }
+  expect(seen).toEqual(['arbiter', 'claimed', 'claimLost', 'custom'])
+})
