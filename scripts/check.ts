@@ -1,11 +1,11 @@
-// Runs the project's checks in order.
+// Runs the project's checks in order. vitest.config.ts defines the tiers of tests.
 //
-//   npm test                          the static checks, the quick files, and the long files' tests tagged 'quick'
-//   npm run test:long                 the long tests (test/long-tests.ts)
-//   npm test -- --all                 both, as CI does
+//   npm test                          the static checks and the quick tier
+//   npm test -- --ci                  those, then the process and cluster tiers
+//   npm run test:release              the static checks and every tier
 //   npm test -- --only=types,lint     only these checks
-//   npm test -- test/rpc              the test files, quick or long, whose path contains this
-import { existsSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+//   npm test -- test/rpc              the test files of any tier whose path contains this
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -32,17 +32,16 @@ interface Report {
   testResults: {
     name: string
     status: string
-    assertionResults: { status: string; fullName: string; tags: string[]; failureMessages: string[] }[]
+    assertionResults: { status: string; fullName: string; failureMessages: string[] }[]
   }[]
 }
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { only: { type: 'string' }, long: { type: 'boolean' }, all: { type: 'boolean' } },
+  options: { only: { type: 'string' }, ci: { type: 'boolean' }, release: { type: 'boolean' } },
 })
 const temporary = mkdtempSync(join(tmpdir(), 'greenroom-check-'))
-const quickOnly = values.long !== true && values.all !== true && positionals.length === 0
-const results: Report['testResults'] = []
+const report = join(temporary, 'tests.json')
 
 const checks: Record<string, () => Promise<CommandResult>> = {
   types: checkTypes,
@@ -55,7 +54,7 @@ const checks: Record<string, () => Promise<CommandResult>> = {
 }
 
 /** A test run of chosen files needs no other check, unless it is asked for. */
-const defaultSelection = positionals.length > 0 || values.long === true ? ['tests'] : Object.keys(checks)
+const defaultSelection = positionals.length > 0 ? ['tests'] : Object.keys(checks)
 const selection = values.only?.split(',') ?? defaultSelection
 const unknown = selection.filter((name) => checks[name] === undefined)
 if (unknown.length > 0) {
@@ -127,30 +126,22 @@ async function checkPackage(): Promise<CommandResult> {
 }
 
 async function runTests(): Promise<CommandResult> {
-  return await runVitest(positionals)
+  const reporters = ['json', 'minimal', './scripts/progress-reporter.ts'].map((name) => `--reporter=${name}`)
+  const projects = chosenTiers().map((tier) => `--project=${tier}`)
+  const args = ['run', ...reporters, `--outputFile.json=${report}`, ...projects, ...positionals]
+  const result = await runCommand('vitest', args, Infinity, true)
+  return existsSync(report) ? result : { ...result, ok: false }
 }
 
-/** Runs vitest and adds its report to `results`. */
-async function runVitest(args: readonly string[], tag?: string): Promise<CommandResult> {
-  const report = join(temporary, `${tag ?? 'tests'}.json`)
-  const reporters = ['./scripts/progress-reporter.ts', 'minimal', 'json'].map((name) => `--reporter=${name}`)
-  const filter = tag === undefined ? [] : [`--tags-filter=${tag}`]
-  const result = await runCommand(
-    'vitest',
-    ['run', ...reporters, `--outputFile.json=${report}`, ...filter, ...args],
-    Infinity,
-    true,
-  )
-  if (!existsSync(report)) return { ...result, ok: false }
-  for (const file of (JSON.parse(readFileSync(report, 'utf8')) as Report).testResults) {
-    // vitest reports the tests outside the filter as skipped.
-    const assertionResults = file.assertionResults.filter(({ tags }) => tag === undefined || tags.includes(tag))
-    results.push({ ...file, assertionResults })
-  }
-  return result
+/** An empty list means every tier. */
+function chosenTiers(): string[] {
+  if (values.release === true) return []
+  if (values.ci === true) return ['quick', 'process', 'cluster']
+  return positionals.length > 0 ? [] : ['quick']
 }
 
 function readCounts(): Counts {
+  const results = existsSync(report) ? (JSON.parse(readFileSync(report, 'utf8')) as Report).testResults : []
   const tests = results.flatMap(({ assertionResults }) => assertionResults)
   const count = (wanted: string): number => tests.filter(({ status }) => status === wanted).length
   // a file that fails outside its tests, like in an import or a hook, counts as one failure, else no number would
