@@ -1,5 +1,6 @@
 // Turns the model's actors into the rows that a page shows. Control characters are escaped here.
 import type { ActorRef, ActorVitals, FunctionDescription } from '../../index.ts'
+import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import type { ActorView, MeshModel } from '../model/mesh-model.ts'
 import { patternKey } from '../model/rates.ts'
 import { shortId, showMs, visible } from '../output/text.ts'
@@ -98,7 +99,7 @@ export function actorDetail(
     Machine: `${vitals.host} (${vitals.platform}, ${vitals.arch})`,
     Process: `${vitals.pid}${vitals.startMethod === 'thread' ? ', as a thread' : ''}`,
     Version: versions.program,
-    Runtime: `greenroom ${versions.greenroom}, Node ${versions.node}`,
+    Runtime: `greenroom ${greenroomVersionOf(vitals)}, Node ${versions.node}`,
     'Loop delay': eventLoop.delayMs && `${showMs(eventLoop.delayMs.p99)} (p99)`,
     'Round trip': rttMs === undefined ? null : showMs(rttMs),
     'Child restarts': vitals.children.restarts > 0 ? String(vitals.children.restarts) : null,

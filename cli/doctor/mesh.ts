@@ -1,4 +1,5 @@
 import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../index.ts'
+import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import { showMs, visible, showRef } from '../output/text.ts'
 import { type Finding, note, ok, problem, warning } from './finding.ts'
 
@@ -182,7 +183,7 @@ function judgeDials({ member, dials }: RootFacts): Finding[] {
 
 function judgeVersions({ roots }: MeshFacts): Finding[] {
   const answering = roots.flatMap(({ vitals }) => (vitals === undefined ? [] : [vitals]))
-  const versions = Map.groupBy(answering, ({ versions: { greenroom } }) => greenroom)
+  const versions = Map.groupBy(answering, greenroomVersionOf)
   if (versions.size === 1) return [ok('versions', `all roots run greenroom ${[...versions.keys()].join()}`)]
   if (versions.size === 0) return []
   const shown = [...versions].map(

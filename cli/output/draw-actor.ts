@@ -1,4 +1,5 @@
 import type { ActorStats, FunctionStats, StreamVitals } from '../../index.ts'
+import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import type { ActorDescription } from '../mesh/read-actor.ts'
 import type { Output } from './output.ts'
 import type { Column } from './table.ts'
@@ -70,10 +71,11 @@ function countsOf(stats: ActorStats): readonly (readonly [string, string])[] {
 
 type Vitals = NonNullable<ActorDescription['vitals']>
 
-function showProcess({ pid, host, platform, arch, versions, startMethod }: Vitals): string {
+function showProcess(vitals: Vitals): string {
+  const { pid, host, platform, arch, versions, startMethod } = vitals
   const carrier = startMethod === 'thread' ? 'thread of ' : ''
   return visible(
-    `${carrier}${pid} on ${host}, ${platform} ${arch}, Node ${versions.node}, greenroom ${versions.greenroom}`,
+    `${carrier}${pid} on ${host}, ${platform} ${arch}, Node ${versions.node}, greenroom ${greenroomVersionOf(vitals)}`,
   )
 }
 

@@ -23,6 +23,7 @@ export interface ActorVitals extends ActorReading {
   /** When the process started. */
   readonly processStartedAt: number
   readonly versions: {
+    /** As the actor reports it. Release 0.2.0 reports `0.1.0`, so do not infer features from it. */
     readonly greenroom: string
     readonly node: string
     /** The program's `version` option, if set. */
@@ -88,4 +89,12 @@ export interface StreamVitals {
   readonly credit: { readonly items: number; readonly bytes: number }
   /** Items received but not yet consumed. */
   readonly queued: number
+}
+
+/** The version of greenroom that an actor runs, for display. 0.2.0 calls itself 0.1.0, but also reports its cores. */
+export function greenroomVersionOf({
+  versions: { greenroom },
+  cores,
+}: Pick<ActorVitals, 'versions' | 'cores'>): string {
+  return greenroom === '0.1.0' && cores !== undefined ? '0.2.0' : greenroom
 }

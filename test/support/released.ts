@@ -2,14 +2,17 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { cachedFolder, checkout, execute, npm } from './installed.ts'
 
-/** The commit of the first release. Every later build shares a mesh with it and opens its files. */
-const RELEASED = 'ef31394'
+/** The commit of each release. Every later build shares a mesh with it and opens its files. */
+export const RELEASES = { '0.1.0': 'ef31394', '0.2.0': '88d4574' } as const
 
-/** The folder of the first release's sources and dependencies. Import its `index.ts`, or run its `cli/index.ts`. */
-export async function releasedBuild(): Promise<string> {
-  return await cachedFolder(RELEASED, async (folder) => {
+export type Release = keyof typeof RELEASES
+
+/** The folder of a release's sources and dependencies. Import its `index.ts`, or run its `cli/index.ts`. */
+export async function releasedBuild(release: Release = '0.1.0'): Promise<string> {
+  const commit = RELEASES[release]
+  return await cachedFolder(commit, async (folder) => {
     const archive = join(folder, 'sources.tar')
-    await execute('git', ['archive', '--output', archive, RELEASED], checkout)
+    await execute('git', ['archive', '--output', archive, commit], checkout)
     await execute('tar', ['-xf', archive], folder)
     await rm(archive)
     await npm(['ci', '--ignore-scripts'], folder)

@@ -1,0 +1,73 @@
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { expect, test } from 'vitest'
+import type { DoctorReport } from '../../cli/commands/doctor.ts'
+import { claim, discovery, readVitals, run, topic, waitForActor } from '../../index.ts'
+import packageJson from '../../package.json' with { type: 'json' }
+import { greenroom } from '../cli/support/greenroom.ts'
+import { eventually } from '../support/eventually.ts'
+import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { INSTALL_MS } from '../support/installed.ts'
+import { type Program, startProgram } from '../support/program.ts'
+import { type Release, releasedBuild, RELEASES } from '../support/released.ts'
+import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { ask, count, fail, mixed, publish, take, whoAmI } from './fixtures/released-root.ts'
+
+const runtime = useRuntimeDir()
+expectNothingLeft()
+
+/** Starts a root of a release, with the directories of another machine. */
+async function startReleased(release: Release): Promise<Program> {
+  const machine = join(runtime.path, 'other')
+  mkdirSync(machine, { mode: 0o700 })
+  return await startProgram(new URL('fixtures/released-root.ts', import.meta.url), {
+    fromModules: true,
+    env: {
+      RELEASED_LIBRARY: pathToFileURL(join(await releasedBuild(release), 'index.ts')).href,
+      XDG_RUNTIME_DIR: machine,
+      XDG_STATE_HOME: join(machine, 'state'),
+    },
+  })
+}
+
+test.each(Object.keys(RELEASES) as Release[])(
+  'this build joins a mesh of %s, shares its calls and claims, and takes over as arbiter',
+  { timeout: INSTALL_MS },
+  async (release) => {
+    await using program = await startReleased(release)
+    const invitation = (await program.waitForLine(/^invitation /, 60_000)).split(' ')[1]!
+    await run(
+      async () => {
+        const old = await waitForActor('old')
+        for (const portal of [old, await waitForActor('old child')]) {
+          expect(await portal.run(whoAmI)).toBe(portal.name)
+          expect(await Array.fromAsync(await portal.run(count, 3))).toEqual([1, 2, 3])
+          await expect(portal.run(fail)).rejects.toMatchObject({ cause: { name: 'RangeError', code: 'SOLD_OUT' } })
+          expect(await portal.run(ask, 'new')).toBe('new')
+        }
+
+        await old.run(take, 'theirs')
+        await using ours = await claim('ours')
+        await expect(claim('theirs', { wait: false })).rejects.toMatchObject({ code: 'NAME_TAKEN' })
+        await expect(old.run(take, 'ours')).rejects.toMatchObject({ cause: { code: 'NAME_TAKEN' } })
+
+        // Both releases report one version, and only the second has topics.
+        expect((await readVitals(old)).versions.greenroom).toBe('0.1.0')
+        await using news = await topic<string>('news').subscribe()
+        await (release === '0.1.0' ? publish('news', 'hello') : old.run(publish, 'news', 'hello'))
+        expect((await news.next()).value).toBe('hello')
+        const { findings } = JSON.parse((await greenroom('doctor', '-m', 'mixed', '--json')).stdout) as DoctorReport
+        const versions = findings.find(({ check }) => check === 'versions')?.what
+        expect(versions).toContain(`${release} (old)`)
+        expect(versions).toContain(`${packageJson.version} (new)`)
+
+        program.kill('SIGTERM')
+        await program.waitForExit()
+        await eventually('this root is the arbiter', () => discovery.snapshot().arbiter?.name === 'new', 15_000)
+        expect(ours.held).toBe(true)
+      },
+      { name: 'new', join: invitation, modules: [mixed], profile: 'lan' },
+    )
+  },
+)
