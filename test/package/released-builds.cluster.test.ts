@@ -42,7 +42,7 @@ test.each(Object.keys(RELEASES) as Release[])(
         const old = await waitForActor('old')
         for (const portal of [old, await waitForActor('old child')]) {
           expect(await portal.run(whoAmI)).toBe(portal.name)
-          expect(await Array.fromAsync(await portal.run(count, 3))).toEqual([1, 2, 3])
+          expect(await Array.fromAsync(portal.run(count, 3))).toEqual([1, 2, 3])
           await expect(portal.run(fail)).rejects.toMatchObject({ cause: { name: 'RangeError', code: 'SOLD_OUT' } })
           expect(await portal.run(ask, 'new')).toBe('new')
         }

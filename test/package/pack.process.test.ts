@@ -4,19 +4,11 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
 import type { BundledPackage } from '../../nursery/process/bundle-versions.ts'
-import { checkout as root, execute, INSTALL_MS, newProject, nodeBinary, packedTarball } from '../support/installed.ts'
+import { checkout as root, execute, INSTALL_MS, newProject, packedTarball } from '../support/installed.ts'
+import { COMMAND, describeOnNode, sceneLimit } from './support/on-node.ts'
 import { README_OUTPUT, readmeProgram } from './support/readme-program.ts'
 
-const COMMAND = 'node_modules/greenroom/dist/cli/index.js'
 const tools = join(root, 'node_modules', '.bin')
-
-/** The oldest supported release of each line, and the project's own. */
-const SUPPORTED = ['22.18.0', '24.2.0', process.versions.node]
-
-/** The longest that the scene may take, in milliseconds. */
-const sceneLimit = { timeout: 45_000 }
-
-const scene = readmeProgram()
 
 /** Says what a child runs, and whether the library that its modules import is the one that it runs on. */
 const where = `import { currentActor, expose, openNursery, run } from 'greenroom'
@@ -32,26 +24,6 @@ if (import.meta.main) {
     }),
   )
 }
-`
-
-/** A test of a user's own, without a test runner. */
-const ownTest = `import { currentActor, expose } from 'greenroom'
-import { fakeClock, openTestMesh, watchLeftovers } from 'greenroom/testing'
-
-export const hi = () => \`Hi my name is \${currentActor().name}\`
-const film = expose(import.meta, { hi }, 'film')
-
-const expectNothingLeft = watchLeftovers()
-{
-  const mesh = await openTestMesh()
-  const clock = fakeClock()
-  await clock.advance(1_000)
-  const frank = await mesh.startActor('frank', { modules: [film] })
-  console.log(await frank.portal.run(hi), clock.now())
-  clock[Symbol.dispose]()
-  await mesh[Symbol.asyncDispose]()
-}
-await expectNothingLeft()
 `
 
 /** The same names as a user with TypeScript sees them. */
@@ -76,7 +48,6 @@ await run(() =>
 describe('the package', () => {
   let files: string[]
   let project: string
-  const binaries: Record<string, string> = {}
 
   beforeAll(async () => {
     const listing = await execute('tar', ['-tzf', await packedTarball()], root)
@@ -85,15 +56,14 @@ describe('the package', () => {
       .replaceAll(/^package\//gm, '')
       .split('\n')
     project = await newProject()
-    await writeFile(join(project, 'scene.ts'), scene)
-    for (const version of SUPPORTED) binaries[version] = await nodeBinary(version)
+    await writeFile(join(project, 'scene.ts'), readmeProgram())
   }, INSTALL_MS)
 
   afterAll(async () => {
     await rm(project, { recursive: true, force: true })
   })
 
-  test('holds the compiled files and the papers, and nothing else', () => {
+  test('contains only compiled files, the manifest, README, licence and changelog', () => {
     const papers = files.filter((path) => !path.startsWith('dist/'))
     expect(papers.toSorted()).toEqual(['CHANGELOG.md', 'LICENSE', 'README.md', 'package.json'])
     expect(files).toEqual(
@@ -106,30 +76,14 @@ describe('the package', () => {
     ).toEqual([])
   })
 
-  test('brings the greenroom command', async () => {
+  test('installs the greenroom command', async () => {
     const command = join(project, 'node_modules', '.bin', 'greenroom')
     expect(existsSync(command)).toBe(true)
     expect(await readFile(command, 'utf8')).toMatch(/^#!\/usr\/bin\/env node\n/)
   })
 
-  test.each(SUPPORTED)("runs the README's first program on Node %s", async (version) => {
-    const node = binaries[version]!
-    expect((await execute(node, ['--version'], project)).trim()).toBe(`v${version}`)
-    expect(await execute(node, ['scene.ts'], project, sceneLimit)).toBe(README_OUTPUT)
-  })
-
-  test.each(['18.20.8', '20.19.0', '22.17.0', '23.11.0', '24.1.0'])(
-    'names the Node that it needs on %s',
-    async (version) => {
-      const node = await nodeBinary(version)
-      const entries = ['greenroom', 'greenroom/testing', 'greenroom/bundled']
-      for (const args of [...entries.map((name) => ['--input-type=module', '-e', `import '${name}'`]), [COMMAND, 'up']])
-        await expect(execute(node, args, project)).rejects.toThrow(
-          `greenroom needs Node 22.18+ or 24.2+, but this is Node ${version}.`,
-        )
-    },
-    INSTALL_MS,
-  )
+  // The oldest supported Node. The release tier tries the others.
+  describeOnNode('22.18.0', () => project)
 
   test('has the full licence of every bundled package', async () => {
     const boot = join(project, 'node_modules/greenroom/dist/boot')
@@ -168,50 +122,14 @@ describe('the package', () => {
     expect(await readFile(loads, 'utf8')).toBe('xxxx')
   })
 
-  test.each(SUPPORTED)('loads from one file with --import greenroom/bundled (%s)', async (which) => {
-    await writeFile(
-      join(project, 'loaded.ts'),
-      `${scene}
-if (import.meta.main) console.log(import.meta.resolve('greenroom'))
-`,
-    )
-    const output = await execute(binaries[which]!, ['--import', 'greenroom/bundled', 'loaded.ts'], project, sceneLimit)
-    expect(output).toMatch(/^Alright\.\.\. Action!\n[^]*CUT!![^]*\/greenroom\/dist\/boot\/index\.mjs\n$/)
-  })
-
-  test('boots children from its bundle, in which there is one copy of the library', async () => {
+  test('boots children from its bundle, with one copy of the library', async () => {
     await writeFile(join(project, 'where.js'), where)
     const [file, same] = (await execute(process.execPath, ['where.js'], project, sceneLimit)).trim().split('\n')
     expect(file).toBe(await realpath(join(project, 'node_modules', 'greenroom', 'dist', 'boot', 'boot.mjs')))
     expect(same).toBe('true')
   })
 
-  test.each(SUPPORTED)('is embedded in a script in CommonJS (%s)', async (which) => {
-    const example = await readFile(join(root, 'examples', 'embedded.cjs'), 'utf8')
-    await writeFile(join(project, 'embedded.cjs'), example.replace('../index.ts', 'greenroom'))
-    const output = await execute(binaries[which]!, ['embedded.cjs'], project, sceneLimit)
-    expect(output).toBe('script hears of 6 words\nthe script goes on without a mesh\n')
-  })
-
-  test.each(SUPPORTED)('brings a mesh in one process for tests (%s)', async (which) => {
-    await writeFile(join(project, 'mesh.mjs'), ownTest)
-    expect(await execute(binaries[which]!, ['mesh.mjs'], project, sceneLimit)).toBe('Hi my name is frank 1000\n')
-  })
-
-  test.each(SUPPORTED)('its command makes a mesh, and looks into it (%s)', async (which) => {
-    const env = { XDG_RUNTIME_DIR: project, XDG_STATE_HOME: project, XDG_CONFIG_HOME: project }
-    const greenroom = async (...args: string[]) =>
-      await execute(binaries[which]!, [COMMAND, ...args, '--mesh', 'installed'], project, { env })
-    expect(await greenroom('--help')).toContain('invite')
-    await greenroom('up', '--name', 'odeon', '--listen', '/ip4/127.0.0.1/tcp/0', '--detach')
-    try {
-      expect(await greenroom('actors')).toContain('odeon')
-    } finally {
-      await greenroom('leave')
-    }
-  })
-
-  test('shows its types to a strict TypeScript project', async () => {
+  test('type-checks in a strict TypeScript project', async () => {
     await writeFile(join(project, 'typed.ts'), typedUse)
     const strict = ['--strict', '--noEmit', '--skipLibCheck', '--module', 'nodenext', '--target', 'esnext']
     const types = ['--typeRoots', join(root, 'node_modules', '@types'), '--types', 'node']

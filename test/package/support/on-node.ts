@@ -1,0 +1,82 @@
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { beforeAll, describe, expect, test } from 'vitest'
+import { checkout as root, execute, INSTALL_MS, nodeBinary } from '../../support/installed.ts'
+import { README_OUTPUT, readmeProgram } from './readme-program.ts'
+
+export const COMMAND = 'node_modules/greenroom/dist/cli/index.js'
+
+/** The longest that the scene may take, in milliseconds. */
+export const sceneLimit = { timeout: 45_000 }
+
+/** A test of a user's own, without a test runner. */
+const ownTest = `import { currentActor, expose } from 'greenroom'
+import { fakeClock, openTestMesh, watchLeftovers } from 'greenroom/testing'
+
+export const hi = () => \`Hi my name is \${currentActor().name}\`
+const film = expose(import.meta, { hi }, 'film')
+
+const expectNothingLeft = watchLeftovers()
+{
+  const mesh = await openTestMesh()
+  const clock = fakeClock()
+  await clock.advance(1_000)
+  const frank = await mesh.startActor('frank', { modules: [film] })
+  console.log(await frank.portal.run(hi), clock.now())
+  clock[Symbol.dispose]()
+  await mesh[Symbol.asyncDispose]()
+}
+await expectNothingLeft()
+`
+
+/** Defines the tests that hold on every supported Node. @param project returns a folder with the package installed */
+export function describeOnNode(version: string, project: () => string): void {
+  describe(`on Node ${version}`, () => {
+    let node: string
+    beforeAll(async () => {
+      node = await nodeBinary(version)
+      await writeFile(join(project(), 'scene.ts'), readmeProgram())
+    }, INSTALL_MS)
+
+    test("runs the README's first program", async () => {
+      expect((await execute(node, ['--version'], project())).trim()).toBe(`v${version}`)
+      expect(await execute(node, ['scene.ts'], project(), sceneLimit)).toBe(README_OUTPUT)
+    })
+
+    test('loads from one file with --import greenroom/bundled', async () => {
+      await writeFile(
+        join(project(), 'loaded.ts'),
+        `${readmeProgram()}
+if (import.meta.main) console.log(import.meta.resolve('greenroom'))
+`,
+      )
+      const output = await execute(node, ['--import', 'greenroom/bundled', 'loaded.ts'], project(), sceneLimit)
+      expect(output).toMatch(/^Alright\.\.\. Action!\n[^]*CUT!![^]*\/greenroom\/dist\/boot\/index\.mjs\n$/)
+    })
+
+    test('runs inside a CommonJS script', async () => {
+      const example = await readFile(join(root, 'examples', 'embedded.cjs'), 'utf8')
+      await writeFile(join(project(), 'embedded.cjs'), example.replace('../index.ts', 'greenroom'))
+      const output = await execute(node, ['embedded.cjs'], project(), sceneLimit)
+      expect(output).toBe('script hears of 6 words\nthe script goes on without a mesh\n')
+    })
+
+    test('provides a working greenroom/testing', async () => {
+      await writeFile(join(project(), 'mesh.mjs'), ownTest)
+      expect(await execute(node, ['mesh.mjs'], project(), sceneLimit)).toBe('Hi my name is frank 1000\n')
+    })
+
+    test('provides a command that founds a mesh and lists its actors', async () => {
+      const env = { XDG_RUNTIME_DIR: project(), XDG_STATE_HOME: project(), XDG_CONFIG_HOME: project() }
+      const greenroom = async (...args: string[]) =>
+        await execute(node, [COMMAND, ...args, '--mesh', 'installed'], project(), { env })
+      expect(await greenroom('--help')).toContain('invite')
+      await greenroom('up', '--name', 'odeon', '--listen', '/ip4/127.0.0.1/tcp/0', '--detach')
+      try {
+        expect(await greenroom('actors')).toContain('odeon')
+      } finally {
+        await greenroom('leave')
+      }
+    })
+  })
+}
