@@ -1,6 +1,11 @@
 import { type Clock, type ClockTimer, useClock } from '../node/scopes/clock.ts'
 import { InvalidArgument, LimitExceeded } from '../node/errors/errors.ts'
 import { MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions } from '../node/input/read-options.ts'
+import { useMeshClock } from '../node/scopes/mesh-clock.ts'
+import { isDialling } from './memory-host.ts'
+import { SkippingClock } from './skipping-clock.ts'
 
 /** Timers that may fire in one {@link FakeClock.advance}. This stops an endless loop of zero-length sleeps. */
 export const MAX_FIRINGS = 100_000
@@ -8,6 +13,17 @@ export const MAX_FIRINGS = 100_000
 const QUIET_TURNS = 25
 /** The most turns to wait for that. */
 const MAX_TURNS = 10_000
+/** The most real milliseconds to wait for dials and file operations after a timer. */
+const MAX_IO_MS = 5_000
+
+/** Options of {@link fakeClock}. */
+export interface FakeClockOptions {
+  /**
+   * Makes `advance` also skip time for the leases, heartbeats, failure detection and backoffs of test meshes that are
+   * opened afterwards. Between advances these run in real time. Default false.
+   */
+  readonly mesh?: boolean
+}
 
 /** A clock that the test advances. Disposing of it restores the real clock, on which pending timers continue. */
 export interface FakeClock extends Disposable {
@@ -27,12 +43,13 @@ export interface FakeClock extends Disposable {
 
 /**
  * Replaces the clock of `sleep`, `failAfter`, `moveOnAfter`, `shield`, call timeouts, and supervisors' backoffs and
- * windows in this process. Connections, elections and failure detection keep real time, so skipping an hour declares no
- * actor dead. `Date` and other timers are unchanged: fake them with your test runner.
+ * windows in this process. Connections, elections and failure detection keep real time unless `mesh` is set. Either way,
+ * skipping an hour declares no healthy test actor dead. `Date` and other timers are unchanged: fake them with your
+ * test runner.
  *
  * Modelled on Trio's `MockClock`.
  *
- * @throws InvalidArgument when a fake clock is already installed
+ * @throws InvalidArgument when a fake clock is already installed, or an option is invalid
  * @example
  * ```ts
  * using clock = fakeClock()
@@ -41,10 +58,12 @@ export interface FakeClock extends Disposable {
  * console.log((await slow).cancelled) // true, at once
  * ```
  */
-export function fakeClock(): FakeClock {
-  const clock = new ManualClock()
+export function fakeClock(options: FakeClockOptions = {}): FakeClock {
+  const { mesh = false } = readOptions('fakeClock', options, { mesh: option.boolean })
+  const clock = new ManualClock(mesh ? meshClock : undefined)
   const undo = useClock(clock)
   if (undo === undefined) throw new InvalidArgument('there is a fake clock already: dispose of that one first')
+  if (mesh) useMeshClock(meshClock)
   return {
     now: () => clock.now(),
     get pending() {
@@ -63,11 +82,19 @@ export function fakeClock(): FakeClock {
   }
 }
 
+/** One for the process, so that mesh time never goes back. */
+const meshClock = new SkippingClock()
+
 class ManualClock implements Clock {
   readonly timers = new Set<FakeTimer>()
   #now = 0
   /** Counts timers that were added or removed. */
   #changes = 0
+  readonly #mesh: SkippingClock | undefined
+
+  constructor(mesh: SkippingClock | undefined) {
+    this.#mesh = mesh
+  }
 
   now(): number {
     return this.#now
@@ -83,20 +110,39 @@ class ManualClock implements Clock {
   }
 
   async advance(ms: number): Promise<void> {
+    this.#mesh?.pause()
+    try {
+      await this.#fireTimers(ms)
+    } finally {
+      this.#mesh?.resume()
+    }
+  }
+
+  async #fireTimers(ms: number): Promise<void> {
     const end = this.#now + ms
-    await this.#untilQuiet()
-    let fired = 0
-    for (let next = this.#nextBy(end); next !== undefined; next = this.#nextBy(end)) {
+    for (let fired = 0; ;) {
+      await this.#untilQuiet()
+      const next = this.#nextBy(end)
+      const ofMesh = this.#mesh?.next()
+      if (ofMesh !== undefined && this.#now + ofMesh.inMs <= (next?.at ?? end)) {
+        this.#moveTo(this.#now + ofMesh.inMs)
+        ofMesh.fire()
+        continue
+      }
+      if (next === undefined) return this.#moveTo(end)
       if (++fired > MAX_FIRINGS)
         throw new LimitExceeded(
           'MAX_FIRINGS',
           `more than ${MAX_FIRINGS} timers were due within ${ms} ms of the fake clock`,
         )
-      this.#now = next.at
+      this.#moveTo(next.at)
       next.fire()
-      await this.#untilQuiet()
     }
-    this.#now = end
+  }
+
+  #moveTo(time: number): void {
+    this.#mesh?.skip(Math.max(0, time - this.#now))
+    this.#now = time
   }
 
   #nextBy(end: number): FakeTimer | undefined {
@@ -105,14 +151,26 @@ class ManualClock implements Clock {
     return next
   }
 
+  /** Counts turns rather than time, so a loaded machine gets as far as an idle one. */
   async #untilQuiet(): Promise<void> {
+    const changes = (): number => this.#changes + (this.#mesh?.changes ?? 0)
+    const ioUntil = performance.now() + MAX_IO_MS
     let quiet = 0
     for (let turns = 0; quiet < QUIET_TURNS && turns < MAX_TURNS; turns++) {
-      const before = this.#changes
+      const before = changes()
       await new Promise<void>((resolve) => void realImmediate(resolve))
-      quiet = this.#changes === before ? quiet + 1 : 0
+      quiet = changes() === before ? quiet + 1 : 0
+      while (this.#mesh !== undefined && isWaitingForIo() && performance.now() < ioUntil) {
+        await new Promise<void>((resolve) => void setTimeout(resolve, 1))
+        quiet = 0
+      }
     }
   }
+}
+
+/** Whether an actor may be waiting for a connection, or for a file such as a module or its votes. */
+function isWaitingForIo(): boolean {
+  return isDialling() || process.getActiveResourcesInfo().some((type) => /^(FSReq|CloseReq)/.test(type))
 }
 
 // Saved because a test runner may fake it later.

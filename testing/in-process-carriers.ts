@@ -14,6 +14,7 @@ import type { CarrierStarter } from '../nursery/process/carriers.ts'
 import type { StartMethod } from '../nursery/events/start-method.ts'
 import { eventually } from './eventually.ts'
 import { startMemoryHost } from './memory-host.ts'
+import { trackActor } from './running-actors.ts'
 
 /** Milliseconds to wait for a child's record to reach its parent. */
 const KNOWN_TO_PARENT_MS = 5_000
@@ -121,6 +122,7 @@ class InProcessCarrier implements Carrier {
         carriers,
       })
       this.#runtime = runtime
+      trackActor(runtime)
       this.#requests = new ParentRequests(runtime, (reply) => this.#events.onMessage(reply))
       runtime.scope.onCancel((reason) => void this.#end(reason))
       carriers.add(runtime)

@@ -5,6 +5,13 @@ import type { MeshSecrets } from '../node/network/security/mesh-secrets.ts'
 
 type Transport = ReturnType<typeof memory>
 
+let dials = 0
+
+/** Whether a dial or its handshake is under way. These wait for real timers, unlike the traffic of a connection. */
+export function isDialling(): boolean {
+  return dials > 0
+}
+
 /** Starts a libp2p node on the memory transport. The rest of the stack, including encryption, is the real one. */
 export async function startMemoryHost(secret: MeshSecrets): Promise<{ identity: Identity; host: Host }> {
   const identity = await openIdentity()
@@ -17,12 +24,15 @@ const memoryTransport: Transport = (components) => {
   const transport = memory()(components)
   const dial = transport.dial.bind(transport)
   transport.dial = async (...args) => {
+    dials++
     try {
       return await dial(...args)
     } catch (error) {
       if (error instanceof Error && error.name === 'ConnectionFailedError')
         throw Object.assign(error, { code: 'ECONNREFUSED' })
       throw error
+    } finally {
+      dials--
     }
   }
   return transport

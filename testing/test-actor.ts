@@ -1,6 +1,7 @@
 import type { Portal } from '../rpc/caller/portal.ts'
 import type { Rpc } from '../rpc/rpc.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
+import { trackActor } from './running-actors.ts'
 
 /** A root in a test mesh, with its own libp2p node, scopes and registry. */
 export interface TestActor {
@@ -47,6 +48,7 @@ export class LiveActor implements TestActor {
     this.id = runtime.self.id
     this.portal = caller.portal(runtime.self)
     this.#onEnd = onEnd
+    trackActor(runtime)
   }
 
   async act<T>(body: () => T | Promise<T>): Promise<T> {

@@ -7,6 +7,8 @@ import { compareTokens } from '../core/state/token.ts'
 import type { Token } from '../core/state/token.ts'
 import { memberDiscovery, type Discovery } from '../shell/discovery.ts'
 import { fencingToken, type FencingToken } from './fencing-token.ts'
+import { stopTimer } from '../../node/scopes/clock.ts'
+import { type MeshTimer, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
 /** This root's term as arbiter. */
 export interface Office {
@@ -60,7 +62,7 @@ export class HeldOffice implements Office {
   readonly #token: Token
   readonly #lost = new AbortController()
   readonly #unlisten: () => void
-  #timer: NodeJS.Timeout | undefined
+  #timer: MeshTimer | undefined
 
   constructor(discovery: Discovery, token: Token) {
     this.#discovery = discovery
@@ -82,7 +84,7 @@ export class HeldOffice implements Office {
 
   leave(): void {
     this.#unlisten()
-    clearTimeout(this.#timer)
+    stopTimer(this.#timer)
     this.#lost.abort(new FencedOut(undefined, 'was released because its work has finished'))
   }
 
@@ -90,9 +92,9 @@ export class HeldOffice implements Office {
   #checkLease(): void {
     if (this.#lost.signal.aborted) return
     const left = until(this.#discovery, this.#token) - this.#discovery.now()
-    clearTimeout(this.#timer)
+    stopTimer(this.#timer)
     if (left > 0) {
-      this.#timer = setTimeout(() => this.#checkLease(), Math.min(left, MAX_TIMEOUT_MS))
+      this.#timer = startMeshTimer(Math.min(left, MAX_TIMEOUT_MS), () => this.#checkLease())
       return
     }
     this.#unlisten()
@@ -129,12 +131,12 @@ async function nextChange(discovery: Discovery, ms: number): Promise<void> {
   const unlink = currentScope().onCancel(change.reject)
   const { lease } = discovery.state.profile
   // Poll when the lease is nearly over: a heartbeat extends it without an event.
-  const timer = ms === Infinity ? undefined : setTimeout(change.resolve, ms > 0 ? ms : lease * STOPPING)
+  const timer = ms === Infinity ? undefined : startMeshTimer(ms > 0 ? ms : lease * STOPPING, change.resolve)
   try {
     await untilCancelled(discovery.life, change.promise)
   } finally {
     unlisten()
     unlink()
-    clearTimeout(timer)
+    stopTimer(timer)
   }
 }

@@ -3,6 +3,8 @@ import type { Effect } from '../core/state/effect.ts'
 import type { Input, TimerName } from '../core/state/input.ts'
 import type { CoreState } from '../core/state/state.ts'
 import { ShellClock } from './shell-clock.ts'
+import { stopTimer } from '../../node/scopes/clock.ts'
+import { type MeshTimer, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
 type TimerEffect = Extract<Effect, { readonly type: 'setTimer' | 'clearTimer' }>
 
@@ -15,7 +17,7 @@ export class CoreLoop {
   readonly #perform: (effect: OutwardEffect) => void
   readonly #onTimer: ((lateMs: number) => void) | undefined
   readonly #clock = new ShellClock()
-  readonly #timers = new Map<TimerName, NodeJS.Timeout>()
+  readonly #timers = new Map<TimerName, MeshTimer>()
   readonly #inputs: Input[] = []
   #started = false
   #busy = false
@@ -52,7 +54,7 @@ export class CoreLoop {
 
   close(): void {
     this.#closed = true
-    for (const timer of this.#timers.values()) clearTimeout(timer)
+    for (const timer of this.#timers.values()) stopTimer(timer)
   }
 
   #drain(): void {
@@ -61,7 +63,7 @@ export class CoreLoop {
       for (let input = this.#inputs.shift(); input !== undefined && !this.#closed; input = this.#inputs.shift())
         for (const effect of step(this.#state, this.now(), Math.random, input)) {
           if (effect.type === 'setTimer') this.#setTimer(effect.name, effect.at)
-          else if (effect.type === 'clearTimer') clearTimeout(this.#timers.get(effect.name))
+          else if (effect.type === 'clearTimer') stopTimer(this.#timers.get(effect.name))
           else this.#perform(effect)
         }
     } finally {
@@ -70,13 +72,13 @@ export class CoreLoop {
   }
 
   #setTimer(name: TimerName, at: number): void {
-    clearTimeout(this.#timers.get(name))
+    stopTimer(this.#timers.get(name))
     const now = this.now()
     const due = Math.max(at, now)
-    const timer = setTimeout(() => {
+    const timer = startMeshTimer(due - now, () => {
       this.#onTimer?.(this.now() - due)
       this.feed({ type: 'timer', name })
-    }, due - now)
+    })
     this.#timers.set(name, timer)
   }
 }

@@ -3,6 +3,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { readMessage, type Message } from '../core/state/messages.ts'
 import type { ActorRecord, SignedRecord } from '../records/record.ts'
 import { observeClock } from './message-clock.ts'
+import { meshTime } from '../../node/scopes/mesh-clock.ts'
 
 /** Sustained rate limit per peer. Excess messages are dropped. */
 export const MESSAGES_PER_SECOND = 1_000
@@ -48,7 +49,7 @@ interface Unread {
 }
 
 interface Sender {
-  /** The `performance.now()` time at which this peer's leaky bucket is empty. */
+  /** The mesh time at which this peer's leaky bucket is empty. */
   drainedAt: number
   excess: number
   unread: Unread[]
@@ -169,7 +170,7 @@ export class Inbox {
   }
 
   #isWithinRate(from: string, via: Via, sender: Sender): boolean {
-    const now = performance.now()
+    const now = meshTime()
     const cost = 1_000 / MESSAGES_PER_SECOND
     sender.drainedAt = Math.max(now, sender.drainedAt) + cost
     if (sender.drainedAt - now <= MESSAGES_AT_ONCE * cost) return true

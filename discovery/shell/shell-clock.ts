@@ -1,3 +1,5 @@
+import { meshTime } from '../../node/scopes/mesh-clock.ts'
+
 /** The smallest forward jump of the wall clock that counts as a suspend. */
 export const MIN_SLEEP_MS = 1_000
 
@@ -27,6 +29,6 @@ export class ShellClock {
     if (jump >= MIN_SLEEP_MS) this.#slept += jump
     // Small differences are clock corrections.
     this.#ahead = ahead
-    return steady + this.#slept
+    return meshTime(steady) + this.#slept
   }
 }

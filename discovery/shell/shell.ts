@@ -28,6 +28,8 @@ import type { LeadershipHistory } from './leadership-history.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import { newTraffic } from './traffic.ts'
 import { LocalRoots } from './local-roots.ts'
+import { stopTimer } from '../../node/scopes/clock.ts'
+import { type MeshTimer, startMeshInterval, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
 /** Starts discovery for the actor of this process and makes it the current one. */
 export async function startDiscovery(options: DiscoveryOptions): Promise<Discovery> {
@@ -74,10 +76,10 @@ class Shell implements Discovery {
   readonly #unregister: () => void
   #closed = false
   #unwatch: (() => void) | undefined
-  #rejoin: NodeJS.Timeout | undefined
+  #rejoin: MeshTimer | undefined
   /** On the clock of the core. */
   #republishUntil = -Infinity
-  #republishTimer: NodeJS.Timeout | undefined
+  #republishTimer: MeshTimer | undefined
 
   constructor(options: DiscoveryOptions) {
     this.#options = options
@@ -173,7 +175,8 @@ class Shell implements Discovery {
       this.#feed({ type: 'peers', peers: others.map(({ peerId, addrs }) => ({ peerId, addrs })) })
     })
     // Seeds may have been unreachable at start-up. The core ignores seeds that it already knows.
-    if (join.length > 0) this.#rejoin = setInterval(() => this.#feed({ type: 'peers', peers: join }), profile.lostRetry)
+    if (join.length > 0)
+      this.#rejoin = startMeshInterval(profile.lostRetry, () => this.#feed({ type: 'peers', peers: join }))
   }
 
   get refusals(): Refusals {
@@ -276,8 +279,8 @@ class Shell implements Discovery {
     this.#closed = true
     this.life.cancel(this.scope.reason ?? `${this.self.name} has ended`)
     this.#unwatch?.()
-    clearInterval(this.#rejoin)
-    clearTimeout(this.#republishTimer)
+    stopTimer(this.#rejoin)
+    stopTimer(this.#republishTimer)
     this.#core.close()
     this.#neighbours.close()
     this.#inbox.close()
@@ -301,10 +304,10 @@ class Shell implements Discovery {
 
   /** An actor has no links right after an address change. Republishing makes peers drop their stale connections. */
   #republish(): void {
-    this.#republishTimer ??= setTimeout(() => {
+    this.#republishTimer ??= startMeshTimer(this.#options.profile.batch, () => {
       this.#republishTimer = undefined
       this.#feed({ type: 'changed' })
-    }, this.#options.profile.batch)
+    })
   }
 
   #feed(input: Input): void {

@@ -3,7 +3,7 @@ export interface ClockTimer {
   stop(): void
 }
 
-/** The time source for sleeps, timeouts, deadlines and restarts. Network waits always use real time. */
+/** The time source for sleeps, timeouts, deadlines and restarts. Leases use `mesh-clock.ts`. */
 export interface Clock {
   /** Monotonic milliseconds. */
   now(): number

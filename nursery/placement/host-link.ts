@@ -30,6 +30,8 @@ import {
 } from './spawn-protocol.ts'
 import type { ParentRequest } from '../process/boot-message.ts'
 import { debugHooks } from '../../rpc/debug-hooks.ts'
+import { stopTimer } from '../../node/scopes/clock.ts'
+import { type MeshTimer, meshTime, startMeshInterval, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
 /** A host counts as dead after this many consecutive refused dials. */
 export const HOST_REFUSALS = 3
@@ -95,7 +97,7 @@ export class HostLink {
   #checkedAt = 0
   #lastEvent = 0
   #end: readonly [type: typeof END, by: string, why: string, isNormal: boolean, cause?: string] | undefined
-  #watch: NodeJS.Timeout | undefined
+  #watch: MeshTimer | undefined
   #wake: (() => void) | undefined
   #probing = false
 
@@ -128,8 +130,8 @@ export class HostLink {
       }
       this.#attach(wire)
       this.#state = 'asked'
-      this.#receivedAt = this.#checkedAt = performance.now()
-      this.#watch = setInterval(() => this.#checkSilence(), times.beatMs)
+      this.#receivedAt = this.#checkedAt = meshTime()
+      this.#watch = startMeshInterval(times.beatMs, () => this.#checkSilence())
       this.#send([SPAWN, placement, order])
     } catch (error) {
       this.#refuse('unreachable', whyUnreachable(error))
@@ -169,7 +171,7 @@ export class HostLink {
 
   #receive(wire: unknown): void {
     const frame = parseHostFrame(wire)
-    this.#receivedAt = performance.now()
+    this.#receivedAt = meshTime()
     switch (frame.type) {
       case ACCEPTED:
         if (this.#state !== 'asked') return
@@ -201,7 +203,7 @@ export class HostLink {
   /** Probes or gives up on a host that has been silent for too long. */
   #checkSilence(): void {
     const { times, host, lostEndMs } = this.#options
-    const now = performance.now()
+    const now = meshTime()
     // Heartbeats that came while this process was blocked have not been read yet.
     const blockedMs = now - this.#checkedAt - times.beatMs
     if (blockedMs >= BLOCKED_MS) this.#receivedAt = Math.min(now, this.#receivedAt + blockedMs)
@@ -257,9 +259,9 @@ export class HostLink {
   async #pause(ms: number): Promise<void> {
     const over = Promise.withResolvers<void>()
     this.#wake = over.resolve
-    const timer = setTimeout(over.resolve, ms)
+    const timer = startMeshTimer(ms, over.resolve)
     await over.promise
-    clearTimeout(timer)
+    stopTimer(timer)
   }
 
   #refuse(code: RefusalCode | 'unreachable', why: string): void {
@@ -278,7 +280,7 @@ export class HostLink {
 
   #finish(): void {
     this.#state = 'over'
-    clearInterval(this.#watch)
+    stopTimer(this.#watch)
     this.#wake?.()
     this.#stream?.close()
     this.#stream = undefined

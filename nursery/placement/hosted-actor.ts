@@ -27,10 +27,11 @@ import {
   TOLD,
   type PlacementEvent,
 } from './spawn-protocol.ts'
-import { runningTime } from '../../node/scopes/clock.ts'
+import { runningTime, stopTimer } from '../../node/scopes/clock.ts'
 import { encodeAct } from '../events/wire-acts.ts'
 import { debugHooks } from '../../rpc/debug-hooks.ts'
 import { because } from '../../node/history/causes.ts'
+import { type MeshTimer, meshTime, startMeshInterval, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
 /** Maximum lifecycle events sent, and kept for replay, per hosted actor. The exit is always sent. */
 export const MAX_TOLD = 64
@@ -59,8 +60,8 @@ export class HostedActor {
   readonly #options: HostedActorOptions
   readonly #process: ActorProcess
   readonly #events: PlacementEvent[] = []
-  readonly #heartbeatTimer: NodeJS.Timeout
-  readonly #since = runningTime()
+  readonly #heartbeatTimer: MeshTimer
+  readonly #since = meshTime(runningTime())
   #carrier: Carrier | undefined
   #output: HostedOutput | undefined
   #stream: FrameStream | undefined
@@ -69,7 +70,7 @@ export class HostedActor {
   #isUp = false
   #ownerWasThere: boolean
   #exited = false
-  #releaseTimer: NodeJS.Timeout | undefined
+  #releaseTimer: MeshTimer | undefined
 
   /** @param stream the stream that carried the spawn request */
   constructor(options: HostedActorOptions, stream: FrameStream) {
@@ -107,7 +108,7 @@ export class HostedActor {
     this.#stream = stream
     this.#send([ACCEPTED, this.#process.pid ?? 0])
     this.#sendOutputTo(stream)
-    this.#heartbeatTimer = setInterval(() => this.#heartbeat(), order.beatMs)
+    this.#heartbeatTimer = startMeshInterval(order.beatMs, () => this.#heartbeat())
     void this.#follow()
   }
 
@@ -177,8 +178,8 @@ export class HostedActor {
 
   /** Stops waiting for the owner and releases the placement. */
   forget(): void {
-    clearTimeout(this.#releaseTimer)
-    clearInterval(this.#heartbeatTimer)
+    stopTimer(this.#releaseTimer)
+    stopTimer(this.#heartbeatTimer)
     const stream = this.#stream
     this.#stream = undefined
     stream?.close()
@@ -186,7 +187,7 @@ export class HostedActor {
   }
 
   get #elapsed(): number {
-    return Math.round(runningTime() - this.#since)
+    return Math.round(meshTime(runningTime()) - this.#since)
   }
 
   #start(events: CarrierEvents): Carrier {
@@ -259,9 +260,9 @@ export class HostedActor {
     this.#exited = true
     await this.#output?.rest()
     this.#emit({ type: 'exited', how, code })
-    clearInterval(this.#heartbeatTimer)
+    stopTimer(this.#heartbeatTimer)
     // An unreachable owner may reconnect to receive the exit.
-    this.#releaseTimer = setTimeout(() => this.forget(), this.#options.order.lostAfterMs)
+    this.#releaseTimer = startMeshTimer(this.#options.order.lostAfterMs, () => this.forget())
     this.#options.onExit()
   }
 

@@ -27,6 +27,8 @@ import { HostLink, openSpawnWire } from './host-link.ts'
 import { moduleNames } from './module-name.ts'
 import { lostEndMs, placementTimes } from './placement-times.ts'
 import { PLACEMENT_ID_LENGTH, type SpawnOrder, type PlacementEvent } from './spawn-protocol.ts'
+import { stopTimer } from '../../node/scopes/clock.ts'
+import { type MeshTimer, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
 /** Bytes of a frame left free around a spawn order, as a generous margin. */
 const ORDER_ROOM = 64 * 1024
@@ -64,7 +66,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
   #started = false
   #isHurried = false
   #gone = false
-  #late: NodeJS.Timeout | undefined
+  #late: MeshTimer | undefined
 
   constructor(options: PlacedCarrierOptions, events: CarrierEvents) {
     this.#options = options
@@ -123,7 +125,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
   }
 
   stop(): void {
-    clearTimeout(this.#late)
+    stopTimer(this.#late)
   }
 
   #end(by: string, why: string, isNormal = false, cause?: string): void {
@@ -206,10 +208,10 @@ export class PlacedCarrier implements Carrier, Shutdown {
           const moves = mayMove()
           if (!moves) this.#events.onLost?.(how)
           // Do not start the actor elsewhere while it may still be running on the lost host.
-          this.#late = setTimeout(() => {
+          this.#late = startMeshTimer(goneInMs, () => {
             if (moves) outcome.resolve({ failed: how, final: false })
             else this.#exit(how, null)
-          }, goneInMs)
+          })
         },
       },
     )

@@ -1,4 +1,5 @@
 import { hashText, highestScore } from './rendezvous-hash.ts'
+import { meshTime } from '../../node/scopes/mesh-clock.ts'
 
 /** Errors in a row after which a member is avoided. */
 export const FAILURES_TO_AVOID = 5
@@ -17,14 +18,14 @@ const SAMPLE_WEIGHT = 0.3
 const PROBE_AFTER = 4
 const MAX_PROBE_AFTER = 64
 
-/** What one caller knows of a member's load and health. Times are by `performance.now()`. */
+/** What one caller knows of a member's load and health. Samples are timed by `performance.now()`. */
 export class MemberLoad {
   readonly hash: number
   /** This caller's calls and streams there. */
   running = 0
   /** A moving average; 0 while unknown. */
   latencyMs = 0
-  /** 0 unless the member is avoided. */
+  /** In mesh time; 0 unless the member is avoided. */
   avoidedUntil = 0
   /** Whether it is avoided because it cannot be reached, rather than for its function's errors. */
   isUnreachable = false
@@ -39,7 +40,7 @@ export class MemberLoad {
   }
 
   get isAvoided(): boolean {
-    if (this.avoidedUntil !== 0 && performance.now() >= this.avoidedUntil) this.avoidedUntil = 0
+    if (this.avoidedUntil !== 0 && meshTime() >= this.avoidedUntil) this.avoidedUntil = 0
     return this.avoidedUntil !== 0
   }
 
@@ -72,7 +73,7 @@ export class MemberLoad {
     }
     this.isUnreachable = isUnreachable
     this.#failures = FAILURES_TO_AVOID
-    this.avoidedUntil = performance.now() + this.#avoidMs
+    this.avoidedUntil = meshTime() + this.#avoidMs
     this.#avoidMs = Math.min(MAX_AVOID_MS, 2 * this.#avoidMs)
   }
 

@@ -1,9 +1,10 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import { Cancelled, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
 import { StreamKeeper } from './stream-keeper.ts'
+import { stopTimer } from '../../node/scopes/clock.ts'
+import { startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
 const FIRST_RETRY_MS = 50
 /** The longest pause, in milliseconds, before a failed call of a topic is repeated. */
@@ -47,7 +48,12 @@ export class Peer {
 
   /** Waits after a failed call, twice as long each time. Returns early if the peer is closed. */
   async backOff(): Promise<void> {
-    await delay(this.#retryMs, undefined, { signal: this.#scope.signal }).catch(() => {})
+    const over = Promise.withResolvers<void>()
+    const timer = startMeshTimer(this.#retryMs, over.resolve)
+    const unlink = this.#scope.onCancel(() => over.resolve())
+    await over.promise
+    stopTimer(timer)
+    unlink()
     this.#retryMs = Math.min(2 * this.#retryMs, MAX_TOPIC_RETRY_MS)
   }
 

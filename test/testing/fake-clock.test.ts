@@ -1,8 +1,24 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { DeadlineExceeded, failAfter, moveOnAfter, openNursery, shield, sleep, TooManyRestarts } from '../../index.ts'
+import {
+  claim,
+  DeadlineExceeded,
+  discovery,
+  failAfter,
+  FencedOut,
+  findActors,
+  getArbiter,
+  moveOnAfter,
+  openNursery,
+  shield,
+  sleep,
+  TooManyRestarts,
+} from '../../index.ts'
+import { profiles } from '../../discovery/records/profile.ts'
 import { setLogLevel } from '../../node/actor/log.ts'
 import { fakeClock, MAX_FIRINGS } from '../../testing/fake-clock.ts'
-import { openTestMesh } from '../../testing/index.ts'
+import { cutOff, openTestMesh } from '../../testing/index.ts'
+import { advanceUntil } from '../support/advance-until.ts'
+import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { failureOf } from '../support/failure-of.ts'
 import { film, hi, rest } from './fixtures/film.ts'
@@ -11,7 +27,7 @@ expectNothingLeft()
 const HOUR_MS = 3_600_000
 
 describe('a fake clock', () => {
-  test('stands still until it is told to advance, and then wakes whoever is due, in order', async () => {
+  test('stands still until advanced, then fires due timers in order', async () => {
     using clock = fakeClock()
     const woken: string[] = []
     const late = sleep(2_000).then(() => woken.push(`late at ${clock.now()}`))
@@ -24,7 +40,7 @@ describe('a fake clock', () => {
     await Promise.all([late, soon])
   })
 
-  test('lets what was woken run until it waits again: a loop that sleeps goes round as often as there is time', async () => {
+  test('runs woken code until it waits again, so a sleeping loop repeats within one advance', async () => {
     using clock = fakeClock()
     let rounds = 0
     const loop = moveOnAfter(60_000, async () => {
@@ -39,7 +55,7 @@ describe('a fake clock', () => {
     expect((await loop).cancelled).toBe(true)
   })
 
-  test('decides when scopes are over: failAfter, and a shield that holds', async () => {
+  test('drives failAfter and shield', async () => {
     using clock = fakeClock()
     const failing = failureOf(failAfter(HOUR_MS, async () => await sleep(2 * HOUR_MS)))
     const held = moveOnAfter(100, async () => await shield(500, async () => await sleep(400)))
@@ -49,7 +65,7 @@ describe('a fake clock', () => {
     expect(await failing).toBeInstanceOf(DeadlineExceeded)
   })
 
-  test('decides when calls between actors of the process are late, on both sides, and ends nobody of the mesh', async () => {
+  test('drives call timeouts on both sides, and declares no actor dead', async () => {
     await using mesh = await openTestMesh()
     const donny = await mesh.startActor('donny', { modules: [film] })
     using clock = fakeClock()
@@ -63,7 +79,7 @@ describe('a fake clock', () => {
     expect(await donny.portal.run(hi)).toBe('Hi my name is donny')
   })
 
-  test('decides when a supervisor starts a task again, and within which time restarts are counted', async () => {
+  test('drives a supervisor’s backoff and restart window', async () => {
     using clock = fakeClock()
     let runs = 0
     const work = async (): Promise<void> => {
@@ -91,7 +107,7 @@ describe('a fake clock', () => {
     expect(await supervised).not.toBeInstanceOf(TooManyRestarts)
   })
 
-  test('gives the time back: what still waits goes on by the real clock', async () => {
+  test('hands pending timers to the real clock when disposed of', async () => {
     const clock = fakeClock()
     const left = sleep(1_010)
     await clock.advance(1_000)
@@ -101,14 +117,14 @@ describe('a fake clock', () => {
     expect(another.now()).toBe(0)
   })
 
-  test('is one at a time, and takes only times', async () => {
+  test('rejects a second clock, and invalid times', async () => {
     using clock = fakeClock()
     expect(() => fakeClock()).toThrow('there is a fake clock already')
     await expect(clock.advance(-1)).rejects.toThrow('advance() takes 0 to')
     await expect(clock.advance(Number.NaN)).rejects.toThrow('got NaN')
   })
 
-  test('goes beside the one of a test runner, which has the timers that are not of greenroom', async () => {
+  test('leaves other timers to the test runner’s fake clock', async () => {
     vi.useFakeTimers()
     try {
       using clock = fakeClock()
@@ -125,7 +141,7 @@ describe('a fake clock', () => {
     }
   })
 
-  test('leaves sleeps to the one of a test runner where there is no other', async () => {
+  test('is not needed for sleeps to follow the test runner’s fake clock', async () => {
     vi.useFakeTimers()
     try {
       const sleeping = moveOnAfter(500, async () => await sleep(1_000))
@@ -136,7 +152,7 @@ describe('a fake clock', () => {
     }
   })
 
-  test('ends what sleeps for no time again and again', async () => {
+  test('stops an endless loop of zero-length sleeps', async () => {
     using clock = fakeClock()
     let on = true
     const busy = (async () => {
@@ -147,4 +163,93 @@ describe('a fake clock', () => {
     clock[Symbol.dispose]()
     await busy
   }, 120_000)
+})
+
+describe('a fake clock with mesh: true', () => {
+  const { claimLease, claimRenew } = profiles.loopback
+
+  test('lets healthy actors renew their leases, and suspects none of them', async () => {
+    using clock = fakeClock({ mesh: true })
+    await using mesh = await openTestMesh()
+    const [king, queen] = [await mesh.startActor('king'), await mesh.startActor('queen')]
+    const crown = await king.act(() => claim('crown'))
+    const { term } = await queen.act(getArbiter)
+    const seen: string[] = []
+    const watching = mesh.act(() =>
+      moveOnAfter(60_000, async () => {
+        for await (const { type } of discovery.events()) seen.push(type)
+      }),
+    )
+    await clock.advance(60_000)
+    await watching
+    expect(seen.filter((type) => /suspected|accused|down/.test(type))).toEqual([])
+    expect([crown.held, (await queen.act(getArbiter)).term]).toEqual([true, term])
+  })
+
+  test('expires the lease of a holder that is cut off, but not early', async () => {
+    using clock = fakeClock({ mesh: true })
+    await using mesh = await openTestMesh()
+    const [king, heir] = [await mesh.startActor('king'), await mesh.startActor('heir')]
+    const crown = await king.act(() => claim('crown'))
+    const waiting = heir.act(() => claim('crown'))
+    const partition = cutOff(king)
+    expect(await advanceUntil(clock, 'the heir holds it', waiting, 2 * claimLease)).toBeGreaterThan(claimRenew)
+    expect((await waiting).held).toBe(true)
+    const isKnown = async (): Promise<boolean> => await mesh.act(() => findActors('king').length > 0)
+    await advanceUntil(clock, 'the king counts as dead', async () => !(await isKnown()))
+    partition[Symbol.dispose]()
+    await advanceUntil(clock, 'the king is back', isKnown)
+    await advanceUntil(clock, 'the king is fenced out', () => crown.signal.reason instanceof FencedOut)
+  })
+
+  test('lets mesh time flow between advances', async () => {
+    using clock = fakeClock({ mesh: true })
+    await using mesh = await openTestMesh()
+    await clock.advance(10_000)
+    await (await mesh.startActor('donny')).die()
+    await eventually('donny is gone', async () => await mesh.act(() => findActors('donny').length === 0))
+    expect([clock.now(), clock.pending]).toEqual([10_000, 0])
+  })
+
+  test('is opt-in: a plain fake clock expires no lease', async () => {
+    using clock = fakeClock()
+    await using mesh = await openTestMesh()
+    const king = await mesh.startActor('king')
+    await king.act(() => claim('crown'))
+    using _partition = cutOff(king)
+    await clock.advance(HOUR_MS)
+    await expect(mesh.act(() => claim('crown', { wait: false }))).rejects.toThrow('held by king')
+  })
+
+  test('rejects an invalid option', () => {
+    expect(() => fakeClock({ mesh: 1 as never })).toThrow('mesh must be true or false')
+  })
+})
+
+describe('cutOff', () => {
+  test('holds calls back until the partition heals, but not those within one side', async () => {
+    using clock = fakeClock()
+    await using mesh = await openTestMesh()
+    const donny = await mesh.startActor('donny', { modules: [film] })
+    await donny.portal.run(hi)
+    const partition = cutOff(donny)
+    let answer: string | undefined
+    const call = donny.portal.run(hi).then((text) => (answer = text))
+    const childs = await donny.act(() =>
+      openNursery(async (nursery) => await (await nursery.runInActor({ name: 'child' }, hi)).result()),
+    )
+    await clock.advance(0)
+    expect([answer, childs]).toEqual([undefined, 'Hi my name is child'])
+    partition[Symbol.dispose]()
+    expect(await call).toBe('Hi my name is donny')
+  })
+
+  test('rejects a second partition, and anything but test actors', async () => {
+    await using mesh = await openTestMesh()
+    const donny = await mesh.startActor('donny')
+    expect(() => cutOff()).toThrow('actors of a test mesh')
+    expect(() => cutOff(donny, donny.portal as never)).toThrow('actors of a test mesh')
+    using _partition = cutOff(donny)
+    expect(() => cutOff(donny)).toThrow('there is a partition already')
+  })
 })
