@@ -10,8 +10,6 @@ export interface LinkShape {
 
 export interface SlowLink extends Disposable {
   readonly port: number
-  /** The most bytes that one direction has held. */
-  readonly peakBytes: number
 }
 
 /** Bytes that one direction holds before it stops reading. */
@@ -28,7 +26,6 @@ export async function startSlowLink(
   const bytesPerMs = megabits * 125
   const capacity = Math.min(HELD_BYTES, HELD_MS * bytesPerMs)
   const sockets = new Set<Socket>()
-  let peak = 0
 
   function forward(from: Socket, to: Socket): void {
     /** An entry without bytes is the end of the connection. */
@@ -54,7 +51,6 @@ export async function startSlowLink(
     const enqueue = (bytes?: Buffer): void => {
       const size = bytes?.length ?? 0
       held += size
-      peak = Math.max(peak, held)
       if (held >= capacity) from.pause()
       freeAt = Math.max(freeAt, performance.now()) + size / bytesPerMs
       if (queue.push({ due: freeAt + roundTripMs / 2, bytes }) === 1) schedule()
@@ -77,9 +73,6 @@ export async function startSlowLink(
   await once(server.listen(at), 'listening')
   return {
     port: (server.address() as AddressInfo).port,
-    get peakBytes() {
-      return peak
-    },
     [Symbol.dispose]: () => {
       server.close()
       for (const socket of sockets) socket.destroy()

@@ -3,13 +3,13 @@ import { expose } from '../../../index.ts'
 import { WINDOW_BYTES } from '../../../rpc/flow/receive-window.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type InProcessActor, meshInProcess } from '../../support/mesh-in-process.ts'
-import { startSlowLink } from '../../support/slow-link.ts'
+import { startLockstepLink } from '../fixtures/lockstep-link.ts'
 import { functions, TRANSFERS } from '../fixtures/transfers.ts'
 
 const transfers = expose(import.meta, functions, 'transfers')
 const { blocks, digest } = functions
 
-test.concurrent.each([
+test.each([
   ['streamed result', 60_000],
   ['streamed result', 300_000],
   ['streamed argument', 60_000],
@@ -20,13 +20,10 @@ test.concurrent.each([
   await using mesh = await meshInProcess([transfers])
   const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
   const port = Number(/127\.0\.0\.1\/tcp\/(\d+)/.exec(b.target.addresses.join(' '))![1])
-  using link = await startSlowLink({ roundTripMs: 150 }, () => ({ host: '127.0.0.1', port }))
+  using link = await startLockstepLink(port, 150)
   const portal = a.portalTo({ target: { ...b.target, addresses: [`/ip4/127.0.0.1/tcp/${link.port}/p2p/${b.id}`] } })
   const count = 3_000_000 / bytes
-  const expected = await digest(blocks(count, bytes))
-  // A busy machine may need several transfers to get that far ahead.
-  for (let tries = 0; tries < 10 && link.peakBytes <= 3 * WINDOW_BYTES; tries++)
-    expect(await TRANSFERS[kind](portal, count, bytes)).toBe(expected)
+  expect(await TRANSFERS[kind](portal, count, bytes)).toBe(await digest(blocks(count, bytes)))
   expect(link.peakBytes).toBeGreaterThan(3 * WINDOW_BYTES)
   await eventually('all streams are closed', () => [a, b].every(({ rpc }) => rpc.stats(true).streams.open === 0))
 })
