@@ -14,6 +14,24 @@ const routes = async (client: Root, to: string): Promise<string[]> => await clie
 describe.skipIf(reason !== undefined)(`a host with one open port${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft()
 
+  test('shares the port and the profile of `greenroom up` with programs that set neither', async ({ skip }) => {
+    using machines = firewalledHosts(skip)
+    const [one, two] = machines.hosts as [Host, Host]
+    await using _ = await startUp(machines, one)
+    const client = await startRoot(machines, two, { name: 'client', join: [`${one.address}:${PORT}`], profile: 'lan' })
+    // This call leaves as soon as the program's first record arrives.
+    const first = client.call('program', 'pid')
+    const program = await startRoot(machines, one, { name: 'program' })
+    expect(await first).toBe(program.program.pid)
+    await program.spawn('program', 'child')
+    expect([await client.call('program', 'profile'), await client.call('child', 'profile')]).toEqual(['lan', 'lan'])
+
+    const local = await startRoot(machines, one, { name: 'local', listen: ['127.0.0.1:0'], profile: 'loopback' })
+    expect(await local.call('local', 'addresses')).toEqual([expect.stringMatching(/^\/ip4\/127\.0\.0\.1\//)])
+    expect(await local.call('local', 'profile')).toBe('loopback')
+    for (const root of [local, program, client]) await root.stop()
+  }, 90_000)
+
   test('relays past a busy parent, and connects directly once that parent runs again', async ({ skip }) => {
     using machines = firewalledHosts(skip)
     const [one, two] = machines.hosts as [Host, Host]

@@ -2,11 +2,10 @@ import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
-import { firewalledHosts, freeze, PORT, startRoot, startUp } from './support/routes.ts'
+import { firewalledHosts, freeze, GRACE_MS, PORT, startRoot } from './support/routes.ts'
 
 const reason = whyNoNetwork()
-/** On a loaded machine, the default grace period ends with a warning. */
-const PATIENT = { shutdownMs: 30_000 }
+const PATIENT = { shutdownMs: GRACE_MS }
 
 describe.skipIf(reason !== undefined)(`a host with one open port${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft()
@@ -39,23 +38,5 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     await client.stop()
     await server.stop()
     expect([...server.program.stderr, ...client.program.stderr]).toEqual([])
-  }, 90_000)
-
-  test('shares the port and the profile of `greenroom up` with programs that set neither', async ({ skip }) => {
-    using machines = firewalledHosts(skip)
-    const [one, two] = machines.hosts as [Host, Host]
-    await using _ = await startUp(machines, one)
-    const client = await startRoot(machines, two, { name: 'client', join: [`${one.address}:${PORT}`], profile: 'lan' })
-    // This call leaves as soon as the program's first record arrives.
-    const first = client.call('program', 'pid')
-    const program = await startRoot(machines, one, { name: 'program' })
-    expect(await first).toBe(program.program.pid)
-    await program.spawn('program', 'child')
-    expect([await client.call('program', 'profile'), await client.call('child', 'profile')]).toEqual(['lan', 'lan'])
-
-    const local = await startRoot(machines, one, { name: 'local', listen: ['127.0.0.1:0'], profile: 'loopback' })
-    expect(await local.call('local', 'addresses')).toEqual([expect.stringMatching(/^\/ip4\/127\.0\.0\.1\//)])
-    expect(await local.call('local', 'profile')).toBe('loopback')
-    for (const root of [local, program, client]) await root.stop()
   }, 90_000)
 })

@@ -1,6 +1,3 @@
-import { randomBytes } from 'node:crypto'
-import { mkdirSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { profiles } from '../../discovery/records/profile.ts'
@@ -11,53 +8,16 @@ import { deadline } from '../support/headroom.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { expectAgreement, expectFoundEverywhere, namesIn } from './support/agreement.ts'
 import { Laws } from './support/laws.ts'
-import { type Member, shareSecret, startMember } from './support/member.ts'
-import { makeNetwork, type Host, type Network, whyNoNetwork } from './support/network.ts'
+import type { Member } from './support/member.ts'
+import { type Host, whyNoNetwork } from './support/network.ts'
+import { APART_MS, expectHealed, startHosts, TEST_MS } from './support/partitions.ts'
 
 const reason = whyNoNetwork()
 
-/** Milliseconds within which hosts that are cut off are known to be gone, and within which a healed mesh is one again. */
-const APART_MS = 10_000
-const HEALED_MS = 20_000
 /** Milliseconds within which one that hears nobody has given up all others: twice the longest suspicion, and a round. */
 const ALONE_MS = 2 * profiles.loopback.suspicion.max + profiles.loopback.suspicion.min + 5_000
 /** Milliseconds for which a fault lasts that nobody may take for a death, or that comes and goes. */
 const FAULT_MS = 8_000
-const TEST_MS = 180_000
-
-interface Hosts extends AsyncDisposable {
-  readonly network: Network
-  readonly members: readonly Member[]
-  readonly names: readonly string[]
-}
-
-/** Roots `h1`… on hosts of their own, each with its own runtime directory; all but the first join by the first one's address. */
-async function startHosts(count: number, runtimeDir: string, quorum?: readonly string[]): Promise<Hosts> {
-  await using stack = new AsyncDisposableStack()
-  const network = stack.use(makeNetwork(count))
-  const directories = network.hosts.map(({ number }) => join(runtimeDir, `host${number}`))
-  for (const directory of directories) mkdirSync(directory, { mode: 0o700 })
-  shareSecret('hosts', directories, randomBytes(32))
-  const members: Member[] = []
-  stack.defer(async () => {
-    await Promise.all(members.map((member) => member.leave()))
-  })
-  for (const [i, host] of network.hosts.entries()) {
-    const name = `h${host.number}`
-    const seeds = members[0]?.addresses ?? []
-    members.push(await startMember({ name, host, runtimeDir: directories[i]!, join: seeds, quorum }))
-  }
-  const names = members.map(({ name }) => name)
-  await expectAgreement(members, names, 10_000)
-  const owned = stack.move()
-  return { network, members, names, [Symbol.asyncDispose]: async () => await owned.disposeAsync() }
-}
-
-async function expectHealed({ network, members, names }: Hosts): Promise<void> {
-  network.heal()
-  await expectAgreement(members, names, HEALED_MS)
-  await expectFoundEverywhere(members, names)
-}
 
 /** Asks again and again, for as long as something goes on, and gives what was seen other than this. */
 async function strangeSights(
@@ -80,21 +40,6 @@ async function strangeSights(
 describe.skipIf(reason !== undefined)(`hosts${reason === undefined ? '' : `: ${reason}`}`, () => {
   const runtime = useRuntimeDir()
   expectNothingLeft()
-
-  test(
-    'have an arbiter in each half when they are cut two from three, and one when they are healed',
-    { timeout: TEST_MS },
-    async () => {
-      await using hosts = await startHosts(5, runtime.path)
-      const { network, members } = hosts
-      network.split(network.hosts.slice(0, 2), network.hosts.slice(2))
-      await Promise.all([
-        expectAgreement(members.slice(0, 2), ['h1', 'h2'], APART_MS),
-        expectAgreement(members.slice(2), ['h3', 'h4', 'h5'], APART_MS),
-      ])
-      await expectHealed(hosts)
-    },
-  )
 
   test(
     'have an arbiter only where a majority of the declared electors is when they are cut two from three',

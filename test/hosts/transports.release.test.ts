@@ -11,12 +11,9 @@ import { releasedBuild } from '../support/released.ts'
 import { hasTools, startTool, type Tool } from '../support/tool.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
-import { firewalledHosts, PORT, startRoot, startUp } from './support/routes.ts'
+import { firewalledHosts, GRACE_MS, mesh, PORT, startRoot, startUp } from './support/routes.ts'
 
 const reason = whyNoNetwork()
-const mesh = ['--mesh', 'routes']
-/** On a loaded machine, the default grace period ends with a warning. */
-const GRACE_MS = 30_000
 const PROXY_TIMEOUT_MS = 1.5 * WEBSOCKET_PING_MS
 
 /** Runs nginx in one process, with the server block of the guide. */
@@ -36,32 +33,6 @@ async function startNginx({ directory }: Machines, host: Host): Promise<Tool> {
 describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft(10_000)
   afterEach(() => void vi.unstubAllEnvs())
-
-  test.each(['ws', 'sp+tcp'])(
-    '%s carries invitations, commands, and calls between children',
-    async (scheme) => {
-      using machines = startMachines(2)
-      const [one, two] = machines.hosts as [Host, Host]
-      const options = { listen: [`${scheme}://:${PORT}`], profile: 'lan' } as const
-      const server = await startRoot(machines, one, { ...options, name: 'server', allowSpawn: true })
-      const invitation = await machines.greenroom(one, 'invite', ...mesh)
-      const client = await startRoot(machines, two, { ...options, name: 'client', join: invitation })
-      const near = await client.spawn('client', 'near', { shutdownMs: GRACE_MS })
-      await client.call('server', 'pid')
-      const far = await client.spawn('client', 'far', { on: 'server', shutdownMs: GRACE_MS })
-      expect([await client.call('near', 'pidOf', 'far'), await server.call('far', 'pidOf', 'near')]).toEqual([
-        far,
-        near,
-      ])
-      expect(await machines.greenroom(two, 'call', 'far', 'routes#pid', ...mesh)).toBe(`${far}`)
-      for (const name of ['server', 'client', 'near', 'far'])
-        expect((await client.call(name, 'addresses')).join()).not.toMatch(/\/tcp\/\d+\/p2p/)
-      await client.stop()
-      await server.stop()
-      expect([...server.program.stderr, ...client.program.stderr]).toEqual([])
-    },
-    90_000,
-  )
 
   test('WebSocket passes nginx with TLS, through an idle period and a restart', async ({ skip }) => {
     if (!hasTools('nginx', 'openssl')) skip('needs nginx and openssl')

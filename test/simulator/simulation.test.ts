@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { arbiterOf } from '../../discovery/core/election/election.ts'
 import type { SimulatedActor } from './actor.ts'
+import { describeCampaigns, expectNoLawBroken } from './campaigns.ts'
 import { partition } from './faults/network-faults.ts'
 import { cut } from './network.ts'
 import type { Disturbance } from './network.ts'
@@ -9,17 +10,8 @@ import type { PlanOptions } from './plan.ts'
 import { seeded } from './rng.ts'
 import { settledBreaches } from './settled.ts'
 import { Simulation } from './simulation.ts'
-import { report } from './report.ts'
 import { runPlan } from './run-plan.ts'
 import { VirtualClock } from './virtual-clock.ts'
-
-/** How many seeds `npm test` runs of each kind. */
-const campaigns = [
-  { mode: 'liveness', electorate: 'elastic', from: 1, seeds: 100 },
-  { mode: 'safety', electorate: 'elastic', from: 1, seeds: 40 },
-  { mode: 'liveness', electorate: 'quorum', from: 1, seeds: 60 },
-  { mode: 'safety', electorate: 'quorum', from: 1, seeds: 40 },
-] as const
 
 describe('the simulator', () => {
   test('gives the same trace for the same seed, and another for another', () => {
@@ -53,14 +45,7 @@ describe('the simulator', () => {
   })
 })
 
-describe.each(campaigns)('$mode, $electorate: no law is broken', ({ mode, electorate, from, seeds }) => {
-  test.each(Array.from({ length: seeds }, (_, index) => index + from))('seed %i', (seed) => {
-    const plan = makePlan({ seed, mode, electorate })
-    const outcome = runPlan(plan)
-    if (outcome.law !== undefined) throw new Error(report(plan, outcome.law, { within: 3_000 }))
-    expect(outcome.breaches).toEqual([])
-  })
-})
+describeCampaigns('quick')
 
 /** Seeds that once broke a law, longer or with fewer kinds of faults than the campaigns. */
 const oftenDead = ['slowPlace', 'muteArbiter', 'powerLoss', 'partition', 'weather'] as const
@@ -87,35 +72,7 @@ const remembered: readonly PlanOptions[] = [
   { seed: 9146, profile: 'wan' },
 ]
 
-/** Stopped for up to a minute, many at once. */
-const asleep = ['longPauses', 'manyLongPauses', 'crashRoot', 'newChild', 'weather'] as const
-
-test.each([1, 2, 3, 4, 5, 6].map((seed) => [seed, seed % 2 === 0 ? 'quorum' : 'elastic'] as const))(
-  'no law is broken where many are stopped for up to a minute: seed %i, %s',
-  (seed, electorate) => {
-    const plan = makePlan({ seed, electorate, faults: asleep, disturbed: 150_000 })
-    const { law, breaches } = runPlan(plan)
-    if (law !== undefined) throw new Error(report(plan, law, { within: 3_000 }))
-    expect(breaches).toEqual([])
-  },
-)
-
-test.each(Array.from({ length: 20 }, (_, index) => [index + 1, index % 2 === 0 ? 'quorum' : 'elastic'] as const))(
-  'no law is broken where children are told from the start what their parents know: seed %i, %s',
-  (seed, electorate) => {
-    const plan = makePlan({ seed, electorate, warm: true })
-    const { law, breaches } = runPlan(plan)
-    if (law !== undefined) throw new Error(report(plan, law, { within: 3_000 }))
-    expect(breaches).toEqual([])
-  },
-)
-
-test.each(remembered)('no law is broken any more: $seed', (options) => {
-  const plan = makePlan(options)
-  const { law, breaches } = runPlan(plan)
-  if (law !== undefined) throw new Error(report(plan, law, { within: 3_000 }))
-  expect(breaches).toEqual([])
-})
+test.each(remembered)('a seed that once broke a law breaks none: $seed', expectNoLawBroken)
 
 describe('seen from outside', () => {
   const settling = 10_000

@@ -264,3 +264,10 @@ export class Member {
     for (const { reject } of this.#waiting.values()) reject(error)
   }
 }
+
+/** Creates runtime directories below `parent`. Roots that share none know each other only by address. */
+export function separateDirectories(parent: string, count: number): string[] {
+  const paths = Array.from({ length: count }, (_, i) => join(parent, `machine${i}`))
+  for (const path of paths) mkdirSync(path, { mode: 0o700 })
+  return paths
+}

@@ -89,3 +89,8 @@ export function freeze(pid: number): Disposable {
   process.kill(pid, 'SIGSTOP')
   return { [Symbol.dispose]: () => void process.kill(pid, 'SIGCONT') }
 }
+
+/** The command-line flags that select this mesh. */
+export const mesh = ['--mesh', MESH]
+/** On a loaded machine, the default grace period ends with a warning. */
+export const GRACE_MS = 30_000

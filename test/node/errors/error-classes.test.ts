@@ -1,8 +1,7 @@
-import { spawnSync } from 'node:child_process'
-import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { pathToFileURL } from 'node:url'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import {
@@ -157,29 +156,6 @@ describe('copies of greenroom', () => {
     class Elsewhere extends copy.errors.GreenroomError {}
     copy.registerError(Elsewhere)
     expect(errorClass('Elsewhere')).toBe(Elsewhere)
-  })
-
-  test('a built package beside its sources is one of them', { timeout: 120_000 }, () => {
-    const folder = mkdtempSync(join(tmpdir(), 'greenroom-built-'))
-    onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
-    const root = fileURLToPath(new URL('../../..', import.meta.url))
-    const tsc = join(root, 'node_modules', '.bin', 'tsc')
-    symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
-    const built = spawnSync(tsc, ['-p', 'tsconfig.build.json', '--outDir', join(folder, 'dist')], {
-      cwd: root,
-      encoding: 'utf8',
-    })
-    expect(built.stdout + built.stderr).toBe('')
-    const program = `
-      import { Cancelled as Built, registerError as registerBuilt } from '${pathToFileURL(join(folder, 'dist/index.js')).href}'
-      import { Cancelled, registerError } from '${pathToFileURL(join(root, 'index.ts')).href}'
-      const there = class SoldOut extends Error {}, here = class SoldOut extends Error {}
-      registerBuilt(there)
-      registerError(here)
-      console.log(Built !== Cancelled, new Built('a', 'b') instanceof Cancelled, new there() instanceof here)
-    `
-    const { stdout, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' })
-    expect(stdout + stderr).toBe('true true true\n')
   })
 })
 

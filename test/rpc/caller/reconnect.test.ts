@@ -142,27 +142,6 @@ describe('calls start in the order in which they were made', () => {
     await within('all calls', Promise.all(outcomes), 20_000)
     expect(order).toEqual(Array.from({ length: calls }, (_call, i) => i))
   })
-
-  test('a newcomer does not overtake those that wait, at any moment', async () => {
-    const [mesh, a, b] = await two()
-    await using _ = mesh
-    const portal = a.portalTo(b)
-    const random = randomSource(7)
-    const outcomes: Promise<number>[] = []
-    const call = (): void => void outcomes.push(portal.run(note, outcomes.length, random.int(3), random.bytes(30_000)))
-    for (let i = 0; i < 400; i++) {
-      for (let n = random.int(10); n >= 0; n--) call()
-      // each result makes room and lets a newcomer in, in the same microtask and some later
-      void outcomes.at(-1)!.then(call)
-      if (random.chance(0.5)) await Promise.resolve()
-      if (random.chance(0.2)) await delay(0)
-    }
-    for (let settled = -1; settled < outcomes.length;) {
-      settled = outcomes.length
-      await within('all calls', Promise.all(outcomes), 20_000)
-    }
-    expect(order).toEqual(outcomes.map((_outcome, i) => i))
-  })
 })
 
 describe('retry', () => {

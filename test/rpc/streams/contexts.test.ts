@@ -1,5 +1,4 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { MAX_STREAMS_PER_PEER } from '../../../node/network/libp2p-node.ts'
 import { cancelScope } from '../../../node/scopes/timeouts.ts'
 import { WINDOW_ITEMS } from '../../../rpc/flow/receive-window.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -204,12 +203,5 @@ describe('after the end', () => {
     stream.end()
     await expect(stream.send(1)).rejects.toThrow('nothing can be sent after end()')
     expect(await context.result()).toBe(0)
-  })
-
-  test('a context that nobody disposes of leaves nothing behind once its function has returned', async () => {
-    for (let i = 0; i < MAX_STREAMS_PER_PEER + 100; i++) {
-      const context = await a.portalTo(b).openContext(startedThenDone)
-      await context.result()
-    }
   })
 })

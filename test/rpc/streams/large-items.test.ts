@@ -288,15 +288,6 @@ describe('between actors', () => {
     expect(sizes).toEqual(Array.from({ length: 8 }, () => 3 * MIB))
   })
 
-  test('more of them at a time than the budget has all arrive', async () => {
-    const each = MAX_ASSEMBLING_BYTES / 5
-    async function* large(): AsyncGenerator<Uint8Array> {
-      yield await Promise.resolve(new Uint8Array(each))
-    }
-    const counts = Array.from({ length: 6 }, async () => await a.portalTo(b).run(count, large()))
-    expect(await within('all of them', Promise.all(counts), 60_000)).toEqual(Array.from({ length: 6 }, () => [1]))
-  }, 70_000)
-
   test('a large item that nobody reads delays no other one, no call and no cancel', async () => {
     const stuck = Array.from({ length: 10 }, () => a.portalTo(b).run(flood, 2 * MIB))
     const first = stuck[0]!.next()

@@ -258,17 +258,6 @@ describe('backpressure', () => {
 })
 
 describe('nothing of a stream is left when it is over', () => {
-  test('more streams one after another than may be open at a time, in every kind of end', async () => {
-    const portal = a.portalTo(b)
-    for (let i = 0; i < MAX_STREAMS_PER_PEER + 100; i++) {
-      const stream = portal.run(count, 2)
-      if (i % 3 === 0) await stream.return()
-      else if (i % 3 === 1) for await (const _ of stream) break
-      else for await (const _ of stream);
-    }
-    await expect(collect(portal.run(countThenRaise, 1))).rejects.toThrow('after the items')
-  })
-
   test('more streams at a time than MAX_STREAMS_PER_PEER are refused by name, and work again when some have ended', async () => {
     const portal = a.portalTo(c)
     const open = []

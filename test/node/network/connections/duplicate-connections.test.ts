@@ -1,58 +1,13 @@
-import { randomBytes } from 'node:crypto'
-import { setTimeout as delay } from 'node:timers/promises'
-import type { Connection, Stream } from '@libp2p/interface'
 import { expect, test } from 'vitest'
-import { type Host, startHost } from '../../../../node/network/host.ts'
-import { openIdentity } from '../../../../node/network/security/identity.ts'
-import { GOSSIP_RECONNECT_MS } from '../../../../node/network/connections/gossip-peers.ts'
+import type { Host } from '../../../../node/network/host.ts'
 import { relayAddress } from '../../../../node/network/connections/multiaddrs.ts'
 import { SETTLE_MS } from '../../../../node/network/connections/duplicate-connections.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 import { startLossyPath } from '../../fixtures/lossy-path.ts'
+import { BOTH, dialAnyway, dialsOf, openLasting, portOf, startPair, TOPIC, untilOne } from './support/host-pair.ts'
 
 expectNothingLeft()
-
-const TOPIC = 'news'
-const BOTH = ['higher', 'lower']
-const secret = new Uint8Array(randomBytes(32))
-
-interface Pair extends AsyncDisposable {
-  /** The one whose dial stays. */
-  readonly lower: Host
-  readonly higher: Host
-}
-
-async function startPair(relays = false): Promise<Pair> {
-  const start = async (): Promise<Host> =>
-    await startHost({ identity: await openIdentity(), secret, listen: ['/ip4/127.0.0.1/tcp/0'], relays })
-  const hosts = await Promise.all([start(), start()])
-  const [lower, higher] = hosts.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1)) as [Host, Host]
-  return { lower, higher, [Symbol.asyncDispose]: async () => void (await Promise.all(hosts.map((one) => one.stop()))) }
-}
-
-/** Dials a peer that may be connected: to libp2p an address without a peer id is that of somebody else. */
-async function dialAnyway(from: Host, to: Host): Promise<void> {
-  const [address = ''] = to.addresses()
-  await from.dialAddress(address.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))
-}
-
-function portOf(host: Host): number {
-  return Number(/\/tcp\/(\d+)/.exec(host.addresses()[0] ?? '')?.[1])
-}
-
-/** Who has dialled each of the connections of a pair, as each of both says. */
-function dialsOf({ lower, higher }: Pair): string[][] {
-  const dialler = (self: string, direction: string): string => {
-    const isOwn = direction === 'outbound'
-    return isOwn === (self === lower.peerId) ? 'lower' : 'higher'
-  }
-  return [lower, higher].map((host) => host.connections().map(({ direction }) => dialler(host.peerId, direction)))
-}
-
-async function untilOne(pair: Pair): Promise<void> {
-  await eventually('the one of the lower peer id is left', () => dialsOf(pair).flat().join() === 'lower,lower')
-}
 
 test.each([
   ['the one that ends', 'higher'],
@@ -105,66 +60,6 @@ test('gossip that each end has begun over its own dial is heard in both directio
   }
 })
 
-/** Lets two gossip over the connection that ends when there is another one. */
-async function gossipOverHigher({ lower, higher }: Pair): Promise<void> {
-  for (const { gossip } of [lower, higher]) gossip!.subscribe(TOPIC)
-  await higher.connect(lower.peerId, lower.addresses())
-  lower.introduce(higher.peerId)
-  higher.introduce(lower.peerId)
-  await eventually('both gossip', async () => await gossipsBothWays({ lower, higher }))
-}
-
-async function gossipsBothWays({ lower, higher }: Pick<Pair, 'lower' | 'higher'>): Promise<boolean> {
-  const said = [lower, higher].map(async ({ gossip }) => await gossip!.publish(TOPIC, randomBytes(8)))
-  return (await Promise.all(said)).every(({ recipients }) => recipients.length === 1)
-}
-
-test('gossip goes over to a connection that answers more slowly, and neither end parts from the other one', async () => {
-  await using pair = await startPair()
-  const { lower, higher } = pair
-  await gossipOverHigher(pair)
-  await using path = await startLossyPath(portOf(higher), 100)
-  await lower.dialAddress(`/ip4/127.0.0.1/tcp/${path.port}`, AbortSignal.timeout(5_000))
-  await eventually('there are two', () => dialsOf(pair).every(({ length }) => length === 2))
-  await untilOne(pair)
-  for (const { gossip } of [lower, higher]) expect(gossip!.getSubscribers(TOPIC)).toHaveLength(1)
-  expect(await gossipsBothWays(pair)).toBe(true)
-})
-
-test('gossip does not go over to a connection that has ended while its answer was waited for', async () => {
-  await using pair = await startPair()
-  const { lower, higher } = pair
-  await gossipOverHigher(pair)
-  await using path = await startLossyPath(portOf(higher))
-  await lower.dialAddress(`/ip4/127.0.0.1/tcp/${path.port}`, AbortSignal.timeout(5_000))
-  await eventually('there are two', () => dialsOf(pair).every(({ length }) => length === 2))
-  path.lose()
-  await delay(SETTLE_MS + 200)
-  await Promise.all([lower.abortUnresponsive(higher.peerId, 300), higher.abortUnresponsive(lower.peerId, 300)])
-  await eventually('the silent one is gone', () => dialsOf(pair).flat().join() === 'higher,higher')
-  await delay(2 * GOSSIP_RECONNECT_MS)
-  await eventually('both gossip', async () => await gossipsBothWays(pair))
-})
-
-test('gossip comes back from a connection that ends before it has gone over', async () => {
-  await using pair = await startPair()
-  const { lower, higher } = pair
-  await gossipOverHigher(pair)
-  await higher.handle('/last/1', () => {})
-  const moved = Promise.withResolvers<void>()
-  // streams move in the order in which they were opened: that of gossip has been told already
-  lower.duplicates.moveBy(['/last/1'], (to) => {
-    to.abort(new Error('the cable was cut'))
-    moved.resolve()
-  })
-  await (await lower.connect(higher.peerId, [])).newStream('/last/1')
-  await dialAnyway(lower, higher)
-  await moved.promise
-  await eventually('the first one is left', () => dialsOf(pair).flat().join() === 'higher,higher')
-  await delay(2 * GOSSIP_RECONNECT_MS)
-  await eventually('both gossip', async () => await gossipsBothWays(pair))
-})
-
 test('one that answers is not ended for one that is silent', async () => {
   await using pair = await startPair()
   const { lower, higher } = pair
@@ -206,91 +101,6 @@ test.each([
     for (const current of lasting) expect((await current()).status).toBe('open')
   },
 )
-
-test('of three that one end has dialled one is left, also when the one that was to stay ends', async () => {
-  await using pair = await startPair()
-  const { lower: from, higher: to } = pair
-  // the other end knows them in the opposite order
-  await using slowest = await startLossyPath(portOf(to), 800)
-  await using slow = await startLossyPath(portOf(to), 150)
-  const releases: (() => void)[] = []
-  for (const path of [slowest, slow]) {
-    await from.dialAddress(`/ip4/127.0.0.1/tcp/${path.port}`, AbortSignal.timeout(10_000))
-    releases.push(path.hold())
-  }
-  await dialAnyway(from, to)
-  await eventually('the other end knows one', () => to.connections().length > 0)
-  for (const release of releases) release()
-  await from.handle('/long/1', (stream) => stream.addEventListener('remoteCloseWrite', () => void stream.close()))
-  const used: Connection[] = []
-  const long: Stream[] = []
-  const next = async (): Promise<boolean> => !used.includes(await to.connect(from.peerId, []))
-  while (used.length < 2) {
-    await eventually('the one before is left', next)
-    const connection = await to.connect(from.peerId, [])
-    used.push(connection)
-    long.push(await connection.newStream('/long/1'))
-  }
-  await eventually('both are left', next)
-  slowest.lose()
-  await Promise.all([from.abortUnresponsive(to.peerId, 1_000), to.abortUnresponsive(from.peerId, 1_000)])
-  await eventually('both know', () => dialsOf(pair).every(({ length }) => length === 2))
-  await Promise.all([openLasting(from, to), openLasting(to, from)])
-  for (const stream of long) await stream.close()
-  await eventually('one is left', () => dialsOf(pair).flat().join() === 'lower,lower')
-})
-
-test('one that was to end is left for a later one when the one that was to stay has ended', async () => {
-  await using pair = await startPair()
-  const { lower, higher } = pair
-  await higher.connect(lower.peerId, lower.addresses())
-  await lower.handle('/last/1', (far) => far.addEventListener('remoteCloseWrite', () => void far.close()))
-  let moves = 0
-  higher.duplicates.moveBy(['/last/1'], (to) => {
-    moves += 1
-    if (moves === 1) to.abort(new Error('the cable was cut'))
-    else void stream.close()
-  })
-  const stream = await (await higher.connect(lower.peerId, [])).newStream('/last/1')
-  await dialAnyway(lower, higher)
-  await eventually('the first one is left', () => moves === 1 && dialsOf(pair).flat().join() === 'higher,higher')
-  await dialAnyway(lower, higher)
-  await untilOne(pair)
-})
-
-test('gossip that each end has begun over another one goes on both ways when one of these ends', async () => {
-  await using pair = await startPair()
-  const { lower: from, higher: to } = pair
-  for (const { gossip } of [from, to]) gossip!.subscribe(TOPIC)
-  await using slow = await startLossyPath(portOf(to), 100)
-  await from.dialAddress(`/ip4/127.0.0.1/tcp/${slow.port}`, AbortSignal.timeout(10_000))
-  // The end of its handshake waits, however long the second dial takes.
-  const release = slow.hold()
-  await dialAnyway(from, to)
-  await eventually('the other end knows the second one', () => to.connections().length === 1)
-  from.introduce(to.peerId)
-  to.introduce(from.peerId)
-  release()
-  await eventually('both gossip', async () => await gossipsBothWays(pair))
-  slow.cut()
-  await eventually('the slow one is gone', () => dialsOf(pair).flat().join() === 'lower,lower')
-  await delay(2 * GOSSIP_RECONNECT_MS)
-  await eventually('both gossip', async () => await gossipsBothWays(pair))
-})
-
-/** Opens a stream that lasts as long as its connection, and gives the one that has taken its place. */
-async function openLasting(from: Host, to: Host): Promise<() => Promise<Stream>> {
-  const protocol = `/lasting/${from.peerId}`
-  await to.handle(protocol, (stream) => stream.addEventListener('remoteCloseWrite', () => void stream.close()))
-  const open = async (connection: Connection): Promise<Stream> => await connection.newStream(protocol)
-  let current = open(await from.connect(to.peerId, []))
-  from.duplicates.moveBy([protocol], (next) => {
-    const former = current
-    current = open(next).finally(() => void former.then(async (stream) => await stream.close()))
-  })
-  await current
-  return async () => await current
-}
 
 test('the one over which an actor has its place at a relay stays', async () => {
   await using pair = await startPair(true)

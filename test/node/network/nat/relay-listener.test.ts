@@ -1,14 +1,11 @@
-import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { afterEach, expect, test, vi } from 'vitest'
-import type { HostOptions } from '../../../../node/network/host-options.ts'
-import { type Host, startHost } from '../../../../node/network/host.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
-import { relayAddress, relayedBy } from '../../../../node/network/connections/multiaddrs.ts'
+import { relayAddress } from '../../../../node/network/connections/multiaddrs.ts'
 import { libp2pMetrics } from '../../../../telemetry/libp2p-metrics.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
-import { releasedBuild } from '../../../support/released.ts'
+import { expectRelayed, host } from './support/relayed.ts'
 
 expectNothingLeft()
 afterEach(() => {
@@ -17,17 +14,6 @@ afterEach(() => {
 })
 
 const HOUR_MS = 3_600_000
-const secret = randomBytes(32)
-
-async function host(options: Partial<HostOptions> = {}, start = startHost): Promise<Host & AsyncDisposable> {
-  const started = await start({ identity: await openIdentity(), secret, gossips: false, ...options })
-  return Object.assign(started, { [Symbol.asyncDispose]: async () => await started.stop() })
-}
-
-async function expectRelayed({ peerId }: Host, relay: string): Promise<void> {
-  await using caller = await host()
-  expect((await caller.connect(peerId, [relayedBy(relay)])).status).toBe('open')
-}
 
 test('a reservation ends with its holder', async () => {
   const metrics = libp2pMetrics()
@@ -94,15 +80,3 @@ test('a reservation can be taken over the unix socket that a child has to its ro
   await child.listenAt(relay)
   await expectRelayed(child, relay)
 })
-
-test.each(['relay', 'holder'])(
-  'a reservation works when its %s is the first release',
-  async (old) => {
-    const released = (await import(`${await releasedBuild()}/node/host.ts`)) as { startHost: typeof startHost }
-    await using root = await host({ relays: true }, old === 'relay' ? released.startHost : startHost)
-    const relay = relayAddress(root.addresses())!
-    await using child = await host({ relay }, old === 'holder' ? released.startHost : startHost)
-    await expectRelayed(child, relay)
-  },
-  300_000,
-)

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { connect } from 'node:net'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import {
   type JoinEndpoint,
   JOIN_PROTOCOL,
@@ -11,6 +11,7 @@ import {
 } from '../../../../node/network/security/join-endpoint.ts'
 import { type Host, startHost } from '../../../../node/network/host.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
+import { LoopTimer } from '../../../../node/scopes/loop-timer.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 import { within } from '../../../support/within.ts'
@@ -120,12 +121,19 @@ describe('the door of a host', () => {
   // Security: Stall the join endpoint
   test('who says nothing is shown out within VISIT_TIMEOUT_MS', async () => {
     await using host = await hostWithDoor()
+    const timeout = new AbortController()
+    const signal = LoopTimer.signal.bind(LoopTimer)
+    using timers = vi.spyOn(LoopTimer, 'signal')
+    timers.mockImplementation((ms) => (ms === VISIT_TIMEOUT_MS ? timeout.signal : signal(ms)))
     const [, port] = /\/tcp\/(\d+)/.exec(ports(host)[0]!)!
     const socket = connect(Number(port), '127.0.0.1')
     const line = (text: string): Buffer => Buffer.concat([Buffer.of(text.length + 1), Buffer.from(`${text}\n`)])
     socket.write(Buffer.concat([line('/multistream/1.0.0'), line(JOIN_PROTOCOL)]))
     socket.resume()
     socket.on('error', () => {})
-    await within('the end', new Promise((resolve) => socket.once('close', resolve)), 2 * VISIT_TIMEOUT_MS)
+    await eventually('the timeout runs', () => timers.mock.calls.some(([ms]) => ms === VISIT_TIMEOUT_MS))
+    expect(socket.closed).toBe(false)
+    timeout.abort(new Error('the time is up'))
+    await eventually('the socket is closed', () => socket.closed)
   })
 })

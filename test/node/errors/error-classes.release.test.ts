@@ -1,0 +1,29 @@
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { expect, onTestFinished, test } from 'vitest'
+
+test('a built package and its sources recognise each other’s errors', { timeout: 120_000 }, () => {
+  const folder = mkdtempSync(join(tmpdir(), 'greenroom-built-'))
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
+  const root = fileURLToPath(new URL('../../..', import.meta.url))
+  const tsc = join(root, 'node_modules', '.bin', 'tsc')
+  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
+  const built = spawnSync(tsc, ['-p', 'tsconfig.build.json', '--outDir', join(folder, 'dist')], {
+    cwd: root,
+    encoding: 'utf8',
+  })
+  expect(built.stdout + built.stderr).toBe('')
+  const program = `
+      import { Cancelled as Built, registerError as registerBuilt } from '${pathToFileURL(join(folder, 'dist/index.js')).href}'
+      import { Cancelled, registerError } from '${pathToFileURL(join(root, 'index.ts')).href}'
+      const there = class SoldOut extends Error {}, here = class SoldOut extends Error {}
+      registerBuilt(there)
+      registerError(here)
+      console.log(Built !== Cancelled, new Built('a', 'b') instanceof Cancelled, new there() instanceof here)
+    `
+  const { stdout, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' })
+  expect(stdout + stderr).toBe('true true true\n')
+})

@@ -1,0 +1,20 @@
+import { test } from 'vitest'
+import { startHost } from '../../../../node/network/host.ts'
+import { relayAddress } from '../../../../node/network/connections/multiaddrs.ts'
+import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
+import { releasedBuild } from '../../../support/released.ts'
+import { expectRelayed, host } from './support/relayed.ts'
+
+expectNothingLeft()
+
+test.each(['relay', 'holder'])(
+  'a reservation works when its %s is the first release',
+  async (old) => {
+    const released = (await import(`${await releasedBuild()}/node/host.ts`)) as { startHost: typeof startHost }
+    await using root = await host({ relays: true }, old === 'relay' ? released.startHost : startHost)
+    const relay = relayAddress(root.addresses())!
+    await using child = await host({ relay }, old === 'holder' ? released.startHost : startHost)
+    await expectRelayed(child, relay)
+  },
+  300_000,
+)

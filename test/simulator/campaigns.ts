@@ -1,0 +1,40 @@
+import { describe, expect, test } from 'vitest'
+import { makePlan, type PlanOptions } from './plan.ts'
+import { report } from './report.ts'
+import { runPlan } from './run-plan.ts'
+
+interface Campaign {
+  readonly name: string
+  /** Seeds count from 1. The first `quick` of them run in the quick tier, and the others before a release. */
+  readonly seeds: number
+  readonly quick: number
+  readonly options: Omit<PlanOptions, 'seed'>
+}
+
+const LONG_PAUSES = ['longPauses', 'manyLongPauses', 'crashRoot', 'newChild', 'weather'] as const
+
+const CAMPAIGNS: readonly Campaign[] = [
+  { name: 'liveness, elastic', seeds: 100, quick: 10, options: { mode: 'liveness', electorate: 'elastic' } },
+  { name: 'safety, elastic', seeds: 40, quick: 5, options: { mode: 'safety', electorate: 'elastic' } },
+  { name: 'liveness, quorum', seeds: 60, quick: 5, options: { mode: 'liveness', electorate: 'quorum' } },
+  { name: 'safety, quorum', seeds: 40, quick: 5, options: { mode: 'safety', electorate: 'quorum' } },
+  { name: 'many pauses of up to a minute', seeds: 6, quick: 2, options: { faults: LONG_PAUSES, disturbed: 150_000 } },
+  { name: 'children that start with their parent’s registry', seeds: 20, quick: 4, options: { warm: true } },
+]
+
+export function expectNoLawBroken(options: PlanOptions): void {
+  const plan = makePlan(options)
+  const { law, breaches } = runPlan(plan)
+  if (law !== undefined) throw new Error(report(plan, law, { within: 3_000 }))
+  expect(breaches).toEqual([])
+}
+
+/** Defines a test for each seed of a tier. A campaign without an electorate alternates between the two. */
+export function describeCampaigns(tier: 'quick' | 'release'): void {
+  describe.each(CAMPAIGNS)('$name', ({ seeds, quick, options }) => {
+    const all = Array.from({ length: seeds }, (_, index) => index + 1)
+    test.each(tier === 'quick' ? all.slice(0, quick) : all.slice(quick))('seed %i breaks no law', (seed) => {
+      expectNoLawBroken({ seed, electorate: seed % 2 === 0 ? 'quorum' : 'elastic', ...options })
+    })
+  })
+}

@@ -1,0 +1,3 @@
+import { describeCampaigns } from './campaigns.ts'
+
+describeCampaigns('release')
