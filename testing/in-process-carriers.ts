@@ -2,6 +2,7 @@ import { Cancelled, describeError } from '../node/errors/errors.ts'
 import type { Host } from '../node/network/host.ts'
 import { areaLog } from '../node/actor/log.ts'
 import { MeshSecrets } from '../node/network/security/mesh-secrets.ts'
+import { currentScope, machineOf, type SimulatedMachine } from '../node/scopes/cancel-scope.ts'
 import { decode } from '../rpc/codec/codec.ts'
 import { encodeFailure } from '../rpc/codec/error-codec.ts'
 import { importModule } from '../nursery/child/import-module.ts'
@@ -19,33 +20,24 @@ import { trackActor } from './running-actors.ts'
 /** Milliseconds to wait for a child's record to reach its parent. */
 const KNOWN_TO_PARENT_MS = 5_000
 
-/** Runs child actors in this process, under the usual supervision. */
+/** Runs one actor's children in this process, under the usual supervision. */
 export class InProcessCarriers implements CarrierStarter {
   readonly waiting = 0
-  /** All actors of the mesh, by peer id. */
-  readonly #runtimes = new Map<string, ActorRuntime>()
-
-  /** Tracks an actor until it is cancelled. */
-  add(runtime: ActorRuntime): void {
-    const { id } = runtime.self
-    this.#runtimes.set(id, runtime)
-    runtime.scope.onCancel(() => this.#runtimes.delete(id))
-  }
+  /** The actor whose children these are, once it has started. */
+  parent: ActorRuntime | undefined
+  /** A host gets its orders outside any scope, and its children must still run on its machine. */
+  readonly machine: SimulatedMachine | undefined = machineOf()
+  readonly #started = new Set<Carrier>()
 
   start(_method: StartMethod, _options: unknown, events: CarrierEvents): Carrier {
-    return new InProcessCarrier(this, events)
+    const carrier = new InProcessCarrier(this, events, () => this.#started.delete(carrier))
+    this.#started.add(carrier)
+    return carrier
   }
 
-  /** A real child's record reaches the parent before its `ready` message. This wait keeps that order. */
-  async untilParentKnows({ self, options }: ActorRuntime): Promise<void> {
-    const parent = this.#runtimes.get(options.parent?.id ?? '')
-    if (parent === undefined) return
-    const isKnown = (): boolean => parent.discovery.state.registry.get(self.id) !== undefined
-    await eventually(`'${parent.self.name}' knows '${self.name}'`, isKnown, KNOWN_TO_PARENT_MS)
+  tell(message: ParentMessage): void {
+    for (const carrier of this.#started) carrier.send(message)
   }
-
-  /** A private mesh has no secret rotation and no bans to pass on. */
-  tell(): void {}
 
   warmUp(): void {}
   refill(): void {}
@@ -53,11 +45,18 @@ export class InProcessCarriers implements CarrierStarter {
   async close(): Promise<void> {}
 }
 
+/** A real child's record reaches the parent before its `ready` message. This wait keeps that order. */
+async function untilKnown(parent: ActorRuntime, { self }: ActorRuntime): Promise<void> {
+  const isKnown = (): boolean => parent.scope.cancelled || parent.discovery.state.registry.get(self.id) !== undefined
+  await eventually(`'${parent.self.name}' knows '${self.name}'`, isKnown, KNOWN_TO_PARENT_MS)
+}
+
 /** Simulates a child's process or thread, including its exit and its death. */
 class InProcessCarrier implements Carrier {
   readonly pid = process.pid
   readonly noun = 'thread'
   readonly #carriers: InProcessCarriers
+  readonly #onGone: () => void
   #events: CarrierEvents
   #gone = false
   #ending = false
@@ -67,8 +66,9 @@ class InProcessCarrier implements Carrier {
   #requests: ParentRequests | undefined
   #boot: Promise<void> | undefined
 
-  constructor(carriers: InProcessCarriers, events: CarrierEvents) {
+  constructor(carriers: InProcessCarriers, events: CarrierEvents, onGone: () => void) {
     this.#carriers = carriers
+    this.#onGone = onGone
     this.#events = events
   }
 
@@ -77,9 +77,10 @@ class InProcessCarrier implements Carrier {
   }
 
   send(message: ParentMessage): void {
-    if (message.type === 'boot') this.#boot = this.#start(message)
+    const scope = this.#carriers.machine?.scope ?? currentScope()
+    if (message.type === 'boot') this.#boot = scope.run(async () => await this.#start(message))
     else if (message.type === 'cancel') void this.#end(new Cancelled(message.by, message.why))
-    else if (message.type === 'access') this.#runtime?.applyAccess(message)
+    else if (message.type === 'access') void this.#boot?.then(() => this.#runtime?.applyAccess(message))
     else if (isParentRequest(message)) void this.#runtime?.scope.run(async () => await this.#requests?.handle(message))
   }
 
@@ -110,7 +111,7 @@ class InProcessCarrier implements Carrier {
         namespaces.push(...(await importModule(one)))
       }
       module = undefined
-      const carriers = this.#carriers
+      const carriers = new InProcessCarriers()
       const runtime = await startRuntime({
         ...message,
         statespace: decode(message.statespace) as Record<string, unknown>,
@@ -125,8 +126,8 @@ class InProcessCarrier implements Carrier {
       trackActor(runtime)
       this.#requests = new ParentRequests(runtime, (reply) => this.#events.onMessage(reply))
       runtime.scope.onCancel((reason) => void this.#end(reason))
-      carriers.add(runtime)
-      await carriers.untilParentKnows(runtime)
+      carriers.parent = runtime
+      if (this.#carriers.parent !== undefined) await untilKnown(this.#carriers.parent, runtime)
       this.#events.onMessage({ type: 'ready', target: runtime.self })
     } catch (error) {
       await this.#host?.stop()
@@ -157,6 +158,7 @@ class InProcessCarrier implements Carrier {
   #exit(how: string, code: number | null): void {
     if (this.#gone) return
     this.#gone = true
+    this.#onGone()
     this.#events.onExit(how, code)
   }
 }

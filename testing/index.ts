@@ -9,4 +9,5 @@ export { fakeClock, type FakeClock, type FakeClockOptions } from './fake-clock.t
 export { watchLeftovers } from './leftovers.ts'
 export { type LiveProcess, type ProcessWatcher, watchProcesses } from './process-watcher.ts'
 export type { TestActor } from './test-actor.ts'
-export { openTestMesh, type TestActorOptions, type TestMesh } from './test-mesh.ts'
+export { openTestMesh, type TestMesh } from './test-mesh.ts'
+export type { TestActorOptions, TestMeshOptions } from './test-options.ts'

@@ -2,6 +2,8 @@ import { memory } from '@libp2p/memory'
 import { type Host, startHost } from '../node/network/host.ts'
 import { type Identity, openIdentity } from '../node/network/security/identity.ts'
 import type { MeshSecrets } from '../node/network/security/mesh-secrets.ts'
+import type { OptionalTransport } from '../node/network/transports/direct-transports.ts'
+import { isInMemory } from '../node/network/transports/transport-addresses.ts'
 
 type Transport = ReturnType<typeof memory>
 
@@ -12,6 +14,13 @@ export function isDialling(): boolean {
   return dials > 0
 }
 
+/** For nodes that also have the real transports. */
+export const OPTIONAL_MEMORY: OptionalTransport = {
+  name: 'memory',
+  matches: isInMemory,
+  load: async () => memoryTransport,
+}
+
 /** Starts a libp2p node on the memory transport. The rest of the stack, including encryption, is the real one. */
 export async function startMemoryHost(secret: MeshSecrets): Promise<{ identity: Identity; host: Host }> {
   const identity = await openIdentity()
@@ -20,7 +29,7 @@ export async function startMemoryHost(secret: MeshSecrets): Promise<{ identity: 
 }
 
 /** Reports a missing listener as `ECONNREFUSED`, as sockets do. Failure detection treats a refusal as certain. */
-const memoryTransport: Transport = (components) => {
+export const memoryTransport: Transport = (components) => {
   const transport = memory()(components)
   const dial = transport.dial.bind(transport)
   transport.dial = async (...args) => {

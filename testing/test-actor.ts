@@ -8,7 +8,7 @@ export interface TestActor {
   readonly name: string
   /** Its peer id. */
   readonly id: string
-  /** The portal through which the test calls this actor. */
+  /** The portal through which the test calls this actor. Members cannot call a guest, so a guest calls itself. */
   readonly portal: Portal
   /**
    * Runs a function as this actor. Inside it, `currentActor`, look-ups, claims and nurseries belong to this actor.

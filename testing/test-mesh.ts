@@ -1,25 +1,23 @@
-import { randomBytes } from 'node:crypto'
-import { checkMetadata, METADATA_OPTIONS, type MetadataOptions } from '../discovery/records/metadata.ts'
+import { randomUUID } from 'node:crypto'
 import type { ActorRecord } from '../discovery/records/record.ts'
+import { permanentLogLevel, setLogLevel } from '../node/actor/log.ts'
 import { checkActorName } from '../node/input/actor-name.ts'
 import { outsideScopes } from '../node/scopes/cancel-scope.ts'
 import { GreenroomError, InvalidArgument, LimitExceeded } from '../node/errors/errors.ts'
-import * as option from '../node/input/option-types.ts'
-import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
+import { addTransport } from '../node/network/transports/direct-transports.ts'
+import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
 import { privateMesh } from '../nursery/runtime/runtime-options.ts'
-import { startRuntime } from '../nursery/runtime/start-runtime.ts'
-import { serveBuiltins } from '../nursery/observe/builtins.ts'
 import { HOSTS_GROUP } from '../nursery/placement/host-choice.ts'
-import { offerHosting, openHosting } from '../nursery/placement/hosting.ts'
-import { type HostingOptions, hostingSettings } from '../nursery/placement/hosting-options.ts'
+import { hostingSettings } from '../nursery/placement/hosting-options.ts'
+import { startRoot } from '../nursery/root/start-root.ts'
 import { ignoreUnhandledCancellations } from '../nursery/root/unhandled-cancellations.ts'
-import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
-import { TREE_KEY_BYTES } from '../rpc/wire/tree-auth.ts'
-import { copyValue } from '../rpc/codec/codec.ts'
+import { isGuestInvitation } from '../rpc/guest/guest-invitation.ts'
 import { eventually } from './eventually.ts'
 import { InProcessCarriers } from './in-process-carriers.ts'
-import { startMemoryHost } from './memory-host.ts'
+import { memoryTransport, OPTIONAL_MEMORY } from './memory-host.ts'
 import { LiveActor, type TestActor } from './test-actor.ts'
+import { copyMembership, TestMachines } from './test-machines.ts'
+import { loadTestConfig, readTestOptions, type TestActorOptions, type TestMeshOptions } from './test-options.ts'
 
 /** Roots that a test may start. With more, the load on the one process would dominate the test. */
 export const MAX_TEST_ACTORS = 16
@@ -28,35 +26,23 @@ const KNOWN_WITHIN_MS = 30_000
 /** Seeds for a new root. It learns of the other roots by gossip. */
 const SEEDS = 3
 
-/** The modules, initial state and metadata of a test actor. */
-export interface TestActorOptions extends MetadataOptions {
-  /** Modules from `expose` that other actors may call; default none. */
-  readonly modules?: readonly ExposedModule[]
-  readonly statespace?: Record<string, unknown>
-  /** Makes the actor a host for the `on` option of pools and actors, as for `run`. Default false. */
-  readonly allowSpawn?: boolean | HostingOptions
-  /** Milliseconds for which `leave()` lets calls in flight finish, as for `joinMesh`; default none. */
-  readonly drainMs?: number
-}
-
-const TEST_ACTOR_OPTIONS: OptionTypes<TestActorOptions> = {
-  modules: option.checkedBy<readonly ExposedModule[]>(checkModules),
-  statespace: option.record,
-  allowSpawn: option.checkedBy(hostingSettings),
-  drainMs: option.milliseconds(0),
-  ...METADATA_OPTIONS,
-}
-
 /** A mesh in one process. */
 export interface TestMesh extends AsyncDisposable {
   /** The running actors that {@link startActor} has started. */
   readonly actors: readonly TestActor[]
   /**
-   * Starts a root. Resolves when all other roots have seen it.
+   * Starts a root, with the options of `joinMesh`. Resolves when all other roots have seen it.
    *
    * @param name 1 to 256 bytes; need not be unique
-   * @throws InvalidArgument when the name or an option is invalid
+   * @throws InvalidArgument when the name or an option is invalid, or has no meaning in one process
    * @throws LimitExceeded when 16 are already running
+   * @example
+   * ```ts
+   * await using mesh = await openTestMesh({ mesh: 'market' })
+   * const shop = await mesh.startActor('shop', { modules: [prices], gateway: true })
+   * const invitation = await shop.act(() => invite('market', { can: 'call prices#*' }))
+   * const guest = await mesh.startActor('guest', { join: invitation })
+   * ```
    */
   startActor(name: string, options?: TestActorOptions): Promise<TestActor>
   /** Runs a function as the test's own actor, a root named `test`. */
@@ -65,10 +51,15 @@ export interface TestMesh extends AsyncDisposable {
 
 /**
  * Opens a mesh inside this process, with real actors, elections, calls, streams and encryption over libp2p's memory
- * transport. It opens no port, writes no file and starts no process. Actors that nurseries start also run in this
- * process, so all actors share module state. Disposing of the mesh stops them all.
+ * transport. It starts no process: actors that nurseries start also run in this one, so all actors share module state.
+ * Disposing of the mesh stops them all.
  *
- * @throws InvalidArgument while a test runner fakes `setTimeout`, which would stall connections
+ * Without options it opens no port and writes no file. With `mesh` or `history`, each root keeps its files in a temporary
+ * folder, which is removed with the mesh.
+ *
+ * @param options those of the root named `test`. Its `mesh`, `profile`, `arbiter` and `history` are defaults for all roots
+ * @throws InvalidArgument when an option is invalid, or while a test runner fakes `setTimeout`, which would stall
+ *   connections
  * @example
  * ```ts
  * await using mesh = await openTestMesh()
@@ -76,23 +67,31 @@ export interface TestMesh extends AsyncDisposable {
  * console.log(await frank.portal.run(movieTheatreQuestion))
  * ```
  */
-export async function openTestMesh(): Promise<TestMesh> {
+export async function openTestMesh(options: TestMeshOptions = {}): Promise<TestMesh> {
   if ('clock' in setTimeout)
     throw new InvalidArgument(
       'setTimeout is faked, which would stall the mesh: fake only Date, as in vi.useFakeTimers({ toFake: ["Date"] }), and use fakeClock() for sleeps and timeouts',
     )
-  const mesh = new InProcessMesh()
+  const mesh = new InProcessMesh(readTestOptions('openTestMesh', options))
+  addTransport(OPTIONAL_MEMORY)
   await mesh.open()
   return mesh
 }
 
 class InProcessMesh implements TestMesh {
-  readonly #own = privateMesh()
+  readonly #options: TestMeshOptions
+  readonly #private = privateMesh()
+  readonly #machines = new TestMachines()
   readonly #actors: LiveActor[] = []
-  readonly #carriers = new InProcessCarriers()
+  readonly #booting = new Set<Promise<unknown>>()
   readonly #release = ignoreUnhandledCancellations()
-  #starting = 0
+  /** The level to restore, if an option has changed it. */
+  #levelBefore: ReturnType<typeof permanentLogLevel> | undefined
   #test: LiveActor | undefined
+
+  constructor(options: TestMeshOptions) {
+    this.#options = options
+  }
 
   get actors(): readonly TestActor[] {
     return this.#actors.filter((actor) => actor !== this.#test)
@@ -100,94 +99,96 @@ class InProcessMesh implements TestMesh {
 
   async open(): Promise<void> {
     try {
-      this.#test = await this.#start('test', {})
+      this.#test = await this.#start('test', this.#options)
     } catch (error) {
-      this.#release()
+      await this[Symbol.asyncDispose]()
       throw error
     }
   }
 
   async startActor(name: string, options: TestActorOptions = {}): Promise<TestActor> {
-    if (this.#test === undefined) throw new GreenroomError('NO_ACTOR', 'the mesh of this test is closed')
-    return await this.#start(name, options)
+    if (this.#test === undefined) throw closed()
+    checkActorName(name)
+    const own = readTestOptions('startActor', options)
+    const { mesh, profile, arbiter, history } = this.#options
+    if (own.mesh !== undefined && own.mesh !== mesh)
+      throw new InvalidArgument(`all roots of a test mesh are in one mesh: give mesh: '${own.mesh}' to openTestMesh()`)
+    const given = Object.entries(own).filter(([, value]) => value !== undefined)
+    // A guest has no part in elections.
+    const isGuest = own.join !== undefined && isGuestInvitation(own.join)
+    const shared = { mesh, profile, history, arbiter: isGuest ? undefined : arbiter }
+    return await this.#start(name, { ...shared, ...Object.fromEntries(given) } as TestActorOptions)
   }
 
   async act<T>(body: () => T | Promise<T>): Promise<T> {
-    if (this.#test === undefined) throw new GreenroomError('NO_ACTOR', 'the mesh of this test is closed')
+    if (this.#test === undefined) throw closed()
     return await this.#test.act(body)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const actors = this.#actors.splice(0).toReversed()
     this.#test = undefined
+    // A root that is still booting would outlive the mesh, and write to its folder.
+    await Promise.allSettled(this.#booting)
+    const actors = this.#actors.splice(0).toReversed()
     await Promise.all(actors.map(async ({ runtime }) => await runtime.stop('the test is over')))
     this.#release()
+    if (this.#levelBefore !== undefined) setLogLevel(this.#levelBefore)
+    await this.#machines.remove()
   }
 
   async #start(name: string, options: TestActorOptions): Promise<LiveActor> {
-    checkActorName(name)
-    const {
-      modules = [],
-      statespace = {},
-      allowSpawn,
-      drainMs,
-      ...labels
-    } = readOptions('startActor', options, TEST_ACTOR_OPTIONS)
-    const copy = copyValue(statespace, 'statespace')
-    const metadata = checkMetadata(labels)
-    if (this.#actors.length + this.#starting > MAX_TEST_ACTORS)
+    if (this.#actors.length + this.#booting.size > MAX_TEST_ACTORS)
       throw new LimitExceeded('MAX_TEST_ACTORS', `a test mesh allows at most ${MAX_TEST_ACTORS} actors: stop one first`)
-    this.#starting++
-    try {
-      // The new root must not inherit the caller's scope, which may end first or belong to another actor.
-      return await outsideScopes(async () => {
-        const { identity, host } = await startMemoryHost(this.#own.secrets)
-        const runtime = await startRuntime({
-          ...this.#own,
-          name,
-          identity,
-          host,
-          modules,
-          statespace: copy,
-          metadata,
-          drainMs,
-          treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
-          profile: 'loopback',
-          stacks: 'tree',
-          startMethod: 'thread',
-          warmActors: 1,
-          depth: 0,
-          join: this.#actors
-            .slice(0, SEEDS)
-            .map(({ runtime: { self } }) => ({ peerId: self.id, addrs: self.addresses, eager: true })),
-          sharesProcess: true,
-          allowChaos: true,
-          carriers: this.#carriers,
-        })
-        serveBuiltins(runtime)
-        const hosting = hostingSettings(allowSpawn)
-        if (hosting !== undefined) {
-          await offerHosting(runtime.host, runtime.discovery.metadata)
-          await runtime.scope.run(async () => await openHosting(runtime, hosting))
-        }
-        this.#carriers.add(runtime)
-        const caller = this.#test?.runtime.rpc ?? runtime.rpc
-        const actor = new LiveActor(runtime, caller, async (ended) => await this.#forget(ended))
-        this.#actors.push(actor)
-        // Like a service under joinMesh, it has no main function that would end with its scope.
-        runtime.scope.onCancel((reason) =>
-          queueMicrotask(() => void runtime.stop(reason).then(() => this.#remove(actor))),
-        )
-        await this.#untilAllKnow(`that '${name}' is there`, (known) =>
-          hosting === undefined
-            ? known(actor.id) !== undefined
-            : known(actor.id)?.meta.groups?.includes(HOSTS_GROUP) === true,
-        )
-        return actor
+    if (options.logLevel !== undefined) this.#levelBefore ??= permanentLogLevel()
+    // The new root must not inherit the caller's scope, which may end first or belong to another actor.
+    return await outsideScopes(async () => {
+      const booting = this.#boot(name, options)
+      this.#booting.add(booting)
+      const actor = await booting.finally(() => this.#booting.delete(booting))
+      const isHost = hostingSettings(options.allowSpawn) !== undefined
+      await this.#untilAllKnow(`that '${name}' is there`, (known) => {
+        if (!this.#members().includes(actor.runtime)) return true
+        return isHost ? known(actor.id)?.meta.groups?.includes(HOSTS_GROUP) === true : known(actor.id) !== undefined
       })
-    } finally {
-      this.#starting--
+      return actor
+    })
+  }
+
+  async #boot(name: string, options: TestActorOptions): Promise<LiveActor> {
+    const machine = this.#machines.get(options.machine ?? name)
+    const config = await machine.scope.run(loadTestConfig, name, options, machine.gatewayAddress)
+    const isGuest = config.actor.guest !== undefined
+    const seeds = isGuest ? [] : this.#members().slice(0, SEEDS)
+    const start = async (): Promise<ActorRuntime> => {
+      const isInvited = typeof config.join === 'string'
+      const ledger = seeds[0]?.options.files?.ledger
+      if (ledger !== undefined && !isInvited) await copyMembership(ledger)
+      const carriers = new InProcessCarriers()
+      carriers.parent = await startRoot({
+        ...config,
+        actor: { ...config.actor, sharesProcess: true, carriers },
+        network: { ...config.network, listen: [`/memory/${randomUUID()}`], transport: memoryTransport },
+        privateMesh: isGuest ? undefined : this.#private,
+        join: isInvited ? config.join : seeds.map(({ self }) => self.addresses[0]!),
+      })
+      return carriers.parent
     }
+    // A root without files stays on the real machine, and can observe that machine's meshes.
+    const hasFiles = options.mesh !== undefined || config.history
+    const runtime = await (hasFiles ? this.#machines.boot(machine, config, start) : start())
+    const caller = isGuest ? runtime : (this.#test?.runtime ?? runtime)
+    const actor = new LiveActor(runtime, caller.rpc, async (ended) => await this.#forget(ended))
+    this.#actors.push(actor)
+    // Like a service under joinMesh, it has no main function that would end with its scope.
+    runtime.scope.onCancel((reason) => queueMicrotask(() => void runtime.stop(reason).then(() => this.#remove(actor))))
+    return actor
+  }
+
+  /** The running roots that take part in discovery, the oldest first. */
+  #members(): ActorRuntime[] {
+    const roots = this.#actors.map(({ runtime }) => runtime)
+    const banned = new Set(roots.flatMap((root) => root.banned))
+    return roots.filter(({ options, scope, self }) => !scope.cancelled && !options.guest && !banned.has(self.id))
   }
 
   #remove(ended: LiveActor): void {
@@ -202,10 +203,9 @@ class InProcessMesh implements TestMesh {
 
   async #untilAllKnow(what: string, holds: (known: (id: string) => ActorRecord | undefined) => boolean): Promise<void> {
     const unaware = (): string[] =>
-      this.#actors
-        .filter(({ runtime }) => !runtime.scope.cancelled)
-        .filter(({ runtime }) => !holds((id) => runtime.discovery.state.registry.get(id)))
-        .map(({ name }) => name)
+      this.#members()
+        .filter(({ discovery }) => !holds((id) => discovery.state.registry.get(id)))
+        .map(({ self }) => self.name)
     await eventually(
       `the mesh knows ${what}`,
       () => {
@@ -216,4 +216,8 @@ class InProcessMesh implements TestMesh {
       KNOWN_WITHIN_MS,
     )
   }
+}
+
+function closed(): GreenroomError {
+  return new GreenroomError('NO_ACTOR', 'the mesh of this test is closed')
 }

@@ -10,11 +10,21 @@ let processScope: CancelScope | undefined
 let actorName = 'this process'
 /** Maps parentless scopes to their actors when several share this process, which happens only in tests. */
 const tenants = new WeakMap<CancelScope, Tenant>()
+/** Maps parentless scopes to the simulated machines of a test mesh. */
+const machines = new WeakMap<CancelScope, SimulatedMachine>()
 let isShared = false
 
 /** One of several actors that share a process. */
 export interface Tenant {
   readonly name: string
+}
+
+/** A machine of a test mesh. Code in its scope, and the actors that such code starts, see its variables. */
+export interface SimulatedMachine {
+  /** Never cancelled. */
+  readonly scope: CancelScope
+  /** They hide the process's environment variables of the same names. */
+  readonly variables: Readonly<Record<string, string>>
 }
 
 /** Identifies an incoming call. */
@@ -51,6 +61,8 @@ export class CancelScope extends CancelListener {
     own.#beside = scope
     const tenant = tenantOf(scope)
     if (tenant !== undefined) tenants.set(own, tenant)
+    const machine = machineOf(scope)
+    if (machine !== undefined) machines.set(own, machine)
     return own
   }
 
@@ -229,6 +241,20 @@ export function setProcessScope(scope: CancelScope, name: string): () => void {
 export function shareProcess(scope: CancelScope, name: string): void {
   isShared = true
   tenants.set(scope, { name })
+  const machine = machineOf()
+  if (machine !== undefined) machines.set(scope, machine)
+}
+
+export function simulateMachine(variables: SimulatedMachine['variables']): SimulatedMachine {
+  isShared = true
+  const machine = { scope: new CancelScope(), variables }
+  machines.set(machine.scope, machine)
+  return machine
+}
+
+/** The simulated machine of a scope, by default the current one. Undefined outside a test mesh. */
+export function machineOf(scope?: CancelScope): SimulatedMachine | undefined {
+  return isShared ? machines.get((scope ?? currentScope()).top) : undefined
 }
 
 /** The actor that owns a scope, by default the current one. Undefined unless actors share the process. */
@@ -238,11 +264,11 @@ export function tenantOf(scope?: CancelScope): Tenant | undefined {
 
 /**
  * Runs a function outside any scope and trace. Use it for resources that outlive their first user, such as connections:
- * a socket's events run in the context that opened it.
+ * a socket's events run in the context that opened it. The function stays on its simulated machine.
  */
 export function outsideScopes<T>(body: () => T): T {
   const traced = tracing
-  return ambient.run(undefined, traced === undefined ? body : () => traced.outside(body))
+  return ambient.run(machineOf()?.scope, traced === undefined ? body : () => traced.outside(body))
 }
 
 /** Settles like the promise, or rejects with the reason as soon as the scope is cancelled. */

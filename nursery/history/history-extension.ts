@@ -51,7 +51,7 @@ async function openDirectory(mesh: string | undefined, files: MeshFiles | undefi
 }
 
 /** A root has no parent to record its end. Returns the function to call at an orderly one. */
-function recordEnd({ self: subject, scope }: ActorRuntime, writer: HistoryWriter): () => void {
+function recordEnd({ self: subject, scope, options }: ActorRuntime, writer: HistoryWriter): () => void {
   let uncaught: object | undefined
   const onUncaught = (error: unknown): void => {
     uncaught = asCause(error)
@@ -64,7 +64,7 @@ function recordEnd({ self: subject, scope }: ActorRuntime, writer: HistoryWriter
     writer.record({ type: 'ended', subject, what, why, cause: writer.causeOf(uncaught ?? scope.reason) })
   }
   // Neither listener changes what the process does.
-  process.on('uncaughtExceptionMonitor', onUncaught).on('exit', onExit)
+  if (options.sharesProcess !== true) process.on('uncaughtExceptionMonitor', onUncaught).on('exit', onExit)
   return () => {
     process.off('uncaughtExceptionMonitor', onUncaught).off('exit', onExit)
     writer.record({ type: 'ended', subject, what: 'stopped', cause: writer.causeOf(scope.reason) })

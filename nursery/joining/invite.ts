@@ -13,6 +13,7 @@ import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { isExternalAddress, relayIn } from '../../node/network/connections/multiaddrs.ts'
+import { isInMemory } from '../../node/network/transports/transport-addresses.ts'
 import { parseRights } from '../../rpc/access/rights.ts'
 import { GUEST_LIMITS, type GuestLimits } from '../gateway/gateway-options.ts'
 import { storedGuestInvitation } from '../../discovery/rendezvous/membership.ts'
@@ -114,11 +115,13 @@ function externalAddresses(
   isCounted: boolean,
 ): string[] {
   const all = entries.flatMap(({ peerId, addrs }) =>
-    addrs.filter(isExternalAddress).flatMap((addr) => {
-      const relay = relayIn(addr)
-      if (relay !== undefined) return isCounted ? [] : [relay]
-      return [addr.includes('/p2p/') ? addr : `${addr}/p2p/${peerId}`]
-    }),
+    addrs
+      .filter((addr) => isExternalAddress(addr) || isInMemory(addr))
+      .flatMap((addr) => {
+        const relay = relayIn(addr)
+        if (relay !== undefined) return isCounted ? [] : [relay]
+        return [addr.includes('/p2p/') ? addr : `${addr}/p2p/${peerId}`]
+      }),
   )
   return [...new Set(all)].slice(0, MAX_INVITATION_ADDRESSES)
 }

@@ -11,7 +11,7 @@ import { guestInvitationOf, type JoinTarget, readJoinTarget } from '../joining/f
 import type { RelayOption } from '../joining/network-options.ts'
 import { type HostingOptions, hostingSettings } from '../placement/hosting-options.ts'
 import { WARM_ACTORS } from '../process/warm-pool.ts'
-import type { NetworkSettings, RuntimeOptions } from '../runtime/runtime-options.ts'
+import type { NetworkSettings, privateMesh, RuntimeOptions } from '../runtime/runtime-options.ts'
 import type { MeshOptions } from './mesh-options.ts'
 import { readEnvSwitch } from '../../node/input/environment.ts'
 import { onlyAGuest } from '../../discovery/admission/stored-mesh.ts'
@@ -36,7 +36,11 @@ export interface RootConfig extends JoinTarget {
     | 'allowChaos'
     | 'grants'
     | 'guest'
+    | 'sharesProcess'
+    | 'carriers'
   >
+  /** The private mesh to join if there is no `mesh`; default a new one. */
+  readonly privateMesh?: ReturnType<typeof privateMesh> | undefined
   /** Without `listen`, the libp2p node picks free local addresses. */
   readonly network: NetworkSettings & { readonly listen: readonly string[] | undefined }
   readonly keepsIdentity: boolean

@@ -4,6 +4,7 @@ import { openMesh } from '../../discovery/admission/mesh-files.ts'
 import { openVoteFile } from '../../discovery/shell/vote-file.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
 import { openExtensions } from '../extensions/open-extensions.ts'
 import { findSeeds } from '../joining/find-seeds.ts'
@@ -25,7 +26,7 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
   let runtime: ActorRuntime | undefined
   try {
     const seeds = await findSeeds(config)
-    const { files, ...access } = await openAccess(config.mesh, rollback)
+    const { files, ...access } = await openAccess(config, rollback)
     const extensions = await openExtensions({ config, seeds, files, secrets: access.secrets, rollback })
     const votes = config.voteFile && (await openVoteFile(config.voteFile))
     rollback.add(() => votes?.close())
@@ -46,7 +47,9 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
       extensions,
     )
     serveBuiltins(runtime)
-    for (const extension of extensions) await extension.afterJoin?.(runtime)
+    // Among actors that share a process, only the scope tells which one is current.
+    const scope = config.actor.sharesProcess === true ? runtime.scope : currentScope()
+    for (const extension of extensions) await scope.run((joined) => extension.afterJoin?.(joined), runtime)
     return runtime
   } catch (error) {
     await runtime?.stop('the actor did not start')
@@ -57,10 +60,10 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
 
 /** Reads the secrets and bans of a named mesh from its files, or creates a private mesh. */
 async function openAccess(
-  mesh: string | undefined,
+  { mesh, privateMesh: shared }: RootConfig,
   rollback: Teardown,
 ): Promise<Pick<RuntimeOptions, 'mesh' | 'secrets' | 'banned' | 'files'>> {
-  if (mesh === undefined) return privateMesh()
+  if (mesh === undefined) return shared ?? privateMesh()
   const files = await openMesh(mesh)
   const { ledger, rendezvous } = files
   rollback.add(() => rendezvous.close())

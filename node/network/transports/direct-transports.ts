@@ -8,20 +8,28 @@ type MakeTransport = NonNullable<Libp2pOptions['transports']>[number]
 
 const DAY_MS = 24 * 60 * 60 * 1_000
 
-interface OptionalTransport {
+export interface OptionalTransport {
   readonly name: string
   readonly matches: (address: string) => boolean
   readonly load: () => Promise<(components: Parameters<MakeTransport>[0]) => Pick<Transport, 'dial' | 'createListener'>>
 }
 
-const OPTIONAL: readonly OptionalTransport[] = [
+const OPTIONAL = new Set<OptionalTransport>([
   { name: 'websocket', matches: isWebSocket, load: async () => (await import('./websocket.ts')).webSocketTransport },
   { name: 'nanomsg', matches: isSp, load: async () => (await import('./sp/pair-transport.ts')).pairTransport },
-]
+])
+
+/** Gives later nodes one more transport. With it, observers, guests and joiners reach a test mesh. */
+export function addTransport(transport: OptionalTransport): void {
+  OPTIONAL.add(transport)
+}
 
 /** The transports for direct connections. All but TCP are loaded when an address first needs them. */
 export async function directTransports(listen: readonly string[] = []): Promise<MakeTransport[]> {
-  return [tcpTransport, ...(await Promise.all(OPTIONAL.map(async (optional) => await onDemand(optional, listen))))]
+  return [
+    tcpTransport,
+    ...(await Promise.all(OPTIONAL.values().map(async (optional) => await onDemand(optional, listen)))),
+  ]
 }
 
 const tcpTransport: MakeTransport = (components) => {

@@ -51,3 +51,8 @@ export function isSp(address: string): boolean {
 function familyOf(kind: string): number {
   return kind === 'dns' ? 0 : Number(kind.at(-1))
 }
+
+/** Whether an address belongs to a test mesh in this process. */
+export function isInMemory(address: string): boolean {
+  return address.startsWith('/memory/')
+}

@@ -57,7 +57,7 @@ test('everything that takes options refuses an unknown option, and a wrong type 
         ['setLogLevel: use where or forMs', () => observer.setLogLevel('warn', typo)],
         ['cancel: use reason', () => observer.cancel(member!, typo)],
         ['kill: use reason', () => observer.kill(member!, typo)],
-        ['startActor: use modules, statespace', () => mesh.startActor('two', typo)],
+        ['startActor: use mesh, join, identity, modules, statespace', () => mesh.startActor('two', typo)],
       ]
       for (const [said, take] of takers) {
         typo = { tiemout: 1 } as never

@@ -1,0 +1,80 @@
+import { randomUUID } from 'node:crypto'
+import { mkdir, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { saveLedger } from '../discovery/admission/ledger-file.ts'
+import type { Ledger } from '../discovery/admission/ledger.ts'
+import { foundMembership, readMembership } from '../discovery/rendezvous/membership.ts'
+import { meshPaths } from '../discovery/rendezvous/mesh-paths.ts'
+import { GreenroomError } from '../node/errors/errors.ts'
+import { type SimulatedMachine, simulateMachine } from '../node/scopes/cancel-scope.ts'
+import type { RootConfig } from '../nursery/root/root-config.ts'
+import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
+
+/** A developer's own settings must not lead a test to a real mesh. */
+const HIDDEN_VARIABLES = {
+  GREENROOM_MESH: '',
+  GREENROOM_JOIN: '',
+  GREENROOM_SECRET_FILE: '',
+  GREENROOM_QUORUM: '',
+  GREENROOM_DEBUG: '',
+}
+
+export interface TestMachine extends SimulatedMachine {
+  readonly folder: string
+  /** It stays the same, so that invitations survive a restart of the gateway. */
+  readonly gatewayAddress: string
+  /** The names of the running roots with a kept identity. */
+  readonly kept: Set<string>
+}
+
+/** The simulated machines of one test mesh. Their files are in one temporary folder, which is created at first use. */
+export class TestMachines {
+  readonly #folder = join(tmpdir(), `greenroom-mesh-${randomUUID()}`)
+  readonly #byName = new Map<string, TestMachine>()
+  #created: Promise<void> | undefined
+
+  get(name: string): TestMachine {
+    let machine = this.#byName.get(name)
+    if (machine === undefined) {
+      // A name may hold any character, a file name may not.
+      const folder = join(this.#folder, String(this.#byName.size))
+      const variables = { ...HIDDEN_VARIABLES, XDG_RUNTIME_DIR: folder, XDG_STATE_HOME: join(folder, 'state') }
+      machine = { ...simulateMachine(variables), folder, gatewayAddress: `/memory/${randomUUID()}`, kept: new Set() }
+      this.#byName.set(name, machine)
+    }
+    return machine
+  }
+
+  /** Starts a root on a machine. @throws GreenroomError `IDENTITY_IN_USE` */
+  async boot(machine: TestMachine, config: RootConfig, start: () => Promise<ActorRuntime>): Promise<ActorRuntime> {
+    await (this.#created ??= mkdir(this.#folder, { mode: 0o700 }))
+    await mkdir(machine.folder, { recursive: true, mode: 0o700 })
+    if (!config.keepsIdentity) return await machine.scope.run(start)
+    // The rendezvous notices a second use only in another process.
+    const { name } = config.actor
+    if (machine.kept.has(name))
+      throw new GreenroomError('IDENTITY_IN_USE', `'${name}' is already running with its kept identity: stop it first`)
+    machine.kept.add(name)
+    try {
+      const runtime = await machine.scope.run(start)
+      runtime.atEnd(() => void machine.kept.delete(name))
+      return runtime
+    } catch (error) {
+      machine.kept.delete(name)
+      throw error
+    }
+  }
+
+  async remove(): Promise<void> {
+    if (this.#created !== undefined) await rm(this.#folder, { recursive: true, force: true, maxRetries: 3 })
+  }
+}
+
+/** Gives the current machine the secret and bans of a mesh, as an invitation would. A member keeps its own. */
+export async function copyMembership(ledger: Ledger): Promise<void> {
+  if ((await readMembership(ledger.mesh)) !== undefined) return
+  const paths = meshPaths(ledger.mesh)
+  await foundMembership(paths, ledger.newest)
+  await saveLedger(paths.ledger, ledger)
+}

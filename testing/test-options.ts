@@ -1,0 +1,96 @@
+import { InvalidArgument } from '../node/errors/errors.ts'
+import { isInvitation } from '../node/input/find-invitation.ts'
+import * as option from '../node/input/option-types.ts'
+import { type OptionTypes, readOptions } from '../node/input/read-options.ts'
+import { gatewayType } from '../nursery/gateway/gateway-options.ts'
+import { MESH_OPTIONS, type MeshOptions } from '../nursery/root/mesh-options.ts'
+import { loadRootConfig, type RootConfig } from '../nursery/root/root-config.ts'
+import { copyValue } from '../rpc/codec/codec.ts'
+
+const NO_NETWORK = 'its roots connect in memory. Leave it out, or test the network with run() or joinMesh()'
+const NO_DEBUGGER = "its actors share the test's thread. Use Node's --inspect"
+
+/** The options of `joinMesh` that have no meaning in one process, with the reason and the cure. */
+const REFUSED = {
+  name: "its own root is named 'test'. Give the name of another root as the first argument of startActor",
+  listen: NO_NETWORK,
+  announce: NO_NETWORK,
+  relay: NO_NETWORK,
+  portMapping: NO_NETWORK,
+  mdns: NO_NETWORK,
+  debug: NO_DEBUGGER,
+  allowDebug: NO_DEBUGGER,
+} as const
+
+/** The options of `joinMesh`, except those for the network and the debugger. */
+export interface TestMeshOptions extends Omit<MeshOptions, keyof typeof REFUSED | 'join' | 'gateway'> {
+  /**
+   * The name of the mesh, which gateways, grants, invitations, bans, kept identities and declared electors need. Give it
+   * to `openTestMesh`. It never meets a real mesh or another test mesh of that name. Default: a private mesh.
+   */
+  readonly mesh?: string
+  /** `true` accepts guests in this process. Addresses open real ports, as for `joinMesh`. Default none. */
+  readonly gateway?: boolean | NonNullable<MeshOptions['gateway']>
+  /** Lets `runChaos` inject faults into this root and its descendants; default true. */
+  readonly allowChaos?: boolean
+  /** Roots on one simulated machine share its files, such as grants and the history. Default: the root's name. */
+  readonly machine?: string
+}
+
+/** The options of a root that a test starts. */
+export interface TestActorOptions extends TestMeshOptions {
+  /** An invitation from `invite`, for a member or a guest. Default: the root is a member without one. */
+  readonly join?: string
+}
+
+const TEST_OPTIONS: OptionTypes<TestActorOptions> = {
+  ...(Object.fromEntries(
+    Object.entries(MESH_OPTIONS).filter(([name]) => !Object.hasOwn(REFUSED, name)),
+  ) as typeof MESH_OPTIONS),
+  join: (value) => {
+    if (typeof value === 'string' && isInvitation(value)) return value
+    throw new InvalidArgument('join takes only an invitation in a test mesh, whose roots find each other: leave it out')
+  },
+  gateway: (value, path) => (typeof value === 'boolean' ? value : gatewayType(value, path)),
+  machine: option.string(),
+}
+
+/** @throws InvalidArgument */
+export function readTestOptions(taker: 'openTestMesh' | 'startActor', options: TestActorOptions): TestActorOptions {
+  for (const [name, why] of Object.entries(REFUSED))
+    if (Object.hasOwn(options ?? {}, name)) throw new InvalidArgument(`a test mesh cannot take '${name}': ${why}`)
+  const read = readOptions(taker, options, TEST_OPTIONS)
+  if (taker === 'openTestMesh' && read.join !== undefined)
+    throw new InvalidArgument("a test mesh cannot join another mesh: give 'join' to startActor")
+  return read
+}
+
+/**
+ * Resolves the options of a test root as `joinMesh` does.
+ *
+ * @param gatewayAddress what `gateway: true` stands for
+ * @throws InvalidArgument when options conflict
+ */
+export async function loadTestConfig(
+  name: string,
+  { gateway, machine: _machine, ...options }: TestActorOptions,
+  gatewayAddress: string,
+): Promise<RootConfig> {
+  if (options.join !== undefined && options.mesh === undefined)
+    throw new InvalidArgument("an invitation needs a named mesh: give openTestMesh() a 'mesh'")
+  try {
+    const config = await loadRootConfig({
+      ...options,
+      name,
+      statespace: copyValue(options.statespace ?? {}, 'statespace'),
+      startMethod: options.startMethod ?? 'thread',
+      allowChaos: options.allowChaos ?? true,
+      // The option takes only real addresses. This one passes its checks, and is replaced below.
+      ...(gateway && { gateway: gateway === true ? '127.0.0.1:0' : gateway }),
+    })
+    return gateway === true ? { ...config, gateway: { listen: [gatewayAddress] } } : config
+  } catch (error) {
+    if (!(error instanceof InvalidArgument) || !error.message.includes('a named mesh')) throw error
+    throw new InvalidArgument(error.message.replace('run() or joinMesh()', 'openTestMesh()'))
+  }
+}
