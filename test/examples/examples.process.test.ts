@@ -8,7 +8,7 @@ useRuntimeDir()
 expectNothingLeft()
 
 describe('the examples', () => {
-  test('a supervisor starts its worker again, and the portal leads to the new one', async () => {
+  test('a supervisor restarts its worker, and the portal follows the new one', async () => {
     const { stdout } = await play('supervisor')
     expect(stdout).toEqual([
       'job 1 is done',
@@ -22,12 +22,12 @@ describe('the examples', () => {
     ])
   })
 
-  test('calls to one actor run interleaved, or in turn where it says so', async () => {
+  test('calls to one actor interleave unless it serialises them', async () => {
     const { stdout } = await play('no-mailbox')
     expect(stdout).toEqual(['interleaved: 1 1 1', 'in turn: 2 3 4', 'the jobs are done'])
   })
 
-  test('a call through three actors is one trace, with the starts of those actors', async () => {
+  test('a call through three actors is one trace, which includes their spawns', async () => {
     const { stdout } = await play('traces')
     expect(stdout).toEqual([
       'seat F12: 40 paid, 1040 in the vault',
@@ -50,7 +50,7 @@ describe('the examples', () => {
     expect(stdout).toEqual(['script hears of 6 words', 'the script goes on without a mesh'])
   })
 
-  test('the linguist gives its value and ends', async () => {
+  test('a one-shot actor returns its value and ends', async () => {
     const { stdout } = await play('linguist')
     expect(stdout).toEqual(["Dang that's beautiful"])
   })
@@ -60,7 +60,7 @@ describe('the examples', () => {
     expect(stdout).toEqual(['have you ever seen a portal?', 'have you ever seen a portal?'])
   })
 
-  test('an endless stream is cut when its time is over', async () => {
+  test('a timeout ends an endless stream', async () => {
     // the time includes the start of a process, which takes long on a busy machine
     const ms = deadline(2_000)
     const { stdout } = await play('bubbles', {}, [String(ms)])
@@ -83,12 +83,12 @@ describe('the examples', () => {
     expect(stdout).toEqual(['Look Maa that actor failed hard, hehhh!'])
   })
 
-  test('a statespace goes in and changes stay there', async () => {
+  test('changes to a statespace stay in the actor', async () => {
     const { stdout } = await play('statespace')
     expect(stdout).toEqual(['doggy over there: 11', 'doggy here: 10'])
   })
 
-  test('the arbiter and an actor are found, and a name that nobody has is not', async () => {
+  test('lookups find the arbiter and an actor, but not an unknown name', async () => {
     const { stdout } = await play('find')
     expect(stdout).toEqual([
       'director is the arbiter in term 1',
@@ -97,7 +97,7 @@ describe('the examples', () => {
     ])
   })
 
-  test('a mesh is seen from above: members, what was logged in which call, and an end by hand with its cause', async () => {
+  test('an observer sees members, logs with their calls, and a manual kill with its reason', async () => {
     const { stdout } = await play('observe')
     expect(stdout).toEqual([
       'foreman is up',
@@ -108,7 +108,7 @@ describe('the examples', () => {
     ])
   })
 
-  test('caches are selected by tags, all of a group forget at once, and one that drains is passed over', async () => {
+  test('caches are selected by tag, cleared by broadcast, and skipped while draining', async () => {
     const { stdout } = await play('caches')
     expect(stdout).toEqual([
       '2 of 3 caches are in Europe',
@@ -119,7 +119,7 @@ describe('the examples', () => {
     ])
   })
 
-  test('several tasks send over one context, each in its order', async () => {
+  test('tasks that share a context each keep their order', async () => {
     const { stdout } = await play('context')
     expect(stdout[0]).toBe('started with 3 sources')
     for (const source of ['news', 'weather', 'sports'])
@@ -127,12 +127,12 @@ describe('the examples', () => {
     expect(stdout).toHaveLength(10)
   })
 
-  test('a remote step stands between two local ones of a pipe', async () => {
+  test('a pipe runs a remote step between two local ones', async () => {
     const { stdout } = await play('pipe')
     expect(stdout).toEqual(['HAVE YOU EVER SEEN A PORTAL?'])
   })
 
-  test('consumers of one stream count the same, and a slow one knows what it has lost', async () => {
+  test('fan-out gives each consumer every item, or counts those that a slow one missed', async () => {
     const { stdout } = await play('fan-out')
     expect(stdout).toEqual([
       'counted 100 frames',

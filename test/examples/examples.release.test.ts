@@ -16,7 +16,7 @@ const runtime = useRuntimeDir()
 expectNothingLeft()
 
 describe('examples with several programs', () => {
-  test('two instances of a web service stand behind one name, and each leaves in order', async () => {
+  test('two instances of a web service share a name, and each shuts down gracefully', async () => {
     const instances = await Promise.all([start('service', {}, ['web']), start('service', {}, ['web'])])
     const urls = await Promise.all(
       instances.map(async (instance) => (await instance.waitForLine('listening on')).replace('listening on ', '')),
@@ -44,7 +44,7 @@ describe('examples with several programs', () => {
     for (const { stderr } of [...instances, cancelled]) expect(stderr).toEqual([])
   })
 
-  test('a counter has one writer at a time, and refuses the one that was stopped and does not know yet', async () => {
+  test('a fenced counter has one writer at a time, and rejects a stale one', async () => {
     const { stdout } = await play('fenced-counter')
     expect(stdout).toEqual([
       'donny writes 1',
@@ -57,13 +57,13 @@ describe('examples with several programs', () => {
     ])
   })
 
-  test('a program that is alone starts a second one and they meet', async () => {
+  test('a lone program starts a second one and calls it', async () => {
     const { stdout } = await play('standalone')
     expect(stdout[0]).toBe('Nobody here yet: I start a host')
     expect(stdout).toContain('Welcome guest, my name is host and I am another program')
   })
 
-  test('a program joins the mesh of one that is running', async () => {
+  test('a program joins the mesh of a running one', async () => {
     const mesh = { cwd: root, env: { GREENROOM_MESH: undefined } }
     await using host = await startProgram('examples/standalone.ts', { ...mesh, args: ['company', 'host'] })
     await host.waitForLine('host is waiting', LIMIT)
@@ -77,9 +77,9 @@ describe('examples with several programs', () => {
 
 describe('the multi-host examples on one machine', () => {
   test('compress a folder correctly when a host is killed', async () => await compressFolder(oneMachine))
-  test('chat', async () => await chat(oneMachine))
+  test('exchange chat messages', async () => await chat(oneMachine))
   test('go on with one instance of a service when the other is killed', async () => await visitGreeters(oneMachine))
-  test('lose no job with the arbiter that hands them out', async () => await queueJobs(oneMachine))
+  test('lose no job when the arbiter is killed', async () => await queueJobs(oneMachine))
 })
 
 describe('the premiere', () => {

@@ -9,7 +9,7 @@ useRuntimeDir()
 expectNothingLeft()
 
 // The only quick test that runs actors in processes.
-test('two actors find each other by name and say hello', async () => {
+test('the first scene: two actors find each other by name and say hello', async () => {
   const { stdout } = await play('scene')
   expect(stdout).toEqual([
     'Alright... Action!',

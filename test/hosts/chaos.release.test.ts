@@ -19,7 +19,7 @@ const RUNS: ChaosOptions[] = [
 describe.skipIf(reason !== undefined)(`chaos on three hosts${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft()
 
-  test('why names the fault for every actor that died of one of 200', { timeout: 600_000 }, async () => {
+  test('every death in a run of 200 faults names its fault as the cause', { timeout: 600_000 }, async () => {
     using machines = startMachines(3)
     const [berlin, paris, rome] = machines.hosts as [Host, Host, Host]
     const up = async (host: Host, name: string, ...more: string[]): Promise<Program> => {

@@ -36,7 +36,7 @@ describe.skipIf(reason !== undefined)(
   () => {
     expectNothingLeft()
 
-    test('--allow-spawn alone lets nobody debug a placed actor or its child, and they run on', async () => {
+    test('--allow-spawn alone refuses to debug a placed actor or its child, and both keep running', async () => {
       using machines = startMachines(2)
       using session = (await startBerlin(machines))('run', '--debug', PROGRAM, 'refused')
       const shown = (await session.see(/director>$/)).replaceAll('\n', '')

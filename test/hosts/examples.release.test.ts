@@ -32,7 +32,7 @@ function stageOn(machines: Machines): Stage {
 }
 
 describe.skipIf(reason !== undefined)(
-  `the examples on hosts of their own${reason === undefined ? '' : `: ${reason}`}`,
+  `the examples on separate hosts${reason === undefined ? '' : `: ${reason}`}`,
   () => {
     expectNothingLeft()
 
@@ -52,7 +52,7 @@ describe.skipIf(reason !== undefined)(
     )
 
     test(
-      'stand behind one name as web services on two hosts, each healthy, until one leaves in order',
+      'serve HTTP under one name from two healthy hosts, until one shuts down gracefully',
       async () => {
         using machines = startMachines(2)
         const stage = stageOn(machines)

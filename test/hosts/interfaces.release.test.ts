@@ -20,7 +20,7 @@ describe.skipIf(reason !== undefined)(
     const runtime = useRuntimeDir()
     expectNothingLeft()
 
-    test('tell all of them, bridges last, and meet although one address leads nowhere and another one to whoever dials', async () => {
+    test('announce every address, bridges last, and connect despite an unreachable address and one that loops back', async () => {
       using network = makeNetwork(2)
       const [one, two] = network.hosts as [Host, Host]
       for (const host of network.hosts) network.addInterface(host, 'docker0', BRIDGE)

@@ -18,7 +18,7 @@ interface Member {
 describe.skipIf(reason !== undefined)(`an invitation${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft(10_000)
 
-  test('joins a host with one line, and one open port, to the mesh of another, and no third one', async () => {
+  test('joins a second host to the mesh through one open port, and cannot be used twice', async () => {
     using machines = startMachines(3)
     const [one, two, three] = machines.hosts as [Host, Host, Host]
     if (whyNoFirewall(one) === undefined) for (const host of [one, two]) openOnly(host, PORT)

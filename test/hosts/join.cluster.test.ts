@@ -8,7 +8,7 @@ import { separateDirectories, shareSecret, startMember } from './support/member.
 const runtime = useRuntimeDir()
 expectNothingLeft()
 
-test('roots without a common directory meet by an address and the secret, and find everybody’s actors', async () => {
+test('roots without a shared directory join by address and secret, and find each other’s actors', async () => {
   const [one, two, three] = separateDirectories(runtime.path, 3) as [string, string, string]
   shareSecret('hosts', [one, two, three], randomBytes(32))
   const first = await startMember({ name: 'first', runtimeDir: one, actors: ['a'] })

@@ -8,7 +8,7 @@ import { separateDirectories, shareSecret, startMember } from './support/member.
 const runtime = useRuntimeDir()
 expectNothingLeft()
 
-test('a root that was named but is not up yet is met when it comes', async () => {
+test('a root connects to a seed that starts later', async () => {
   const [one, two] = separateDirectories(runtime.path, 2) as [string, string]
   shareSecret('hosts', [one, two], randomBytes(32))
   // The system hands out no port in this range, so no other test takes it while the root is down.

@@ -14,12 +14,12 @@ import { type Host, makeNetwork, whyNoNetwork } from './support/network.ts'
 const reason = whyNoNetwork()
 const PORT = 4001
 
-describe.skipIf(reason !== undefined)(`a local network${reason === undefined ? '' : `: ${reason}`}`, () => {
+describe.skipIf(reason !== undefined)(`mDNS${reason === undefined ? '' : `: ${reason}`}`, () => {
   const runtime = useRuntimeDir()
   expectNothingLeft()
 
   // Security: Read, forge or replay mDNS announcements
-  test('lets roots with one secret find each other without an address, and tells outsiders that two machines announce something', async () => {
+  test('connects roots that share a secret, and shows outsiders only opaque announcements', async () => {
     using network = makeNetwork(3, 'switched')
     const [one, two, outside] = network.hosts as [Host, Host, Host]
     const [first, second, third] = network.hosts.map(({ number }) => join(runtime.path, `host${number}`)) as [
@@ -53,7 +53,7 @@ describe.skipIf(reason !== undefined)(`a local network${reason === undefined ? '
     for (const member of [stranger, b, a]) await member.leave()
   }, 90_000)
 
-  test('lets roots find each other when their default route leads elsewhere', async () => {
+  test('connects roots whose default route uses another interface', async () => {
     using network = makeNetwork(2, 'switched')
     const secret = randomBytes(32)
     const members = []
@@ -69,7 +69,7 @@ describe.skipIf(reason !== undefined)(`a local network${reason === undefined ? '
     for (const member of members) await member.leave()
   }, 90_000)
 
-  test('hears nothing of a root that was not told to speak there', async () => {
+  test('is silent unless it is enabled', async () => {
     using network = makeNetwork(3, 'switched')
     const [one, two, outside] = network.hosts as [Host, Host, Host]
     const paths = network.hosts.map(({ number }) => join(runtime.path, `host${number}`))

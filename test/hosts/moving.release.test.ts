@@ -31,7 +31,7 @@ async function expectInvitesTo(member: Member, host: Host): Promise<void> {
   })
 }
 
-describe.skipIf(reason !== undefined)(`an address that changes${reason === undefined ? '' : `: ${reason}`}`, () => {
+describe.skipIf(reason !== undefined)(`an address change${reason === undefined ? '' : `: ${reason}`}`, () => {
   const runtime = useRuntimeDir()
   expectNothingLeft()
 
@@ -42,7 +42,7 @@ describe.skipIf(reason !== undefined)(`an address that changes${reason === undef
     return paths
   }
 
-  test('ends what was under way over it, is told to everybody, and calls go on at the new one', async () => {
+  test('fails calls in flight, reaches every member, and lets new calls use the new address', async () => {
     using network = makeNetwork(3)
     const paths = directories(network.hosts)
     const members: Member[] = []
@@ -89,7 +89,7 @@ describe.skipIf(reason !== undefined)(`an address that changes${reason === undef
     for (const member of [c, b, a]) await member.leave()
   }, 60_000)
 
-  test('while its host is cut off leads to it once that is back', { timeout: 90_000 }, async () => {
+  test('during a partition is picked up after the partition heals', { timeout: 90_000 }, async () => {
     using network = makeNetwork(2)
     const [one, two] = network.hosts as [Host, Host]
     const [first, second] = directories(network.hosts) as [string, string]
@@ -110,7 +110,7 @@ describe.skipIf(reason !== undefined)(`an address that changes${reason === undef
   })
 
   test.each(['a name', 'the name in an invitation'])(
-    'of both ends at once is found again by %s',
+    'at both ends at once is recovered from through %s',
     async (by) => {
       using network = makeNetwork(2)
       const [one, two] = network.hosts as [Host, Host]

@@ -15,12 +15,12 @@ const NAME = 'mesh.internal'
 const PORT = 4001
 
 describe.skipIf(reason !== undefined)(
-  `a name with an address for each host${reason === undefined ? '' : `: ${reason}`}`,
+  `a DNS name with an address for each host${reason === undefined ? '' : `: ${reason}`}`,
   () => {
     const runtime = useRuntimeDir()
     expectNothingLeft()
 
-    test('is asked for again and again: who was cut off meets whoever is there by then, without a restart', async () => {
+    test('is resolved repeatedly, so an isolated root rejoins the current hosts without a restart', async () => {
       using network = makeNetwork(4)
       const [server, one, two, three] = network.hosts as [Host, Host, Host, Host]
       await using names = await startNameServer(server)

@@ -34,12 +34,12 @@ function placesFor(runtimeDir: string, hosts: readonly Host[]) {
   })
 }
 
-describe.skipIf(reason !== undefined)(`hosts behind routers${reason === undefined ? '' : `: ${reason}`}`, () => {
+describe.skipIf(reason !== undefined)(`hosts behind NAT${reason === undefined ? '' : `: ${reason}`}`, () => {
   const runtime = useRuntimeDir()
   expectNothingLeft()
 
   // Security: Use a remote root as a relay uninvited
-  test('are found and called, with their actors, over a member that relays, and by nobody through one that does not', async ({
+  test('and their actors are reachable through a member that relays, but not through one that does not', async ({
     skip,
   }) => {
     using network = makeNetwork(4)
@@ -91,7 +91,7 @@ describe.skipIf(reason !== undefined)(`hosts behind routers${reason === undefine
     for (const member of [c, b, again, a]) await member.leave()
   }, 120_000)
 
-  test('stay at their relay when their routers give each connection another port', async ({ skip }) => {
+  test('stay relayed when their routers map each connection to a new port', async ({ skip }) => {
     using network = makeNetwork(3)
     const [relay, ...routers] = network.hosts as [Host, Host, Host]
     const noFirewall = whyNoFirewall(relay)
@@ -114,7 +114,7 @@ describe.skipIf(reason !== undefined)(`hosts behind routers${reason === undefine
   }, 120_000)
 
   test(
-    "with relay: 'auto' those alone take a place whom the relay cannot connect to, and a port that a router passes on is told to others",
+    'with automatic relaying reserve a slot only when unreachable, and announce a forwarded port',
     { timeout: 120_000 },
     async ({ skip }) => {
       using network = makeNetwork(4)
@@ -149,7 +149,7 @@ describe.skipIf(reason !== undefined)(`hosts behind routers${reason === undefine
   )
 
   for (const startMethod of ['process', 'warm', 'thread'] as const)
-    test(`start actors (${startMethod}), and are known to neighbours, though the address that they announce leads to them from outside alone`, async ({
+    test(`start actors (${startMethod}) and are found locally, although their announced address works only from outside`, async ({
       skip,
     }) => {
       using network = makeNetwork(2)

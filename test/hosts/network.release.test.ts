@@ -21,7 +21,7 @@ async function untilAsleepInHost(pid: number): Promise<void> {
   await eventually('it runs in the host', () => readFileSync(`/proc/${pid}/comm`, 'utf8') === 'sleep\n')
 }
 
-describe.skipIf(reason !== undefined)(`a network of hosts${reason === undefined ? '' : `: ${reason}`}`, () => {
+describe.skipIf(reason !== undefined)(`the test network${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft()
 
   test('lets every host reach every other, and nothing else', () => {
@@ -31,7 +31,7 @@ describe.skipIf(reason !== undefined)(`a network of hosts${reason === undefined 
     expect(knock(network.hosts[0]!, '192.0.2.1')).toBe('ENETUNREACH')
   })
 
-  test('loses what is cut, one way or both, and nothing else', () => {
+  test('drops packets only on the links and in the directions that are cut', () => {
     using network = makeNetwork(3)
     const [a, b, c] = network.hosts as [Host, Host, Host]
     network.cut(a, b)
@@ -52,7 +52,7 @@ describe.skipIf(reason !== undefined)(`a network of hosts${reason === undefined 
     expect([knock(a, b.address), knock(c, a.address)]).toEqual(['ECONNREFUSED', 'ECONNREFUSED'])
   })
 
-  test('has plugs that can be pulled', () => {
+  test('can take a link down and bring it back', () => {
     using network = makeNetwork(2)
     const [a, b] = network.hosts as [Host, Host]
     network.plug(b, 'down')
@@ -62,7 +62,7 @@ describe.skipIf(reason !== undefined)(`a network of hosts${reason === undefined 
     expect(knock(a, b.address)).toBe('ECONNREFUSED')
   })
 
-  test('counts what a host sends and dials', () => {
+  test('counts a host’s sent bytes and dials', () => {
     using network = makeNetwork(2)
     const [a, b] = network.hosts as [Host, Host]
     const before = a.traffic()
@@ -73,7 +73,7 @@ describe.skipIf(reason !== undefined)(`a network of hosts${reason === undefined 
     expect(after.connections).toBe(0)
   })
 
-  test('takes everything with it when it goes', async () => {
+  test('removes its namespaces and processes on disposal', async () => {
     const network = makeNetwork(1)
     expect(namespaces()).toHaveLength(2)
     const [command, ...args] = [...network.hosts[0]!.command, 'sleep', '600']
@@ -86,7 +86,7 @@ describe.skipIf(reason !== undefined)(`a network of hosts${reason === undefined 
     expect(namespaces()).toEqual([])
   })
 
-  test('takes away what a killed run has left, with its processes', async () => {
+  test('cleans up the namespaces and processes of a killed run', async () => {
     const module = new URL('./support/network.ts', import.meta.url).href
     const script = `import { makeNetwork } from '${module}'
       import { spawn } from 'node:child_process'

@@ -29,59 +29,67 @@ async function intrudeFrom(host: Host, on: Host, offer?: Buffer): Promise<string
   return intruder.stdout.map((line) => Buffer.from(line, 'hex').toString('latin1'))
 }
 
-describe.skipIf(reason !== undefined)(`somebody without the secret${reason === undefined ? '' : `: ${reason}`}`, () => {
-  const runtime = useRuntimeDir()
-  expectNothingLeft()
+describe.skipIf(reason !== undefined)(
+  `an outsider without the secret${reason === undefined ? '' : `: ${reason}`}`,
+  () => {
+    const runtime = useRuntimeDir()
+    expectNothingLeft()
 
-  function directories(hosts: readonly Host[]): string[] {
-    const paths = hosts.map(({ number }) => join(runtime.path, `machine${number}`))
-    for (const path of paths) mkdirSync(path, { mode: 0o700 })
-    return paths
-  }
+    function directories(hosts: readonly Host[]): string[] {
+      const paths = hosts.map(({ number }) => join(runtime.path, `machine${number}`))
+      for (const path of paths) mkdirSync(path, { mode: 0o700 })
+      return paths
+    }
 
-  // Security: Probe an open port
-  // Security: Replay a member's secret offer
-  test('learns nothing of an open port; its peer id, and nothing of the mesh, by what a member has offered before', async () => {
-    using network = makeNetwork(3)
-    const [one, two, outside] = network.hosts as [Host, Host, Host]
-    const [first, second] = directories([one, two]) as [string, string]
-    const secret = randomBytes(32)
-    shareSecret('hosts', [first, second], secret)
-    const listen = [`/ip4/0.0.0.0/tcp/${PORT}`]
-    const a = await startMember({ name: 'first', host: one, runtimeDir: first, listen, actors: ['donny'] })
-    const b = await startMember({ name: 'second', host: two, runtimeDir: second, join: a.addresses })
+    // Security: Probe an open port
+    // Security: Replay a member's secret offer
+    test('learns nothing from an open port, and only its peer id by replaying a member’s offer', async () => {
+      using network = makeNetwork(3)
+      const [one, two, outside] = network.hosts as [Host, Host, Host]
+      const [first, second] = directories([one, two]) as [string, string]
+      const secret = randomBytes(32)
+      shareSecret('hosts', [first, second], secret)
+      const listen = [`/ip4/0.0.0.0/tcp/${PORT}`]
+      const a = await startMember({ name: 'first', host: one, runtimeDir: first, listen, actors: ['donny'] })
+      const b = await startMember({ name: 'second', host: two, runtimeDir: second, join: a.addresses })
 
-    const [listed = ''] = await intrudeFrom(outside, one)
-    expect(listed.match(/\/[\w./-]+/g)).toEqual(['/multistream/1.0.0', '/greenroom/noise/1', '/greenroom/door/1'])
+      const [listed = ''] = await intrudeFrom(outside, one)
+      expect(listed.match(/\/[\w./-]+/g)).toEqual(['/multistream/1.0.0', '/greenroom/noise/1', '/greenroom/door/1'])
 
-    const [refused = '', nothing] = await intrudeFrom(outside, one, forgedOffer())
-    expect(refused.match(/\/[\w./-]+/g)).toEqual(['/multistream/1.0.0', '/greenroom/noise/1'])
-    expect(nothing).toBe('')
+      const [refused = '', nothing] = await intrudeFrom(outside, one, forgedOffer())
+      expect(refused.match(/\/[\w./-]+/g)).toEqual(['/multistream/1.0.0', '/greenroom/noise/1'])
+      expect(nothing).toBe('')
 
-    const [received = '', opened = ''] = await intrudeFrom(outside, one, recordedOffer(secret))
-    const key = Buffer.from(opened, 'latin1').subarray(opened.indexOf(ED25519) + ED25519.length)
-    // it has read the right message: the key of the root is in it
-    expect(peerIdFromPublicKey(publicKeyFromRaw(key.subarray(0, 32))).toString()).toBe(a.id)
-    for (const loot of [listed, opened, received]) expect(OF_THE_MESH.exec(loot)?.[0]).toBeUndefined()
-    expect(opened.match(/\/[\w.-]+\/[\d.]+/g)).toEqual(['/yamux/1.0.0'])
-    // after its half of the handshake nothing came any more: the negotiation, and one frame
-    expect(received.length).toBeLessThan(300)
+      const [received = '', opened = ''] = await intrudeFrom(outside, one, recordedOffer(secret))
+      const key = Buffer.from(opened, 'latin1').subarray(opened.indexOf(ED25519) + ED25519.length)
+      // it has read the right message: the key of the root is in it
+      expect(peerIdFromPublicKey(publicKeyFromRaw(key.subarray(0, 32))).toString()).toBe(a.id)
+      for (const loot of [listed, opened, received]) expect(OF_THE_MESH.exec(loot)?.[0]).toBeUndefined()
+      expect(opened.match(/\/[\w.-]+\/[\d.]+/g)).toEqual(['/yamux/1.0.0'])
+      // after its half of the handshake nothing came any more: the negotiation, and one frame
+      expect(received.length).toBeLessThan(300)
 
-    await expectAgreement([a, b], ['donny', 'first', 'second'], 10_000)
-    for (const member of [b, a]) await member.leave()
-  }, 60_000)
+      await expectAgreement([a, b], ['donny', 'first', 'second'], 10_000)
+      for (const member of [b, a]) await member.leave()
+    }, 60_000)
 
-  // Security: Run a mesh of the same name
-  test('is met by nobody as a root of a mesh of the same name, and meets nobody', async () => {
-    using network = makeNetwork(2)
-    const [one, outside] = network.hosts as [Host, Host]
-    const [first, second] = directories(network.hosts) as [string, string]
-    const member = await startMember({ name: 'first', host: one, runtimeDir: first })
-    const { dials } = outside.traffic()
-    const stranger = await startMember({ name: 'stranger', host: outside, runtimeDir: second, join: member.addresses })
-    await eventually('it has knocked', () => outside.traffic().dials > dials)
-    await eventually('it has given up', async () => (await stranger.sight()).arbiter?.id === stranger.id)
-    for (const root of [member, stranger]) expect(namesIn(await root.sight())).toBe(root.name)
-    for (const root of [stranger, member]) await root.leave()
-  }, 60_000)
-})
+    // Security: Run a mesh of the same name
+    test('stays separate when it runs a mesh of the same name', async () => {
+      using network = makeNetwork(2)
+      const [one, outside] = network.hosts as [Host, Host]
+      const [first, second] = directories(network.hosts) as [string, string]
+      const member = await startMember({ name: 'first', host: one, runtimeDir: first })
+      const { dials } = outside.traffic()
+      const stranger = await startMember({
+        name: 'stranger',
+        host: outside,
+        runtimeDir: second,
+        join: member.addresses,
+      })
+      await eventually('it has knocked', () => outside.traffic().dials > dials)
+      await eventually('it has given up', async () => (await stranger.sight()).arbiter?.id === stranger.id)
+      for (const root of [member, stranger]) expect(namesIn(await root.sight())).toBe(root.name)
+      for (const root of [stranger, member]) await root.leave()
+    }, 60_000)
+  },
+)

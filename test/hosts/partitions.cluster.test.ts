@@ -7,22 +7,18 @@ import { APART_MS, expectHealed, startHosts, TEST_MS } from './support/partition
 
 const reason = whyNoNetwork()
 
-describe.skipIf(reason !== undefined)(`hosts${reason === undefined ? '' : `: ${reason}`}`, () => {
+describe.skipIf(reason !== undefined)(`a network partition${reason === undefined ? '' : `: ${reason}`}`, () => {
   const runtime = useRuntimeDir()
   expectNothingLeft()
 
-  test(
-    'have an arbiter in each half when they are cut two from three, and one when they are healed',
-    { timeout: TEST_MS },
-    async () => {
-      await using hosts = await startHosts(5, runtime.path)
-      const { network, members } = hosts
-      network.split(network.hosts.slice(0, 2), network.hosts.slice(2))
-      await Promise.all([
-        expectAgreement(members.slice(0, 2), ['h1', 'h2'], APART_MS),
-        expectAgreement(members.slice(2), ['h3', 'h4', 'h5'], APART_MS),
-      ])
-      await expectHealed(hosts)
-    },
-  )
+  test('of two hosts from three gives each side an arbiter, and healing leaves one', { timeout: TEST_MS }, async () => {
+    await using hosts = await startHosts(5, runtime.path)
+    const { network, members } = hosts
+    network.split(network.hosts.slice(0, 2), network.hosts.slice(2))
+    await Promise.all([
+      expectAgreement(members.slice(0, 2), ['h1', 'h2'], APART_MS),
+      expectAgreement(members.slice(2), ['h3', 'h4', 'h5'], APART_MS),
+    ])
+    await expectHealed(hosts)
+  })
 })

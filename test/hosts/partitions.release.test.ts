@@ -37,12 +37,12 @@ async function strangeSights(
   return strange
 }
 
-describe.skipIf(reason !== undefined)(`hosts${reason === undefined ? '' : `: ${reason}`}`, () => {
+describe.skipIf(reason !== undefined)(`hosts under network faults${reason === undefined ? '' : `: ${reason}`}`, () => {
   const runtime = useRuntimeDir()
   expectNothingLeft()
 
   test(
-    'have an arbiter only where a majority of the declared electors is when they are cut two from three',
+    'with a quorum have an arbiter only on the majority side of a partition',
     async () => {
       await using hosts = await startHosts(5, runtime.path, ['h1', 'h2', 'h3', 'h4', 'h5'])
       const { network, members } = hosts
@@ -63,7 +63,7 @@ describe.skipIf(reason !== undefined)(`hosts${reason === undefined ? '' : `: ${r
   )
 
   test(
-    'go on without one that hears nobody until it hears again',
+    'exclude a host that receives nothing, until it recovers',
     async () => {
       await using hosts = await startHosts(5, runtime.path)
       const { network, members } = hosts
@@ -78,7 +78,7 @@ describe.skipIf(reason !== undefined)(`hosts${reason === undefined ? '' : `: ${r
   )
 
   test(
-    'end calls to a host that is called dead, and keep no connection to it that carries nothing',
+    'fail calls to a host that is declared dead, and close their connections to it',
     async () => {
       await using hosts = await startHosts(3, runtime.path)
       const { network, members } = hosts
@@ -98,7 +98,7 @@ describe.skipIf(reason !== undefined)(`hosts${reason === undefined ? '' : `: ${r
   )
 
   test(
-    'take nobody for dead while two cannot reach each other one way and the others reach both',
+    'declare nobody dead during a one-way cut between two of them',
     async () => {
       await using hosts = await startHosts(5, runtime.path)
       const { network, members, names } = hosts
@@ -110,7 +110,7 @@ describe.skipIf(reason !== undefined)(`hosts${reason === undefined ? '' : `: ${r
   )
 
   test(
-    'know each other all the time while the cable of one is pulled and put back, and know that one in the end',
+    'keep seeing each other while one host’s link flaps, and see that host afterwards',
     async () => {
       await using hosts = await startHosts(5, runtime.path)
       const { network, members, names } = hosts

@@ -17,7 +17,7 @@ const BOUND_MS = lostAfterMs + lostEndMs(1_000)
 describe.skipIf(reason !== undefined)(`actors on other hosts${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft()
 
-  test('end when the link of their owner is lost, and are placed on another host when that of their host is', async () => {
+  test('end when their owner is cut off, and move to another host when their own is cut off', async () => {
     using machines = startMachines(3)
     const [home, alpha, beta] = machines.hosts
     const up = async (host: typeof home, name: string, ...more: string[]): Promise<Program> => {

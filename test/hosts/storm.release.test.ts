@@ -21,7 +21,7 @@ const STARTING = 2
 const ELECTORS = 5
 
 test.each(['elastic', 'quorum'] as const)(
-  `sixteen roots that are killed and frozen at random never show a dead actor for long, and agree in the end: %s, seed ${SEED}`,
+  `sixteen roots under random kills and freezes drop dead actors promptly and converge: %s, seed ${SEED}`,
   async (mode) => {
     const members: Member[] = []
     const random = seeded(SEED)

@@ -10,7 +10,7 @@ function simulate(...args: string[]) {
 }
 
 describe('npm run simulate', () => {
-  test('replays a seed: twice the same trace', () => {
+  test('gives the same trace when it replays a seed', () => {
     const [first, again] = [1, 2].map(() => simulate('--seed', '42', '--json'))
     expect(first?.status).toBe(0)
     const { hash, failed } = JSON.parse(first?.stdout ?? '') as { hash: string; failed: unknown[] }
@@ -18,19 +18,19 @@ describe('npm run simulate', () => {
     expect((JSON.parse(again?.stdout ?? '') as { hash: string }).hash).toBe(hash)
   })
 
-  test('says what it ran', () => {
+  test('prints a summary of the run', () => {
     const { stdout, status } = simulate('--nodes', '20', '--seed', '42', '--fault', 'partition', '--mode', 'safety')
     expect(stdout).toMatch(/^1 seed from 42: 0 broke a law; .* trace [0-9a-f]+-\d+$/m)
     expect(status).toBe(0)
   })
 
-  test('explains itself', () => {
+  test('prints its usage for --help', () => {
     const { stdout, status } = simulate('--help')
     expect(stdout.trim()).toBe(USAGE)
     expect(status).toBe(0)
   })
 
-  test('a wrong argument is an error that says what is right, without a stack', () => {
+  test('reports an invalid argument with the valid range and no stack', () => {
     const { stderr, status } = simulate('--nodes', 'many')
     expect(stderr).toContain("--nodes is a whole number from 1 to 10000, got 'many'")
     expect(stderr).not.toContain('    at ')

@@ -14,7 +14,7 @@ import { runPlan } from './run-plan.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
 describe('the simulator', () => {
-  test('gives the same trace for the same seed, and another for another', () => {
+  test('gives the same trace for the same seed, and a different one for another seed', () => {
     const run = (seed: number) => runPlan(makePlan({ seed }), { keepTrace: 1_000 })
     const [first, again, other] = [run(42), run(42), run(43)]
     expect(again).toEqual(first)
@@ -25,7 +25,7 @@ describe('the simulator', () => {
     expect(runPlan(makePlan({ seed: 5 })).hash).toBe(runPlan(makePlan({ seed: 5 }), { keepTrace: 10 }).hash)
   })
 
-  test('lets events happen in the order of their times, equal ones in the order of asking', () => {
+  test('runs events in time order, and simultaneous ones in scheduling order', () => {
     const clock = new VirtualClock()
     const seen: number[] = []
     for (const at of [30, 10, 20, 10, 5]) clock.at(at, () => seen.push(at * 10 + seen.length))
@@ -34,7 +34,7 @@ describe('the simulator', () => {
     expect(clock.now).toBe(20)
   })
 
-  test('keeps many events in the order of their times', () => {
+  test('keeps thousands of events in time order', () => {
     const clock = new VirtualClock()
     const rng = seeded(3)
     const seen: number[] = []
@@ -74,7 +74,7 @@ const remembered: readonly PlanOptions[] = [
 
 test.each(remembered)('a seed that once broke a law breaks none: $seed', expectNoLawBroken)
 
-describe('seen from outside', () => {
+describe('a simulated mesh', () => {
   const settling = 10_000
 
   /** A mesh at peace: so many roots, each with one child. */
@@ -128,7 +128,7 @@ describe('seen from outside', () => {
     expect(timeUntil(simulation, gone)).toBeLessThan(500)
   })
 
-  test.each([16, 40])('of %i roots, one that gossip does not reach knows within a second who was killed', (roots) => {
+  test.each([16, 40])('of %i roots, one that receives no gossip learns of a kill within a second', (roots) => {
     const simulation = settled(roots)
     const [deaf, ...others] = simulation.roots()
     const victim = others.find(
@@ -157,7 +157,7 @@ describe('seen from outside', () => {
     expect(timeUntil(simulation, known)).toBeLessThan(1_000)
   })
 
-  test('a mesh whose halves have called each other dead finds itself again', () => {
+  test('merges again after its halves declared each other dead', () => {
     const simulation = settled(6)
     const mend = partition(simulation, () => 0.5, 0)
     simulation.clock.runUntil(simulation.now + 3_000)
@@ -181,7 +181,7 @@ describe('seen from outside', () => {
     expect(timeUntil(simulation, () => settledBreaches(simulation).length === 0)).toBeLessThan(20_000)
   })
 
-  test.each([5, 16, 60])('of %i roots, one that hears nobody gives up all others at one moment', (roots) => {
+  test.each([5, 16, 60])('of %i roots, one that receives nothing drops all others at once', (roots) => {
     const simulation = settled(roots)
     const [deaf] = simulation.roots()
     if (deaf === undefined) throw new Error('no root')
@@ -198,7 +198,7 @@ describe('seen from outside', () => {
     expect(others.every(({ core }) => core.registry.rootCount === roots - 1)).toBe(true)
   })
 
-  test('halves that were apart for longer than ends are remembered are whole again, without those that died meanwhile', () => {
+  test('merges after a partition that outlasts tombstones, without reviving dead roots', () => {
     const simulation = settled(10)
     const roots = simulation.roots()
     const left = new Set(roots.slice(0, 5).map(({ place }) => place))
@@ -218,7 +218,7 @@ describe('seen from outside', () => {
     expect(timeUntil(simulation, () => settledBreaches(simulation).length === 0)).toBeLessThan(5_000)
   })
 
-  test('a mesh at peace sends little: probes on the rings, beats to the committee, and a digest now and then', () => {
+  test('sends only probes, committee heartbeats and occasional digests when idle', () => {
     const simulation = settled(12)
     const before = simulation.messages
     simulation.clock.runUntil(simulation.now + 60_000)
@@ -229,7 +229,7 @@ describe('seen from outside', () => {
     )
   })
 
-  test('where one alone takes somebody for dead nobody else does, and it sees its mistake within a second', () => {
+  test('one root’s false death verdict does not spread, and is corrected within a second', () => {
     const simulation = settled(24)
     const [, accused, ...others] = simulation.roots()
     const mistaken = others.find((root) => accused !== undefined && !root.links.has(accused.id))
@@ -251,7 +251,7 @@ describe('seen from outside', () => {
     expect({ seen: seen > 0 && seen < 1_000, hidden }).toEqual({ seen: true, hidden: 0 })
   })
 
-  test('an actor that leaves is gone without a verdict of anybody', () => {
+  test('an actor that leaves is removed without a death verdict', () => {
     const simulation = settled(4)
     const leaver = simulation.roots()[2]
     if (leaver === undefined) throw new Error('no root')

@@ -30,7 +30,7 @@ function invitation(limits: Parameters<typeof newGrant>[2] = {}, addresses: stri
 }
 
 describe('an invitation', () => {
-  test('is one line that says everything again when it is read', () => {
+  test('round-trips through one line of text', () => {
     const made = invitation({ expires: 2_000_000_000_000, uses: 5 })
     const line = encodeInvitation(made)
     expect(line).toMatch(/^greenroom:[\w-]+$/)
@@ -38,7 +38,7 @@ describe('an invitation', () => {
     expect(readInvitation(` ${line}\n`)).toEqual(made)
   })
 
-  test('holds neither the mesh secret nor anything that it could be had from', () => {
+  test('does not reveal the mesh secret', () => {
     const line = Buffer.from(encodeInvitation(invitation()).slice('greenroom:'.length), 'base64url')
     expect(line.includes(secret)).toBe(false)
   })
@@ -53,7 +53,7 @@ describe('an invitation', () => {
     ['something else', () => 'hello', "begin with 'greenroom:'"],
     ['empty', () => 'greenroom:', 'truncated or altered'],
     ['too long', (line: string) => line + 'A'.repeat(MAX_INVITATION_CHARACTERS), 'characters'],
-  ])('that was %s is refused, saying so and nothing of what it holds', (_, spoil, why) => {
+  ])('that was %s is refused with a reason that does not quote it', (_, spoil, why) => {
     const line = encodeInvitation(invitation())
     const read = (): unknown => readInvitation(spoil(line))
     expect(read).toThrow(why)
@@ -82,7 +82,7 @@ describe('an invitation', () => {
 
 describe('a grant', () => {
   // Security: Change its expiry, count or mesh
-  test('is genuine for the members of its mesh alone, as it was made', () => {
+  test('is valid only in its own mesh and unmodified', () => {
     const grant = newGrant(secret, 'studio', { expires: 5, uses: 2 })
     expect(isGenuine(secret, readGrant(decode(encodeGrant(grant))))).toBe(true)
     expect(isGenuine(new Uint8Array(randomBytes(32)), grant)).toBe(false)
@@ -102,7 +102,7 @@ describe('a grant', () => {
     [[]],
     [['../etc', 'a'.repeat(32), null, null, new Uint8Array(32)]],
     [['m', '../..', 1, 1]],
-  ])('is not what %j is', (value) => {
+  ])('cannot be read from %j', (value) => {
     expect(() => readGrant(value)).toThrow('invalid invitation')
   })
 })
@@ -111,19 +111,19 @@ describe('a machine', () => {
   const machine = (mesh = 'studio', its = secret): InvitationIssuer =>
     new InvitationIssuer(mesh, () => its, runtime.path)
 
-  test('lets in any number by an invitation without limits, also one that another machine made', async () => {
+  test('admits any number with an unlimited invitation, even one made on another machine', async () => {
     const grant = newGrant(secret, 'studio', {})
     for (let i = 0; i < 50; i++) expect(await machine().admit(grant, `peer${i}`)).toBeUndefined()
   })
 
-  test('lets in as many as it says when they come one after another', async () => {
+  test('admits sequential requests up to the use limit', async () => {
     const grant = await machine().issue({ uses: 5 })
     for (let peer = 0; peer < 5; peer++) expect(await machine().admit(grant, `peer${peer}`)).toBeUndefined()
     expect(await machine().admit(grant, 'sixth')).toContain('5 times already')
   })
 
   // Security: Use it late or too often
-  test('lets in as many as it says, whoever asks at the same moment, and the same one again', async () => {
+  test('enforces the use limit on concurrent requests, and readmits the same peer', async () => {
     const uses = 3
     const grant = await machine().issue({ uses })
     const ask = async (peer: number): Promise<boolean> => (await machine().admit(grant, `peer${peer}`)) === undefined

@@ -12,7 +12,7 @@ expectNothingLeft()
 
 const newSecret = (): Uint8Array => new Uint8Array(randomBytes(32))
 
-test('who asks for the newest secret hears whether it was refused, nobody has a later one, the door is shut, or nobody is there', async () => {
+test('a request for the newest secret distinguishes refusal, no newer secret, a closed endpoint and no answer', async () => {
   const [former, newest] = [newSecret(), newSecret()]
   const refused = async (): Promise<Uint8Array> => encode(['refused', 'it was not known here']).slice()
   const door = { keys: () => [joinKeyOf(former)], answer: refused }

@@ -54,7 +54,7 @@ const ban = (ledger: Ledger, peer: string, banned = true, who = ada): SignedBan 
   ledger.ban(peer, 'somebody', banned, '', by(who), who, now)
 
 describe('a ban', () => {
-  test('comes to the same whatever the order in which words are heard', () => {
+  test('converges in any order of updates', () => {
     const [one, two] = [fresh(), fresh()]
     const first = ban(one, eve.peerId)
     two.mergeBan(first)
@@ -67,7 +67,7 @@ describe('a ban', () => {
     }
   })
 
-  test('that meets the word that takes it back at the same moment stands', () => {
+  test('wins over an unban with the same timestamp', () => {
     const one = fresh()
     const word = ban(one, eve.peerId)
     const two = fresh()
@@ -81,7 +81,7 @@ describe('a ban', () => {
   })
 
   // Security: Forge a ban's author
-  test('is signed by who says it, for one mesh', () => {
+  test('is signed by its author for one mesh', () => {
     const { bytes, signature } = ban(fresh(), eve.peerId)
     expect(openBan(bytes, signature, mesh).ban).toMatchObject({ peer: eve.peerId, by: { id: ada.peerId } })
     expect(() => openBan(bytes, signature, 'other')).toThrow('for another mesh')
@@ -91,7 +91,7 @@ describe('a ban', () => {
     expect(() => openBan(bytes, new Uint8Array(64), mesh)).toThrow('not signed')
   })
 
-  test('beyond MAX_BANS is not made, and words that took one back make room', async () => {
+  test('above MAX_BANS is refused, and lifted bans make room', async () => {
     const ledger = fresh()
     ban(ledger, bob.peerId, false)
     for (let i = 1; i < MAX_BANS; i++) ban(ledger, (await openIdentity()).peerId)
@@ -102,9 +102,9 @@ describe('a ban', () => {
   }, 60_000)
 })
 
-describe('a change of the secret', () => {
+describe('a secret rotation', () => {
   // Security: Fetch the new secret during the overlap
-  test('is told to those who were known when it was made, and to nobody who comes later with the former secret', () => {
+  test('is shared with members known at the time, but not with later holders of the old secret', () => {
     const ledger = fresh()
     ban(ledger, eve.peerId)
     rotate(ledger, ada, [ada, bob, eve])
@@ -116,7 +116,7 @@ describe('a change of the secret', () => {
     expect(ledger.mayKnow({ id: 'somebody new', hasNewest: true })).toBe(true)
   })
 
-  test('is told by each who had seen somebody before it was made, whoever made it having seen that one or not', () => {
+  test('is shared by any member that saw the peer earlier, even if its author did not', () => {
     const [one, two] = [fresh(), fresh()]
     two.see('early', now - 1)
     two.see('early', now + 5)
@@ -130,7 +130,7 @@ describe('a change of the secret', () => {
     expect(two.mayKnow({ id: 'later', hasNewest: false })).toBe(false)
   })
 
-  test('forgets who was seen since it was made, and not by whoever made it: the next one is not told to it', () => {
+  test('leaves peers first seen after it off the next rotation’s roster', () => {
     const ledger = fresh()
     ledger.see('early', now - 1)
     ledger.see('meanwhile', now + 1)
@@ -140,7 +140,7 @@ describe('a change of the secret', () => {
     expect(roster).not.toContain('meanwhile')
   })
 
-  test('is not told to who came after one heard of it, though the clock of whoever made it was ahead', () => {
+  test('is withheld from later arrivals even if its author’s clock was ahead', () => {
     const ledger = fresh()
     ledger.see('early', now - 1)
     expect(ledger.mergeRotation(rotate(fresh(), ada, [ada, bob], now + 300_000), from(ada, true), now)).toBe('taken')
@@ -149,7 +149,7 @@ describe('a change of the secret', () => {
     expect(ledger.mayKnow({ id: 'late', hasNewest: false })).toBe(false)
   })
 
-  test('is not told to who was banned once, though it was seen before, nor to anybody by who joined after it', () => {
+  test('is withheld from once-banned peers, and is not shared by members that joined after it', () => {
     const ledger = fresh()
     ledger.see(eve.peerId, now - 2)
     ban(ledger, eve.peerId)
@@ -163,7 +163,7 @@ describe('a change of the secret', () => {
     expect(invited.mayKnow({ id: 'early', hasNewest: false })).toBe(false)
   })
 
-  test('lets the former secret open connections for the overlap, and the door for RENEW_MS', () => {
+  test('keeps the old secret valid for connections during the overlap, and for the join endpoint during RENEW_MS', () => {
     const ledger = fresh()
     rotate(ledger, ada, [ada])
     expect(ledger.secrets.map(({ until }) => until)).toEqual([undefined, now + 1_000])
@@ -175,7 +175,7 @@ describe('a change of the secret', () => {
       expect(() => ledger.rotate(overlap, [], by(ada), ada, now)).toThrow('overlap of the old secret must be')
   })
 
-  test('is taken over, once, and comes to the same where several were made', () => {
+  test('is merged once, and concurrent rotations converge', () => {
     const [one, two] = [fresh(), fresh()]
     const first = rotate(one, ada, [ada, bob])
     expect(two.mergeRotation(first, from(ada, true), now)).toBe('taken')
@@ -189,7 +189,7 @@ describe('a change of the secret', () => {
   })
 
   // Security: Rotate with an old secret
-  test('is not taken from who has a former secret alone', () => {
+  test('is refused from a peer that has only an old secret', () => {
     const ledger = fresh()
     const evil = fresh()
     rotate(ledger, ada, [ada, bob])
@@ -202,14 +202,14 @@ describe('a change of the secret', () => {
     expect(ledger.mergeRotation(rotate(fresh(), bob, [ada, bob], now + 8), from(bob, false), now)).toBe('taken')
   })
 
-  test('is not taken from who is banned, nor when it is by one', () => {
+  test('is refused if its sender or author is banned', () => {
     const ledger = fresh()
     ban(ledger, eve.peerId)
     expect(ledger.mergeRotation(rotate(fresh(), eve, [ada]), from(ada, true), now)).toBe('refused')
     expect(ledger.mergeRotation(rotate(fresh(), ada, [ada]), from(eve, true), now)).toBe('refused')
   })
 
-  test('is found by who missed several, at a door that it chose', () => {
+  test('can be fetched from a join endpoint by a member that missed several', () => {
     const ledger = fresh()
     rotate(ledger, ada, [ada, bob])
     const last = rotate(ledger, ada, [ada, bob])
@@ -221,7 +221,7 @@ describe('a change of the secret', () => {
     expect(away.hasHad(new Uint8Array(32))).toBe(false)
   })
 
-  test('is taken by who missed the one before, from who knows the secret that it has', () => {
+  test('is accepted after a missed one if the sender knows the current secret', () => {
     const ledger = fresh()
     rotate(ledger, ada, [ada, bob])
     const last = rotate(ledger, ada, [ada, bob, eve], now + 1)
@@ -238,7 +238,7 @@ describe('a change of the secret', () => {
     expect(other.mergeRotation(rotate(evil, eve, [eve], now + 4), from(ada, true), now)).toBe('refused')
   })
 
-  test('is read as it was signed, and not from a time to come', () => {
+  test('needs a valid signature and a time that is not in the future', () => {
     const { bytes, signature, mac, rotation } = rotate(fresh(), ada, [ada])
     expect(openRotation(bytes, signature, mac, mesh, now).rotation).toEqual(rotation)
     expect(openRotation(bytes, signature, mac, mesh, now - 26 * 3_600_000).rotation).toEqual(rotation)
@@ -260,7 +260,7 @@ describe('a change of the secret', () => {
   })
 })
 
-test('a ledger is kept in a file of this user, and what others wrote meanwhile is not lost', async () => {
+test('a ledger is stored in a private file, and merges concurrent writes', async () => {
   const directory = join(runtime.path, 'kept')
   mkdirSync(directory, { mode: 0o700 })
   const path = join(directory, 'ledger.json')
@@ -283,7 +283,7 @@ test('a ledger is kept in a file of this user, and what others wrote meanwhile i
   expect(read?.secrets).toHaveLength(2)
 })
 
-test('a program that missed many changes takes over what this user has joined by a new invitation meanwhile', async () => {
+test('a program that missed many rotations adopts the secret from this user’s newer invitation', async () => {
   const directory = join(runtime.path, 'joined anew')
   mkdirSync(directory, { mode: 0o700 })
   const path = join(directory, 'ledger.json')
@@ -304,7 +304,7 @@ test('a program that missed many changes takes over what this user has joined by
 })
 
 test.each([[undefined], [[]], [[1, []]], [[null, [[1, 2]]]], [[[1, 2, 3], []]]])(
-  '%j is no news of a ledger',
+  '%j is not a valid ledger update',
   (value) => {
     expect(() => unpackUpdate(value, mesh, now)).toThrow(/./)
     const ledger = fresh()

@@ -175,8 +175,8 @@ function disturb(victim: Victim, random: RandomSource): void {
   }
 }
 
-describe('a core that hears anything in any order', () => {
-  fuzz('throws nothing, stays bounded, raises nobody else, and lets no ended life come back', 200, (random) => {
+describe('a core given arbitrary input in any order', () => {
+  fuzz('never throws, stays bounded, sends only signed records, and revives no ended actor', 200, (random) => {
     const victim = new Victim(random, random.chance(0.2))
     for (let count = 0; count < STEPS; count++) {
       if (random.chance(0.6)) victim.hear()
@@ -198,7 +198,7 @@ describe('a core that hears anything in any order', () => {
 })
 
 describe('two registries', () => {
-  fuzz('that exchange what differs by buckets soon hold the same, whatever each had heard', 1_000, (random) => {
+  fuzz('converge by exchanging the buckets that differ, from any starting state', 1_000, (random) => {
     const [one, other] = [filled(random), filled(random)]
     // what was hidden for want of a parent shows when that has come, and is told in the next round
     for (let round = 0; round < 4 && !sameDigest(one.digest, other.digest); round++) {
@@ -211,7 +211,7 @@ describe('two registries', () => {
 })
 
 describe('a table of buckets', () => {
-  fuzz('bears sums of any length and content', 500, (random) => {
+  fuzz('accepts sums of any length and content', 500, (random) => {
     const buckets = new Buckets()
     const [level, from] = [4 + random.int(8), random.int(SPAN)]
     const difference = differenceOf(buckets.sums(level, from), random.bytes(random.int(300)), level, from)

@@ -45,14 +45,14 @@ function changes(effects: readonly Effect[]): string[] {
 }
 
 describe('a core', () => {
-  test('starts once, and first', () => {
+  test('must be started first, and only once', () => {
     const state = createCore({ profile: profiles.loopback })
     expect(() => step(state, 0, Math.random, { type: 'changed' })).toThrow("first input must be 'start'")
     const core = root()
     expect(() => core.give({ type: 'start', own: known('m') })).toThrow('has already been started')
   })
 
-  test('bears timers that come early, late and out of nowhere', () => {
+  test('tolerates early, late and unknown timers', () => {
     const core = root()
     core.meet('z')
     for (const name of ['batch', 'handDown', 'sync', 'join', 'links', 'election', 'ballot', 'beat', 'lease'] as const) {
@@ -62,7 +62,7 @@ describe('a core', () => {
     expect(core.state.joined).toBe(true)
   })
 
-  test('ignores conversations of those who are no neighbours, and what pretends to be its own', () => {
+  test('ignores stream messages from non-neighbours, and messages in its own name', () => {
     const core = root()
     const { digest } = core.state.registry
     core.hear('stranger', page([recordFact('x')], digest, { answer: true }))
@@ -110,7 +110,7 @@ describe('joining', () => {
     expect(events(core.hear('m', done))).toContainEqual({ type: 'joined', alone: false })
   })
 
-  test('a child that its parent has answered beforehand has joined at once, and says who it is before it asks', () => {
+  test('a child with an initial state from its parent joins at once, and sends its record before it syncs', () => {
     const parent = root()
     parent.meet('z')
     const answer = initialState(parent.state, parent.now)
@@ -126,7 +126,7 @@ describe('joining', () => {
     expect(sent(asked, 'facts')).toEqual([])
   })
 
-  test('more than one message holds is not told beforehand', () => {
+  test('no initial state is given if the registry exceeds one page', () => {
     const parent = root({}, { pageFacts: 3 })
     for (const peerId of ['x', 'y']) parent.meet(peerId)
     expect(subjects(initialState(parent.state, parent.now)!.facts).toSorted()).toEqual(['m', 'x', 'y'])
@@ -157,7 +157,7 @@ describe('syncing', () => {
     expect(answers).toMatchObject([{ message: { facts: [], more: false } }])
   })
 
-  test('another digest is answered with the sums of the own buckets', () => {
+  test('a different digest is answered with bucket sums', () => {
     const core = root()
     core.meet('z')
     expect(sent(core.hear('z', { type: 'sync', digest: other, claim: null }), 'buckets')).toMatchObject([
@@ -165,7 +165,7 @@ describe('syncing', () => {
     ])
   })
 
-  test('sums are answered with what is in the buckets that differ, ends among it', () => {
+  test('bucket sums are answered with the records and tombstones of the differing buckets', () => {
     const core = root()
     core.learn([recordFact('c', { parent: 'b', root: 'm' }), recordFact('b', { parent: 'm' })])
     core.learn(Array.from({ length: 100 }, (_, index) => endFact(`gone${index}`)))
@@ -201,7 +201,7 @@ describe('syncing', () => {
     expect(sameDigest(asking.state.registry.digest, asked.state.registry.digest)).toBe(true)
   })
 
-  test('a digest that differs for longer than gossip takes is pulled for, one that does not is not', () => {
+  test('a digest mismatch triggers a pull only if it outlasts gossip', () => {
     const core = root()
     core.meet('z')
     const see = (digest: Digest) => {
@@ -220,7 +220,7 @@ describe('syncing', () => {
     expect(see(other)).toBe(0)
   })
 
-  test('digests that go on changing are pulled for after a while', () => {
+  test('constantly changing digests trigger a pull eventually', () => {
     const core = root()
     core.meet('z')
     let pulled = 0
@@ -233,7 +233,7 @@ describe('syncing', () => {
     expect(pulled).toBe(1)
   })
 
-  test('nobody is fed faster than its rate: it is told to ask later', () => {
+  test('a neighbour above its sync rate is told to retry later', () => {
     const core = root({}, { neighbourBytes: 100 })
     core.meet('z')
     const ask = () => sent(core.hear('z', empty), 'state').map(({ message }) => message.until)
@@ -244,7 +244,7 @@ describe('syncing', () => {
     expect(ask()).toEqual([SPAN])
   })
 
-  test('who joins and is told to ask later asks another one at once', () => {
+  test('a joining root that is told to retry asks another neighbour at once', () => {
     const core = new CoreHarness(record('m'))
     core.start(true)
     core.learn([recordFact('a'), recordFact('b')])
@@ -274,7 +274,7 @@ describe('syncing', () => {
     expect(asking.state.pulls.size).toBe(0)
   })
 
-  test('what the other does not have is given back', () => {
+  test('facts that the other side lacks are sent back', () => {
     const core = root()
     core.meet('z')
     core.learn([recordFact('y')])
@@ -298,7 +298,7 @@ describe('syncing', () => {
     expect(core.state.pulls.size).toBe(0)
   })
 
-  test('what differs for good is asked for less and less often', () => {
+  test('pulls back off while a mismatch persists', () => {
     const core = root()
     core.meet('z')
     let asked = 0
@@ -312,7 +312,7 @@ describe('syncing', () => {
     expect(asked).toBeLessThan(12)
   })
 
-  test('who shows what is hidden here is given the later record', () => {
+  test('a neighbour that still shows a hidden actor is sent the later record', () => {
     const core = root()
     core.learn([recordFact('z'), recordFact('x', { parent: 'gone', root: 'gone', seq: 7 })])
     core.give({ type: 'connected', peerId: 'z' })
@@ -321,7 +321,7 @@ describe('syncing', () => {
     expect(reply?.message.facts).toContainEqual(recordFact('x', { parent: 'gone', root: 'gone', seq: 7 }))
   })
 
-  test('of two that ask each other at once one answers', () => {
+  test('only one side answers when two pull at once', () => {
     const core = root()
     const answers: Record<string, number> = {}
     for (const peerId of ['a', 'z']) {
@@ -344,7 +344,7 @@ describe('syncing', () => {
     expect(published(core.pass(2 * batch))).toEqual([])
   })
 
-  test('goes on with a random neighbour for ever', () => {
+  test('periodic syncs pick random neighbours', () => {
     const core = root()
     core.meet('y')
     core.meet('z')
@@ -353,7 +353,7 @@ describe('syncing', () => {
   })
 })
 
-describe('telling others', () => {
+describe('dissemination', () => {
   test('changes are gathered and published together', () => {
     const core = root()
     core.meet('z')
@@ -373,7 +373,7 @@ describe('telling others', () => {
     expect(published(core.pass(10 * batch))).toEqual([])
   })
 
-  test('what a child tells on its stream goes to everybody, what a root tells there to the children', () => {
+  test('a child’s facts are gossiped, and a root’s streamed facts go only to the children', () => {
     const core = root()
     core.meet('z')
     core.meet('k', { parent: 'm' })
@@ -386,7 +386,7 @@ describe('telling others', () => {
     expect(sent(told, 'facts').map(({ to, message }) => [to, subjects(message.facts)])).toEqual([['k', ['y']]])
   })
 
-  test('below a root nobody gossips: an actor tells its parent at once, and hands down what that one tells', () => {
+  test('a child does not gossip: it reports to its parent at once, and forwards its parent’s facts', () => {
     const core = new CoreHarness(record('k', { parent: 'm', root: 'm' }))
     core.start(true)
     core.meet('m')
@@ -404,7 +404,7 @@ describe('telling others', () => {
     expect(sent(core.pass(0), 'facts').map(({ to }) => to)).toContain('m')
   })
 
-  test('a root hands down what it hears sooner than it gossips what it knows', () => {
+  test('a root forwards facts to its children sooner than it gossips', () => {
     const core = root()
     core.meet('z')
     core.meet('k', { parent: 'm' })
@@ -417,7 +417,7 @@ describe('telling others', () => {
     expect(subjects(published(core.pass(batch)))).toEqual(['m'])
   })
 
-  test('with nobody to hear it nothing is published, and nothing piles up', () => {
+  test('without listeners nothing is published or queued', () => {
     const core = root()
     for (let index = 0; index < 50; index++) core.give({ type: 'changed' })
     expect(published(core.pass(batch))).toEqual([])
@@ -437,7 +437,7 @@ describe('telling others', () => {
     expect(core.state.counters.dropped).toBe(7)
   })
 
-  test('a change of the own content is a new seq', () => {
+  test('a change to the own record raises seq', () => {
     const core = root()
     core.meet('z')
     core.pass(batch)
@@ -447,7 +447,7 @@ describe('telling others', () => {
 })
 
 describe('the end of an actor', () => {
-  test('a child that exited is gone everywhere, with whoever stands below it', () => {
+  test('an exited child is removed everywhere, with its descendants', () => {
     const core = root()
     core.meet('z')
     core.meet('k', { parent: 'm' })
@@ -473,7 +473,7 @@ describe('the end of an actor', () => {
     expect(published(core.pass(2 * batch))).not.toContainEqual(endFact('y', { by: 'm' }))
   })
 
-  test('a failed lookup of a root is verified: refused dials are its death, a failed one an accusation', () => {
+  test('a failed lookup of a root is verified by dialling: refusals mean death, a failure suspicion', () => {
     const refusing = root()
     refusing.learn([recordFact('a')])
     expect(dialled(refusing.give({ type: 'lookupFailed', peerId: 'a' }))).toEqual(['a'])
@@ -509,7 +509,7 @@ describe('the end of an actor', () => {
     expect([...core.state.exited]).toEqual(['k7', 'k8', 'k9'])
   })
 
-  test('the last word of a leaving actor goes to every neighbour before it is over', () => {
+  test('a leaving actor sends its final record to every neighbour first', () => {
     const core = root()
     core.meet('y')
     core.meet('z')
@@ -556,7 +556,7 @@ describe('clocks that are hours off', () => {
     return { parent, child, exchange }
   }
 
-  test('an identity whose last life began hours ahead is outbid, and its children follow', () => {
+  test('an identity whose last incarnation is hours ahead takes a higher one, and its children follow', () => {
     const { parent, child, exchange } = family()
     exchange({ down: parent.learn([recordFact('m', { inc: 1_000 + hours })], 'z') })
     expect(parent.state.own?.record.inc).toBe(1_001 + hours)
@@ -567,7 +567,7 @@ describe('clocks that are hours off', () => {
     }
   })
 
-  test('the child of a former life does not follow the next one', () => {
+  test('a child of a former incarnation does not follow the next one', () => {
     const { child } = family()
     child.give({ type: 'disconnected', peerId: 'm' })
     child.give({ type: 'connected', peerId: 'm' })
@@ -576,7 +576,7 @@ describe('clocks that are hours off', () => {
     expect(child.state.registry.get('k')).toBeUndefined()
   })
 
-  test('ages travel and clocks do not: an end is remembered for one TTL wherever it goes', () => {
+  test('a tombstone lasts one TTL everywhere, because ages are sent instead of times', () => {
     const far = root()
     const near = root()
     // two machines whose monotonic clocks have nothing to do with each other
@@ -619,7 +619,7 @@ describe('accusations', () => {
     expect(core.state.counters.incredible).toBe(3)
   })
 
-  test('of a life that is over, and records of before, are counted and change nothing', () => {
+  test('of an ended incarnation, and outdated records, are counted and ignored', () => {
     const core = root()
     core.meet('z', { inc: 5, seq: 3 })
     core.learn([recordFact('z', { inc: 5, seq: 2 }), recordFact('z', { inc: 4 }), endFact('z', { inc: 4 })])
@@ -653,7 +653,7 @@ describe('accusations', () => {
     expect(published(core.pass(batch))).toMatchObject([{ known: { record: { inc: 1, rev: 5 } } }])
   })
 
-  test('one that was refuted before is answered with the refutation', () => {
+  test('that were already refuted are answered with the refutation', () => {
     const core = root({ rev: 3 })
     core.meet('z')
     const effects = core.learn([endFact('m', { rev: 2 })], 'z', 'stream')
@@ -662,7 +662,7 @@ describe('accusations', () => {
   })
 
   test.each(['stream', 'gossip'] as const)(
-    'a record of one who is called dead, by %s, makes no further noise',
+    'a record of an actor declared dead, received by %s, triggers no messages',
     (via) => {
       const core = root()
       core.meet('z')
@@ -674,7 +674,7 @@ describe('accusations', () => {
     },
   )
 
-  test('a neighbour that is called dead hears it at once', () => {
+  test('a neighbour that is declared dead is told at once', () => {
     const core = root()
     core.meet('y')
     const effects = core.learn([endFact('y')])
@@ -689,7 +689,7 @@ describe('accusations', () => {
     expect(sent(effects, 'facts')).toMatchObject([{ message: { facts: [{ known: { record: { rev: 2 } } }] } }])
   })
 
-  test('an earlier life of the own peer id is outbid, another process with the same key only a few times', () => {
+  test('an earlier incarnation of the own peer id is outbid, but a live process with the same key only a few times', () => {
     const core = root()
     core.learn([recordFact('m', { inc: 7 })])
     expect(core.state.own?.record.inc).toBe(8)

@@ -65,14 +65,14 @@ describe('two parts of an elastic mesh', () => {
     return { simulation, small, large, mend }
   }
 
-  test('each have an arbiter, and the one of the smaller part says that it is provisional, to all who see it', () => {
+  test('each have an arbiter, and the smaller part’s is marked provisional', () => {
     const { small, large } = parted(true)
     expect(small.map(({ core }) => saysProvisional(core))).toEqual(small.map(() => true))
     expect(large.map(({ core }) => saysProvisional(core))).toEqual(large.map(() => false))
   })
 
   test.each([true, false])(
-    'have the arbiter of the larger part when they meet, at a term above both (arbiter in the smaller: %s)',
+    'keep the larger part’s arbiter on merging, at a term above both (arbiter in the smaller: %s)',
     (withArbiter) => {
       const { simulation, small, large, mend } = parted(withArbiter)
       // the smaller part has seen more elections
@@ -103,7 +103,7 @@ describe('two parts of an elastic mesh', () => {
   )
 })
 
-describe('a few of many that were cut off until they had given all others up', () => {
+describe('a few roots that were cut off until they declared all others dead', () => {
   /** How often anybody refuted that it is dead, from the mending until all show all; `join` adds to the few. */
   function refutedAfter(few: number, join: (simulation: Simulation, one: SimulatedActor) => void = () => {}): number {
     const simulation = settled(40)
@@ -123,7 +123,7 @@ describe('a few of many that were cut off until they had given all others up', (
     return refuted() - before
   }
 
-  test.each([1, 3])('take that back when they are back: none of the others has to refute it (%i of 40)', (few) => {
+  test.each([1, 3])('retract their verdicts on return, so the others need not refute them (%i of 40)', (few) => {
     expect(refutedAfter(few)).toBeLessThanOrEqual(few)
   })
 
@@ -187,7 +187,7 @@ describe('a new arbiter is known everywhere', () => {
 })
 
 describe('an arbiter that wakes up', () => {
-  test('after more than its lease is out of office before it does anything else', () => {
+  test('after its lease steps down before doing anything else', () => {
     const simulation = settled(5)
     const ruler = rulerOf(simulation)
     const { lease } = simulation.profile

@@ -68,7 +68,7 @@ class Root implements AsyncDisposable {
 }
 
 // Security: Stay after joining just before a rotation
-test('who joined before a change of the secret, unseen by whoever made it, is told by who had seen it', async () => {
+test('a member that joined before a rotation, unseen by its author, gets the secret from a root that saw it', async () => {
   await using ada = await Root.start()
   await using bob = await Root.start()
   await using newcomer = await Root.start()
@@ -88,7 +88,7 @@ test('who joined before a change of the secret, unseen by whoever made it, is to
   expect(newcomer.withheld).toEqual([1])
 })
 
-test('who comes with the former secret after a change of it is told by nobody, hears so, and is not told the next one either', async () => {
+test('a peer that arrives with the old secret after a rotation is refused the new one and the next, and is told so', async () => {
   await using ada = await Root.start()
   await using bob = await Root.start()
   await using late = await Root.start()

@@ -67,7 +67,7 @@ class Family {
 
 const names = Array.from({ length: 12 }, (_, index) => `c${index}`)
 
-test('children that were answered beforehand hear soon what has changed since then, however many start at once', () => {
+test('children with an initial state soon learn of later changes, however many start at once', () => {
   const family = new Family()
   family.parent.learn([recordFact('gone')])
   const answer = initialState(family.parent.state, family.parent.now)

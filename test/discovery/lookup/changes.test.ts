@@ -89,7 +89,7 @@ test('a watcher ends with its source', async () => {
   expect(subscribed()).toBe(0)
 })
 
-test('what is there at first comes first, however much it is, and does not count as waiting', async () => {
+test('initial items come first, and do not count against the backlog limit', async () => {
   const present = Array.from({ length: MAX_WAITING_CHANGES + 1 }, (_, i) => i)
   const changes = changesOf<number>(new CancelScope(), (push) => {
     push(-1)
@@ -103,7 +103,7 @@ test('what is there at first comes first, however much it is, and does not count
   expect(seen).toEqual([...present, -1])
 })
 
-test('a source that fails ends its watcher after what it gave before', async () => {
+test('a failing source delivers its earlier changes, then the error', async () => {
   const changes = changesOf<number>(new CancelScope(), (push, fail) => {
     push(1)
     fail(new Error('broken'))

@@ -67,7 +67,7 @@ test('a broadcast has the types of its function', () => {
   expect(nursery).toBeUndefined()
 })
 
-test('what is said of an actor is checked where it is started', () => {
+test('an actor’s metadata is type-checked at its start', () => {
   if (never()) {
     void nursery.startActor('a', { tags: ['x'], groups: ['g'], version: '1' })
     void nursery.runInActor({ name: 'a', tags: ['x'] }, add, 1, 2)

@@ -3,7 +3,7 @@ import type { Discovery } from '../../../discovery/shell/discovery.ts'
 import type { Observation } from '../../../discovery/shell/observation.ts'
 import { keepRecentEvents, MAX_KEPT_NEWS } from '../../../discovery/lookup/recent-events.ts'
 
-test('a root remembers the latest of what concerns the whole mesh, and not what concerns its links', () => {
+test('a root keeps recent mesh-wide events, but not events of its own links', () => {
   let tell: (observed: Observation) => void = () => {}
   const registry = { stored: () => undefined }
   const discovery = { state: { registry }, onEvent: (listener: typeof tell) => (tell = listener) }

@@ -24,7 +24,7 @@ const messages = (registry: Registry, ownRoot: string): [string, number][] =>
     actors.length,
   ])
 
-test('a tree with several actors takes one message to its root, whoever else is called', () => {
+test('a broadcast sends one message to the root of each tree with several actors', () => {
   expect(messages(mesh({ a: 8, b: 8, c: 0 }), 'c')).toEqual([
     ['a', 8],
     ['b', 8],
@@ -43,7 +43,7 @@ test('the only actor of a tree, and those of the own tree, are called directly',
   expect(messages(mesh({ a: 1, b: 2, c: 2 }), 'b')).toHaveLength(4)
 })
 
-test('a tree with more actors than a relay is for takes several messages', () => {
+test('a tree above MAX_RELAY_TARGETS actors takes several messages', () => {
   expect(messages(mesh({ a: 2 * MAX_RELAY_TARGETS + 1 }), 'b')).toEqual([
     ['a', MAX_RELAY_TARGETS],
     ['a', MAX_RELAY_TARGETS],

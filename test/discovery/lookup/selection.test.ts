@@ -24,12 +24,12 @@ const registry = registryOf(
 const found = (nameOrOptions?: string | FindOptions, options?: FindOptions): string[] =>
   select(registry, selectionOf(nameOrOptions, options)).map(({ peerId }) => peerId)
 
-describe('a look-up gives', () => {
-  test('all actors that can be called, the oldest first, without anything to select by', () => {
+describe('a lookup returns', () => {
+  test('all callable actors, oldest first, when there is no filter', () => {
     expect(found()).toEqual(['root', 'c', 'other', 'a', 'b'])
   })
 
-  test('those of a name, the oldest first, the lower id of two that are as old', () => {
+  test('the actors of a name, oldest first, with ties broken by id', () => {
     expect(found('twin')).toEqual(['c', 'a', 'b'])
   })
 
@@ -56,7 +56,7 @@ describe('a look-up gives', () => {
   })
 })
 
-describe('what cannot be used is refused with its path', () => {
+describe('an invalid selection is refused with its path', () => {
   const bad: [string, unknown, string][] = [
     ['options without a condition', {}, "a look-up takes a name, or options with 'where', got {}"],
     ['another option', { where: {}, limit: 3 }, "'limit' is not an option of a look-up"],
@@ -81,11 +81,11 @@ describe('what cannot be used is refused with its path', () => {
   })
 })
 
-test('nothing is no name', () => {
+test('null is refused as a name', () => {
   expect(() => selectionOf(null as never)).toThrow("an actor's name must be a string of 1 to 256 bytes, got null")
 })
 
-test('the words for a selection stay short', () => {
+test('a selection’s description stays short', () => {
   const { description: words } = selectionOf('twin', {
     where: { tags: Array.from({ length: 32 }, (_, i) => `${i}`.repeat(60)) },
   })
@@ -93,7 +93,7 @@ test('the words for a selection stay short', () => {
   expect(words.length).toBeLessThan(200)
 })
 
-test('a group is looked up without a look at all actors, and follows what its members say', () => {
+test('a group lookup uses an index that follows membership changes', () => {
   const changing = registryOf(['a', { meta: { groups: ['x'] } }], ['b', { meta: { groups: ['x', 'y'] } }])
   const members = (group: string): string[] => changing.members(group).map(({ peerId }) => peerId)
   expect([members('x'), members('y'), members('z')]).toEqual([['a', 'b'], ['b'], []])

@@ -16,7 +16,7 @@ const request: SnapshotRequest = {
   after: undefined,
 }
 
-test('it tells of members, arbiter, neighbours and counters as plain data', () => {
+test('a snapshot has members, arbiter, neighbours and counters as plain data', () => {
   const core = new CoreHarness(record('me', { inc: 5, name: 'me' }))
   core.start()
   core.meet('b', { inc: 7, name: 'bee', meta: { tags: ['gpu'], groups: ['all'], version: '1.2' } })
@@ -48,7 +48,7 @@ test('it tells of members, arbiter, neighbours and counters as plain data', () =
   expect(JSON.parse(JSON.stringify(snapshot))).toEqual(snapshot)
 })
 
-test('it tells of the arbiter, of itself too', () => {
+test('a snapshot names the arbiter, even when that is this root', () => {
   const core = new CoreHarness(record('me', { inc: 5, name: 'me' }))
   core.start()
   core.pass(1_000)
@@ -58,7 +58,7 @@ test('it tells of the arbiter, of itself too', () => {
   expect(election).toMatchObject({ role: 'arbiter', committee: ['me'] })
 })
 
-test('it tells who suspects whom, until that is refuted', () => {
+test('a snapshot lists suspicions until they are refuted', () => {
   const core = new CoreHarness(record('me', { inc: 5, name: 'me' }))
   core.start()
   for (const id of ['b', 'c', 'd']) core.meet(id, { inc: 7, name: `name of ${id}` })
@@ -83,7 +83,7 @@ test('the latest ends come first, and no more than 100 of them', () => {
   expect(ended.map(({ id }) => id)).toEqual(Array.from({ length: 100 }, (_, i) => `r${149 - i}`))
 })
 
-test('actors that know the same have the same digest, others another', () => {
+test('digests are equal exactly when registries are', () => {
   const digestOf = (...ids: string[]): string => {
     const state = createCore({ profile: profiles.loopback })
     for (const id of ids) state.registry.mergeRecord(known(id), 0)
@@ -118,11 +118,11 @@ describe('in a mesh of 10,000', () => {
     expect(all).toHaveLength(10_000)
   })
 
-  test('a page of none counts everybody', () => {
+  test('an empty page still has the totals', () => {
     expect(page(0, null)).toMatchObject({ members: [], counts: { actors: 10_000, roots: 10_000 } })
   })
 
-  test('a page is read while nobody notices', () => {
+  test('a page is read within 30 ms', () => {
     const times = Array.from({ length: 9 }, () => {
       const began = performance.now()
       page(1_000, null)

@@ -3,8 +3,8 @@ import { checkMetadata, type Metadata, type MetadataOptions } from '../../../dis
 import { OwnMetadata } from '../../../discovery/shell/own-metadata.ts'
 import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
 
-describe('what an actor says of itself', () => {
-  test('is put in order, each word once, and what was left out stays so', () => {
+describe('actor metadata', () => {
+  test('is sorted and deduplicated, and omitted fields stay absent', () => {
     expect(checkMetadata({ tags: ['b', 'a', 'b'], groups: ['y', 'x'], version: '1.2' })).toEqual({
       tags: ['a', 'b'],
       groups: ['x', 'y'],
@@ -41,7 +41,7 @@ function linked(initial: Metadata = {}, check: (next: Metadata) => void = () => 
 }
 
 describe('while the actor runs', () => {
-  test('tags that change are signed anew, those that stay are not', () => {
+  test('the record is signed again only when tags change', () => {
     const { own, signed } = linked({ tags: ['a'], version: '1' })
     own.setTags(['a'])
     own.setTags(['c', 'b'])
@@ -49,7 +49,7 @@ describe('while the actor runs', () => {
     expect(signed).toEqual([{ tags: ['b', 'c'], version: '1' }])
   })
 
-  test('bad tags, and those that do not fit, change nothing', () => {
+  test('invalid or oversized tags change nothing', () => {
     const { own, signed } = linked({ tags: ['a'] }, () => {
       throw new Error('too large')
     })
@@ -78,7 +78,7 @@ describe('while the actor runs', () => {
     expect(own.value.groups).toEqual(['x'])
   })
 
-  test('it is in 16 groups at most, and another one when it has left one', () => {
+  test('it is in at most 16 groups, and leaving one makes room', () => {
     const { own } = linked({ groups: Array.from({ length: 15 }, (_, i) => `g${i}`) })
     const leave = own.join('last')
     expect(() => own.join('more')).toThrow(LimitExceeded)

@@ -12,7 +12,7 @@ describe.each(Object.values(profiles))('the times of $name', (profile) => {
 
   test('joining is tried more than once', () => expect(profile.joinWait).toBeGreaterThan(2 * profile.joinRetry))
 
-  test('what is hidden or ended is remembered for many syncs', () => {
+  test('hidden records and tombstones outlast many syncs', () => {
     expect(profile.hiddenTtl).toBeGreaterThan(5 * profile.sync)
     expect(profile.tombstoneTtl).toBeGreaterThan(profile.hiddenTtl)
     expect(profile.lostTtl).toBeGreaterThan(profile.tombstoneTtl)

@@ -77,12 +77,12 @@ describe('a signed record', () => {
     expect(() => openRecord({ bytes: nested, signature: new Uint8Array(64) }, 'demo')).toThrow(BadRecord)
   })
 
-  test('with metadata of a later version opens without that part', async () => {
+  test('ignores unknown metadata from a later version', async () => {
     const signed = await forge((fields) => (fields[13] as unknown[]).push(['colour', 3]))
     expect(openRecord(signed, 'demo')).toEqual(root)
   })
 
-  test('without metadata says nothing of it', () => {
+  test('without metadata opens with empty metadata', () => {
     expect(openRecord(signRecord({ ...root, meta: {} }, key), 'demo').meta).toEqual({})
   })
 
@@ -97,7 +97,7 @@ describe('a signed record', () => {
     )
   })
 
-  test('that is known byte by byte is not verified again, and any other is', () => {
+  test('skips verification only if it is byte-identical to a known one', () => {
     const signed = signRecord(root, key)
     const wrong = { ...signed, signature: new Uint8Array(64) }
     expect(openRecord(wrong, 'demo', () => wrong).name).toBe('donny')
@@ -158,7 +158,7 @@ describe('every field is checked', () => {
     expect(() => signRecord({ ...root, modules }, key)).toThrow('more than 8192')
   })
 
-  test('a record as large as it may be stays within its bound', async () => {
+  test('a record with maximal fields fits the size limit', async () => {
     const fresh = await generateKeyPair('Ed25519')
     const id = peerIdFromPrivateKey(fresh).toString()
     const largest: ActorRecord = {

@@ -65,7 +65,7 @@ async function modeOf(...path: string[]): Promise<string> {
 const user = `greenroom-${process.getuid?.() ?? 'user'}`
 
 describe('the directory', () => {
-  test('and all that is in it can be entered by its user alone', async () => {
+  test('and its contents are private to the user', async () => {
     const rendezvous = await open()
     await rendezvous.announce(announcement('a'))
     await rendezvous.keyFor('donny').store(new Uint8Array(8))
@@ -80,7 +80,7 @@ describe('the directory', () => {
   })
 
   // Security: Read or plant files
-  test('is refused when others can get at it', async () => {
+  test('is refused when other users can access it', async () => {
     await mkdir(join(runtimeDir, user))
     await chmod(join(runtimeDir, user), 0o755)
     await expect(open()).rejects.toMatchObject({
@@ -129,7 +129,7 @@ describe('the secret', () => {
     expect(one.secret.some((byte) => byte !== 0)).toBe(true)
   })
 
-  test('is the same for processes that start at the same moment, and each sees another or is seen', async () => {
+  test('is shared by processes that start at once, and of any two at least one sees the other', async () => {
     const programs = Array.from({ length: 5 }, (_, index) => startProgram(`p${index}`))
     const saw = await Promise.all(programs.map((program) => program.saw))
     expect(new Set(saw.map(({ secret }) => secret)).size).toBe(1)
@@ -169,7 +169,7 @@ describe('entries', () => {
     expect(await (await open()).entries()).toEqual([])
   })
 
-  test('of a program that was killed are removed by whoever finds them, with what it left half written', async () => {
+  test('of a killed program are removed by any reader, with its partial files', async () => {
     const program = startProgram('victim')
     await program.saw
     const rendezvous = await open()
@@ -229,7 +229,7 @@ describe('entries', () => {
     expect(await readdir(join(one.directory, 'roots'))).toEqual(['a.json'])
   })
 
-  test('cannot be made of what is no entry', async () => {
+  test('cannot be made from an invalid announcement', async () => {
     const rendezvous = await open()
     await expect(rendezvous.announce({ ...announcement('a'), peerId: '../a' })).rejects.toMatchObject({
       code: 'INVALID_ARGUMENT',
@@ -255,7 +255,7 @@ describe('entries', () => {
 })
 
 describe('forgetting', () => {
-  test('removes the entry as it was seen, and no other', async () => {
+  test('removes an entry only if it is unchanged since it was read', async () => {
     const [one, two] = [await open(), await open()]
     await one.announce(announcement('a'))
     await two.forget('a')
@@ -279,7 +279,7 @@ describe('forgetting', () => {
 })
 
 describe('watching', () => {
-  test('tells who is there at once, and every change after that', async () => {
+  test('reports the current entries at once, then every change', async () => {
     const [one, two] = [await open('demo', 60_000), await open()]
     const seen: string[] = []
     one.watch((entries) => seen.push(entries.map(({ peerId }) => peerId).join()))
@@ -290,7 +290,7 @@ describe('watching', () => {
     await expect.poll(() => seen, patience).toEqual(['', 'b', ''])
   })
 
-  test('notices a program that was killed, which no file tells of', async () => {
+  test('notices a killed program although no file changes', async () => {
     const program = startProgram('victim')
     await program.saw
     const rendezvous = await open()
@@ -314,8 +314,8 @@ describe('watching', () => {
   })
 })
 
-describe('kept keys', () => {
-  test('are there again for the same name, the first one stored', async () => {
+describe('stored keys', () => {
+  test('keep the first key stored under a name', async () => {
     const [one, two] = [await open(), await open()]
     expect(await one.keyFor('donny').load()).toBeUndefined()
     expect(await one.keyFor('donny').store(Uint8Array.of(1, 2))).toEqual(Uint8Array.of(1, 2))

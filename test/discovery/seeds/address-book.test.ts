@@ -44,7 +44,7 @@ async function open(
 
 const idsIn = (path: string): string[] => (JSON.parse(readFileSync(path, 'utf8')) as Root[]).map(({ peerId }) => peerId)
 
-test(`the longest-lived root of each machine is kept first, then others, ${MAX_KEPT_ROOTS} in all; none of this machine, and none that is banned`, async () => {
+test(`keeps ${MAX_KEPT_ROOTS} roots, each machine’s oldest first, and no local or banned ones`, async () => {
   const [old, young] = [rootAt('192.0.2.1', 1), rootAt('192.0.2.1', 5)]
   const here = rootAt('192.0.2.9', 2)
   const shunned = rootAt('192.0.2.8', 3)
@@ -66,7 +66,7 @@ test(`the longest-lived root of each machine is kept first, then others, ${MAX_K
   expect(idsIn(alone.path)).toHaveLength(MAX_KEPT_ROOTS)
 })
 
-test('what cannot be read is written anew', async () => {
+test('an unreadable address book is rewritten', async () => {
   const restore = redirectLogs(() => {})
   try {
     for (const text of ['{', '"text"', '[1, null, {}]', '['.padEnd(MAX_ADDRESS_BOOK_BYTES + 1, ' ')]) {

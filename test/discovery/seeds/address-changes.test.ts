@@ -58,7 +58,7 @@ function machine(...ips: readonly string[]) {
   }
 }
 
-test('one address in place of another is told at the next look, and what was connected from the former one ends', () => {
+test('a replaced address is announced at the next poll, and its connections are closed', () => {
   const { changes, told, stranded, become } = machine('192.0.2.1')
   become('192.0.2.2')
   expect(told).toEqual([[at('192.0.2.2')]])
@@ -68,7 +68,7 @@ test('one address in place of another is told at the next look, and what was con
   changes.close()
 })
 
-test('an address that is back after one look has never been away, and is gone after two', () => {
+test('an address counts as gone only after two polls without it', () => {
   const { changes, told, stranded, become } = machine('192.0.2.1', '192.0.2.9')
   become('192.0.2.9')
   become('192.0.2.1', '192.0.2.9')
@@ -80,7 +80,7 @@ test('an address that is back after one look has never been away, and is gone af
   changes.close()
 })
 
-test('connections to a peer end at the addresses that it has signed to have left, and at no others', () => {
+test('connections to a peer close only at addresses that its new record has dropped', () => {
   const { changes, left, hear } = machine('192.0.2.1')
   const [before, after] = ['198.51.100.1', '198.51.100.2'].map((ip) => [
     `/ip4/${ip}/tcp/1`,
@@ -105,7 +105,7 @@ test.each([
   changes.close()
 })
 
-test('an address that a full record has no room for is not one that was left', () => {
+test('an address omitted from a full record does not count as dropped', () => {
   const { changes, left, hear } = machine('192.0.2.1')
   const many = (from: number): string[] => Array.from({ length: 8 }, (_, i) => `/ip4/198.51.100.${from + i}/tcp/1`)
   hear({ type: 'updated', record: { peerId: 'peer', addrs: many(2) }, previous: { addrs: many(1) } })
@@ -113,7 +113,7 @@ test('an address that a full record has no room for is not one that was left', (
   changes.close()
 })
 
-test('an actor behind a relay tells its new address when the relay has moved', () => {
+test('an actor behind a relay announces its new address when the relay moves', () => {
   const { changes, told, records, relay, become, hear } = machine()
   relay(through('198.51.100.1'))
   become()
@@ -125,7 +125,7 @@ test('an actor behind a relay tells its new address when the relay has moved', (
   changes.close()
 })
 
-test('nothing is looked at, and nobody is listened to, once it is closed', () => {
+test('close stops polling and removes the listeners', () => {
   const { changes, told, unlink, become } = machine('192.0.2.1')
   changes.close()
   become('192.0.2.2')
@@ -133,7 +133,7 @@ test('nothing is looked at, and nobody is listened to, once it is closed', () =>
   expect(unlink).toHaveBeenCalledTimes(3)
 })
 
-test('an address through a relay that is not known, or has no way from outside, stays as it is', () => {
+test('a relayed address is unchanged if its relay is unknown or has no external address', () => {
   const address = '/ip4/198.51.100.1/tcp/1/p2p/12D3KooWRelay/p2p-circuit/p2p/12D3KooWSelf'
   expect(followRelays([address, '/unix/x'], () => undefined)).toEqual([address, '/unix/x'])
   expect(followRelays([address], () => ['/ip4/127.0.0.1/tcp/1/p2p/12D3KooWRelay'])).toEqual([address])

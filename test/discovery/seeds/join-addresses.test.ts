@@ -6,8 +6,8 @@ import { joinMesh } from '../../../index.ts'
 const a = '12D3KooWPb3hNBi9vcuLA4rrsspDAU2ArpKusT7DkWLiqnUc1VkK'
 const b = '12D3KooWPeh7CyL8UxHDFF49GbGNQcnh7W6iLab2Ge1y9toJMX2s'
 
-describe('addresses to join by', () => {
-  test('are gathered by the root that they lead to', () => {
+describe('join addresses', () => {
+  test('are grouped by peer id', () => {
     const addresses = [
       `/ip4/192.0.2.7/tcp/4001/p2p/${a}`,
       `/ip4/192.0.2.8/tcp/4001/p2p/${b}`,

@@ -9,13 +9,13 @@ import {
 const secret = randomBytes(32)
 const announcement = { peerId: '12D3KooWSelf', addrs: ['/ip4/192.0.2.1/tcp/4001', '/ip4/192.0.2.2/tcp/4001'] }
 
-test('an announcement is read by who has the secret, and by nobody else', () => {
+test('an announcement can be read only with the secret', () => {
   const sealed = sealAnnouncement(announcement, secret)
   expect(openAnnouncement(sealed, secret)).toEqual(announcement)
   expect(openAnnouncement(sealed, randomBytes(32))).toBeUndefined()
 })
 
-test('an announcement that was changed, cut or made up is none', () => {
+test('an altered, truncated or forged announcement is ignored', () => {
   const sealed = sealAnnouncement(announcement, secret)
   for (const at of [0, 20, sealed.length - 1]) {
     const changed = Buffer.from(sealed)
@@ -27,7 +27,7 @@ test('an announcement that was changed, cut or made up is none', () => {
   expect(openAnnouncement(Buffer.alloc(0), secret)).toBeUndefined()
 })
 
-test('announcements have one size, and two that say the same have nothing in common', () => {
+test('announcements have a fixed size, and equal contents look unrelated', () => {
   const [a, b] = [sealAnnouncement(announcement, secret), sealAnnouncement(announcement, secret)]
   const short = sealAnnouncement({ peerId: 'x', addrs: [] }, secret)
   expect([a.length, b.length]).toEqual([short.length, short.length])
@@ -35,7 +35,7 @@ test('announcements have one size, and two that say the same have nothing in com
   expect(a.includes(announcement.peerId)).toBe(false)
 })
 
-test('of more addresses than LAN_ANNOUNCEMENT_BYTES hold the first ones are told', () => {
+test('addresses beyond LAN_ANNOUNCEMENT_BYTES are left out', () => {
   const addrs = Array.from({ length: 8 }, (_, i) => `/dns4/${'x'.repeat(200)}${i}.example/tcp/4001`)
   const opened = openAnnouncement(sealAnnouncement({ peerId: '12D3KooWSelf', addrs }, secret), secret)
   expect(opened?.addrs.length).toBeGreaterThan(0)

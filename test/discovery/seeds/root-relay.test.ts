@@ -22,7 +22,7 @@ function fakeHost(isReachable = (_peer: string) => true) {
   return { host, places }
 }
 
-test('an actor whose process waited for its name moves to its root when the relay of before is gone', async () => {
+test('a warm actor reserves at its root when the earlier relay is gone', async () => {
   const { host, places } = fakeHost((peer) => peer === 'root')
   const registry = new Map([['root', { peerId: 'root', addrs: [ROOT] }]])
   const discovery = { state: { registry }, onEvent: () => () => {} } as unknown as Discovery
@@ -32,7 +32,7 @@ test('an actor whose process waited for its name moves to its root when the rela
   stop()
 })
 
-test('an actor has its place where its root is reached: at the relay that the root has now, and at the root when it has none', async () => {
+test('an actor reserves at its root’s current relay, or at the root if there is none', async () => {
   const { host, places } = fakeHost()
   const registry = new Map([['root', { peerId: 'root', addrs: [ROOT] }]])
   const listeners: ((event: object) => void)[] = []

@@ -34,7 +34,7 @@ async function look(
   return { hinted: hinted.sort(), asked }
 }
 
-test('each address of a name may be a root of its own, and the own one is none', async () => {
+test('each address of a DNS name may be a separate root, and the root skips itself', async () => {
   const there = new Map([
     ['/ip4/10.0.0.1/tcp/4001', 'one'],
     ['/ip4/10.0.0.2/tcp/4001', 'two'],
@@ -44,12 +44,12 @@ test('each address of a name may be a root of its own, and the own one is none',
   expect(hinted).toEqual(['one', 'two'])
 })
 
-test('of one name MAX_PLACE_ADDRESSES are dialled', async () => {
+test('at most MAX_PLACE_ADDRESSES addresses of a name are dialled', async () => {
   const addresses = Array.from({ length: MAX_PLACE_ADDRESSES + 9 }, (_, i) => `10.0.0.${i}`)
   expect((await look(new Map(), addresses)).asked).toHaveLength(MAX_PLACE_ADDRESSES)
 })
 
-test('places are told from addresses with peer ids, and there are MAX_JOIN_PLACES at most', () => {
+test('seeds without a peer id are kept apart, and limited to MAX_JOIN_PLACES', () => {
   const peer = '12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb'
   const place = '/dns4/mesh.internal/tcp/4001'
   const { hints, places } = readJoinSeeds([place, `/ip4/192.0.2.1/tcp/1/p2p/${peer}`])

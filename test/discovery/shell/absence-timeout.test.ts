@@ -5,7 +5,7 @@ import { onAbsenceTimeout } from '../../../discovery/shell/absence-timeout.ts'
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-test('who has gone is given up when its time is over, unless it comes back; who was never there is not', () => {
+test('a departed peer times out unless it returns, and an unknown peer never does', () => {
   const shown = new Set(['dead later', 'back in time'])
   const known = new Set([...shown, 'dead'])
   const listeners = new Set<() => void>()

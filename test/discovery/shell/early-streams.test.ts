@@ -17,7 +17,7 @@ function framed(message: unknown): Uint8Array {
   return frame
 }
 
-test('who opened a stream early is a neighbour once it has said something, until it is gone', async () => {
+test('a peer with an early stream is a neighbour from its first message until it disconnects', async () => {
   await using hosts = await twoHosts()
   const { here, there } = hosts
   const { neighbours, heard } = neighboursOf(there)
@@ -33,7 +33,7 @@ test('who opened a stream early is a neighbour once it has said something, until
   expect(heard.slice(2)).toEqual(['hello', 'connected', 'disconnected'])
 })
 
-test('who is dropped for the first thing that it says is no neighbour', async () => {
+test('a peer that is dropped for its first message never becomes a neighbour', async () => {
   await using hosts = await twoHosts()
   const { here, there } = hosts
   const { neighbours, heard } = neighboursOf(there, (peer) => there.drop(peer, new Error('it was rude'), 1_000))
@@ -44,7 +44,7 @@ test('who is dropped for the first thing that it says is no neighbour', async ()
   expect(heard).toEqual(['early', 'rude'])
 })
 
-test(`early streams of a neighbour count among its ${MAX_NEIGHBOUR_STREAMS} as soon as they are spoken over`, async () => {
+test(`early streams count towards a neighbour’s ${MAX_NEIGHBOUR_STREAMS} once they carry a message`, async () => {
   await using hosts = await twoHosts()
   const { here, there } = hosts
   const { neighbours, heard } = neighboursOf(there)

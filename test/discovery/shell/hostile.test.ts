@@ -88,7 +88,7 @@ test('more than MAX_NEIGHBOUR_STREAMS streams of one neighbour are closed', asyn
   await expectVictimWell()
 })
 
-test('a neighbour that goes on with what is no frame is kept out', async () => {
+test('a neighbour that keeps sending malformed frames is banned', async () => {
   const connection = await stranger.connect(mesh.actor.id, mesh.actor.addresses)
   for (let i = 0; i <= MAX_STRIKES; i++) {
     const stream = await connection.newStream(DISCOVERY_PROTOCOL)
@@ -128,7 +128,7 @@ test.each([
     'records that are too large',
     () => ({ type: 'facts', facts: [['record', new Uint8Array(9_000), forged.signature]], claim: null }),
   ],
-])('a neighbour that goes on with %s is kept out, and what it did is counted', async (_, message) => {
+])('a neighbour that keeps sending %s is banned, and the violations are counted', async (_, message) => {
   const connection = await stranger.connect(mesh.actor.id, mesh.actor.addresses)
   const stream = await connection.newStream(DISCOVERY_PROTOCOL)
   const before = discovery.snapshot().counters['refusedMessages'] ?? 0
@@ -140,7 +140,7 @@ test.each([
 })
 
 // Security: Flood discovery
-test('a neighbour that floods is kept out', async () => {
+test('a neighbour that floods is banned', async () => {
   const connection = await stranger.connect(mesh.actor.id, mesh.actor.addresses)
   const stream = await connection.newStream(DISCOVERY_PROTOCOL)
   const probe = framed(encode({ type: 'nack', seq: 1 }))

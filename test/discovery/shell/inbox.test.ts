@@ -64,7 +64,7 @@ test('a small message is read at once', () => {
   expect(taken).toHaveLength(1)
 })
 
-test('whoever checks a record knows which neighbour has told it, and how', async () => {
+test('the record verifier is given the sending neighbour and the channel', async () => {
   const told: string[][] = []
   using open = new DisposableStack()
   const other = new Inbox({
@@ -84,7 +84,7 @@ test('whoever checks a record knows which neighbour has told it, and how', async
   ])
 })
 
-test('many signatures are checked in many turns of the event loop, and others are read in between', async () => {
+test('signature checks are spread over event loop turns, and other messages pass in between', async () => {
   let turns = 0
   let over = false
   const turn = (): void => {
@@ -118,14 +118,14 @@ test.each([
   ],
   ['no message', () => ({ type: 'nonsense' })],
   ['something else', () => 7],
-])('%s is refused, counted, and a breach of whoever sent it', async (_, value) => {
+])('%s is refused, counted, and held against its sender', async (_, value) => {
   expect(await verdictOn('a', 'gossip', value(), 10)).toBe('refused')
   expect(taken).toEqual([])
   expect(breaches).toEqual(['a'])
   expect(intake.refusals.refusedMessages).toBe(1)
 })
 
-test('a page of forged records costs one signature', async () => {
+test('a page of forged records costs one signature check', async () => {
   const open = vi.fn(slowly)
   const inbox = new Inbox({ open, onMessage: () => {}, onViolation: () => {} })
   expect(await inbox.receive('a', 'stream', page(4_000, 'forged'), 1_000_000)).toBe('refused')
@@ -133,7 +133,7 @@ test('a page of forged records costs one signature', async () => {
   expect(open).toHaveBeenCalledOnce()
 })
 
-test('messages above the rate of one peer are left out, and strikes when it goes on; others are heard', () => {
+test('messages above one peer’s rate are dropped and earn strikes, while other peers are served', () => {
   const count = MESSAGES_AT_ONCE + 3 * EXCESS_PER_STRIKE
   const started = performance.now()
   let refused = 0
@@ -145,19 +145,19 @@ test('messages above the rate of one peer are left out, and strikes when it goes
   expect(intake.receive('b', 'stream', small, 20)).toBe('taken')
 })
 
-test('gossip above the rate is held against nobody', () => {
+test('gossip above the rate earns no strikes', () => {
   for (let index = 0; index < 3 * MESSAGES_AT_ONCE; index++) void intake.receive('a', 'gossip', small, 20)
   expect(intake.refusals.excessMessages).toBeGreaterThan(0)
   expect(breaches).toEqual([])
 })
 
-test('what waits to be read is bounded in bytes', async () => {
+test('the unread backlog is bounded in bytes', async () => {
   const large = MAX_UNREAD_BYTES / 2
   const verdicts = [1, 2, 3, 4].map(() => verdictOn('a', 'stream', page(60), large))
   expect(await within('the verdicts', Promise.all(verdicts))).toEqual(['taken', 'taken', 'left out', 'left out'])
 })
 
-test('when it is closed, what waits is left out', async () => {
+test('close drops the queued messages', async () => {
   const verdict = intake.receive('a', 'gossip', page(400), 100_000)
   intake.close()
   expect(await within('the verdict', Promise.resolve(verdict))).toBe('left out')

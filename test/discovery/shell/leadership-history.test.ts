@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { MAX_KEPT_REIGNS, LeadershipHistory } from '../../../discovery/shell/leadership-history.ts'
 
-test('the latest reigns are kept, in the order in which they were heard of', () => {
+test('the history keeps the latest terms in arrival order', () => {
   const reigns = new LeadershipHistory()
   for (let term = 1; term <= MAX_KEPT_REIGNS + 5; term++)
     reigns.note({ since: term, term, arbiter: { name: 'a', id: 'x' }, provisional: false })

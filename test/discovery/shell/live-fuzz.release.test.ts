@@ -37,7 +37,7 @@ afterAll(async () => {
   restoreLogs()
 })
 
-fuzz('a live root bears whatever a neighbour with the secret says, and is found as before', 12, async (random) => {
+fuzz('a live root survives arbitrary messages from a member, and can still be found', 12, async (random) => {
   const refused = (): number => discovery.snapshot().counters['refusedMessages'] ?? 0
   const before = refused()
   const identity = await openIdentity()

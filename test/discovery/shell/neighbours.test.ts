@@ -7,7 +7,7 @@ import { neighboursOf } from '../support/neighbours-of.ts'
 
 expectNothingLeft()
 
-test('neighbours whose dials crossed go over to the connection that stays: no message is lost, neither sees the other go', async () => {
+test('neighbours that dialled simultaneously move to one connection without losing a message or disconnecting', async () => {
   await using hosts = await twoHosts()
   const ends = [hosts.here, hosts.there].map((host) => ({ host, ...neighboursOf(host) }))
   const [one, other] = ends as [(typeof ends)[0], (typeof ends)[0]]

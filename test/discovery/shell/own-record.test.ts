@@ -16,7 +16,7 @@ async function ownRecord(addresses: readonly string[]) {
   return { own: new OwnRecord(options, () => seen.changes++), seen }
 }
 
-test('an actor that is reached at other addresses signs those, and others believe them', async () => {
+test('an address change yields a valid signed record with the new addresses', async () => {
   const { own, seen } = await ownRecord(['/ip4/10.0.0.1/tcp/1'])
   expect(own.move(['/ip4/10.0.0.2/tcp/1', '/ip4/10.0.0.1/tcp/1'])).toBe(true)
   expect(seen.changes).toBe(1)
@@ -25,14 +25,14 @@ test('an actor that is reached at other addresses signs those, and others believ
   expect(opened.addrs).toEqual(['/ip4/10.0.0.2/tcp/1', '/ip4/10.0.0.1/tcp/1'])
 })
 
-test('the same addresses are no news, nor are those beyond what a record holds', async () => {
+test('unchanged addresses, or changes beyond the record’s limit, make no new record', async () => {
   const many = Array.from({ length: recordLimits.addrs }, (_, index) => `/ip4/10.0.0.1/tcp/${index + 1}`)
   const { own, seen } = await ownRecord(many)
   expect(own.move([...many, '/ip4/10.0.0.9/tcp/1'])).toBe(false)
   expect(seen.changes).toBe(0)
 })
 
-test('an actor that is reached nowhere, or at what no record has room for, keeps the addresses that it had', async () => {
+test('an empty or oversized address list keeps the previous addresses', async () => {
   const { own, seen } = await ownRecord(['/ip4/10.0.0.1/tcp/1'])
   expect(() => own.move([])).toThrow(InvalidArgument)
   expect(() => own.move(Array(recordLimits.addrs).fill(`/dns4/${'a'.repeat(4_000)}/tcp/1`) as string[])).toThrow(Error)

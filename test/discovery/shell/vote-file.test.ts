@@ -25,7 +25,7 @@ async function keptFor(name: string): Promise<string> {
 }
 
 describe('a vote file', () => {
-  test('gives back what was written, to the next process of that elector alone', async () => {
+  test('restores the votes for the same elector only', async () => {
     const first = await openFor('a')
     expect(first.votes).toBeUndefined()
     await first.write({ ...votes, term: 6 })
@@ -54,7 +54,7 @@ describe('a vote file', () => {
     await (await openFor('a')).close()
   })
 
-  test('belongs to no process that was killed', async () => {
+  test('can be opened after its holder was killed', async () => {
     const program = new URL('../support/elector-program.ts', import.meta.url)
     const holder = await startProgram(program, { args: [join(runtimeDir.path, 'state'), 'demo', 'a'] })
     await holder.waitForLine('kept')
@@ -73,7 +73,7 @@ describe('a vote file', () => {
     await file.close()
   })
 
-  test('does not keep what a write under way left behind', async () => {
+  test('removes the temporary files of an interrupted write', async () => {
     const path = await keptFor('a')
     writeFileSync(join(dirname(path), '.1999999-1-00ff'), 'half of a vote')
     const file = await openFor('a')

@@ -11,7 +11,7 @@ import { GREENROOM_VERSION } from '../../../node/system/version.ts'
 
 const fact = { type: 'restarting', child: { name: 'phoenix', id: '' }, why: 'it burnt', delayMs: 5 } as const
 
-test('an actor keeps its latest events, counts all of them, and tells those who listen', () => {
+test('an actor keeps its latest events, counts all, and notifies listeners', () => {
   const events = new ActorEvents({ name: 'donny', id: 'id' })
   const heard: ActorEvent[] = []
   const leave = events.listen((event) => void heard.push(event))
@@ -23,12 +23,12 @@ test('an actor keeps its latest events, counts all of them, and tells those who 
   expect(events.recent().at(-1)?.seq).toBe(MAX_KEPT_EVENTS + 3)
 })
 
-test('texts of events have a bound', () => {
+test('event texts are truncated to MAX_EVENT_TEXT', () => {
   expect(eventText('x'.repeat(5_000))).toHaveLength(MAX_EVENT_TEXT)
   expect(eventText('short')).toBe('short')
 })
 
-test('the version is that of the package', () => {
+test('GREENROOM_VERSION matches package.json', () => {
   const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as {
     version: string
   }

@@ -38,7 +38,7 @@ test('a process is one actor at a time, and can be another one afterwards', () =
   expect(() => currentActor()).toThrow('no actor is running')
 })
 
-test('actors that share a process are told apart by the scope that code runs in, and leave the one of the process alone', () => {
+test('actors in one process are distinguished by scope, without changing the process’s own actor', () => {
   const [ofProcess, ofDonny, ofGretchen] = [new CancelScope(), new CancelScope(), new CancelScope()]
   const undo = becomeActor(actor('frank'), ofProcess)
   shareProcess(ofDonny, 'donny')

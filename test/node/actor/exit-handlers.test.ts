@@ -4,8 +4,8 @@ import { ExitHandlers, MAX_EXIT_HANDLERS } from '../../../node/actor/exit-handle
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { deadline } from '../../support/headroom.ts'
 
-describe('what is registered to be released', () => {
-  test('is released once, the last one first, each after the one before has ended', async () => {
+describe('exit handlers', () => {
+  test('run once, one at a time, in reverse order', async () => {
     const exits = new ExitHandlers()
     const log: string[] = []
     for (const name of ['a', 'b', 'c'])
@@ -17,7 +17,7 @@ describe('what is registered to be released', () => {
     expect(log).toEqual(['c', 'b', 'a'])
   })
 
-  test('can be taken back, each registration for itself', async () => {
+  test('can be unregistered individually', async () => {
     const exits = new ExitHandlers()
     let calls = 0
     const release = (): void => void calls++
@@ -29,7 +29,7 @@ describe('what is registered to be released', () => {
     expect(calls).toBe(1)
   })
 
-  test('does not keep the others from being released when it fails, and is logged', async () => {
+  test('all run even if one throws, and the error is logged', async () => {
     const lines: string[] = []
     const undo = redirectLogs((line) => void lines.push(line))
     const exits = new ExitHandlers()
@@ -44,7 +44,7 @@ describe('what is registered to be released', () => {
     expect(lines.join()).toContain('stuck lid')
   })
 
-  test('has a bound in time, after which the others are released all the same', async () => {
+  test('all run even if one times out', async () => {
     const exits = new ExitHandlers()
     const log: string[] = []
     exits.add(() => void log.push('released'))
@@ -56,7 +56,7 @@ describe('what is registered to be released', () => {
     expect(log.toSorted()).toEqual(['cancelled by this process: the onExit handlers timed out after 50 ms', 'released'])
   })
 
-  test('has its turn while there is time, although one that was registered later hangs', async () => {
+  test('run before the timeout even if a later one hangs', async () => {
     const exits = new ExitHandlers()
     let inTime = false
     exits.add(() => void (inTime = !currentSignal().aborted))
@@ -65,7 +65,7 @@ describe('what is registered to be released', () => {
     expect(inTime).toBe(true)
   })
 
-  test('is a function, comes in time, and is bounded in number', async () => {
+  test('must be functions, registered before exit, and limited in number', async () => {
     const exits = new ExitHandlers()
     expect(() => exits.add('release' as never)).toThrow(InvalidArgument)
     const undos = Array.from({ length: MAX_EXIT_HANDLERS }, () => exits.add(() => {}))

@@ -27,7 +27,7 @@ afterEach(() => {
   setLogLevel('warn')
 })
 
-describe('the book of a log', () => {
+describe('the log buffer', () => {
   test('keeps the latest lines, and counts all of them', () => {
     const book = new LogBuffer(actor)
     for (let i = 1; i <= 3 * MAX_KEPT_LINES + 5; i++) book.write(line(`line ${i}`))
@@ -37,7 +37,7 @@ describe('the book of a log', () => {
     expect(kept[0]?.seq).toBe(2 * MAX_KEPT_LINES + 6)
   })
 
-  test('keeps no more characters than its bound, however long the lines are', () => {
+  test('bounds its total characters, however long the lines are', () => {
     const book = new LogBuffer(actor)
     for (let i = 0; i < 200; i++) book.write(line('x'.repeat(MAX_LINE_TEXT)))
     const characters = book.recent().reduce((sum, { text }) => sum + text.length, 0)
@@ -45,7 +45,7 @@ describe('the book of a log', () => {
     expect(characters).toBeGreaterThan(MAX_KEPT_CHARACTERS - MAX_LINE_TEXT)
   })
 
-  test('tells those who read along, until they leave', () => {
+  test('notifies readers until they unsubscribe', () => {
     const book = new LogBuffer(actor)
     const read: string[] = []
     const leave = book.read(({ text }) => void read.push(text))
@@ -56,8 +56,8 @@ describe('the book of a log', () => {
   })
 })
 
-describe('a line of the log', () => {
-  test('has the call that it was written in, in the book and in its text, and none is kept below the level', () => {
+describe('a log line', () => {
+  test('names its call in the buffer and the text, and is dropped below the level', () => {
     const scope = new CancelScope()
     const book = nameLogs(actor.name, actor.id, scope)
     class Call extends CancelScope {
@@ -92,8 +92,8 @@ describe('a line of the log', () => {
   })
 })
 
-describe('a level for a time', () => {
-  test('gives way to the one of before, which a later change for a time does not alter', () => {
+describe('a temporary log level', () => {
+  test('reverts to the permanent level, even after a second temporary change', () => {
     vi.useFakeTimers()
     setLogLevel('info')
     setLogLevel('trace', 1_000)
@@ -105,7 +105,7 @@ describe('a level for a time', () => {
     expect([logLevel(), permanentLogLevel(), temporaryLogLevel()]).toEqual(['info', 'info', undefined])
   })
 
-  test('is over when a level is set that stays', () => {
+  test('is cancelled by setting a permanent level', () => {
     vi.useFakeTimers()
     setLogLevel('trace', 1_000)
     setLogLevel('error')

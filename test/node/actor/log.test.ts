@@ -43,7 +43,7 @@ describe('levels', () => {
     expect(written).toEqual(LOG_LEVELS.slice(LOG_LEVELS.indexOf(level)).filter((one) => one !== 'silent'))
   })
 
-  test('a level holds for logs that were made before it was set', () => {
+  test('a level applies to logs created before it was set', () => {
     const log = areaLog('test')
     setLogLevel('trace')
     log.trace('now')
@@ -95,7 +95,7 @@ describe('DEBUG', () => {
     return program.stderr
   }
 
-  test('greenroom:* brings the lines of every area, whatever the level', async () => {
+  test('greenroom:* enables every area, whatever the level', async () => {
     expect(await stderrWith('greenroom:*')).toEqual([
       expect.stringContaining('DEBUG donny (abcdefgh) rpc: a call'),
       expect.stringContaining('DEBUG donny (abcdefgh) nursery: a child'),
@@ -103,7 +103,7 @@ describe('DEBUG', () => {
     ])
   })
 
-  test('greenroom:<area> brings those of one area', async () => {
+  test('greenroom:<area> enables one area', async () => {
     expect(await stderrWith('greenroom:rpc')).toHaveLength(2)
   })
 
@@ -116,7 +116,7 @@ test.each([
   ['log.error(line)', 0, 'went on, 0 listeners'],
   // whoever writes to it directly gets Node's own answer
   ['process.stderr.write(line)', 1, ''],
-])('lines that stderr does not take are lost, and end nobody: %s', async (write, code, said) => {
+])('a line that stderr rejects is dropped without ending the process: %s', async (write, code, said) => {
   const log = new URL('../../../node/actor/log.ts', import.meta.url).href
   const program = `
     import { setTimeout } from 'node:timers/promises'

@@ -21,7 +21,7 @@ function compute(ms: number): void {
   while (performance.now() < end);
 }
 
-test('a process is measured from the first question on, and anew from each question to the next', async () => {
+test('the meter starts at the first read, and each read covers the time since the last', async () => {
   meter = new ProcessMeter(false)
   const first = meter.read()
   expect(first.eventLoop.delayMs).toBeNull()
@@ -33,7 +33,7 @@ test('a process is measured from the first question on, and anew from each quest
   })
 })
 
-test('the second reading tells of the event loop soon after the first one, later ones are further apart', async () => {
+test('the first event loop sample comes sooner than later ones', async () => {
   const now = vi.spyOn(performance, 'now').mockReturnValue(1_000)
   meter = new ProcessMeter(false)
   meter.read()
@@ -46,7 +46,7 @@ test('the second reading tells of the event loop soon after the first one, later
   expect(meter.read()).toBe(second)
 })
 
-test('a busy process has a share of a processor and no idle loop', () => {
+test('a busy process reports its CPU share and a saturated event loop', () => {
   meter = new ProcessMeter(false)
   const began = performance.now()
   meter.read()
@@ -63,7 +63,7 @@ test('a busy process has a share of a processor and no idle loop', () => {
 test.each([
   ['nobody has asked for a while', METER_LINGER_MS],
   ['nobody has asked for a short while who asks often', BRIEF_METER_LINGER_MS],
-])('measuring ends by itself when %s, and begins anew with the next question', async (_who, lingerMs) => {
+])('the meter stops when %s, and restarts at the next read', async (_who, lingerMs) => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   meter = new ProcessMeter(false)
   meter.read(lingerMs)
@@ -76,7 +76,7 @@ test.each([
   expect(meter.read(lingerMs).eventLoop.delayMs).toBeNull()
 })
 
-test('who asks often does not end what was begun for who asks seldom', () => {
+test('a short linger time does not cut a longer one short', () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   meter = new ProcessMeter(false)
   meter.read()

@@ -16,14 +16,14 @@ import * as shop from '../fixtures/shop.ts'
 
 const { Cancelled, DeadlineExceeded, GreenroomError, InvalidArgument } = errors
 
-test('the built-in classes and those of greenroom are known from the start', () => {
+test('built-in and greenroom classes are registered from the start', () => {
   expect(errorClass('RangeError')).toBe(RangeError)
   expect(errorClass('AggregateError')).toBe(AggregateError)
   expect(errorClass('DOMException')).toBe(DOMException)
   expect(errorClass('greenroom/DeadlineExceeded')).toBe(DeadlineExceeded)
 })
 
-test('a class of greenroom is not known by its bare name: others may have one of that name', () => {
+test('a greenroom class is registered only under its prefixed id', () => {
   expect(errorClass('Cancelled')).toBeUndefined()
   expect(classId(Cancelled.prototype)).toBe('greenroom/Cancelled')
   class Impostor extends Error {}
@@ -31,7 +31,7 @@ test('a class of greenroom is not known by its bare name: others may have one of
   expect(classId(Impostor.prototype)).toBeUndefined()
 })
 
-test('a registered class is known by its name, however often it is registered', () => {
+test('registering a class by name is idempotent', () => {
   class Rained extends Error {}
   registerError(Rained)
   registerError(Rained)
@@ -39,7 +39,7 @@ test('a registered class is known by its name, however often it is registered', 
   expect(classId(Rained.prototype)).toBe('Rained')
 })
 
-test('two unrelated classes of one name cannot both be known by it, and each can have an id', () => {
+test('two classes with the same name need explicit ids', () => {
   const first = { Twice: class Twice extends Error {} }.Twice
   const second = {
     Twice: class Twice extends Error {
@@ -78,7 +78,7 @@ test.each(['RangeError', 'DOMException', 'greenroom/Cancelled', 'greenroom/anyth
   },
 )
 
-test('a class that has the name of a built-in is not taken for it, the built-in of another realm is', () => {
+test('a built-in is recognised across realms, but not by name alone', () => {
   const Other = { RangeError: class RangeError extends Error {} }.RangeError
   expect(classId(Other.prototype)).toBeUndefined()
   expect(classId(runInNewContext('RangeError.prototype') as object)).toBe('RangeError')
@@ -88,7 +88,7 @@ describe('copies of a module', () => {
   const load = async (query: string): Promise<typeof shop> =>
     (await import(`../fixtures/shop.ts?${query}`)) as typeof shop
 
-  test('have one class: instanceof holds for the errors of each copy in the code of every other', async () => {
+  test('share a class: instanceof holds across all copies', async () => {
     const copies = [shop, await load('copy=1'), await load('copy=2')]
     expect(new Set(copies.map((copy) => copy.SoldOut)).size).toBe(3)
     for (const thrower of copies)
@@ -101,7 +101,7 @@ describe('copies of a module', () => {
     expect(copies.map((copy) => copy.SoldOut)).toContain(errorClass('SoldOut'))
   })
 
-  test('change nothing for other values, for other classes, and for subclasses that are not registered', async () => {
+  test('do not affect instanceof for other values, other classes or unregistered subclasses', async () => {
     const copy = await load('copy=3')
     const others = [undefined, null, 1, 'SoldOut', {}, Object.create(null), new Error('x'), new shop.Closed()]
     for (const other of others) expect(other).not.toBeInstanceOf(copy.SoldOut)
@@ -117,7 +117,7 @@ describe('copies of a module', () => {
     expect(Object.hasOwn(Alone, Symbol.hasInstance)).toBe(false)
   })
 
-  test('a frozen class, and one that knows its instances itself, are left as they are', () => {
+  test('a frozen class, or one with its own Symbol.hasInstance, is left unchanged', () => {
     const make = (): typeof Error => class Frozen extends Error {} as typeof Error
     const [one, two] = [Object.freeze(make()), make()]
     Object.defineProperty(two, Symbol.hasInstance, { value: () => 'mine' })
@@ -151,7 +151,7 @@ describe('copies of greenroom', () => {
     expect(errorClass('greenroom/Cancelled')).toBe(Cancelled)
   })
 
-  test('know each other’s registered classes', async () => {
+  test('share registered classes', async () => {
     const copy = await loadCopy()
     class Elsewhere extends copy.errors.GreenroomError {}
     copy.registerError(Elsewhere)
@@ -174,7 +174,7 @@ test.each(['', 'x'.repeat(MAX_CLASS_ID + 1), 7])('the id %j is refused', (id) =>
   expect(() => registerError(class Named extends Error {}, id as string)).toThrow(InvalidArgument)
 })
 
-test('more than MAX_ERROR_CLASSES are refused: the table does not grow without end', () => {
+test('registering more than MAX_ERROR_CLASSES throws', () => {
   const register = (): void => {
     for (let i = 0; i <= MAX_ERROR_CLASSES; i++) registerError({ [`E${i}`]: class extends Error {} }[`E${i}`]!)
   }
@@ -182,7 +182,7 @@ test('more than MAX_ERROR_CLASSES are refused: the table does not grow without e
 })
 
 test.each(['__proto__', 'constructor', 'toString', 'hasOwnProperty', 'globalThis', ''])(
-  'the name %j from a peer finds nothing',
+  'the name %j from a peer resolves to no class',
   (name) => {
     expect(errorClass(name)).toBeUndefined()
   },

@@ -31,7 +31,7 @@ const all: [GreenroomError, string][] = [
 ]
 
 describe('every error', () => {
-  test.each(all)('%s has its code and its class as name, and is a GreenroomError', (error, code) => {
+  test.each(all)('%s is a GreenroomError with a code, named after its class', (error, code) => {
     expect(error.code).toBe(code)
     expect(error.name).toBe(error.constructor.name)
     expect(error).toBeInstanceOf(GreenroomError)
@@ -39,30 +39,30 @@ describe('every error', () => {
   })
 })
 
-test('an error whose class has no name of its own is shown by its class', () => {
+test('describeError uses the class name of an error that sets no name', () => {
   class SoldOut extends Error {}
   expect(describeError(new SoldOut('no seats'))).toBe('SoldOut: no seats')
   expect(describeError(new SoldOut())).toBe('SoldOut')
 })
 
-describe('messages alone suffice', () => {
-  test('a remote error names its actor, the cause, and the actors that it came by', () => {
+describe('error messages', () => {
+  test('RemoteActorError names the actor, the cause and the intermediate actors', () => {
     const cause = new RangeError('boom')
     const error = new RemoteActorError(gretchen, ['gretchen', 'donny', 'walter'], cause, 'stack')
     expect(error.message).toBe('gretchen (abcdefgh) raised RangeError: boom (via donny, walter)')
     expect(error.cause).toBe(cause)
   })
 
-  test('a remote error that came directly names no way', () => {
+  test('RemoteActorError omits "via" for a direct call', () => {
     const error = new RemoteActorError(gretchen, ['gretchen'], 'just a string', '')
     expect(error.message).toBe('gretchen (abcdefgh) raised just a string')
   })
 
-  test('a limit is named with its value', () => {
+  test('LimitExceeded names the limit', () => {
     expect(new LimitExceeded('MAX_FRAME_BYTES', 'too large').message).toBe('too large (limit MAX_FRAME_BYTES)')
   })
 
-  test('the tail of a peer id is what tells two actors of one name apart', () => {
+  test('showActor adds the end of the peer id to the name', () => {
     expect(showActor(gretchen)).toBe('gretchen (abcdefgh)')
   })
 })
@@ -75,6 +75,6 @@ test.each([
   [{ a: 1 }, '[object Object]'],
   [Symbol('s'), 'Symbol(s)'],
   [Object.create(null), 'a value that cannot be shown'],
-])('anything that is thrown fits in one line: %s', (thrown, line) => {
+])('describeError shows any thrown value in one line: %s', (thrown, line) => {
   expect(describeError(thrown)).toBe(line)
 })

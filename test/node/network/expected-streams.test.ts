@@ -9,7 +9,7 @@ const PROTOCOL = '/greenroom-test/expected/1'
 
 expectNothingLeft()
 
-test('streams of an expected protocol wait for who handles it, with what was sent over them, and later ones do not wait', async () => {
+test('streams of an expected protocol wait with their data until a handler is registered', async () => {
   await using hosts = await twoHosts()
   const { here, there } = hosts
   await there.expect(PROTOCOL)

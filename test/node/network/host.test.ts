@@ -63,8 +63,8 @@ test('gossip knows the peers that were introduced, until they are gone, and not 
   )
 })
 
-describe('who gets in', () => {
-  test('two hosts with one secret connect, and both hear of it', async () => {
+describe('admission', () => {
+  test('two hosts with the same secret connect, and both are notified', async () => {
     await using pair = await hosts(2)
     const [a, b] = pair
     const heard = Promise.withResolvers<string>()
@@ -78,7 +78,7 @@ describe('who gets in', () => {
   // Security: Connect
   // Security: Spoof DNS
   // Security: Connect to a local port or socket
-  test('a host with another secret cannot finish the handshake, and is not held against the others', async () => {
+  test('a host with another secret fails the handshake without affecting others', async () => {
     const secret = newSecret()
     await using trio = await hosts(3, [secret, newSecret(), secret])
     const [a, stranger, c] = trio
@@ -98,7 +98,7 @@ describe('who gets in', () => {
     expect(a.isConnected(b.peerId)).toBe(false)
   })
 
-  test('a peer that is dropped is cut off and kept out in both directions, for its time', async () => {
+  test('a dropped peer is disconnected and blocked in both directions until the block expires', async () => {
     await using trio = await hosts(3)
     const [a, b, c] = trio
     await Promise.all([b, c].map(async (host) => await host.connect(a.peerId, a.addresses())))
@@ -115,7 +115,7 @@ describe('who gets in', () => {
     })
   })
 
-  test('more than MAX_CONNECTIONS_PER_PEER connections of one peer are refused, and nobody else is', async () => {
+  test('connections above MAX_CONNECTIONS_PER_PEER are refused for that peer only', async () => {
     await using trio = await hosts(2)
     const [a, c] = trio
     const identity = await openIdentity()
@@ -132,7 +132,7 @@ describe('who gets in', () => {
   })
 
   // Security: Send garbage
-  test('bytes that are no handshake disturb nobody', async () => {
+  test('garbage in place of a handshake affects no other connection', async () => {
     await using pair = await hosts(2)
     const [a, b] = pair
     const port = Number(/tcp\/(\d+)/.exec(a.addresses().join(' '))?.[1])
@@ -146,8 +146,8 @@ describe('who gets in', () => {
   })
 })
 
-describe('where it listens', () => {
-  test('only on loopback, on a port that was free', async () => {
+describe('listening', () => {
+  test('defaults to loopback on a free port', async () => {
     await using pair = await hosts(2)
     const ofTcp = (host: Host): string[] => host.addresses().filter((address) => !address.startsWith('/unix/'))
     const ports = new Set(pair.flatMap((host) => ofTcp(host).map((address) => address.split('/')[4])))
@@ -170,7 +170,7 @@ describe('where it listens', () => {
     },
   )
 
-  test('a unix socket that does not exist here is passed over for the port', async () => {
+  test('a dial falls back to the port when the unix socket does not exist here', async () => {
     await using pair = await hosts(2)
     const [a, b] = pair
     const ports = b.addresses().filter((address) => !address.startsWith('/unix/'))
@@ -187,7 +187,7 @@ describe('where it listens', () => {
     await near.stop()
   })
 
-  test('near, it takes a loopback port where unix sockets are forbidden', async () => {
+  test('a nearby host uses a loopback port where unix sockets are forbidden', async () => {
     const prototype = Server.prototype as { listen: (...args: never[]) => Server }
     const { listen } = prototype
     prototype.listen = function (this: Server, ...args: [{ path?: string }, ...never[]] | never[]): Server {
@@ -209,7 +209,7 @@ describe('where it listens', () => {
     expect(trio[0].nearby()).toEqual(expect.arrayContaining(trio[0].addresses()))
   })
 
-  test('on the addresses that it is given', async () => {
+  test('uses the given addresses', async () => {
     const host = await startHost({
       identity: await openIdentity(),
       secret: newSecret(),
@@ -219,7 +219,7 @@ describe('where it listens', () => {
     await host.stop()
   })
 
-  test('a port that is taken is an error that says which, and what to do, and nothing is left of the attempt', async () => {
+  test('a port in use throws an error that names it and gives advice, and leaks nothing', async () => {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
     const { port } = server.address() as AddressInfo
@@ -238,7 +238,7 @@ describe('where it listens', () => {
 })
 
 describe('connections', () => {
-  test('a second connect gives the connection that is open', async () => {
+  test('a second connect reuses the open connection', async () => {
     await using pair = await hosts(2)
     const [a, b] = pair
     const first = await a.connect(b.peerId, b.addresses())
@@ -275,7 +275,7 @@ describe('connections', () => {
     expect(a.isConnected(b.peerId)).toBe(false)
   })
 
-  test('what arrives on a connection does not run in the scope that dialled it', async () => {
+  test('an incoming stream is not handled in the scope that dialled its connection', async () => {
     await using pair = await hosts(2)
     const [a, b] = pair
     const seen = Promise.withResolvers<boolean>()
@@ -292,7 +292,7 @@ describe('connections', () => {
   })
 })
 
-describe('the end', () => {
+describe('stopping', () => {
   test('stop leaves no timer and no socket, whatever is connected or under way', async () => {
     const trio = await hosts(3)
     const [a, b, c] = trio
@@ -304,7 +304,7 @@ describe('the end', () => {
     await dial
   })
 
-  test('stop leaves no connection of a dial that has several addresses to try, however far that is', async () => {
+  test('stop leaves no connection from a multi-address dial at any stage', async () => {
     const secret = newSecret()
     const listen = ['/ip4/127.0.0.1/tcp/0', '/ip4/127.0.0.2/tcp/0']
     const other = await startHost({ identity: await openIdentity(), secret, listen })

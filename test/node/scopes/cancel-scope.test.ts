@@ -29,7 +29,7 @@ describe('the tree', () => {
     expect([root.cancelled, sibling.cancelled]).toEqual([false, false])
   })
 
-  test('a cancel reaches 100,000 scopes, each in the one before, and is told in depth first', () => {
+  test('a cancel reaches 100,000 nested scopes, depth first', () => {
     const top = new CancelScope()
     const heard: string[] = []
     let deepest = new CancelScope(top)
@@ -42,7 +42,7 @@ describe('the tree', () => {
     expect(heard).toEqual(['deepest', 'beside'])
   })
 
-  test('a cancel of another scope while one is told is told at once, and both to the end', () => {
+  test('a cancel made inside a cancel listener is delivered at once, and both complete', () => {
     const [one, other] = [new CancelScope(), new CancelScope()]
     const heard: string[] = []
     const inner = new CancelScope(new CancelScope(one))
@@ -85,7 +85,7 @@ describe('the tree', () => {
     expect(() => late.throwIfCancelled()).toThrow(root.reason)
   })
 
-  test('a closed scope hears of no further cancels from above', () => {
+  test('a closed scope ignores later cancels from above', () => {
     const root = new CancelScope()
     const leaf = new CancelScope(root)
     leaf.close()
@@ -159,7 +159,7 @@ describe('listeners', () => {
 })
 
 describe('the ambient scope', () => {
-  test('it is the one that code was started in, across awaits and timers', async () => {
+  test('follows code across awaits and timers', async () => {
     const scope = new CancelScope()
     const seen = await scope.run(async () => {
       await delay(1)
@@ -171,7 +171,7 @@ describe('the ambient scope', () => {
     expect(currentScope()).not.toBe(scope)
   })
 
-  test('code that runs in no scope has the one of the process, and one that never ends without that', () => {
+  test('defaults to the process’s scope, or to one that never ends', () => {
     const unbounded = currentScope()
     expect(unbounded.cancelled).toBe(false)
     const actor = new CancelScope()
@@ -186,7 +186,7 @@ describe('the ambient scope', () => {
     expect(currentScope()).toBe(unbounded)
   })
 
-  test('what runs outside scopes does not see the scope of whoever started it', async () => {
+  test('is hidden from code in outsideScopes', async () => {
     const scope = new CancelScope()
     const seen = await scope.run(
       async () =>

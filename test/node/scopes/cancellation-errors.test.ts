@@ -4,14 +4,14 @@ import { Cancelled } from '../../../node/errors/errors.ts'
 
 const reason = new Cancelled('donny', 'enough')
 
-describe('an echo', () => {
+describe('isCancellationError', () => {
   test.each([
     ['the reason itself', reason],
     ['an AbortError that it caused', abortError(reason)],
     ['an AggregateError of echoes only', new AggregateError([reason, abortError(reason)])],
     ['what `await using` makes of two echoes', suppressed(reason, abortError(reason))],
     ['what several resources make of theirs', suppressed(reason, suppressed(reason, reason))],
-  ])('%s is one', (_, error) => {
+  ])('recognises %s', (_, error) => {
     expect(isCancellationError(error, reason)).toBe(true)
   })
 
@@ -29,17 +29,17 @@ describe('an echo', () => {
     ['undefined', undefined],
     ['null', null],
     ['a string', 'enough'],
-  ])('%s is none', (_, error) => {
+  ])('rejects %s', (_, error) => {
     expect(isCancellationError(error, reason)).toBe(false)
   })
 
-  test('nothing is an echo of a scope that was not cancelled', () => {
+  test('is false for a scope that was not cancelled', () => {
     expect(isCancellationError(reason, undefined)).toBe(false)
     expect(isCancellationError(undefined, undefined)).toBe(false)
   })
 })
 
-describe('the echo of some cancel, which nobody awaited', () => {
+describe('isAnyCancellationError', () => {
   const hostile = Object.defineProperty(new Error('x'), 'name', {
     get: () => {
       throw new RangeError('do not look')
@@ -54,7 +54,7 @@ describe('the echo of some cancel, which nobody awaited', () => {
     ['an error that only mentions the reason', new Error('while stopping', { cause: reason }), false],
     ['what throws when it is looked at', hostile, false],
     ['nothing', undefined, false],
-  ])('%s is told apart', (_, error, echo) => {
+  ])('classifies %s', (_, error, echo) => {
     expect(isAnyCancellationError(error)).toBe(echo)
   })
 })

@@ -38,7 +38,7 @@ function warnings(): Error[] {
   return heard
 }
 
-test('100,000 scopes one after another leave the heap, the timers and the listeners of the outer one as they were', async () => {
+test('100,000 sequential scopes leak no heap, timers or listeners', async () => {
   const heard = warnings()
   await cancelScope(async ({ signal }) => {
     const enter = async (times: number): Promise<void> => {
@@ -58,7 +58,7 @@ test('100,000 scopes one after another leave the heap, the timers and the listen
   expect(heard).toEqual([])
 })
 
-test('100,000 scopes, two hundred deep in one go, leave the heap and the timers as they were, whether they end or are cancelled', async () => {
+test('100,000 scopes nested 200 deep leak no heap or timers, whether they end or are cancelled', async () => {
   const heard = warnings()
   const nest = async (levels: number, innermost: () => Promise<void>): Promise<void> => {
     if (levels === 0) await innermost()
@@ -90,7 +90,7 @@ test('100,000 scopes, two hundred deep in one go, leave the heap and the timers 
   expect(heard).toEqual([])
 })
 
-test('100,000 sleeps that are cancelled leave nothing in the books of what is waited for', async () => {
+test('100,000 cancelled sleeps leave no registered waits', async () => {
   const sleepAll = async (times: number): Promise<void> => {
     for (let i = 0; i < times; i += LEVELS)
       await cancelScope(async (scope) => {

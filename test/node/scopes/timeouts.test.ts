@@ -8,7 +8,7 @@ import { within } from '../../support/within.ts'
 const forever = 1_000_000
 
 describe('cancelScope', () => {
-  test('its body steers it, and its own cancel ends there', async () => {
+  test('it absorbs a cancel made by its own body', async () => {
     const result = await cancelScope(async (scope) => {
       expect([scope.cancelled, scope.signal.aborted]).toEqual([false, false])
       setImmediate(() => scope.cancel('enough'))
@@ -30,7 +30,7 @@ describe('cancelScope', () => {
     expect(result).toEqual({ cancelled: false, value: 'done' })
   })
 
-  test('an error that is no echo goes on, also after the cancel', async () => {
+  test('an unrelated error propagates, even after the cancel', async () => {
     const boom = new Error('boom')
     const failing = cancelScope(async (scope) => {
       scope.cancel('enough')
@@ -74,7 +74,7 @@ describe('moveOnAfter', () => {
     expect(await moveOnAfter(forever, () => 'value')).toEqual({ cancelled: false, value: 'value' })
   })
 
-  test('it cancels a body that is not, and goes on', async () => {
+  test('it cancels a late body and returns normally', async () => {
     const result = await within(
       'the scope',
       moveOnAfter(5, async () => await sleep(forever)),
@@ -143,7 +143,7 @@ describe('failAfter', () => {
     await expect(failAfter(5, () => sleep(60_000))).rejects.toThrow('not done within 5 ms, while sleeping for 60000 ms')
   })
 
-  test('what its clean-up raises comes as the cause, and does not hide that the time was over', async () => {
+  test('a clean-up error becomes the cause of DeadlineExceeded', async () => {
     const boom = new RangeError('boom')
     const late = failAfter(5, async () => {
       try {
@@ -191,7 +191,7 @@ describe('failAfter', () => {
 })
 
 describe('shield', () => {
-  test('a cancel that arrives while it holds does not reach the body', async () => {
+  test('a cancel does not reach the shielded body', async () => {
     const scope = new CancelScope()
     const value = await scope.run(
       async () =>
@@ -228,7 +228,7 @@ describe('shield', () => {
     await expect(within('the shield', stuck)).rejects.toBe(scope.reason)
   })
 
-  test('the next cancel point after it hears of the cancel', async () => {
+  test('the first cancel point after the shield throws the pending cancel', async () => {
     const scope = new CancelScope()
     const after = scope.run(async () => {
       await shield(forever, () => scope.cancel('kept'))
@@ -286,7 +286,7 @@ describe('milliseconds', () => {
   ]
   const wrong = [-1, Number.NaN, Number.POSITIVE_INFINITY, MAX_TIMEOUT_MS + 1, '5' as unknown as number]
 
-  test.each(verbs)('%s refuses what is no number of 0 to 2^31-1', async (verb, call) => {
+  test.each(verbs)('%s refuses anything but a number from 0 to 2^31-1', async (verb, call) => {
     for (const ms of wrong) {
       const refused = await call(ms).catch((error: unknown) => error)
       expect(refused).toBeInstanceOf(InvalidArgument)
@@ -294,7 +294,7 @@ describe('milliseconds', () => {
     }
   })
 
-  test.each(verbs.slice(1))('%s takes the largest number there is', async (_, call) => {
+  test.each(verbs.slice(1))('%s accepts MAX_TIMEOUT_MS', async (_, call) => {
     await call(MAX_TIMEOUT_MS)
   })
 })

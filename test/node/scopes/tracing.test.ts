@@ -14,6 +14,6 @@ test.each([
   ['no span id', PARENT.replace(/-b7[^-]*/, `-${'0'.repeat(16)}`)],
   ['a line break', `${PARENT} a=b\n`],
   ['a number', 7],
-])('what has %s is no trace', (_, value) => {
+])('a value with %s is not a trace', (_, value) => {
   expect(isTrace(value)).toBe(false)
 })

@@ -40,7 +40,7 @@ test('unused buffers are collected every BYTES_PER_COLLECTION, without a collect
   expect(most).toBeLessThan(4 * every)
 })
 
-test('a program sees no collector that it did not ask for', () => {
+test('early collection does not expose a global gc', () => {
   noteBuffer(BYTES_PER_COLLECTION)
   expect(globalThis).not.toHaveProperty('gc')
 })

@@ -71,7 +71,7 @@ describe('a relay', () => {
     expect(value[2]).toEqual(new Map([[1, -0]]))
   })
 
-  test('gives the error of each actor, with its origin and the way that it came', async () => {
+  test('returns each actor’s error with its origin and path', async () => {
     const outcomes = await relay(call('raise', 'registered'))
     const errors = outcomes.map((outcome) => (outcome as { reason: RemoteActorError }).reason)
     expect(errors.map(({ origin }) => origin)).toEqual(below.map(({ name, id }) => ({ name, id })))
@@ -86,7 +86,7 @@ describe('a relay', () => {
     ['notExposed', 'NOT_EXPOSED'],
     ['count', 'INVALID_ARGUMENT'],
     ['nobody#here', 'NOT_EXPOSED'],
-  ])('of %s is refused by each actor for itself', async (name, code) => {
+  ])('of %s is refused by each actor separately', async (name, code) => {
     const outcomes = await relay(call(name))
     expect(outcomes).toHaveLength(4)
     for (const [index, outcome] of outcomes.entries()) {
@@ -126,7 +126,7 @@ describe('a relay', () => {
     }
   })
 
-  test('with a time for each actor gives those that were in time, and what the others waited for', async () => {
+  test('with a per-actor timeout returns timely results, and says what the late actors waited for', async () => {
     const slow = { ...call('hang'), timeoutMs: 50 }
     const outcomes = await relay(slow)
     for (const outcome of outcomes) {
@@ -137,14 +137,14 @@ describe('a relay', () => {
     expect(await relay({ ...call('add', 1, 2), timeoutMs: 60_000 })).toHaveLength(4)
   })
 
-  test('waits for its turn when as many run as may', async () => {
+  test('queues above MAX_RELAYS_PER_PEER', async () => {
     const relays = Array.from({ length: MAX_RELAYS_PER_PEER * 3 }, (_, i) => relay(call('addLater', i, 1), [root.id]))
     const outcomes = await Promise.all(relays)
     expect(outcomes.flat()).toEqual(outcomes.map((_, i) => ({ status: 'fulfilled', value: i + 1 })))
   })
 })
 
-describe('a desk', () => {
+describe('serving relay requests', () => {
   const desk = (line: (id: string) => Promise<unknown> = async () => await Promise.resolve('done')) => {
     let refused = 0
     const made = new BroadcastRelay({ self: { name: 'r', id: 'r' }, call: line, refused: () => (refused += 1) })
@@ -177,12 +177,12 @@ describe('a desk', () => {
     await expect(desk().made.perform('p', request(...args), new CancelScope(), false)).rejects.toThrow(ProtocolError)
   })
 
-  test('takes as many targets as may be', async () => {
+  test('accepts the maximum number of targets', async () => {
     const { made } = desk()
     expect(await made.perform('p', request(many.slice(1), 0, []), new CancelScope(), false)).toHaveLength(1_024)
   })
 
-  test('refuses more relays of one peer than it bears, not those of others', async () => {
+  test('refuses relays above one peer’s limit, and serves other peers', async () => {
     const gate = Promise.withResolvers<string>()
     const { made, refused } = desk(async () => await gate.promise)
     const perform = async (peer: string): Promise<unknown[]> =>
@@ -196,7 +196,7 @@ describe('a desk', () => {
     expect(await perform('p')).toEqual([[0, 'open']])
   })
 
-  test('tells one value that is nested too deep from the others', async () => {
+  test('fails only the result that is nested too deeply', async () => {
     let deep: unknown = 0
     for (let i = 0; i < MAX_VALUE_DEPTH - 1; i++) deep = [deep]
     const { made } = desk(async (id) => await Promise.resolve(id === 'a' ? deep : 'fine'))
@@ -206,7 +206,7 @@ describe('a desk', () => {
     expect(second).toEqual({ status: 'fulfilled', value: 'fine' })
   })
 
-  test('arguments that cannot be wrapped are refused where they are given', () => {
+  test('refuses arguments that are too deep to wrap, at the caller', () => {
     let deep: unknown = 0
     for (let i = 0; i < MAX_VALUE_DEPTH - 1; i++) deep = [deep]
     expect(() => checkRelayed(['fine', deep])).toThrow(InvalidArgument)

@@ -38,7 +38,7 @@ function burst(functionId: string, count: number, padding = ''): unknown[][] {
 
 // Security: Monopolise the CPU with calls
 test.each(['stage#compute', 'stage#computeLater'])(
-  'a peer that sends many calls of %s in one go does not hold up the call of another one until all have run',
+  'a burst of %s calls from one peer does not block another peer’s call',
   async (functionId) => {
     const many = await laneOfAnother()
     await a.portalTo(b).run(add, 1, 1)
@@ -51,14 +51,14 @@ test.each(['stage#compute', 'stage#computeLater'])(
   },
 )
 
-test('calls that come while others wait for their turn begin after them', async () => {
+test('new calls start after those already queued', async () => {
   const many = await laneOfAnother()
   many.say(...burst('stage#compute', 60, 'x'.repeat(100_000)))
   await eventually('they have run', () => many.frames.length === 60)
   expect(many.frames).toEqual(Array.from({ length: 60 }, (_, i) => [RESULT, i, `call ${i}`]))
 })
 
-test('a cancel reaches a call that waits for its turn: it never begins', async () => {
+test('a queued call that is cancelled never starts', async () => {
   const many = await laneOfAnother()
   many.say(...burst('stage#compute', 60), [CANCEL, 59, 'the test', 'it is not needed'])
   await eventually('they have run', () => many.frames.length === 60)
@@ -73,7 +73,7 @@ test('a cancel reaches a call that waits for its turn: it never begins', async (
   ])
 })
 
-test('calls that wait for their turn count as running: one more than MAX_TASKS_PER_PEER is refused at once', async () => {
+test('queued calls count towards MAX_TASKS_PER_PEER, and the excess is refused at once', async () => {
   const many = await laneOfAnother()
   many.say(...burst('stage#compute', 100), ...nothings(MAX_TASKS_PER_PEER))
   await eventually('all are answered', () => many.frames.length === MAX_TASKS_PER_PEER + 100)

@@ -79,7 +79,7 @@ const pairs = names.flatMap((first) => names.map((second) => [first, second] as 
 
 describe.each([500, 800])('after %i messages in both directions', (messages) => {
   test.each(pairs)(
-    '%s, and %s at the same time: both sides have a beginning of what was said, and the right end',
+    '%s, and %s at the same time: each side gets a prefix of the messages and the right ending',
     async (first, second) => {
       await using mesh = await meshInProcess([talkers])
       const [a, b] = mesh.actors as [InProcessActor, InProcessActor]

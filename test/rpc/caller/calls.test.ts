@@ -69,7 +69,7 @@ describe('a call is like a local one', () => {
     expect(items).toHaveLength(3_000)
   })
 
-  test('several callers at once get each their own answers', async () => {
+  test('concurrent callers each get their own results', async () => {
     const portals = mesh.actors.flatMap((from) => mesh.actors.map((to) => from.portalTo(to)))
     const sums = portals.flatMap((portal, i) =>
       Array.from({ length: 100 }, async (_, j) => [await portal.run(i % 2 ? add : addLater, i, j), i + j]),
@@ -84,7 +84,7 @@ describe('a call is like a local one', () => {
     expect(sums).toEqual(calls.map((_, i) => i + 1))
   })
 
-  test('many large answers at once all arrive: they wait for room instead of failing', async () => {
+  test('many large results wait for room instead of failing', async () => {
     const portal = a.portalTo(b)
     const size = 900_000
     const calls = Array.from({ length: 60 }, async () => (await portal.run(giveBytes, size)).byteLength)
@@ -150,7 +150,7 @@ describe('the allow-list', () => {
   })
 })
 
-describe('what cannot travel', () => {
+describe('unserialisable values', () => {
   test('an argument is refused with its path before the function runs', async () => {
     const call = a.portalTo(b).run(echo<unknown>, { options: { callback: () => {} } })
     await expect(call).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })

@@ -168,7 +168,7 @@ describe('streams and contexts', () => {
   })
 })
 
-describe('a time limit around it says what it cut short:', () => {
+describe('an enclosing timeout names what it interrupted:', () => {
   const read = async (items: AsyncIterable<unknown>): Promise<void> => {
     for await (const _ of items);
   }
@@ -198,8 +198,8 @@ describe('a time limit around it says what it cut short:', () => {
   })
 })
 
-describe('who cancelled', () => {
-  test('a cancel that somebody made in the other actor raises, and says who and why', async () => {
+describe('the origin of a cancel', () => {
+  test('a cancel made in the callee is raised with its author and reason', async () => {
     const call = moveOnAfter(60_000, async () => await a.portalTo(b).run(cancelledHere))
     await expect(within('the call', call)).rejects.toMatchObject({
       code: 'REMOTE_ACTOR_ERROR',
@@ -216,7 +216,7 @@ describe('who cancelled', () => {
     expect(events[1]).toBe('hang cleaned up: walter')
   })
 
-  test('a call that was never made because its signal was aborted before rejects with the reason', async () => {
+  test('a call with an already aborted signal is not sent, and rejects with the reason', async () => {
     const reason = new Error('before')
     const call = a
       .portalTo(b)
@@ -228,7 +228,7 @@ describe('who cancelled', () => {
 })
 
 describe('bounds', () => {
-  test('a task that hears nothing is left after the bound, and later calls are not affected', async () => {
+  test('a task that ignores its cancel is abandoned after the bound, and later calls work', async () => {
     const started = performance.now()
     const { cancelled } = await moveOnAfter(20, async () => await a.portalTo(b).run(deaf))
     expect(cancelled).toBe(true)
@@ -255,7 +255,7 @@ describe('bounds', () => {
   })
 })
 
-describe('deadlines travel', () => {
+describe('deadline propagation', () => {
   test('without one the remote task has none', async () => {
     expect(await a.portalTo(b).run(remaining)).toBe(Number.POSITIVE_INFINITY)
   })
@@ -278,7 +278,7 @@ describe('deadlines travel', () => {
     expect(second! - third!).toBeGreaterThanOrEqual(28)
   })
 
-  test('it stops the work by itself when the caller does not say anything any more', async () => {
+  test('the callee enforces it even if the caller goes silent', async () => {
     const stranger = await mesh.rawHost()
     const { framed } = await import('../fixtures/frames.ts')
     const { CALL, LANE_PROTOCOL } = await import('../../../rpc/wire/protocol.ts')
@@ -290,7 +290,7 @@ describe('deadlines travel', () => {
     lane.abort(new Error('enough'))
   })
 
-  test('whichever clock is first, the scope that set it absorbs it', async () => {
+  test('the scope that set it absorbs it, whichever side’s timer fires first', async () => {
     const short = Array.from({ length: 100 }, async (_, i) =>
       moveOnAfter(1 + (i % 20), async () => await a.portalTo(b).run(hang, `hang ${i}`)),
     )

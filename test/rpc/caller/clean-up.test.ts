@@ -116,7 +116,7 @@ test.each(works)('the shielded clean-up of %s runs after its caller has died', a
   await eventually('it has cleaned up', done)
 })
 
-test('the shielded clean-up of a stream has run when its consumer is past its break', async () => {
+test('a stream’s shielded clean-up has run when break completes', async () => {
   for await (const item of a.portalTo(b).run(carefulStream)) if (item === 3) break
   expect(done()).toBe(true)
 })

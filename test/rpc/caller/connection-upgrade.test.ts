@@ -52,7 +52,7 @@ function streamsOf(actor: InProcessActor, other: InProcessActor): { relayed: num
   return count
 }
 
-test('calls go over to a direct connection: each runs once, all start in order, and those under way go on', async () => {
+test('calls move to a direct connection once each and in order, while running ones continue', async () => {
   await using way = await relayed()
   const { a, b } = way
   const portal = a.portalTo(b)
@@ -75,7 +75,7 @@ test('calls go over to a direct connection: each runs once, all start in order, 
   await eventually('nothing leads over the relay any more', () => streamsOf(a, b).relayed === 0)
 })
 
-test('a stream that is under way keeps its connection, and the next one takes the direct one', async () => {
+test('a running stream stays on the relay, and the next one uses the direct connection', async () => {
   await using way = await relayed()
   const { a, b } = way
   const portal = a.portalTo(b)
@@ -92,7 +92,7 @@ test('a stream that is under way keeps its connection, and the next one takes th
   await next.return?.()
 })
 
-test('without its relay an actor is called over the direct connection, and what was called there goes on', async () => {
+test('calls over the direct connection survive the loss of the relay', async () => {
   await using way = await relayed()
   const { a, b } = way
   const portal = a.portalTo(b)
@@ -106,7 +106,7 @@ test('without its relay an actor is called over the direct connection, and what 
 })
 
 test.each([0, 1, 2, 5, 10])(
-  'a direct connection that breaks %d ms after it came is no harm to what is called later',
+  'a direct connection that breaks %d ms after opening does not affect later calls',
   async (ms) => {
     await using way = await relayed()
     const { a, b } = way

@@ -59,7 +59,7 @@ function open(obituary: () => Promise<ActorDied | undefined> = () => Promise.res
   }
 }
 
-test('a lane begins with the proof of kinship, in the same send as its first call', async () => {
+test('a lane sends its tree proof together with its first call', async () => {
   const { wire, start } = open()
   await start()
   await eventually('something was sent', () => wire.sent.length > 0)
@@ -76,7 +76,7 @@ describe('a call', () => {
     expect(sent()).toEqual([[CALL, 1, 'film#hi', [1, { two: 2 }], 0, 'value']])
   })
 
-  test('one that is made the moment there is room again begins after those that wait for it', async () => {
+  test('a call made just as room appears starts after the queued ones', async () => {
     const { wire, start, sent } = open()
     wire.accepts = false
     await start(undefined, 'first')
@@ -159,7 +159,7 @@ describe('failures', () => {
     await expect(call.outcome).rejects.toMatchObject({ code: 'REMOTE_ACTOR_ERROR', cause: expect.any(RangeError) })
   })
 
-  test('a reply that nobody waits for is ignored', async () => {
+  test('a reply with an unknown id is ignored', async () => {
     const { lane, reply } = open()
     reply(RESULT, 99, 1)
     reply(FAILURE, 98, encodeFailure(new Error('x'), gretchen, true))
@@ -198,7 +198,7 @@ describe('failures', () => {
     await expect(lane.describe()).rejects.toBeInstanceOf(ActorDied)
   })
 
-  test('whoever saw the peer die says how', async () => {
+  test('a known cause of death is used as the error', async () => {
     const died = new ActorDied(gretchen, 'exit code 7')
     const { wire, start } = open(() => Promise.resolve(died))
     const call = await start()
@@ -208,7 +208,7 @@ describe('failures', () => {
 })
 
 describe('cancelling', () => {
-  test('a cancel travels with who and why; the acknowledgement becomes the very reason', async () => {
+  test('a cancel carries its author and reason, and the acknowledgement rejects with the original reason', async () => {
     const { start, reply, sent } = open()
     const scope = new CancelScope()
     const call = await start(scope)
@@ -240,7 +240,7 @@ describe('cancelling', () => {
     await expect(outcome).rejects.toBeInstanceOf(RemoteActorError)
   })
 
-  test('a peer that does not acknowledge is left after the bound', async () => {
+  test('a peer that does not acknowledge is abandoned after the bound', async () => {
     const { start } = open()
     const scope = new CancelScope()
     const outcome = awaitOutcome(await start(scope), scope)
@@ -248,7 +248,7 @@ describe('cancelling', () => {
     await expect(within('the outcome', outcome, 2_000)).rejects.toBe(scope.reason)
   })
 
-  test('a cancel goes out however much waits for a peer that does not read, and however long its reason is', async () => {
+  test('a cancel is sent despite backpressure, however long its reason', async () => {
     const { wire, start, sent } = open()
     const scope = new CancelScope()
     const call = await start(scope)
@@ -272,7 +272,7 @@ describe('cancelling', () => {
     expect(sent()).toHaveLength(1)
   })
 
-  test('when the clock of the callee is first, the deadline still is the own scope’s', async () => {
+  test('a deadline that fires first in the callee still cancels the caller’s scope', async () => {
     const { start, reply } = open()
     const scope = new CancelScope()
     scope.deadline = performance.now() + 20
@@ -284,7 +284,7 @@ describe('cancelling', () => {
     await expect(within('the outcome', outcome)).rejects.toBe(scope.reason)
   })
 
-  test('a deadline of somebody else raises', async () => {
+  test('a foreign deadline is raised as a remote error', async () => {
     const { start, reply } = open()
     const scope = new CancelScope()
     const call = await start(scope)
@@ -295,7 +295,7 @@ describe('cancelling', () => {
 })
 
 describe('MAX_CALLS_IN_FLIGHT', () => {
-  test('more calls wait for a place, which goes to whoever waits longest', async () => {
+  test('further calls queue, and are sent in FIFO order', async () => {
     const { start, reply, sent } = open()
     const calls: PendingCall[] = []
     for (let i = 0; i < MAX_CALLS_IN_FLIGHT; i++) calls.push(await start())
@@ -314,7 +314,7 @@ describe('MAX_CALLS_IN_FLIGHT', () => {
     await eventually('they are sent', () => sent().length === MAX_CALLS_IN_FLIGHT + 3)
   })
 
-  test('calls that are cancelled or refused while they wait keep no place', async () => {
+  test('a queued call that is cancelled or refused leaks no slot', async () => {
     const { start, reply } = open()
     const calls: PendingCall[] = []
     for (let i = 0; i < MAX_CALLS_IN_FLIGHT; i++) calls.push(await start())
@@ -331,7 +331,7 @@ describe('MAX_CALLS_IN_FLIGHT', () => {
     expect(calls).toHaveLength(MAX_CALLS_IN_FLIGHT)
   })
 
-  test('a call that got its place at the moment of its cancel is cancelled over there, and gives it back', async () => {
+  test('a call cancelled just as it gets a slot is cancelled remotely and frees the slot', async () => {
     const { start, reply, sent } = open()
     const calls: PendingCall[] = []
     for (let i = 0; i < MAX_CALLS_IN_FLIGHT; i++) calls.push(await start())
@@ -373,7 +373,7 @@ describe('MAX_CALLS_IN_FLIGHT', () => {
   })
 })
 
-test('the whole actor can be asked to end, and what it serves can be asked for', async () => {
+test('cancelActor and describe work over a lane', async () => {
   const { lane, reply, sent } = open()
   const ending = lane.cancelActor(new Cancelled('donny', 'the scene is over'))
   const described = lane.describe()
@@ -388,6 +388,6 @@ test('the whole actor can be asked to end, and what it serves can be asked for',
   expect(await described).toEqual([{ id: 'film#hi', kind: 'value' }])
 })
 
-test.each(['', 'hi', '#hi', 'film#', 'film#hi#there'])('%j names no function', (id) => {
+test.each(['', 'hi', '#hi', 'film#', 'film#hi#there'])('%j is not a function id', (id) => {
   expect(() => checkFunctionId(id)).toThrow("write 'namespace#name'")
 })

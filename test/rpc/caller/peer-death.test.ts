@@ -76,7 +76,7 @@ describe('when an actor dies', () => {
     await expect(within('a cancel', portal.cancelActor())).rejects.toMatchObject({ code: 'ACTOR_DIED' })
   })
 
-  test('the tasks that it had asked for are cancelled', async () => {
+  test('the tasks that it requested are cancelled', async () => {
     await using mesh = await meshInProcess([stage])
     const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
     const call = b.portalTo(a).run(hang)
@@ -101,7 +101,7 @@ describe('when an actor dies', () => {
     await eventually('the last one has stopped', () => events.includes(`end cleaned up: ${b.id.slice(-8)}`))
   })
 
-  test('its supervisor, who saw the exit, says how', async () => {
+  test('calls reject with the cause that its supervisor saw', async () => {
     await using mesh = await meshInProcess([stage])
     const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
     const exit = Promise.withResolvers<ActorDied>()
@@ -116,7 +116,7 @@ describe('when an actor dies', () => {
     await dying
   })
 
-  test('its supervisor tells calls of it that wait for a connection, however long its host may stay silent', async () => {
+  test('its supervisor’s report fails calls that are still dialling, without waiting for the timeout', async () => {
     await using mesh = await meshInProcess([stage])
     const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
     await using silent = createServer()
@@ -138,7 +138,7 @@ describe('when an actor dies', () => {
     })
   })
 
-  test('a supervisor that does not know does not hold up the news for long', async () => {
+  test('a supervisor that knows no cause delays the error only briefly', async () => {
     await using mesh = await meshInProcess([stage])
     const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
     const never = Promise.withResolvers<ActorDied | undefined>()

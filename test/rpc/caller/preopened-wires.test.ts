@@ -11,7 +11,7 @@ function streamsBetween(a: InProcessActor, b: InProcessActor): number {
   return a.host.connections().reduce((sum, { peer, streams }) => sum + (peer === b.id ? streams : 0), 0)
 }
 
-test('a lane that was opened ahead, or is being opened, is that of the first call: there is no second one', async () => {
+test('the first call uses the preopened lane, even while it is still opening', async () => {
   await using mesh = await meshInProcess([ledger], 3)
   const [a, b, c] = mesh.actors as [InProcessActor, InProcessActor, InProcessActor]
   for (const other of [b, c]) await a.host.connect(other.id, other.target.addresses)
@@ -24,14 +24,14 @@ test('a lane that was opened ahead, or is being opened, is that of the first cal
   await eventually('one is left', () => streamsBetween(a, b) === 1 && streamsBetween(a, c) === 1)
 })
 
-test('who cannot be reached ahead is called as any other', async () => {
+test('a failed preopen does not affect later calls', async () => {
   await using mesh = await meshInProcess([ledger])
   const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
   a.rpc.preopenLane(b.id)
   expect(await a.portalTo(b).run(note, 1)).toBe(1)
 })
 
-test('a lane that was opened ahead and ended by its peer is opened anew', async () => {
+test('a preopened lane that the peer closed is reopened', async () => {
   await using mesh = await meshInProcess([ledger])
   const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
   const connection = await a.host.connect(b.id, b.target.addresses)

@@ -78,7 +78,7 @@ function verdict(result: PromiseSettledResult<number>, call: number): string {
 }
 
 describe.each([1, 2, 3, 4, 5, 6])('while the connection is cut at random moments (seed %d)', (seed) => {
-  test('each call has its own result or an error that says whether it may have run, and never runs twice', async () => {
+  test('each call runs at most once, and returns its result or says whether it may have run', async () => {
     const [mesh, a, b] = await two()
     await using _ = mesh
     const results = await underCuts(seed, 600, 12, [a, b], a.portalTo(b))
@@ -112,7 +112,7 @@ describe('with two connections between the same two actors', () => {
     return [ab, ba]
   }
 
-  test.each([0, 1])('calls in both directions go on when number %d is cut', async (which) => {
+  test.each([0, 1])('calls in both directions continue when connection %d is cut', async (which) => {
     const [mesh, a, b] = await two()
     await using _ = mesh
     const connections = await both(a, b)
@@ -130,7 +130,7 @@ describe('with two connections between the same two actors', () => {
 })
 
 describe('calls start in the order in which they were made', () => {
-  test('while the lane is being opened, while places are taken, and while the callee reads slowly', async () => {
+  test('while the lane opens, the in-flight limit is reached, and the callee reads slowly', async () => {
     const [mesh, a, b] = await two()
     await using _ = mesh
     const portal = a.portalTo(b)
@@ -165,7 +165,7 @@ describe('retry', () => {
     return { portal, lanes: () => lanes }
   }
 
-  test('without it a call that may have run is never sent again', async () => {
+  test('is off by default: a call that may have run is never resent', async () => {
     const [mesh, a] = await two()
     await using _ = mesh
     const { portal, lanes } = await cutter(mesh, a)
@@ -178,7 +178,7 @@ describe('retry', () => {
     expect(lanes()).toBe(1)
   })
 
-  test('with it a call is sent MAX_CALL_ATTEMPTS times, then rejects with what the last one met', async () => {
+  test('sends a call MAX_CALL_ATTEMPTS times, then rejects with the last error', async () => {
     const [mesh, a] = await two()
     await using _ = mesh
     const { portal, lanes } = await cutter(mesh, a)
@@ -187,7 +187,7 @@ describe('retry', () => {
     expect(lanes()).toBe(MAX_CALL_ATTEMPTS)
   })
 
-  test('it ends with the call: one that was cancelled, or whose time is over, is not sent again', async () => {
+  test('stops when the call is cancelled or times out', async () => {
     const [mesh, a] = await two()
     await using _ = mesh
     const controller = new AbortController()
@@ -207,7 +207,7 @@ describe('retry', () => {
     expect(lanes()).toBeLessThanOrEqual(3)
   })
 
-  test('what the function raises is its answer, be it an ActorDied', async () => {
+  test('does not apply to an error that the function throws, even ActorDied', async () => {
     const [mesh, a, b] = await two()
     await using _ = mesh
     const portal = a.portalTo(b).with({ retry: 'idempotent' })
@@ -215,7 +215,7 @@ describe('retry', () => {
     await expect(portal.call('stage#raise', 'value')).rejects.toMatchObject({ code: 'REMOTE_ACTOR_ERROR' })
   })
 
-  test('each attempt sends what the call was made with', async () => {
+  test('resends the arguments as they were at the call', async () => {
     const [mesh, a, b] = await two()
     await using _ = mesh
     const portal = a.portalTo(b).with({ retry: 'idempotent' })
@@ -226,7 +226,7 @@ describe('retry', () => {
     expect(await within('the call', call)).toEqual([1])
   })
 
-  test('after an attempt that may have run, one that was not sent does not hide it', async () => {
+  test('reports mayHaveRun if any attempt may have run', async () => {
     const [mesh, a] = await two()
     await using _ = mesh
     const host = await mesh.rawHost()
@@ -239,7 +239,7 @@ describe('retry', () => {
     expect((failure as Error).message).toContain('may have run')
   })
 
-  test('streams, contexts and calls whose arguments stream cannot be made twice: they are refused', async () => {
+  test('is refused for streams, contexts and streamed arguments', async () => {
     const [mesh, a, b] = await two()
     await using _ = mesh
     const portal = a.portalTo(b).with({ retry: 'idempotent' })
@@ -252,8 +252,8 @@ describe('retry', () => {
   })
 })
 
-describe('the error of a call that did not come through', () => {
-  test('an actor that cannot be reached: nothing was sent', async () => {
+describe('the error of an undelivered call', () => {
+  test('says that nothing was sent to an unreachable actor', async () => {
     const [mesh, a, b] = await two()
     await using _ = mesh
     await b.die()
@@ -264,7 +264,7 @@ describe('the error of a call that did not come through', () => {
     })
   })
 
-  test('a live actor that refuses the stream is connected all the same', async () => {
+  test('does not report a lost connection when a live actor refuses the stream', async () => {
     const [mesh, a] = await two()
     await using _ = mesh
     const host = await mesh.rawHost()
@@ -299,7 +299,7 @@ describe('the error of a call that did not come through', () => {
     expect(await portal.run(note, 2, 0)).toBe(2)
   })
 
-  test('a call that still waits for its place was not sent', async () => {
+  test('says that a queued call was not sent', async () => {
     const [mesh, a, b] = await two()
     await using _ = mesh
     const portal = a.portalTo(b)
@@ -315,7 +315,7 @@ describe('the error of a call that did not come through', () => {
     expect(mayHaveRun.slice(MAX_CALLS_IN_FLIGHT).every((may) => may === false)).toBe(true)
   })
 
-  test('a call that its own cancel had ended rejects with that, whatever happens to its connection', async () => {
+  test('is the cancel reason if the call was cancelled before its connection broke', async () => {
     const [mesh, a, b] = await two()
     await using _ = mesh
     const controller = new AbortController()

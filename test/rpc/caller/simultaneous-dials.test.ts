@@ -55,7 +55,7 @@ test('two actors that dial each other at one moment end with one connection, and
   for (const actor of [lower, higher]) expect(connectionsOf(actor)).toMatchObject([{ dialler: lower.id }])
 })
 
-test('a lane that was opened ahead goes over to the connection that stays, and keeps no other one', async () => {
+test('a preopened lane moves to the preferred connection, and keeps no duplicate open', async () => {
   await using mesh = await meshInProcess([ledger])
   const [lower, higher] = inOrder(mesh.actors)
   await dialAnyway(higher, lower)
@@ -69,7 +69,7 @@ test('a lane that was opened ahead goes over to the connection that stays, and k
   expect(connectionsOf(lower)).toMatchObject([{ dialler: lower.id, streams: 1 }])
 })
 
-test('a connection that a second one makes needless stays until what streams over it has ended', async () => {
+test('a duplicate connection stays open until its streams end', async () => {
   await using mesh = await meshInProcess([ledger])
   const [lower, higher] = inOrder(mesh.actors)
   const items: number[] = []

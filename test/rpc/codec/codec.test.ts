@@ -13,7 +13,7 @@ cycle['self'] = cycle
 cycle['map'] = new Map([['me', cycle]])
 cycle['set'] = new Set([cycle])
 
-describe('what structuredClone keeps, this keeps', () => {
+describe('the codec preserves what structuredClone does', () => {
   test.each<[string, unknown]>([
     ['undefined and null', [undefined, null, { a: undefined }]],
     ['booleans and strings', [true, false, '', 'text', '\u0000', '🎭', 'ä'.repeat(10_000)]],
@@ -33,7 +33,7 @@ describe('what structuredClone keeps, this keeps', () => {
     expect(copy(value)).toEqual(value)
   })
 
-  test('what is there twice is one thing afterwards', () => {
+  test('shared references stay shared', () => {
     const { a, b, list } = copy({ a: shared, b: shared, list: [shared] }) as Record<string, unknown>
     expect(a).toEqual(shared)
     expect(b).toBe(a)
@@ -114,7 +114,7 @@ describe('bytes', () => {
   })
 })
 
-describe('each message stands by itself', () => {
+describe('messages are independent', () => {
   test('messages decode in any order, whatever was encoded before them', () => {
     const values = Array.from({ length: 200 }, (_, i) => ({ [`k${i % 70}`]: i, nested: { [`n${i}`]: [i, { a: i }] } }))
     const encoded = values.map((value) => encode(value))
@@ -155,7 +155,7 @@ describe('hostile bytes', () => {
     expect((back as Record<string, unknown>)['x']).toBeUndefined()
   })
 
-  test('bytes after a value are refused at once, however large the value becomes when it is written out', () => {
+  test('trailing bytes are refused without expanding the value', () => {
     let value: unknown = [0]
     for (let i = 0; i < 60; i++) value = [value, value]
     const bytes = encode(transferable(value, 'value'))
@@ -199,14 +199,14 @@ describe('hostile bytes', () => {
     expect(copy(['still works'])).toEqual(['still works'])
   })
 
-  test('a million digits of a number are read soon', () => {
+  test('a bigint of a million digits decodes promptly', () => {
     const size = 400_000
     const header = Buffer.from([0xc9, 0, 0, 0, 0, 0x42])
     header.writeUInt32BE(size, 1)
     expect(decode(Buffer.concat([header, Buffer.alloc(size, 0x77)]))).toBeTypeOf('bigint')
   })
 
-  test('whatever bytes come, they decode or raise a ProtocolError, soon', () => {
+  test('arbitrary bytes decode or throw ProtocolError promptly', () => {
     const random = randomSource(2)
     const raised: unknown[] = []
     for (let i = 0; i < 2_000; i++) {

@@ -25,7 +25,7 @@ describe('a graph', () => {
     expect(nodes).toEqual([[array, 1, 1, 4], [object, 2, 3], 'colour', 'green', [object, 2, 3]])
   })
 
-  test('of a hundred thousand rows is made and read soon', () => {
+  test('of 100,000 rows round-trips promptly', () => {
     const tags = ['a', 'b']
     const rows = Array.from({ length: 100_000 }, (_, id) => ({ id, tags }))
     const back = decode(encode(transferable(rows, 'rows'))) as typeof rows
@@ -77,7 +77,7 @@ describe('a hostile graph', () => {
     expect(() => decode(encode(new ValueGraph(nodes as unknown[])))).toThrow(ProtocolError)
   })
 
-  test('an expression that is none is a ProtocolError of the codec', () => {
+  test('with an invalid regular expression is a ProtocolError', () => {
     expect(() => decode(encode(new ValueGraph([[regExp, 1, 'g'], '('])))).toThrow(ProtocolError)
   })
 
@@ -96,7 +96,7 @@ describe('a hostile graph', () => {
     expect(back).toBeInstanceOf(Set)
   })
 
-  test('made by chance of a good one is a value or a ProtocolError', () => {
+  test('from random mutations gives a value or a ProtocolError', () => {
     const random = randomSource(3)
     const raised: unknown[] = []
     for (let i = 0; i < 2_000; i++) {

@@ -134,7 +134,7 @@ describe('the class', () => {
     expect(Object.keys(cause)).toEqual([])
   })
 
-  test('errors that a class of its own lists travel as errors, and what is no list as it is', () => {
+  test('an errors property travels as errors if it is a list, and unchanged otherwise', () => {
     const listed = travel(Object.assign(new Error('invalid'), { errors: [new RangeError('a'), 'b'] })).cause
     expect(listed).toMatchObject({ errors: [expect.any(RangeError), 'b'] })
     const named = travel(Object.assign(new Error('invalid'), { errors: { field: 'too long' } })).cause
@@ -147,7 +147,7 @@ describe('the class', () => {
   })
 })
 
-describe('what belongs to an error', () => {
+describe('the contents of an error', () => {
   test('the cause chain survives, values at its end included', () => {
     const error = new Error('top', { cause: new RangeError('middle', { cause: { reason: ['bottom'] } }) })
     const top = travel(error).cause as Error
@@ -226,15 +226,15 @@ describe('without stacks', () => {
     expect(inner).toMatchObject({ origin: gretchen, path: ['gretchen', 'donny'], remoteStack: '' })
   })
 
-  test('an actor that passes it on to kin has no stack to add', () => {
+  test('forwarding it within a tree adds no stack', () => {
     const onwards = travel(strip(new RangeError('boom')), donny)
     expect(onwards.remoteStack).toBe('')
     expect((onwards.cause as Error).stack).toContain('at actor walter')
   })
 })
 
-describe('the way', () => {
-  test('origin and path name where it was first raised and whom it passed', () => {
+describe('origin and path', () => {
+  test('name the actor that raised the error and those that forwarded it', () => {
     const arrived = travel(new RangeError('boom'), gretchen, donny, walter)
     expect(arrived.origin).toEqual(gretchen)
     expect(arrived.path).toEqual(['gretchen', 'donny', 'walter'])
@@ -321,7 +321,7 @@ describe('bounds', () => {
     expect(links).toBe(MAX_ERROR_DEPTH)
   })
 
-  test('errors that hold each other end, and soon', () => {
+  test('cyclic errors are encoded promptly', () => {
     const loop = new Error('loop')
     loop.cause = loop
     expect((travel(loop).cause as Error).message).toBe('loop')
@@ -341,7 +341,7 @@ describe('bounds', () => {
     expect((cause as Error).message).toHaveLength(MAX_ERROR_TEXT)
   })
 
-  test('a brief failure fits into a frame whatever was thrown, and keeps class, message and way', () => {
+  test('a brief failure always fits a frame, and keeps class, message and path', () => {
     const huge = 'ü'.repeat(MAX_FRAME_BYTES)
     const error = Object.assign(new SoldOut(1), { props: huge, cause: new Error(huge), message: huge, stack: huge })
     for (const thrown of [error, huge, travel(error, gretchen)]) {
@@ -389,7 +389,7 @@ describe('hostile shapes', () => {
     }
   })
 
-  test('properties cannot reach the prototype, nor take the place of what is spoken for', () => {
+  test('properties cannot pollute the prototype or replace reserved fields', () => {
     const props = JSON.parse('{"__proto__": {"polluted": 1}, "constructor": 1, "stack": 5, "message": 5, "cause": 5}')
     const { cause } = decodeFailure(withError({ props }))
     expect(Object.getPrototypeOf(cause)).toBe(AggregateError.prototype)
@@ -415,7 +415,7 @@ describe('hostile shapes', () => {
     expect(() => decodeFailure({ ...good, thrown })).toThrow('nested too deep')
   })
 
-  test('a faked remote error that an honest actor passes on does that actor no harm', () => {
+  test('a forged remote error can be forwarded safely', () => {
     for (const props of [{}, { origin: 5, path: 7 }, { origin: {}, path: [] }, { origin: gretchen, path: [{}] }]) {
       const fake = decodeFailure(withError({ classes: ['greenroom/RemoteActorError'], props, errors: undefined })).cause
       expect(fake).toBeInstanceOf(RemoteActorError)

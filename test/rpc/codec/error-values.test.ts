@@ -60,14 +60,14 @@ describe('an error in a value', () => {
     expectBroken(arrived.all[0])
   })
 
-  test('that is there twice arrives as one', () => {
+  test('that appears twice arrives as one object', () => {
     const error = broken()
     const [one, two] = sent([error, error])
     expect(one).toBe(two)
     expectBroken(one)
   })
 
-  test('in a value that holds itself arrives in one that holds itself', () => {
+  test('preserves a cycle in that value', () => {
     const value: { error: Error; self?: unknown } = { error: broken() }
     value.self = value
     const arrived = sent(value)
@@ -82,7 +82,7 @@ describe('an error in a value', () => {
     expect(sent(broken()).stack).toBe('RangeError: in two\n    at another actor')
   })
 
-  test('leaves what cannot travel behind, as a thrown one does', () => {
+  test('drops unserialisable properties, as a thrown one does', () => {
     const arrived = sent([Object.assign(broken(), { callback: () => {}, list: [Symbol('x')], fine: 1 })])[0]!
     expectBroken(arrived)
     expect(arrived).toMatchObject({ fine: 1 })
@@ -111,7 +111,7 @@ describe('bounds', () => {
     expect(at).toBe('Error: me')
   })
 
-  test('errors that hold each other many times over end, and soon', () => {
+  test('densely cyclic errors are encoded promptly and within bounds', () => {
     const bush: Error & { all?: unknown; more?: unknown } = new Error('bush')
     bush.all = Array.from({ length: 20 }, (_, i) => ({ i, bush }))
     bush.more = [bush]

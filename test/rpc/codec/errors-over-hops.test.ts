@@ -59,7 +59,7 @@ const waysAndHops = ways.flatMap(([name, way]) => hops.map(([over, ...rest]) => 
 describe.each(waysAndHops)('by %s over %s', (_, __, way, along, origin, path) => {
   const caught = async (kind: string): Promise<RemoteActorError> => await caughtBy(way, kind, along)
 
-  test('origin and path are those of the actors that it came from and by', async () => {
+  test('origin and path name the raising and the forwarding actors', async () => {
     const error = await caught('range')
     const { name, id } = mesh.actors.find((actor) => actor.name === origin)!
     expect(error.origin).toEqual({ name, id })
@@ -75,7 +75,7 @@ describe.each(waysAndHops)('by %s over %s', (_, __, way, along, origin, path) =>
     expect((error.cause as Error).stack).toBe(error.remoteStack)
   })
 
-  test('its own stack leads to the line here that waited for it', async () => {
+  test('its own stack leads to the local line that awaited it', async () => {
     const error = await caught('range')
     expect(error.stack).toMatch(/^RemoteActorError: .* raised RangeError: boom/)
     expect(error.stack).toMatch(/at async (Object\.)?by(Call|Stream|Context|Start) .*errors-over-hops\.test\.ts\S*:\d+/)
@@ -121,7 +121,7 @@ test('an error of an actor that calls itself is a remote error as well', async (
   await expect(call).rejects.toMatchObject({ origin: { name: 'a' }, path: ['a'], cause: expect.any(SoldOut) })
 })
 
-test('the message alone suffices', async () => {
+test('the message names the origin, the cause and the path', async () => {
   const error = await caughtBy(byCall, 'range', ['c'])
   expect(error.message).toBe(`c (${c.id.slice(-8)}) raised RangeError: boom (via b)`)
 })

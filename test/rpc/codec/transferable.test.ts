@@ -12,7 +12,7 @@ async function* generator(): AsyncGenerator<number> {
   yield 1
 }
 
-describe('the path to the culprit', () => {
+describe('a refusal names the path to the value', () => {
   test.each<[unknown, string]>([
     [() => {}, 'args[0] is a function'],
     [Symbol('s'), 'args[0] is a symbol'],
@@ -54,7 +54,7 @@ describe('the path to the culprit', () => {
   })
 })
 
-describe('what travels', () => {
+describe('serialisable values', () => {
   const cycle: Record<string, unknown> = {}
   cycle['self'] = cycle
 
@@ -86,14 +86,14 @@ test('a long path is shown by its beginning and its end', () => {
   expect(() => transferable(value, 'x')).toThrow(/^x\.level1\..*\.level10….level81\..*\.level90 is a function/)
 })
 
-test('the stack of a refusal leads to who sent the value, however deep the culprit is', () => {
+test('a refusal’s stack leads to the sender, however deep the value is', () => {
   let value: unknown = () => {}
   for (let i = 0; i < 50; i++) value = [value]
   const send = (): unknown => transferable(value, 'x')
   expect(send).toThrow(expect.objectContaining({ stack: expect.stringMatching(/which cannot be sent.*\n +at send /) }))
 })
 
-test('a large value is checked without much ado', () => {
+test('a value of 50,000 rows is accepted', () => {
   const rows = Array.from({ length: 50_000 }, (_, i) => ({ id: i, tags: ['a', 'b'] }))
   transferable(rows, 'rows')
 })

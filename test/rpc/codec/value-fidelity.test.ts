@@ -155,7 +155,7 @@ describe('what arrives is what structuredClone gives', () => {
     expect(new Uint8Array(back)).toEqual(new Uint8Array([1, 2, 3, 4]))
   })
 
-  test('what is there twice in one list of arguments is one thing afterwards', () => {
+  test('references shared between arguments stay shared', () => {
     const [a, b] = decode(encode(transferable([shared, { inner: shared }, sparse], 'args'))) as [
       unknown,
       Record<string, unknown>,
@@ -164,7 +164,7 @@ describe('what arrives is what structuredClone gives', () => {
     expect(b['inner']).toBe(a)
   })
 
-  test('the key of a map and what it stands for stay one thing', () => {
+  test('an object used as a map key and inside its value stays one object', () => {
     const [[key, value] = []] = [...copy(new Map([[shared, { shared }]]))]
     expect(value?.shared).toBe(key)
   })
@@ -176,7 +176,7 @@ describe('what arrives is what structuredClone gives', () => {
     expect(calls).toBe(1)
   })
 
-  test('whatever is made of all of them, by chance', () => {
+  test('random combinations of these', () => {
     for (let seed = 0; seed < 4_000; seed++) {
       const value = randomValue(randomSource(seed))
       const expected = structuredClone(value)
@@ -248,7 +248,7 @@ const wasm = (
   globalThis as unknown as Record<'WebAssembly', Record<'Module' | 'Memory', new (from: unknown) => object>>
 ).WebAssembly
 
-describe('what would lose what it is, is refused with its path and what to do', () => {
+describe('a value that would lose its type is refused with its path and advice', () => {
   test.each<[string, () => unknown, string]>([
     ['a subclass of one', () => new Query('a=1'), 'is a URLSearchParams (send its text)'],
     ['URLSearchParams', () => new URLSearchParams('a=1'), 'is a URLSearchParams (send its text)'],

@@ -38,8 +38,8 @@ afterAll(async () => {
   await mesh[Symbol.asyncDispose]()
 })
 
-describe('what every actor answers', () => {
-  test('a ping tells milliseconds, is no call of a function, and needs no module', async () => {
+describe('built-in functions', () => {
+  test('ping returns milliseconds, needs no module, and is not counted as a function call', async () => {
     const before = await a.portalTo(b).stats()
     const ms = await within('the ping', a.portalTo(b).ping())
     expect(ms).toBeGreaterThan(0)
@@ -49,13 +49,13 @@ describe('what every actor answers', () => {
     expect(functions.map(({ id }) => id).filter((id) => id.startsWith(BUILTIN_NAMESPACE))).toEqual([])
   })
 
-  test('is not listed among the functions that it exposes, and no module can take its namespace', async () => {
+  test('are not listed by describe(), and their namespace is reserved', async () => {
     const listed = await a.portalTo(b).describe()
     expect(listed.filter(({ id }) => id.startsWith(`${BUILTIN_NAMESPACE}#`))).toEqual([])
     expect(() => expose(import.meta, { nothing: () => {} }, BUILTIN_NAMESPACE)).toThrow(InvalidArgument)
   })
 
-  test('nothing else in that namespace can be called, nor in the wrong way', async () => {
+  test('unknown names and wrong call kinds in their namespace are refused', async () => {
     const portal = a.portalTo(b)
     for (const name of ['nothing', 'constructor', '__proto__', 'toString'])
       expect(await failureOf(portal.call(`${BUILTIN_NAMESPACE}#${name}`))).toMatchObject({
@@ -66,7 +66,7 @@ describe('what every actor answers', () => {
     })
   })
 
-  test('a peer that asks too much at a time is refused, and others are not', async () => {
+  test('calls above MAX_BUILTIN_CALLS are refused for that peer only', async () => {
     const portal = a.portalTo(b)
     const asked = Array.from({ length: MAX_BUILTIN_CALLS + 3 }, async () => await portal.call('greenroom#vitals'))
     const settling = Promise.allSettled(asked)
@@ -80,7 +80,7 @@ describe('what every actor answers', () => {
     expect(await portal.call('greenroom#vitals')).toBeUndefined()
   })
 
-  test('one that is asked before it knows what to do answers when it does', async () => {
+  test('a call that arrives before its handler is installed is answered afterwards', async () => {
     const builtins = new Builtins()
     const scope = new CancelScope()
     const asked = scope.run(() => builtins.find('greenroom#tree', 'walter')!.call(5)) as Promise<unknown>
@@ -89,8 +89,8 @@ describe('what every actor answers', () => {
   })
 })
 
-describe('a call by the text of its name', () => {
-  test('gives the value of a function, counted as a call of it, and says who has called', async () => {
+describe('invoking a function by name', () => {
+  test('returns its value, counts the call, and records the caller', async () => {
     acts.length = 0
     const before = (await a.portalTo(b).stats()).functions.find(({ id }) => id === 'stage#add')?.succeeded ?? 0
     expect(await a.portalTo(b).invoke('stage#add', [2, 3])).toEqual({ kind: 'value', value: 5 })
@@ -115,7 +115,7 @@ describe('a call by the text of its name', () => {
     })
   })
 
-  test('that is cancelled reaches the function', async () => {
+  test('passes a cancel to the function', async () => {
     const scope = new CancelScope(currentScope())
     const hanging = scope.run(async () => await a.portalTo(b).invoke('stage#hang'))
     await eventually('hang runs', () =>
@@ -126,13 +126,13 @@ describe('a call by the text of its name', () => {
     expect(b.rpc.activeCalls().served.filter(({ functionId }) => functionId === 'stage#hang')).toEqual([])
   })
 
-  test('that raises is told as any other error is', async () => {
+  test('reports an error like any other call', async () => {
     const failure = await failureOf(a.portalTo(b).invoke('stage#raise', ['range']))
     expect(failure).toBeInstanceOf(RemoteActorError)
     expect(failure).toMatchObject({ cause: new RangeError('boom') })
   })
 
-  test('of an unknown name says what there is, and nothing is called', async () => {
+  test('lists the known functions for an unknown name, and calls nothing', async () => {
     acts.length = 0
     const failure = await failureOf(a.portalTo(b).invoke('stage#ad'))
     expect(failure).toBeInstanceOf(NotExposed)

@@ -13,7 +13,7 @@ import { add, count, notExposed, stage, ticker } from '../fixtures/stage.ts'
 
 const url = (name: string): { url: string } => ({ url: `file:///nowhere/${name}.ts` })
 
-test('a function is known by itself, as namespace#name, with its kind', () => {
+test('an exposed function maps to namespace#name and its kind', () => {
   expect(exposedFunction(add)).toMatchObject({ id: 'stage#add', kind: 'value', module: stage })
   expect(exposedFunction(count)).toMatchObject({ id: 'stage#count', kind: 'stream' })
   expect(exposedFunction(ticker)).toMatchObject({ id: 'stage#ticker', kind: 'value' })
@@ -35,16 +35,16 @@ test('a function that nobody exposed is refused, and the error says what to writ
   expect(() => exposedFunction(() => {})).toThrow('an anonymous function is not exposed')
 })
 
-test.each([['hi'], [undefined], [{ call: 1 }]])('%j, which is no function, is refused as that', (value) => {
+test.each([['hi'], [undefined], [{ call: 1 }]])('%j is refused as not a function', (value) => {
   expect(() => exposedFunction(value as never)).toThrow('a call takes the function itself')
 })
 
-test('what expose() did not give is no module', () => {
+test('modules must be results of expose()', () => {
   for (const modules of ['./film.ts', ['./film.ts'], [undefined], { url: 'x', namespace: 'y' }])
     expect(() => checkModules(modules as never)).toThrow('modules must be an array of expose(import.meta, …) results')
 })
 
-test('a module may expose in several goes, also when it is imported again with a query', () => {
+test('a module may call expose() several times, also when reimported with a query', () => {
   const first = expose(url('twice'), { a: () => 1 }, 'twice')
   const second = expose({ url: `${url('twice').url}?again` }, { b: () => 2 }, 'twice')
   expect(second).toBe(first)
@@ -87,7 +87,7 @@ test.each([
   expect(() => expose(url('refused'), functions, namespace)).toThrow(InvalidArgument)
 })
 
-test('what is no import.meta, and a function without its name, are refused with what to write', () => {
+test('a wrong import.meta or an unnamed function is refused with advice', () => {
   expect(() => expose(import.meta.url as never, {})).toThrow(/expose takes import.meta first, got 'file:/)
   expect(() => expose(import.meta, expose as never)).toThrow(
     /expose takes functions by name, as in { hi }, got \[Function/,

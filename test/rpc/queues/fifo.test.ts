@@ -3,7 +3,7 @@ import { Fifo } from '../../../rpc/queues/fifo.ts'
 
 const members = Array.from({ length: 5 }, (_, i) => ({ i }))
 
-test('who came first leaves first; who gives up is passed over', () => {
+test('shifts in insertion order, and skips removed members', () => {
   const line = new Fifo<object>()
   for (const member of members) line.push(member)
   expect(line.shift()).toBe(members[0])
@@ -13,7 +13,7 @@ test('who came first leaves first; who gives up is passed over', () => {
   expect([line.shift(), line.shift(), line.shift()]).toEqual([members[2], members[4], undefined])
 })
 
-test('an emptied line goes on with whoever comes next', () => {
+test('an emptied queue accepts new members', () => {
   const line = new Fifo<object>()
   line.push(members[0]!)
   line.remove(members[0]!)
@@ -25,7 +25,7 @@ test('an emptied line goes on with whoever comes next', () => {
   expect(line.shift()).toBe(members[3])
 })
 
-test('a long line is taken apart in no more time than it took to build', () => {
+test('drains 65,536 members in order', () => {
   const line = new Fifo<object>()
   const many = Array.from({ length: 65_536 }, (_, i) => ({ i }))
   for (const member of many) line.push(member)

@@ -6,7 +6,7 @@ import { within } from '../../support/within.ts'
 const full = new Error('full')
 const scope = new CancelScope()
 
-test('who finds no place waits until one is given, in the order of arrival', async () => {
+test('waiters acquire in FIFO order', async () => {
   const places = new Semaphore(1, 10, () => full)
   expect(places.acquire(scope)).toBeUndefined()
   const order: number[] = []
@@ -21,7 +21,7 @@ test('who finds no place waits until one is given, in the order of arrival', asy
   expect(places.acquire(scope)).toBeUndefined()
 })
 
-test('who is cancelled while it waits takes no place away', async () => {
+test('a cancelled waiter consumes no permit', async () => {
   const places = new Semaphore(1, 10, () => full)
   void places.acquire(scope)
   const cancelled = new CancelScope()
@@ -33,7 +33,7 @@ test('who is cancelled while it waits takes no place away', async () => {
   await within('the next one', next!)
 })
 
-test('more than may wait are refused', async () => {
+test('waiters above the limit are refused', async () => {
   const places = new Semaphore(0, 1, () => full)
   const first = places.acquire(scope)
   await expect(places.acquire(scope)).rejects.toBe(full)

@@ -99,7 +99,7 @@ describe('calls are counted on both sides, by how they end', () => {
     })
   })
 
-  test('those that raise, and those that are refused, which belong to no function when there is none', async () => {
+  test('failed and refused calls, with no function entry for unknown names', async () => {
     const portal = a.portalTo(b)
     const refused = (await statsOf(b)).refused.calls
     const { served, made, functions } = await added(async () => {
@@ -113,7 +113,7 @@ describe('calls are counted on both sides, by how they end', () => {
     expect((await statsOf(b)).refused.calls - refused).toBe(3)
   })
 
-  test('what is refused before it is sent is no call', async () => {
+  test('a call refused before sending is not counted', async () => {
     const { made, served } = await added(async () => {
       const portal = a.portalTo(b)
       expect(() => portal.run(notExposed)).toThrow(/expose/)
@@ -122,7 +122,7 @@ describe('calls are counted on both sides, by how they end', () => {
     expect([made, served]).toEqual([counts({}), counts({})])
   })
 
-  test('those under way are in flight, then cancelled', async () => {
+  test('running calls count as in flight, then as cancelled', async () => {
     const portal = a.portalTo(b)
     let during: ActorStats | undefined
     const { served, made } = await added(async () => {
@@ -145,7 +145,7 @@ describe('calls are counted on both sides, by how they end', () => {
     expect(difference(before, (await statsOf(a)).served)).toEqual(counts({ started: 1, succeeded: 1 }))
   })
 
-  test('those whose actor cannot be reached have failed', async () => {
+  test('calls to an unreachable actor count as failed', async () => {
     const before = (await statsOf(a)).made
     const id = peerIdFromPrivateKey(await generateKeyPair('Ed25519')).toString()
     const nobody = a.rpc.portal({ name: 'nobody', id, addresses: ['/ip4/127.0.0.1/tcp/1'] })

@@ -11,7 +11,7 @@ function recorded(...values: number[]): LatencyHistogram {
 }
 
 describe('what was recorded is read back', () => {
-  test('nothing reads as zeros', () => {
+  test('an empty histogram reads as zeros', () => {
     expect(recorded().read()).toEqual({ count: 0, meanUs: 0, p50Us: 0, p90Us: 0, p99Us: 0, maxUs: 0, buckets: [] })
   })
 
@@ -70,7 +70,7 @@ describe('what was recorded is read back', () => {
     expect(meanUs).toBeCloseTo(values.reduce((sum, value) => sum + value, 0) / values.length)
   })
 
-  test('longer than 71 minutes counts as that, shorter than a microsecond as none', () => {
+  test('values are clamped at 71 minutes, and those below a microsecond count as zero', () => {
     const { maxUs, buckets } = recorded(0.9, 1e12, Number.POSITIVE_INFINITY).read()
     expect(maxUs).toBe(MAX_LATENCY_US)
     expect(buckets.map(([, count]) => count)).toEqual([1, 2])

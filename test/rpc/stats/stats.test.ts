@@ -9,7 +9,7 @@ function end(calls: CallCounter, outcome: CallOutcome, us: number): void {
 }
 
 describe('the counters of an actor', () => {
-  test('what began and has not ended is in flight', () => {
+  test('a call that has started but not ended is in flight', () => {
     const stats = new Stats()
     const calls = stats.served('film#hi', 'value')
     for (let i = 0; i < 10; i++) calls.begin()
@@ -23,7 +23,7 @@ describe('the counters of an actor', () => {
     expect(made).toMatchObject({ started: 0, inFlight: 0 })
   })
 
-  test('the total is the sum of the functions and of what named none', () => {
+  test('the total includes every function, and calls that named none', () => {
     const stats = new Stats()
     for (const [i, id] of ['a#a', 'a#b', 'a#c'].entries()) {
       const calls = stats.served(id, 'stream')
@@ -37,7 +37,7 @@ describe('the counters of an actor', () => {
     expect(functions.map(({ id }) => id)).toEqual(['a#a', 'a#b', 'a#c'])
   })
 
-  test('what was read does not change afterwards', () => {
+  test('a reading is a snapshot', () => {
     const stats = new Stats()
     stats.served('a#a', 'value').begin()
     const before = stats.read()
@@ -55,7 +55,7 @@ describe('the counters of an actor', () => {
     expect(served.started).toBe(many)
   })
 
-  test('the largest one fits a frame, and arrives as it is', () => {
+  test('the largest reading fits a frame and round-trips', () => {
     const stats = new Stats()
     for (let i = 0; i < MAX_COUNTED_FUNCTIONS; i++) {
       const calls = stats.served(`${'n'.repeat(508)}#${i}`, 'value')
@@ -71,7 +71,7 @@ describe('the counters of an actor', () => {
     expect(JSON.parse(JSON.stringify(read))).toEqual(read)
   })
 
-  test('it tells since when it counts', () => {
+  test('a reading says when counting began', () => {
     const before = Date.now()
     const { since, uptimeMs } = new Stats().read()
     expect(since).toBeGreaterThanOrEqual(before)
@@ -80,12 +80,12 @@ describe('the counters of an actor', () => {
   })
 })
 
-describe('the time of a call', () => {
+describe('the latency of a call', () => {
   const busy = (ms: number): void => {
     for (const end = performance.now() + ms; performance.now() < end;);
   }
 
-  test('that is answered in the moment of its arrival lasts until that moment is over, as its answer does', async () => {
+  test('that is answered in its arrival tick lasts until the end of that tick', async () => {
     const stats = new Stats()
     const calls = stats.served('a#a', 'value')
     for (let i = 0; i < 3; i++) {
@@ -101,7 +101,7 @@ describe('the time of a call', () => {
     expect(latency.p50Us).toBeGreaterThan(11_500)
   })
 
-  test('that is read before its moment is over counts once', async () => {
+  test('is counted once when it is read before its tick ends', async () => {
     const stats = new Stats()
     const calls = stats.served('a#a', 'value')
     calls.begin()
@@ -111,7 +111,7 @@ describe('the time of a call', () => {
     expect(stats.read().served.latency.count).toBe(1)
   })
 
-  test('that waits is timed by itself', async () => {
+  test('that waits is measured separately', async () => {
     const stats = new Stats()
     const calls = stats.served('a#a', 'value')
     const began = stats.now()
@@ -123,7 +123,7 @@ describe('the time of a call', () => {
     expect(stats.read().served.latency.maxUs).toBeGreaterThanOrEqual(5_000)
   })
 
-  test('that was made lasts until the moment in which its answer arrives', async () => {
+  test('that was made lasts until the tick in which its answer arrives', async () => {
     const stats = new Stats()
     const began = stats.now()
     stats.made.begin()

@@ -115,7 +115,7 @@ describe('credits', () => {
     await expect(sending).rejects.toThrow('enough')
   })
 
-  test('beside calls of the same peer SHARED_WINDOW_BYTES are under way, and the whole window CALM_BYTES after the last one', async () => {
+  test('bytes in flight are limited to SHARED_WINDOW_BYTES beside calls, until CALM_BYTES after the last one', async () => {
     const { channel, wire } = half()
     const traffic = wire.traffic
     const piece = new Uint8Array(16 * 1024)
@@ -152,7 +152,7 @@ describe('credits', () => {
     await expect(sending).rejects.toThrow('enough')
   })
 
-  test('bytes that waited for credits leave as they were when they were sent, and are copied once', async () => {
+  test('bytes that wait for credit are copied once, and sent as they were at the call', async () => {
     const { channel, wire } = half()
     const left: Uint8Array[] = []
     const leave = (parts: readonly Uint8Array[]): boolean => left.push(new Uint8Array(parts[1]!)) > 0
@@ -173,7 +173,7 @@ describe('credits', () => {
     )
   })
 
-  test('what is queued at the receiver is bounded however slow it is, and the sender goes on when it takes', async () => {
+  test('a slow receiver’s queue is bounded, and the sender resumes when it reads', async () => {
     const [a, b] = pair()
     let sent = 0
     const sender = (async () => {
@@ -269,7 +269,7 @@ describe('four different ends', () => {
     expect(() => channel.next()).toThrow(boom)
   })
 
-  test('a source that broke in a way that cannot be read: an error, never done', async () => {
+  test('an unreadable source failure: an error, never done', async () => {
     const { wire, channel } = half()
     const waiting = channel.next()
     wire.onData?.(framed([BROKEN, 'no failure', 0]))
@@ -335,7 +335,7 @@ describe('the end mark', () => {
     expect(() => channel.send(1)).toThrow('nothing can be sent after end()')
   })
 
-  test('the wire closes when both sides have said it, and what arrived can still be read', async () => {
+  test('the wire closes when both sides have ended, and received items stay readable', async () => {
     const closed: (Error | undefined)[] = []
     const { wire, channel } = half({ onClose: (error) => closed.push(error) })
     wire.onData?.(framed([ITEM, 1], [END, 1]))
@@ -354,7 +354,7 @@ describe('the end mark', () => {
 })
 
 describe('frames beside items', () => {
-  test('HELLO is heard once, by the side that waits for it', () => {
+  test('HELLO is accepted once, by the side that expects it', () => {
     const heard: number[] = []
     const { wire } = half({ onHello: (id) => heard.push(id) })
     wire.onData?.(framed([HELLO, 7]))
@@ -369,7 +369,7 @@ describe('frames beside items', () => {
     expect(wire.aborted).toBeInstanceOf(ProtocolError)
   })
 
-  test('a started value arrives, and cannot be what cannot travel', async () => {
+  test('a started value arrives, and must be serialisable', async () => {
     const started = Promise.withResolvers<unknown>()
     const [a] = pair({}, { onStarted: started.resolve })
     expect(() => a.started(() => {})).toThrow('started value is a function')

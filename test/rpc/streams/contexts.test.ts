@@ -48,7 +48,7 @@ describe.each([
   ['another actor', () => a.portalTo(b)],
   ['the actor itself', () => a.portalTo(a)],
 ])('with %s', (_, portal) => {
-  test('openContext waits for started() and gives its value; stream and result follow', async () => {
+  test('openContext resolves with the value of started(), then the stream and result follow', async () => {
     await using context = await portal().openContext(ticker, 3_000)
     expect(context.started).toBe('ticking')
     expect(await within('the stream', collect(context.stream()))).toHaveLength(3_000)
@@ -56,7 +56,7 @@ describe.each([
     expect(await context.result()).toBe('done')
   })
 
-  test('both sides talk at once until the caller says that it sends no more', async () => {
+  test('both sides send concurrently until the caller ends its stream', async () => {
     await using context = await portal().openContext(doubler)
     const stream = context.stream()
     const talking = (async () => {
@@ -69,7 +69,7 @@ describe.each([
     expect(await context.result()).toBe(3 * WINDOW_ITEMS)
   })
 
-  test('several tasks send on one context, each one keeps its order', async () => {
+  test('tasks that share a context each keep their order', async () => {
     await using context = await portal().openContext(choir, 1_500)
     const lines = await within('the choir', collect(context.stream()))
     for (const voice of ['alto', 'tenor', 'bass'])
@@ -79,7 +79,7 @@ describe.each([
     expect(lines).toHaveLength(4_500)
   })
 
-  test('a function that starts and returns at once has started and returned', async () => {
+  test('a function that returns right after started() delivers both values', async () => {
     for (let i = 0; i < 50; i++) {
       await using context = await portal().openContext(startedThenDone)
       expect(context.started).toEqual({ port: 7 })
@@ -87,25 +87,25 @@ describe.each([
     }
   })
 
-  test('a function that ends before it starts is an error that says so', async () => {
+  test('a function that returns before started() rejects openContext', async () => {
     const opening = portal().openContext(neverStarts)
     await expect(within('the context', opening)).rejects.toMatchObject({ code: 'NOT_STARTED' })
     await expect(opening).rejects.toThrow('stage#neverStarts ended before it called started()')
   })
 
-  test('an error before started() is the error of openContext', async () => {
+  test('an error before started() rejects openContext', async () => {
     const opening = portal().openContext(raisesBeforeStart)
     await expect(within('the context', opening)).rejects.toMatchObject({ cause: expect.any(SoldOut) })
   })
 
-  test('an error after started() is the error of the result, and ends the stream', async () => {
+  test('an error after started() rejects the result and the stream', async () => {
     await using context = await portal().openContext(raisesAfterStart)
     const reading = collect(context.stream())
     await expect(within('the result', context.result())).rejects.toMatchObject({ cause: expect.any(SoldOut) })
     await expect(within('the stream', reading)).rejects.toMatchObject({ cause: expect.any(SoldOut) })
   })
 
-  test('started() is called once', async () => {
+  test('a second started() throws', async () => {
     const opened = portal().openContext(startsTwice)
     const failure = opened.then(async (context) => await context.result())
     await expect(within('the context', failure)).rejects.toThrow('started already')
@@ -132,7 +132,7 @@ describe.each([
     expect(events).toEqual(['unstarted began', expect.stringContaining('unstarted cleaned up')])
   })
 
-  test('a scope that ends later ends the result', async () => {
+  test('a scope that ends after started() cancels the result', async () => {
     const { cancelled } = await within(
       'the scope',
       cancelScope(async (scope) => {
@@ -145,7 +145,7 @@ describe.each([
   })
 })
 
-describe('a slow side', () => {
+describe('backpressure', () => {
   test('a caller that does not read stops the function within the window, and delays no call', async () => {
     await using context = await a.portalTo(b).openContext(ticker, 1_000_000)
     expect(await within('a call', a.portalTo(b).run(add, 1, 2))).toBe(3)
@@ -154,7 +154,7 @@ describe('a slow side', () => {
   })
 })
 
-describe('a failure that nobody has read', () => {
+describe('an unread failure', () => {
   test('is raised when the context is left', async () => {
     const leaving = (async () => {
       await using context = await a.portalTo(b).openContext(raisesAfterStart)
@@ -165,7 +165,7 @@ describe('a failure that nobody has read', () => {
     await expect(within('the context', leaving)).rejects.toMatchObject({ cause: expect.any(SoldOut) })
   })
 
-  test('is raised when the clean-up of a function that was left fails', async () => {
+  test('in the function’s clean-up is raised when the context is left', async () => {
     const leaving = (async () => {
       await using context = await a.portalTo(b).openContext(raisesInCleanUp)
       expect(context.started).toBeUndefined()
@@ -173,7 +173,7 @@ describe('a failure that nobody has read', () => {
     await expect(within('the context', leaving)).rejects.toMatchObject({ cause: { message: 'in clean-up' } })
   })
 
-  test('is not raised a second time when the result or the stream has told it', async () => {
+  test('is not raised again once the result or the stream has reported it', async () => {
     for (const read of ['result', 'stream'] as const) {
       const context = await a.portalTo(b).openContext(raisesAfterStart)
       const telling: Promise<unknown> = read === 'result' ? context.result() : collect(context.stream())
@@ -184,7 +184,7 @@ describe('a failure that nobody has read', () => {
 })
 
 describe('after the end', () => {
-  test('what the function sent before it returned can be read after its result', async () => {
+  test('items sent before the function returned stay readable after its result', async () => {
     await using context = await a.portalTo(b).openContext(ticker, 500)
     expect(await within('the result', context.result())).toBe('done')
     expect(await within('the stream', collect(context.stream()))).toHaveLength(500)

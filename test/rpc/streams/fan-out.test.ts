@@ -94,7 +94,7 @@ describe('each consumer', () => {
 })
 
 describe('the source', () => {
-  test('is read only while somebody waits, at the pace of the fastest', async () => {
+  test('is read only on demand, at the pace of the fastest consumer', async () => {
     const { source, log } = counting()
     await using shared = fanOut(source)
     const fast = shared.subscribe()
@@ -152,7 +152,7 @@ describe('the source', () => {
     expect(how).toBeInstanceOf(Cancelled)
   })
 
-  test('raises in its clean-up: the last one to leave hears of it', async () => {
+  test('raises its clean-up error to the last consumer that leaves', async () => {
     async function* raising(): AsyncGenerator<number> {
       try {
         for (;;) yield 1
@@ -167,7 +167,7 @@ describe('the source', () => {
     await expect(b.return()).rejects.toThrow('dirty')
   })
 
-  test('lets go of what all have taken', async () => {
+  test('retains no item that all consumers have read', async () => {
     async function* objects(): AsyncGenerator<object> {
       for (let i = 0; i < 10; i++) yield { i }
     }
@@ -188,8 +188,8 @@ describe('the source', () => {
   })
 })
 
-describe('a consumer that is behind', () => {
-  test('is told how many it lost, in their place, and goes on with the oldest that is there', async () => {
+describe('a lagging consumer', () => {
+  test('gets the number of missed items at the gap, then the oldest buffered item', async () => {
     const shared = fanOut(counting(20).source, { buffer: 4 })
     const [fast, slow] = [shared.subscribe(), shared.subscribe()]
     await take(fast, 1)
@@ -219,7 +219,7 @@ describe('a consumer that is behind', () => {
     expect(await collect(slow)).toEqual([7, 8, 9])
   })
 
-  test('is waited for when it says so: nothing is lost, and all others wait', async () => {
+  test('that chose to be waited for loses nothing, and blocks the others', async () => {
     const { source, log } = counting()
     await using shared = fanOut(source, { buffer: 4 })
     const [fast, slow] = [shared.subscribe(), shared.subscribe({ onLag: 'wait' })]
@@ -232,7 +232,7 @@ describe('a consumer that is behind', () => {
     expect(await take(slow, 4)).toEqual([1, 2, 3, 4])
   })
 
-  test('and is waited for holds up nobody once it has left', async () => {
+  test('that is waited for blocks nobody after it leaves', async () => {
     await using shared = fanOut(counting().source, { buffer: 1 })
     const [fast, slow] = [shared.subscribe(), shared.subscribe({ onLag: 'wait' })]
     await take(fast, 1)
@@ -243,7 +243,7 @@ describe('a consumer that is behind', () => {
 })
 
 describe('the end', () => {
-  test('of the source is that of each, after what it has not taken yet', async () => {
+  test('of the source reaches each consumer after its unread items', async () => {
     const failure = new RangeError('sold out')
     async function* failing(): AsyncGenerator<number> {
       yield 0
@@ -259,7 +259,7 @@ describe('the end', () => {
     await expect(collect(shared.subscribe())).rejects.toBe(failure)
   })
 
-  test('comes to all when the fan-out is disposed: a cancel, no completion', async () => {
+  test('by disposal reaches every consumer as a cancel', async () => {
     const { source, log } = counting()
     const shared = fanOut(source, { buffer: 1 })
     const [a, b] = [shared.subscribe(), shared.subscribe({ onLag: 'wait' })]
@@ -273,7 +273,7 @@ describe('the end', () => {
     await shared[Symbol.asyncDispose]()
   })
 
-  test('of the scope that the fan-out is in is that of the source and of all', async () => {
+  test('of the fan-out’s scope cancels the source and all consumers', async () => {
     const { source, log } = counting()
     const ends: unknown[] = []
     const { cancelled } = await cancelScope(async (scope) => {
@@ -289,7 +289,7 @@ describe('the end', () => {
     expect(cancelled).toBe(true)
   })
 
-  test('of the scope of one read costs no item and nobody else', async () => {
+  test('of one read’s scope loses no item and affects no other consumer', async () => {
     const gate = Promise.withResolvers<void>()
     async function* gated(): AsyncGenerator<number> {
       yield 0
@@ -342,7 +342,7 @@ describe('bounds', () => {
 })
 
 describe('whatever the order of reads, arrivals and departures', () => {
-  test('it does what a model of it does', async () => {
+  test('it matches a reference model', async () => {
     for (let seed = 1; seed <= 300; seed++) await playAgainstModel(seed)
   })
 })
@@ -436,7 +436,7 @@ describe('a remote stream', () => {
   afterAll(async () => await mesh[Symbol.asyncDispose]())
   beforeEach(resetStage)
 
-  test('counts the same for 22 local consumers', async () => {
+  test('delivers every item to 22 local consumers', async () => {
     const stream = a.portalTo(b).run(count, 3_000)
     const consumers = Array.from({ length: 22 }, () => stream.subscribe())
     const all = await within('all of them', Promise.all(consumers.map(collect)))
@@ -444,7 +444,7 @@ describe('a remote stream', () => {
     for (const items of all) expect(items).toEqual(range(0, 3_000))
   })
 
-  test('has its error in each of them', async () => {
+  test('delivers its error to every consumer', async () => {
     const stream = a.portalTo(b).run(countThenRaise, 3)
     const [x, y] = [stream.subscribe(), stream.subscribe()]
     for (const result of await Promise.allSettled([collect(x), collect(y)]))
@@ -479,7 +479,7 @@ describe('a remote stream', () => {
     await expect(within('leaving', subscription.return())).rejects.toMatchObject({ code: 'REMOTE_ACTOR_ERROR' })
   })
 
-  test('waits at its producer for a consumer that is waited for', async () => {
+  test('applies backpressure to its producer for a consumer that is waited for', async () => {
     const stream = a.portalTo(b).run(flood)
     await using shared = fanOut(stream, { buffer: 16 })
     const [fast, slow] = [shared.subscribe(), shared.subscribe({ onLag: 'wait' })]

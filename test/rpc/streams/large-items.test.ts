@@ -52,7 +52,7 @@ async function drain(channel: Channel): Promise<unknown[]> {
   }
 }
 
-describe('an item above a piece', () => {
+describe('an item larger than a piece', () => {
   test.each([MAX_PIECE_BYTES - 100, MAX_PIECE_BYTES, MAX_PIECE_BYTES + 1, 3 * PIECE_BYTES, WINDOW_BYTES, 5 * MIB])(
     'arrives whole: %i bytes',
     async (size) => {
@@ -65,7 +65,7 @@ describe('an item above a piece', () => {
     },
   )
 
-  test('keeps its place among small ones, of several senders as well', async () => {
+  test('keeps its order among small items, also with several senders', async () => {
     const [a, b] = pair()
     const say = async (who: number): Promise<void> => {
       for (let i = 0; i < 20; i++) await a.send(i % 5 === 0 ? [who, i, 'x'.repeat(300_000)] : [who, i])
@@ -87,7 +87,7 @@ describe('an item above a piece', () => {
     expect(await drain(b)).toEqual(['fine'])
   })
 
-  test('that nobody reads stops its sender within a window, and holds nothing of the budget', async () => {
+  test('that is unread stops its sender within a window, and reserves no budget', async () => {
     const budget = new AssemblyBudget()
     const { wire, channel, sent } = half(budget)
     const all = pieces(bytes(200_000))
@@ -105,7 +105,7 @@ describe('an item above a piece', () => {
     expect(await within('the item', item)).toMatchObject({ done: false })
   })
 
-  test('goes on when whoever sends it is cancelled: what follows still arrives', async () => {
+  test('is completed when its sender is cancelled, and later items still arrive', async () => {
     const [a, b] = pair()
     const scope = new CancelScope()
     const sending = scope.run(async () => await a.send(bytes(5 * MIB)))
@@ -120,7 +120,7 @@ describe('an item above a piece', () => {
     expect(items[1]).toBe('after it')
   })
 
-  test('is waited for by end(): the end mark comes after its last piece', async () => {
+  test('is sent whole before the end mark', async () => {
     const [a, b] = pair()
     const sending = a.send(bytes(3 * MIB))
     a.end()
@@ -129,7 +129,7 @@ describe('an item above a piece', () => {
     await sending
   })
 
-  test('whose stream is aborted in between rejects its send, and gives its memory back', async () => {
+  test('rejects its send and frees its memory when the stream is aborted midway', async () => {
     const budget = new AssemblyBudget()
     const { wire, channel } = half(budget)
     const reading = channel.next() as Promise<unknown>
@@ -148,7 +148,7 @@ describe('an item above a piece', () => {
   })
 })
 
-describe('a peer that lies about a large item breaks its stream', () => {
+describe('a malformed large item aborts its stream', () => {
   const piece = Buffer.alloc(PIECE_BYTES)
   test.each<[string, unknown[][]]>([
     ['no total', [[PIECE, piece]]],
@@ -193,7 +193,7 @@ describe('a peer that lies about a large item breaks its stream', () => {
     expect(wire.aborted).toBeInstanceOf(ProtocolError)
   })
 
-  test('a whole that is no item', async () => {
+  test('pieces that assemble to something other than an item', async () => {
     const { wire, channel } = half()
     const reading = channel.next() as Promise<unknown>
     wire.onData?.(framed([PIECE, piece, 2 * PIECE_BYTES + 1], [PIECE, piece], [PIECE, Buffer.alloc(1)]))
@@ -210,8 +210,8 @@ describe('a peer that lies about a large item breaks its stream', () => {
   })
 })
 
-describe('the budget', () => {
-  test('grants whole sums in order of arrival: a small one does not overtake a large one', () => {
+describe('the assembly budget', () => {
+  test('grants reservations whole and in FIFO order', () => {
     const reserve = new AssemblyBudget().of('peer')
     const granted: string[] = []
     const first = reserve(MAX_ASSEMBLING_BYTES - 10, () => granted.push('first'))
@@ -224,7 +224,7 @@ describe('the budget', () => {
     large()
   })
 
-  test('lets those behind go on when one leaves the line', () => {
+  test('grants later reservations when a waiting one is withdrawn', () => {
     const reserve = new AssemblyBudget().of('peer')
     const granted: string[] = []
     reserve(MAX_ASSEMBLING_BYTES - 10, () => granted.push('first'))
@@ -234,7 +234,7 @@ describe('the budget', () => {
     expect(granted).toEqual(['first', 'small'])
   })
 
-  test('is one for each peer: who stalls takes the places of its own values only', () => {
+  test('is per peer, so a stalled peer blocks only itself', () => {
     const budget = new AssemblyBudget()
     const granted: string[] = []
     budget.of('donny')(MAX_ASSEMBLING_BYTES, () => granted.push('donny'))
@@ -243,7 +243,7 @@ describe('the budget', () => {
     expect(granted).toEqual(['donny', 'gretchen'])
   })
 
-  test('has the memory of an item back when that is taken, however many follow on the same stream', async () => {
+  test('releases an item’s memory when it is read, however many follow', async () => {
     let held = 0
     let most = 0
     const reserve: Reserve = (size, granted) => {
@@ -288,7 +288,7 @@ describe('between actors', () => {
     expect(sizes).toEqual(Array.from({ length: 8 }, () => 3 * MIB))
   })
 
-  test('a large item that nobody reads delays no other one, no call and no cancel', async () => {
+  test('an unread large item delays no other item, call or cancel', async () => {
     const stuck = Array.from({ length: 10 }, () => a.portalTo(b).run(flood, 2 * MIB))
     const first = stuck[0]!.next()
     expect(await within('a call', a.portalTo(b).run(add, 1, 2), 2_000)).toBe(3)
@@ -298,7 +298,7 @@ describe('between actors', () => {
     expect(await a.portalTo(b).run(echo, 'here')).toBe('here')
   })
 
-  test('a stream that is left inside a large item leaves nothing', async () => {
+  test('closing a stream in the middle of a large item leaks nothing', async () => {
     for (let i = 0; i < 10; i++) {
       const stream = a.portalTo(b).run(flood, 3 * MIB)
       const read = stream.next()

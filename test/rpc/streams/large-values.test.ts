@@ -71,7 +71,7 @@ describe.each([
   })
 })
 
-test('what is changed after the call was made does not change what travels', async () => {
+test('changing an argument after the call does not change what is sent', async () => {
   const bytes = new Uint8Array(2 * MIB)
   const call = a.portalTo(b).run(echo, bytes)
   bytes.fill(1)

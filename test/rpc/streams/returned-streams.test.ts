@@ -35,7 +35,7 @@ test('an async function* that is bound or behind a proxy streams like itself', a
   expect(await Array.fromAsync(portal.run(wrapped, 'c'))).toEqual(['c', 'z'])
 })
 
-test('a loop over what a plain function returns raises what to write instead, each time, and nothing else does', async () => {
+test('iterating a plain function’s returned stream throws advice each time, with no unhandled rejection', async () => {
   const strays: unknown[] = []
   const onStray = (error: unknown): void => void strays.push(error)
   process.on('unhandledRejection', onStray)
@@ -59,7 +59,7 @@ test('a loop over what a plain function returns raises what to write instead, ea
   }
 })
 
-test('who awaits a stream, or calls for it by name, is told the same', async () => {
+test('awaiting a returned stream, or calling it by name, gives the same advice', async () => {
   await expect(portal.run(delegating)).rejects.toThrow(ADVICE)
   await expect(portal.run(delegatingLater)).rejects.toThrow(ADVICE)
   await expect(portal.call(`${module.namespace}#delegating`)).rejects.toThrow(ADVICE)
@@ -80,7 +80,7 @@ test('once a function has given a value, its calls give plain promises', async (
   expect(Symbol.asyncIterator in portal.run(size, 'five')).toBe(false)
 })
 
-test('the failure of a first call has the stack of who awaits it', async () => {
+test('a first call’s failure has the awaiting caller’s stack', async () => {
   const whoeverCalls = async (): Promise<number> => await portal.run(refuse)
   expect(await failureOf(whoeverCalls())).toMatchObject({ stack: expect.stringContaining('whoeverCalls') })
 })

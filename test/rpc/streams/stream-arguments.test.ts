@@ -116,7 +116,7 @@ describe.each([
     expect(await within('the sum', portal().run(sum, numbers(0)))).toBe(0)
   })
 
-  test('and a result that streams go on at once', async () => {
+  test('runs concurrently with a streamed result', async () => {
     const shouting = portal().run(upper, words('hi', 'my', 'name'))
     expect(await within('the words', collect(shouting))).toEqual(['HI', 'MY', 'NAME'])
   })
@@ -193,7 +193,7 @@ describe.each([
   })
 })
 
-describe('what streams', () => {
+describe('streamable arguments', () => {
   test('an async iterable of any kind: an object, a stream of Node, a part of an it-pipe', async () => {
     const object = { [Symbol.asyncIterator]: () => numbers(4) }
     expect(await a.portalTo(b).run(sum, object)).toBe(6)
@@ -377,7 +377,7 @@ describe('a source that two calls read from', () => {
     expect(heard.filter((line) => line.startsWith('source left'))).toEqual(['source left: nobody'])
   })
 
-  test('tells its failure to both', async () => {
+  test('reports its failure to both', async () => {
     const source = breaks(10)
     const sums = [b, c].map(async (worker) => await failureOf(a.portalTo(worker).run(sum, source)))
     expect(await within('the sums', Promise.all(sums))).toEqual([boom, boom])
@@ -443,7 +443,7 @@ describe('a call that is cancelled ends its sources and its consumer', () => {
     expect([...left, ...cleaned].join(', ')).toMatch(by)
   })
 
-  test('and waits no longer than SOURCE_RETURN_MS for a source that does not let go', async () => {
+  test('and waits at most SOURCE_RETURN_MS for a stuck source', async () => {
     const stuck: AsyncIterable<number> = {
       [Symbol.asyncIterator]: () => ({
         next: async () => await Promise.resolve({ done: false, value: 1 }),
@@ -455,7 +455,7 @@ describe('a call that is cancelled ends its sources and its consumer', () => {
     expect(performance.now() - start).toBeLessThan(deadline(SOURCE_RETURN_MS + 1_000))
   })
 
-  test('an error in the clean-up of a source that was left is the error of a call that else had a value', async () => {
+  test('a source’s clean-up error fails a call that would have succeeded', async () => {
     async function* messy(): AsyncGenerator<number> {
       try {
         for (;;) yield 1
@@ -479,8 +479,8 @@ describe('a call that is cancelled ends its sources and its consumer', () => {
   })
 })
 
-describe('nothing of it is left', () => {
-  test('when calls with streams have ended in every way, as many one after another as may be open at a time', async () => {
+describe('no stream leaks', () => {
+  test('after many sequential calls that end in every way', async () => {
     for (let i = 0; i < MAX_STREAMS_PER_PEER / 2; i++) {
       if (i % 3 === 0) await a.portalTo(b).run(sum, numbers(2))
       else if (i % 3 === 1) await a.portalTo(b).run(take, numbers(100), 1)
@@ -524,7 +524,7 @@ describe('a death', () => {
   })
 })
 
-test('a callee that hears no cancel does not keep its sources', async () => {
+test('a callee that ignores its cancel still releases its sources', async () => {
   const controller = new AbortController()
   const call = a.portalTo(b).with({ signal: controller.signal }).run(deafFor, endless().source, 500)
   await eventually('its source is left', () => heard.includes('source left: the callee'))

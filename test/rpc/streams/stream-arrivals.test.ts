@@ -25,7 +25,7 @@ function open(): { arrivals: StreamArrivals; arrive: (peer: string, id?: number)
   }
 }
 
-describe('a call and its stream find each other', () => {
+describe('a call is matched with its stream', () => {
   test('whichever comes first', async () => {
     const { arrivals, arrive } = open()
     const early = arrive('donny', 1)
@@ -58,7 +58,7 @@ describe('a call and its stream find each other', () => {
     arrivals.close()
   })
 
-  test('a wait is a cancel point, and a stream that comes afterwards is nobody’s', async () => {
+  test('the wait can be cancelled, and a later stream stays unclaimed', async () => {
     const { arrivals, arrive } = open()
     const scope = new CancelScope()
     const expected = arrivals.expect('donny', 1, PART_DATA, scope)
@@ -95,7 +95,7 @@ describe('MAX_UNCLAIMED_STREAMS', () => {
     arrivals.close()
   })
 
-  test('places are free again when streams close or are claimed', async () => {
+  test('slots are freed when streams close or are claimed', async () => {
     const { arrivals, arrive } = open()
     for (let round = 0; round < 3; round++) {
       const wires = Array.from({ length: MAX_UNCLAIMED_STREAMS }, (_, i) => arrive('donny', i % 2 ? i : undefined))
@@ -130,7 +130,7 @@ describe('ARRIVAL_TIMEOUT_MS', () => {
   })
 })
 
-test('the end of the actor closes what waits and rejects what is waited for', async () => {
+test('close aborts unclaimed streams and rejects waiting calls', async () => {
   const { arrivals, arrive } = open()
   const wire = arrive('donny', 1)
   const silent = arrive('donny')

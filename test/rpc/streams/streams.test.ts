@@ -48,16 +48,16 @@ async function collect<T>(stream: AsyncIterable<T>): Promise<T[]> {
 }
 
 describe('items', () => {
-  test('all of them arrive in order, more than a window of them', async () => {
+  test('arrive in order across several windows', async () => {
     const items = await within('the stream', collect(a.portalTo(b).run(count, 5 * WINDOW_ITEMS)))
     expect(items).toEqual(Array.from({ length: 5 * WINDOW_ITEMS }, (_, i) => i))
   })
 
-  test('none at all is a stream as well', async () => {
+  test('an empty stream ends normally', async () => {
     expect(await collect(a.portalTo(b).run(count, 0))).toEqual([])
   })
 
-  test('a stream that is over stays over', async () => {
+  test('a finished stream stays finished', async () => {
     const stream = a.portalTo(b).run(count, 1)
     expect(await collect(stream)).toEqual([0])
     expect(await stream.next()).toEqual({ done: true, value: undefined })
@@ -70,7 +70,7 @@ describe('items', () => {
     expect(parts.flat().toSorted((x, y) => x - y)).toEqual(Array.from({ length: 3_000 }, (_, i) => i))
   })
 
-  test('streams go through further actors', async () => {
+  test('a stream can be forwarded through another actor', async () => {
     portals.set('c', b.portalTo(c))
     expect(await within('the stream', collect(a.portalTo(b).run(countAlong, ['c'], 2_500)))).toHaveLength(2_500)
   })
@@ -81,20 +81,20 @@ describe('items', () => {
     for (const [i, items] of all.entries()) expect(items).toEqual(Array.from({ length: 100 * i }, (_, j) => j))
   })
 
-  test('a hundred streams are the first thing that two actors say to each other', async () => {
+  test('a hundred streams can open at once on a new connection', async () => {
     await using fresh = await meshInProcess([stage])
     const [first, second] = fresh.actors as [InProcessActor, InProcessActor]
     const streams = Array.from({ length: 100 }, async () => await collect(first.portalTo(second).run(count, 10)))
     for (const items of await within('all streams', Promise.all(streams))) expect(items).toHaveLength(10)
   })
 
-  test('a thousand streams of one moment all come through, however few may wait for their call', async () => {
+  test('a thousand simultaneous streams succeed despite MAX_UNCLAIMED_STREAMS', async () => {
     expect(MAX_UNCLAIMED_STREAMS).toBeLessThan(1_000)
     const streams = Array.from({ length: 1_000 }, async () => await collect(a.portalTo(b).run(count, 3)))
     for (const items of await within('all streams', Promise.all(streams), 20_000)) expect(items).toEqual([0, 1, 2])
   })
 
-  test('a stream is not opened before its call has a place', async () => {
+  test('a stream is not opened while its call is queued', async () => {
     await using fresh = await meshInProcess([stage])
     const [first, second] = fresh.actors as [InProcessActor, InProcessActor]
     const controller = new AbortController()
@@ -139,7 +139,7 @@ describe('ends', () => {
     expect(items).toHaveLength(1_500)
   })
 
-  test('an item that cannot travel ends the stream with an error that names it', async () => {
+  test('an unserialisable item ends the stream with an error that names it', async () => {
     await expect(collect(a.portalTo(b).run(giveFunctions))).rejects.toThrow('item.f is a function')
   })
 
@@ -148,7 +148,7 @@ describe('ends', () => {
     expect(events).toEqual(['flood cleaned up'])
   })
 
-  test('break of one reader is the end, and no error, for another that waits', async () => {
+  test('break in one reader ends another waiting reader without an error', async () => {
     const stream = a.portalTo(b).run(once)
     await stream.next()
     const other = stream.next()
@@ -162,7 +162,7 @@ describe('ends', () => {
     expect(events).toEqual(['once cleaned up'])
   })
 
-  test('an error in the loop cancels the producer as well, and is what is thrown', async () => {
+  test('an error in the loop cancels the producer and propagates', async () => {
     const boom = new Error('boom')
     const reading = (async () => {
       for await (const _ of a.portalTo(b).run(flood)) throw boom
@@ -188,7 +188,7 @@ describe('ends', () => {
     expect(await a.portalTo(b).run(add, 1, 1)).toBe(2)
   })
 
-  test('a reader that is cancelled in a shorter scope than the stream’s leaves it, as it would end a local generator', async () => {
+  test('cancelling a reader in an inner scope ends the stream, as with a local generator', async () => {
     const stream = a.portalTo(b).run(once)
     expect(await stream.next()).toMatchObject({ value: 1 })
     const { cancelled } = await within(
@@ -228,7 +228,7 @@ describe('backpressure', () => {
     await stream.return()
   })
 
-  test('large items stop it within the window of bytes', async () => {
+  test('large items stop the producer within the byte window', async () => {
     const size = 50_000
     const stream = a.portalTo(b).run(flood, size)
     await stream.next()
@@ -247,7 +247,7 @@ describe('backpressure', () => {
     expect(events).toHaveLength(10)
   })
 
-  test('what a slow consumer reads is everything, in order', async () => {
+  test('a slow consumer receives every item in order', async () => {
     let expected = 0
     for await (const item of a.portalTo(b).run(count, 3 * WINDOW_ITEMS)) {
       expect(item).toBe(expected++)
@@ -257,8 +257,8 @@ describe('backpressure', () => {
   })
 })
 
-describe('nothing of a stream is left when it is over', () => {
-  test('more streams at a time than MAX_STREAMS_PER_PEER are refused by name, and work again when some have ended', async () => {
+describe('the stream limit', () => {
+  test('refuses streams above MAX_STREAMS_PER_PEER by name, and accepts them again after others end', async () => {
     const portal = a.portalTo(c)
     const open = []
     for (let i = 0; i < MAX_STREAMS_PER_PEER; i += 64) {
@@ -275,7 +275,7 @@ describe('nothing of a stream is left when it is over', () => {
   })
 })
 
-test('a stuck consumer delays nobody else on the connection by more than a few milliseconds', async () => {
+test('a stuck consumer delays calls on its connection by at most a few milliseconds', async () => {
   const medianOfCalls = async (): Promise<number> => {
     const ms: number[] = []
     for (let i = 0; i < 300; i++) {

@@ -24,7 +24,7 @@ function framed(...bodies: readonly Uint8Array[]): Uint8Array {
 }
 
 describe('a frame of bytes', () => {
-  test.each(SIZES)('of %i bytes is what the codec makes of it, and is read back from it', (size) => {
+  test.each(SIZES)('of %i bytes matches the codec’s encoding, and round-trips', (size) => {
     const bytes = bytesOf(size)
     for (const type of [ITEM, PIECE] as const) {
       const whole = encode([type, bytes])
@@ -47,7 +47,7 @@ describe('a frame of bytes', () => {
     expect(bytesFrame(body, 0, body.byteLength)).toBeUndefined()
   })
 
-  test('that announces another length inside than outside is left to the codec, which refuses it', () => {
+  test('with inconsistent lengths is left to the codec, which refuses it', () => {
     const body = encode([ITEM, bytesOf(4_096)])
     expect(bytesFrame(body, 0, body.byteLength + 1)).toBeUndefined()
     expect(() => decode(Buffer.concat([body, Uint8Array.of(0)]))).toThrow('do not decode')
@@ -55,7 +55,7 @@ describe('a frame of bytes', () => {
 })
 
 describe('bytes are sent without the codec', () => {
-  test('when they are bytes and nothing else', () => {
+  test('when the value is plain bytes', () => {
     const bytes = bytesOf(4_096)
     expect(plainBytes(bytes)).toBe(bytes)
     expect(plainBytes(Buffer.from(bytes))).toBeInstanceOf(Buffer)
@@ -72,7 +72,7 @@ describe('bytes are sent without the codec', () => {
     ['memory that was transferred away', transferred],
     ['too few', new Uint8Array(MIN_PLAIN_BYTES - 1)],
     ['a text', 'x'.repeat(4_096)],
-  ])('which %s is not', (_, value) => {
+  ])('but not for %s', (_, value) => {
     expect(plainBytes(value)).toBeUndefined()
   })
 })
@@ -105,7 +105,7 @@ describe('a frame stream', () => {
     },
   )
 
-  test('sends large bytes at once and as they lie, behind what waits, where the wire can', () => {
+  test('sends large bytes at once and uncopied, after queued frames, if the wire allows it', () => {
     const sent: Uint8Array[] = []
     const recording = new RecordingWire()
     const wire: Wire = Object.assign(recording, {

@@ -50,7 +50,7 @@ describe('sending', () => {
     expect(unframed(wire.bytes())).toEqual(three)
   })
 
-  test('with a flush a turn, frames of a loop that awaits in between leave in one send', async () => {
+  test('with one flush per turn, frames sent across awaits leave in one send', async () => {
     const { wire, stream } = open('turn')
     for (const frame of three) {
       stream.send(frame)
@@ -62,7 +62,7 @@ describe('sending', () => {
     expect(unframed(wire.bytes())).toEqual(three)
   })
 
-  test('a frame that is in no hurry leaves ahead of the next one, in one send', async () => {
+  test('a sendSoon frame leaves ahead of the next frame, in one send', async () => {
     const { wire, stream } = open()
     stream.sendSoon('soon')
     await Promise.resolve()
@@ -73,14 +73,14 @@ describe('sending', () => {
     expect(unframed(wire.bytes())).toEqual(['soon', 'now'])
   })
 
-  test('a frame that is in no hurry leaves alone at the end of the turn', async () => {
+  test('a sendSoon frame leaves alone at the end of the turn', async () => {
     const { wire, stream } = open()
     stream.sendSoon('soon')
     await new Promise(setImmediate)
     expect(unframed(wire.bytes())).toEqual(['soon'])
   })
 
-  test('a frame that is in no hurry waits for a peer that does not read, and is dropped by a closed stream', async () => {
+  test('a sendSoon frame waits under backpressure, and is dropped by a closed stream', async () => {
     const { wire, stream } = open()
     wire.accepts = false
     stream.send('first')
@@ -125,7 +125,7 @@ describe('sending', () => {
     expect(unframed(wire.bytes()).at(-1)).toBe('stop')
   })
 
-  test('drained() waits while the wire asks for it, and gives nothing when there is room', async () => {
+  test('drained() waits under backpressure, and returns undefined when there is room', async () => {
     const { wire, stream } = open()
     expect(stream.drained()).toBeUndefined()
     wire.accepts = false
@@ -148,7 +148,7 @@ describe('sending', () => {
     expect(stream.drained()).toBeUndefined()
   })
 
-  test('whoever waits for room is woken by the end of the stream', async () => {
+  test('closing the stream wakes drained() waiters', async () => {
     const { wire, stream } = open()
     wire.accepts = false
     stream.send('first')
@@ -274,7 +274,7 @@ describe('the end', () => {
     expect([wire.closed, frames, closes]).toEqual([true, ['three'], []])
   })
 
-  test('it is told once, however it comes', () => {
+  test('is reported once, whatever its cause', () => {
     const { wire, stream, closes } = open()
     const cut = new Error('cut')
     wire.onClose?.(cut)
@@ -293,7 +293,7 @@ describe('the end', () => {
     expect(wire.sent).toEqual([])
   })
 
-  test('a wire that throws is a cut wire', async () => {
+  test('a wire that throws closes the stream with that error', async () => {
     const { wire, stream, closes } = open()
     const gone = new Error('the stream is gone')
     wire.send = () => {
@@ -305,7 +305,7 @@ describe('the end', () => {
   })
 })
 
-test('a frame that comes byte by byte costs the memory of its bytes, not of what they came in', async () => {
+test('a frame that arrives byte by byte does not retain its source chunks', async () => {
   const { wire, frames } = open()
   const bytes = framed(new Uint8Array(100_000).fill(7))
   const before = process.memoryUsage().arrayBuffers

@@ -28,10 +28,10 @@ function opened(): { wire: RecordingWire; frames: unknown[] } {
   return { wire, frames }
 }
 
-describe('a frame that began', () => {
+describe('a partial frame', () => {
   const frame = framed([1, 'a frame of some bytes'])
 
-  test('and is not whole within FRAME_TIMEOUT_MS ends its stream, however its bytes trickle in', () => {
+  test('aborts its stream after FRAME_TIMEOUT_MS, however its bytes trickle in', () => {
     const { wire } = opened()
     for (const byte of frame.subarray(0, 20)) {
       wire.onData!(Uint8Array.of(byte))
@@ -42,7 +42,7 @@ describe('a frame that began', () => {
     expect(wire.aborted?.message).toMatch(/did not complete a frame within 10000 ms/)
   })
 
-  test('of nothing but bytes, whose memory is there from its start, has no more time than others', () => {
+  test('of raw bytes has the same timeout', () => {
     const wire = new RecordingWire()
     const frames: number[] = []
     const onBytesFrame = (_: BytesFrame, bytes: number): number => frames.push(bytes)
@@ -70,7 +70,7 @@ describe('a frame that began', () => {
     expect(wire.aborted).toBeInstanceOf(Error)
   })
 
-  test('has its whole time, though one after another begins where the last one ended', () => {
+  test('gets a fresh timeout even if it starts in the chunk that ends the previous one', () => {
     const { wire, frames } = opened()
     const twice = Buffer.concat([frame.subarray(10), frame.subarray(0, 10)])
     wire.onData!(frame.subarray(0, 10))
@@ -84,7 +84,7 @@ describe('a frame that began', () => {
     expect([frames.length, wire.aborted]).toEqual([11, undefined])
   })
 
-  test('is nobody’s business when its stream is gone', () => {
+  test('is forgotten when its stream closes', () => {
     const { wire } = opened()
     wire.onData!(frame.subarray(0, 10))
     wire.onClose!(undefined)
@@ -92,7 +92,7 @@ describe('a frame that began', () => {
     expect(wire.aborted).toBeUndefined()
   })
 
-  test('holds one timer for all, and none when nothing waits', () => {
+  test('shares one timer with all others, which stops when none waits', () => {
     expect(vi.getTimerCount()).toBe(0)
     const streams = Array.from({ length: 100 }, opened)
     for (const { wire } of streams) wire.onData!(frame.subarray(0, 10))
@@ -110,7 +110,7 @@ test('a stream without traffic between its frames is left alone', () => {
   expect(wire.aborted).toBeUndefined()
 })
 
-test('who stops waiting is not called, and who is watched anew has the whole time again', () => {
+test('an unwatched entry never times out, and watching again restarts the timeout', () => {
   const calls: string[] = []
   const [a, b, c] = ['a', 'b', 'c'].map((name) => ({ onStall: () => calls.push(name) }))
   for (const one of [a!, b!, c!]) watchStall(one)

@@ -72,7 +72,7 @@ function survive<T>(work: () => T): T | undefined {
   }
 }
 
-describe('the decoder gives a value or a ProtocolError, and never holds up, for', () => {
+describe('the decoder returns a value or throws ProtocolError, without stalling, for', () => {
   fuzz('random bytes', 5_000, (random) => void survive(() => decode(random.bytes(random.int(200)))))
 
   fuzz(
@@ -86,7 +86,7 @@ describe('the decoder gives a value or a ProtocolError, and never holds up, for'
   })
 })
 
-describe('each parser gives a frame of its kind or a ProtocolError, for', () => {
+describe('each parser returns its kind of frame or throws ProtocolError for', () => {
   const parsers = [
     ['requests', parseRequest, request],
     ['replies', parseReply, reply],
@@ -107,7 +107,7 @@ describe('each parser gives a frame of its kind or a ProtocolError, for', () => 
 })
 
 describe('a frame stream', () => {
-  fuzz('hands up the same frames and the same end however the bytes are cut into pieces', 2_000, (random) => {
+  fuzz('yields the same frames and end however the bytes are split', 2_000, (random) => {
     const bytes = hostileBytes(random, request)
     // Sizes stand for the frames: to compare two values whose references are shared many times over takes minutes.
     const read = (parts: readonly Uint8Array[]): unknown[] => {
@@ -219,7 +219,7 @@ describe('a live actor', () => {
     },
   )
 
-  fuzz('drops a peer that goes on, and no other one', 100, async (random, seed) => {
+  fuzz('drops only the peer that keeps sending garbage', 100, async (random, seed) => {
     const peer = `persistent ${seed}`
     for (let i = 0; i < 200 && !fake.dropped.has(peer); i++) await leave(random, await misbehave(random, peer))
     expect(fake.dropped.has(peer)).toBe(true)

@@ -112,7 +112,7 @@ function median(values: readonly number[]): number {
   return values.toSorted((x, y) => x - y)[values.length >> 1]!
 }
 
-describe(`a hostile peer (GREENROOM_FUZZ_SEED=${seed}) disturbs nobody else by`, () => {
+describe(`a hostile peer (GREENROOM_FUZZ_SEED=${seed}) disturbs no other peer by`, () => {
   test.each(Object.keys(attacks) as (keyof typeof attacks)[])('%s', async (name) => {
     log.length = 0
     let over = false
@@ -133,7 +133,7 @@ describe(`a hostile peer (GREENROOM_FUZZ_SEED=${seed}) disturbs nobody else by`,
   })
 })
 
-test('what all of them left behind in memory is bounded', async () => {
+test('memory growth after all attacks is bounded', async () => {
   await call(100)
   // buffers of the last attack are let go by its connection's end, and collected in a later turn
   await eventually('the growth is bounded', () => heap() - heapBefore < GROWTH_BYTES)

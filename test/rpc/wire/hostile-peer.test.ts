@@ -120,7 +120,7 @@ describe('on the lane', () => {
   })
 
   // Security: Send invalid trace contexts
-  test('a trace that cannot be is counted, and its call runs', async () => {
+  test('an invalid trace context is counted, and its call runs', async () => {
     const before = b.rpc.portal(b.target)
     const counted = (await before.stats()).refused.traces
     const answers = await lane()
@@ -156,7 +156,7 @@ describe('on the lane', () => {
     await eventually('it has stopped', () => events.length === 2)
   })
 
-  test('cancels of what is unknown, over or never was are ignored', async () => {
+  test('cancels of unknown or finished calls are ignored', async () => {
     const answers = await lane()
     for (const id of [1, 2, 3]) answers.say([CANCEL, id, 'x', 'y'])
     answers.say([CALL, 1, 'stage#add', [1, 1], 0, 'value'])
@@ -208,7 +208,7 @@ describe('on the lane', () => {
     )
   })
 
-  test('a peer that asks much and does not read is waited for, and holds up nobody', async () => {
+  test('a peer that sends many calls and does not read gets backpressure, and blocks nobody', async () => {
     const answers = await lane()
     answers.stream.pause()
     for (let id = 0; id < 300; id++) answers.say([CALL, id, 'stage#giveBytes', [100_000], 0, 'value'])
@@ -218,7 +218,7 @@ describe('on the lane', () => {
     expect(answers.frames.every(([type]) => type === RESULT)).toBe(true)
   })
 
-  test('a peer that asks much, does not read and goes away leaves nothing', async () => {
+  test('a peer that sends many calls, does not read and disconnects leaks nothing', async () => {
     const answers = await lane()
     answers.stream.pause()
     for (let id = 0; id < 300; id++) answers.say([CALL, id, 'stage#giveBytes', [100_000], 0, 'value'])
@@ -229,7 +229,7 @@ describe('on the lane', () => {
 
 describe('on a stream of a call', () => {
   // Security: Exhaust memory
-  test('1,000 streams that say nothing cost only the peer its places', async () => {
+  test('1,000 silent streams use up only that peer’s slots', async () => {
     const opened: Stream[] = []
     // a stream above the limit may be closed while it is being opened
     const open = async (): Promise<unknown> =>
@@ -260,7 +260,7 @@ describe('on a stream of a call', () => {
     await answers.closed()
   })
 
-  test('a stream for a call of somebody else is not given to that call', async () => {
+  test('a stream cannot attach to another peer’s call', async () => {
     await using context = await a.portalTo(b).openContext(doubler)
     const stolen = await data()
     for (let id = 1; id < 50; id++) {
@@ -275,7 +275,7 @@ describe('on a stream of a call', () => {
     expect(await within('the result', context.result())).toBe(1)
   })
 
-  test('a call whose stream never comes, or breaks, is over when the lane is', async () => {
+  test('a call whose stream is missing or broken ends with its lane', async () => {
     const requests = await lane()
     requests.say([CALL, 1, 'stage#flood', [1_000], 0, 'stream'], [CALL, 2, 'stage#flood', [1_000], 0, 'stream'])
     const stream = await data()
@@ -288,9 +288,9 @@ describe('on a stream of a call', () => {
   })
 })
 
-describe('when it goes on', () => {
+describe('repeated violations', () => {
   // Security: Violate the protocol repeatedly
-  test('after MAX_STRIKES breaches one more cuts it off, and it is not let in again for its time', async () => {
+  test('above MAX_STRIKES disconnect the peer and ban it for a time', async () => {
     for (let i = 0; i < MAX_STRIKES; i++) {
       const answers = await (i % 2 === 0 ? lane() : data())
       answers.raw(framed('no frame'))
@@ -313,7 +313,7 @@ describe('when it goes on', () => {
   })
 })
 
-describe('as the one that is called', () => {
+describe('as the callee', () => {
   /** A peer that answers every request on its lane with the same bytes. */
   async function answering(
     reply: (id: number) => Uint8Array,
@@ -346,7 +346,7 @@ describe('as the one that is called', () => {
       })
   })
 
-  test('it answers what nobody asked, and twice: the call has its first answer', async () => {
+  test('it sends unsolicited and duplicate replies: the call keeps its first result', async () => {
     const portal = await answering((id) => framed([RESULT, id + 1_000, 'x'], [RESULT, id, 1], [RESULT, id, 2]))
     expect(await within('the call', portal.run(add, 1, 2))).toBe(1)
     expect(await within('the next call', portal.run(add, 1, 2))).toBe(1)
@@ -365,7 +365,7 @@ describe('as the one that is called', () => {
     ['items without credit', (raw) => raw.send(framed(...Array.from({ length: 2 * WINDOW_ITEMS }, () => [ITEM, 1])))],
     ['an end that counts wrong', (raw) => raw.send(framed([ITEM, 1], [END, 9]))],
     ['a reset', (raw) => raw.abort(new Error('no'))],
-  ])('it streams %s: the consumer gets an error that says who', async (_, act) => {
+  ])('it streams %s: the consumer’s error names it', async (_, act) => {
     const portal = await answering((id) => framed([RESULT, id + 1_000, 'x']), act)
     const reading = (async () => {
       for await (const __ of portal.run(flood));

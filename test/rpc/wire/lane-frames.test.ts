@@ -28,7 +28,7 @@ const lengths = [31, 32, 64, 65, 255, 256, 70_000].map((length) => 'x'.repeat(le
 const others = [true, false, null, undefined, 7n, -(2n ** 63n), 2n ** 100n]
 const plain: unknown[] = [...numbers, ...negative, ...texts, ...lengths, ...others, ...fractions]
 
-describe('what is written here is what msgpackr reads', () => {
+describe('msgpackr reads what the lane writer writes', () => {
   test.each(plain.map((value, i) => [i, value]))('a result, number %d', async (_, value) => {
     const { frames, sent } = open()
     sendResult(frames, 1_000, value)
@@ -72,7 +72,7 @@ describe('what is written here is what msgpackr reads', () => {
     expect(await sent()).toEqual([[RESULT, 1, 'x\u{FFFD}y']])
   })
 
-  test('a frame that is refused leaves nothing behind', async () => {
+  test('a refused frame leaves no bytes in the batch', async () => {
     const { frames, sent } = open()
     sendResult(frames, 1, 'before')
     expect(() => sendResult(frames, 2, 'x'.repeat(MAX_FRAME_BYTES))).toThrow('MAX_FRAME_BYTES')
@@ -88,7 +88,7 @@ describe('what is written here is what msgpackr reads', () => {
   })
 })
 
-describe('what is read here is what msgpackr reads', () => {
+describe('the lane reader agrees with msgpackr', () => {
   /** In the middle of other bytes, as frames of a chunk are. */
   const read = (body: Uint8Array, kind: 'readResult' | 'readCall'): LaneFrameReader | undefined => {
     const reader = new LaneFrameReader()
@@ -102,7 +102,7 @@ describe('what is read here is what msgpackr reads', () => {
     expect([RESULT, reader?.id ?? 70_000, reader === undefined ? value : reader.value]).toEqual(decode(body))
   })
 
-  test('numbers, texts, booleans and nothing are read here', () => {
+  test('numbers, strings, booleans and empty values take the fast path', () => {
     for (const value of [1, 300, 70_000, 0.5, -3, 'text', 'x'.repeat(1_000), true, null, undefined])
       expect(read(encode([RESULT, 1, value]), 'readResult')).toMatchObject({ id: 1, value })
     const call = encode([CALL, 9, 'film#hi', [1, 'two', null], 250, 'value'])
@@ -130,11 +130,11 @@ describe('what is read here is what msgpackr reads', () => {
     ['one without a function', [CALL, 1, null, [], 0, 'value']],
     ['one without arguments', [CALL, 1, 'film#hi', null, 0, 'value']],
     ['another request', [2, 1, 'x', 'y']],
-  ])('a call that is %s is left to the general way', (_, frame) => {
+  ])('a call that is %s falls back to the general decoder', (_, frame) => {
     expect(read(encode(frame), 'readCall')).toBeUndefined()
   })
 
-  test('no cut or changed byte makes it read past the end, throw, or read something that msgpackr reads otherwise', () => {
+  test('truncated or altered bytes never cause an overread, a throw, or a value that differs from msgpackr’s', () => {
     const random = randomSource(5)
     const calls = [[1, 'two', 3.5, null, true], ['x'.repeat(300)], []].map((args, i) =>
       encode([CALL, 10 ** i, 'film#hi', args, 70_000, 'value', ...(i === 1 ? [] : [[], TRACE])]),

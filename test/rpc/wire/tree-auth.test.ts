@@ -18,25 +18,25 @@ import { portals, raise, raiseAlong, resetStage, stage } from '../fixtures/stage
 
 const key = (): Uint8Array => new Uint8Array(randomBytes(TREE_KEY_BYTES))
 
-describe('a proof', () => {
+describe('a tree proof', () => {
   const treeKey = key()
   const donny = new TreeAuth('donny', treeKey, 'tree')
   const gretchen = new TreeAuth('gretchen', treeKey, 'tree')
 
-  test('of an actor with the same key makes it kin', () => {
+  test('with the same key marks the peer as of the same tree', () => {
     const peer = gretchen.forPeer('donny')
     expect(peer.sameTree).toBe(false)
     peer.verify(donny.forPeer('gretchen').proof)
     expect(peer.sameTree).toBe(true)
   })
 
-  test('made with another key is none', () => {
+  test('with another key is ignored', () => {
     const peer = gretchen.forPeer('donny')
     peer.verify(new TreeAuth('donny', key(), 'tree').forPeer('gretchen').proof)
     expect(peer.sameTree).toBe(false)
   })
 
-  test('is worth nothing to another actor, towards another actor, or sent back', () => {
+  test('cannot be replayed by or to another actor, or reflected', () => {
     const overheard = donny.forPeer('gretchen').proof
     for (const peer of [
       gretchen.forPeer('walter'),
@@ -49,7 +49,7 @@ describe('a proof', () => {
   })
 
   test.each([undefined, null, '', 'x'.repeat(32), 7, [], new Uint8Array(0), new Uint8Array(32), new Uint8Array(33)])(
-    'that is %o is none, and no error',
+    'that is %o is ignored without an error',
     (proof) => {
       const peer = gretchen.forPeer('donny')
       peer.verify(proof)
@@ -57,7 +57,7 @@ describe('a proof', () => {
     },
   )
 
-  test('once given is not undone by a wrong one', () => {
+  test('once accepted is not undone by a wrong one', () => {
     const peer = gretchen.forPeer('donny')
     peer.verify(donny.forPeer('gretchen').proof)
     peer.verify(new Uint8Array(32))
@@ -65,7 +65,7 @@ describe('a proof', () => {
   })
 
   // Security: Read a host's stacks through a hosted actor
-  test('who is of another tree is kin by a key of its own, and makes nobody else kin', () => {
+  test('with a hosted actor’s own key admits that actor, and no other from its tree', () => {
     const own = key()
     const walter = new TreeAuth('walter', own, 'tree')
     const owner = new TreeAuth('owner', treeKey, 'tree')
@@ -96,7 +96,7 @@ test.each<[StackPolicy, boolean, boolean]>([
   ['tree', false, true],
   ['mesh', true, true],
   ['none', false, false],
-])('with %s, strangers see stacks: %s, kin: %s', (policy, stranger, kin) => {
+])('with %s, other trees see stacks: %s, the own tree: %s', (policy, stranger, kin) => {
   const treeKey = key()
   const peer = new TreeAuth('gretchen', treeKey, policy).forPeer('donny')
   expect(peer.seesStacks).toBe(stranger)
@@ -162,7 +162,7 @@ describe('between actors', () => {
     expect((await caught(a!.portalTo(a!).run(raise, 'range'))).remoteStack).toContain(RAISED_HERE)
   })
 
-  test('a stack from kin is not passed on to a stranger', async () => {
+  test('a stack from the own tree is not forwarded to another tree', async () => {
     const tree = newTree()
     const [a, b] = await meshOf(newTree(), tree, tree)
     const error = await caught(a!.portalTo(b!).run(raiseAlong, ['c'], 'range'))
@@ -170,7 +170,7 @@ describe('between actors', () => {
     expect(stacks(error).join('\n')).not.toContain(RAISED_HERE)
   })
 
-  test('what a stranger did not send stays missing for kin, with the stranger as the place', async () => {
+  test('an error from another tree stays without a stack when forwarded, and names its actor', async () => {
     const tree = newTree()
     const [a, b, c] = await meshOf(tree, tree, newTree())
     const error = await caught(a!.portalTo(b!).run(raiseAlong, ['c'], 'range'))
@@ -178,12 +178,12 @@ describe('between actors', () => {
     expect((error.cause as Error).stack).toContain(`at actor c (${c!.id.slice(-8)})`)
   })
 
-  test('a tree that shows its stacks to the mesh does so to strangers', async () => {
+  test('the mesh policy shows stacks to other trees', async () => {
     const [a, b] = await meshOf(newTree(), newTree('mesh'))
     expect((await caught(a!.portalTo(b!).run(raise, 'range'))).remoteStack).toContain(RAISED_HERE)
   })
 
-  test('a tree that shows its stacks to nobody keeps them from kin as well', async () => {
+  test('the none policy hides stacks from the own tree too', async () => {
     const tree = newTree('none')
     const [a, b] = await meshOf(tree, tree)
     expect((await caught(a!.portalTo(b!).run(raise, 'range'))).remoteStack).toBe('')
@@ -202,7 +202,7 @@ describe('between actors', () => {
   }
 
   // Security: Read another tree's error stacks
-  test('a stranger that proves nothing, or something else, is served without stacks and learns nothing', async () => {
+  test('a peer with no proof or a wrong one is served without stacks, and gets no proof back', async () => {
     const [, b] = await meshOf(newTree(), newTree())
     const { lane, replies } = await rawLane(b!)
     const proofs = [undefined, new Uint8Array(32), 'proof', { proof: 1 }]
@@ -217,7 +217,7 @@ describe('between actors', () => {
     }
   })
 
-  test('who has the key is told that its peer has it as well, once', async () => {
+  test('a valid proof is answered with a proof, once', async () => {
     const tree = newTree()
     const [, b] = await meshOf(tree, tree)
     const { lane, replies, id } = await rawLane(b!)

@@ -35,7 +35,7 @@ function breach(peer: string, times: number): void {
 }
 
 describe('a peer that breaks the protocol', () => {
-  test('may do so MAX_STRIKES times; once more and it is kept out for BAN_MS, logged once with the reason', () => {
+  test('is banned for BAN_MS after more than MAX_STRIKES violations, with one log line that says why', () => {
     breach('walter', MAX_STRIKES)
     expect([dropped, lines]).toEqual([[], []])
     breach('walter', 1)
@@ -44,13 +44,13 @@ describe('a peer that breaks the protocol', () => {
     expect(lines[0]).toMatch(/WARN.*walter is banned for 10000 ms.*breach 0/)
   })
 
-  test('is no other peer', () => {
+  test('is counted separately from other peers', () => {
     for (const peer of ['donny', 'walter', 'maude']) breach(peer, MAX_STRIKES)
     breach('maude', 1)
     expect(dropped).toEqual([['maude', BAN_MS]])
   })
 
-  test('is forgiven what is longer ago than STRIKES_WINDOW_MS', () => {
+  test('is forgiven violations older than STRIKES_WINDOW_MS', () => {
     for (let i = 0; i < 5 * MAX_STRIKES; i++) {
       breach('walter', 1)
       vi.advanceTimersByTime(STRIKES_WINDOW_MS / MAX_STRIKES)
@@ -69,7 +69,7 @@ describe('a peer that breaks the protocol', () => {
     expect(dropped).toHaveLength(1)
   })
 
-  test('begins anew after it was kept out', () => {
+  test('starts with no strikes after a ban', () => {
     breach('walter', MAX_STRIKES + 1)
     breach('walter', MAX_STRIKES)
     expect(dropped).toHaveLength(1)
@@ -78,7 +78,7 @@ describe('a peer that breaks the protocol', () => {
   })
 })
 
-test('who opens streams without end is dropped at once', () => {
+test('a peer that floods streams is dropped at once', () => {
   misconduct.flood('walter')
   expect(dropped).toEqual([['walter', BAN_MS]])
   expect(lines).toHaveLength(1)
@@ -91,7 +91,7 @@ test('REFUSED_STREAMS_PER_STRIKE streams above a limit are one breach', () => {
   expect(dropped).toEqual([['walter', BAN_MS]])
 })
 
-test('no more than MAX_WATCHED_PEERS are kept in mind; those that behaved longest are forgotten first', () => {
+test('at most MAX_WATCHED_PEERS are tracked, and the least recent offender is forgotten first', () => {
   breach('walter', MAX_STRIKES)
   breach('donny', MAX_STRIKES - 1)
   for (let i = 0; i < MAX_WATCHED_PEERS - 2; i++) breach(`peer ${i}`, 1)
@@ -103,7 +103,7 @@ test('no more than MAX_WATCHED_PEERS are kept in mind; those that behaved longes
   expect(dropped).toEqual([['donny', BAN_MS]])
 })
 
-test('everything is counted', () => {
+test('violations, refused streams and drops are counted', () => {
   breach('walter', MAX_STRIKES + 2)
   misconduct.streamRefused('donny')
   expect(stats.read().refused).toEqual({

@@ -17,13 +17,13 @@ const violations = new Violations(() => {}, stats)
 const treeAuth = new TreeAuth('donny', new Uint8Array(32), 'tree')
 
 describe('the traffic of a peer', () => {
-  test('is one for all wires to it, and not that of another', () => {
+  test('is shared by all its wires, and separate from other peers’', () => {
     const owners = new WireOwners(violations, stats)
     expect(owners.of('walter').traffic).toBe(owners.of('walter').traffic)
     expect(owners.of('walter').traffic).not.toBe(owners.of('maude').traffic)
   })
 
-  test('is known of MAX_PEERS_IN_TRAFFIC peers, the first one met begins anew', () => {
+  test('is tracked for MAX_PEERS_IN_TRAFFIC peers, and the oldest is evicted', () => {
     const owners = new WireOwners(violations, stats)
     const [first, second] = [owners.of('0').traffic, owners.of('1').traffic]
     for (let peer = 2; peer <= MAX_PEERS_IN_TRAFFIC; peer++) owners.of(String(peer))

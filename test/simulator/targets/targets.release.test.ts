@@ -16,7 +16,7 @@ const docs = new URL('../../../docs/', import.meta.url)
 const page = readFileSync(new URL('discovery.md', docs), 'utf8')
 
 describe('docs/discovery.md', () => {
-  test('shows what was measured last, every row at its usual sizes at least', () => {
+  test('shows the latest measurements, each row for at least its default sizes', () => {
     const measured = readMeasured()
     expect(page).toContain(tableOf(measured))
     const missing = targets.flatMap(({ id, sizes }) =>
@@ -25,7 +25,7 @@ describe('docs/discovery.md', () => {
     expect(missing).toEqual([])
   })
 
-  test('shows the plots that are there', () => {
+  test('shows the existing plots', () => {
     const shown = [...page.matchAll(/\]\((plots\/[^)]+)\)/g)].map(([, file = '']) => file)
     expect(shown.length).toBeGreaterThan(3)
     expect(shown.filter((file) => !existsSync(new URL(file, docs)))).toEqual([])
@@ -38,11 +38,11 @@ describe('targets in a small mesh', () => {
     expect(measured).toMatchObject({ met: true })
   })
 
-  test('of 100 roots exactly the one that loses most packets is removed', async () => {
+  test('of 100 roots, only the one that loses most packets is removed', async () => {
     expect((await targets.find(({ id }) => id === 'loss')?.measure(new Bench(100)))?.met).toBe(true)
   })
 
-  test('are measured alike each time', async () => {
+  test('are measured deterministically', async () => {
     const measure = async () => await measureTargets(['crash', 'idle'], [12], () => {})
     expect(await measure()).toEqual(await measure())
   })
@@ -57,12 +57,12 @@ test.each([
   expect(timeUntil(simulation, () => isWhole(simulation, roots + 1, below()), 60_000)).toBeLessThan(10_000)
 })
 
-test('more roots than their seeds have time for within a dial come together all the same', () => {
+test('roots converge even when their seeds are too busy to answer within a dial timeout', () => {
   const simulation = startMesh({ roots: 300, seed: 1, profile: { ...profiles.lan, dialTimeout: 60 } })
   expect(timeUntil(simulation, () => isWhole(simulation, 300), 60_000)).toBeLessThan(6_000)
 })
 
-describe('what is written', () => {
+describe('the report', () => {
   const results = [
     { id: 'crash', roots: 10, text: '0.20 s / 0.40 s', p50: 200, p99: 400, met: true },
     { id: 'crash', roots: 1_000, text: '0.30 s / 3.00 s', p50: 300, p99: 3_000, met: false },
@@ -76,7 +76,7 @@ describe('what is written', () => {
     expect(tableOf(results)).toContain('not measured')
   })
 
-  test('what was not measured this time stays as it was', () => {
+  test('keeps the rows that were not measured again', () => {
     const newer = { id: 'crash', roots: 10, text: '0.1 s', p50: 100, p99: 100, met: true }
     const other = { ...newer, roots: 100 }
     expect(withNewer(results, [other, newer])).toEqual([newer, other, results[1]])
@@ -89,7 +89,7 @@ describe('what is written', () => {
     expect(svg).toContain('prefers-color-scheme:dark')
   })
 
-  test('a plot keeps what its texts mean', () => {
+  test('a plot escapes its labels for XML', () => {
     const svg = drawPlot({
       title: 'a < b & "c"',
       xLabel: 'x',
@@ -100,7 +100,7 @@ describe('what is written', () => {
     expect(svg).not.toContain('NaN')
   })
 
-  test('bytes are those of the real encoder and what is around a message', () => {
+  test('byte counts include the real encoding and the message overhead', () => {
     const token = { term: 1, inc: 1_700_000_000_000, peerId: longId(7) }
     const message = { type: 'beat', token, beat: 3 } as const
     expect(bytesOf(message)).toBe(encode(encodeMessage(message)).length + 34)

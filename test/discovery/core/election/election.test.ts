@@ -52,7 +52,7 @@ describe('a mesh of one', () => {
     expect(isArbiter(core.state, 0)).toBe(true)
   })
 
-  test('rules on without anybody to ask', () => {
+  test('stays arbiter without further elections', () => {
     const core = new CoreHarness(record('me'))
     core.start()
     expect(arbiterEvents(core.pass(100 * lease))).toEqual([])
@@ -83,7 +83,7 @@ describe('a root whose peer id an earlier process may have had', () => {
     return core
   }
 
-  test('neither votes, nor acknowledges, nor stands for a lease: what was promised then is not known now', () => {
+  test('neither votes, acknowledges nor stands for one lease, because earlier promises are unknown', () => {
     const core = resumed()
     expect(sent(core.hear('b', { type: 'beat', token, beat: 1 }), 'beaten')).toEqual([])
     const answers = sent(core.hear('c', { type: 'vote', term: 4, inc: 12, claim: null }), 'voted')
@@ -105,7 +105,7 @@ describe('a root whose peer id an earlier process may have had', () => {
 })
 
 describe('a candidate', () => {
-  test('asks first, stands with a majority, and wins with a majority', () => {
+  test('runs a PreVote, then a vote, and needs a majority in each', () => {
     const core = rootAmong({ b: 11, c: 12 })
     const asking = core.pass(2 * rankDelay)
     expect(sent(asking, 'prevote').map(({ to }) => to)).toEqual(['b', 'c'])
@@ -142,7 +142,7 @@ describe('a candidate', () => {
     expect(core.state.timers.has('election')).toBe(true)
   })
 
-  test('that has acknowledged a late beat of another arbiter stands no more', () => {
+  test('withdraws after acknowledging another arbiter’s late heartbeat', () => {
     const core = rootAmong({ b: 11, c: 12 })
     core.hear('b', { type: 'beat', token: { term: 5, inc: 11, peerId: 'b' }, beat: 1 })
     core.now += lease
@@ -154,7 +154,7 @@ describe('a candidate', () => {
     expect(core.state.election.promise?.to).toBe('b')
   })
 
-  test('gives the votes back that came too late', () => {
+  test('releases votes that came too late', () => {
     const core = rootAmong({ b: 11, c: 12 })
     const standing = grant(core, core.pass(2 * rankDelay), ['b'])
     core.pass(profiles.loopback.ballot)
@@ -175,7 +175,7 @@ describe('a voter', () => {
   const vote = (core: CoreHarness, from: string, term: number, inc: number) =>
     sent(core.hear(from, { type: 'vote', term, inc, claim: null }), 'voted').map(({ message }) => message.granted)
 
-  test('votes once a term, and the same again', () => {
+  test('votes for one candidate per term, and may repeat that vote', () => {
     const core = rootAmong({ a: 1, b: 2 })
     expect(vote(core, 'a', 5, 1)).toEqual([true])
     core.now += lease + 1
@@ -193,7 +193,7 @@ describe('a voter', () => {
     expect(vote(core, 'b', 6, 2)).toEqual([false])
   })
 
-  test('does not vote for strangers, for an earlier life, or before it has joined', () => {
+  test('does not vote for a stranger or an earlier incarnation, or before it has joined', () => {
     const core = rootAmong({ a: 1, b: 2 })
     core.give({ type: 'connected', peerId: 'stranger' })
     expect(vote(core, 'stranger', 5, 1)).toEqual([false])
@@ -212,7 +212,7 @@ describe('a voter', () => {
     expect(vote(core, 'b', 5, 2)).toEqual([true])
   })
 
-  test('is free again when its candidate gives the vote back, but not by an older word', () => {
+  test('is freed by its candidate’s release, but not by a stale one', () => {
     const core = rootAmong({ a: 1, b: 2 })
     vote(core, 'a', 5, 1)
     core.hear('a', { type: 'release', term: 4 })
@@ -251,7 +251,7 @@ describe('a voter', () => {
     expect(sent(core.pass(0), 'prevote')).toEqual([])
   })
 
-  test('never was a child', () => {
+  test('is never a child actor', () => {
     const core = new CoreHarness(record('me', { parent: 'a', inc: 10 }))
     core.start()
     core.meet('a')
@@ -267,7 +267,7 @@ describe('an arbiter', () => {
       .filter(({ to }) => members.includes(to))
       .flatMap(({ to, message }) => core.hear(to, { ...message, type: 'beaten' }))
 
-  test('rules while a majority acknowledges, and no longer than a lease after the send of the last such beat', () => {
+  test('leads while a majority acknowledges, and for at most a lease after sending the last acknowledged heartbeat', () => {
     const core = rootAmong({ b: 11, c: 12 })
     acknowledge(core, elect(core, ['b']), ['b'])
     const effects = core.pass(beat)
@@ -293,7 +293,7 @@ describe('an arbiter', () => {
     expect(isArbiter(core.state, core.now)).toBe(false)
   })
 
-  test('that steps down for a higher token sets its committee free', () => {
+  test('that steps down for a higher token releases its committee', () => {
     const core = rootAmong({ b: 11, c: 12 })
     elect(core, ['b'])
     const higher = { token: { term: 9, inc: 11, peerId: 'b' }, held: true }
@@ -309,7 +309,7 @@ describe('an arbiter', () => {
     expect(answers[0]).toMatchObject({ to: 'b', message: { claim: { token: { peerId: 'me' } } } })
   })
 
-  test('that is outbid by one that it takes for dead does not outbid that one for a lease', () => {
+  test('that is outbid by a root it believes dead waits a lease before outbidding it', () => {
     const core = new CoreHarness(record('me'))
     core.start()
     core.pass(2 * lease)
@@ -333,7 +333,7 @@ describe('an arbiter', () => {
     ])
   })
 
-  test('of one goes on while a second root joins, and ends when that one never acknowledges', () => {
+  test('that was alone keeps leading while a second root joins, and steps down if that one never acknowledges', () => {
     const core = new CoreHarness(record('me'))
     core.start()
     core.give({ type: 'connected', peerId: 'b' })
@@ -345,7 +345,7 @@ describe('an arbiter', () => {
     expect(isArbiter(core.state, core.now)).toBe(false)
   })
 
-  test('is not ruling by members that never acknowledged, however the committee changes', () => {
+  test('never counts members that did not acknowledge, however the committee changes', () => {
     const core = rootAmong({ b: 11, c: 12, d: 13, e: 14 })
     acknowledge(core, elect(core, ['b', 'c']), ['b', 'c'])
     const until = core.state.election.leadership?.leaseUntil ?? 0
@@ -357,7 +357,7 @@ describe('an arbiter', () => {
     expect(isArbiter(core.state, core.now)).toBe(false)
   })
 
-  test('that was elected because the one before was called dead does not rule over that one as long as it may rule itself', () => {
+  test('keeps a predecessor that was declared dead off its committee while that one’s lease may run', () => {
     const core = rootAmong({ a: 9, b: 11, c: 12 })
     const before = { token: { term: 1, inc: 9, peerId: 'a' }, beat: 1 }
     core.hear('a', { type: 'beat', ...before })
@@ -417,7 +417,7 @@ describe('what others learn of the arbiter', () => {
     expect(core.state.election.claim).toEqual({ token, held: false })
   })
 
-  test('the office of an earlier life is not held any more', () => {
+  test('the claim of an earlier incarnation is no longer held', () => {
     const core = rootAmong({ b: 11 }, 20)
     core.hear('b', { type: 'facts', facts: [], claim: { token: { term: 4, inc: 10, peerId: 'me' }, held: true } })
     expect(core.state.election.claim?.held).toBe(false)

@@ -50,7 +50,7 @@ describe('a term far above all that is known', () => {
     expect(answers.map(({ message }) => message.granted)).toEqual([false, false])
   })
 
-  test('keeps nobody from being elected, however often it is claimed', () => {
+  test('blocks no election, however often it is claimed', () => {
     const core = new CoreHarness(record('me'))
     core.start()
     for (let times = 0; times < 1_000; times++) {
@@ -61,7 +61,7 @@ describe('a term far above all that is known', () => {
     expect(core.state.election.term).toBe(1)
   })
 
-  test('is not reached by steps that are believed for longer than the mesh will live', () => {
+  test('cannot be reached by accepted steps in 400 years', () => {
     const core = amongLiars()
     let claimed = 0
     for (let leases = 0; leases < 100; leases++) {
@@ -79,13 +79,13 @@ describe('a term far above all that is known', () => {
 })
 
 describe('a mesh that has seen many elections', () => {
-  test('is caught up with at once by who missed less than a million of them', () => {
+  test('is caught up with at once by a root that missed fewer than a million', () => {
     const core = amongLiars()
     core.hear('a', { type: 'facts', facts: [], claim: claimOf(termJump) })
     expect(arbiterOf(core.state)?.term).toBe(termJump)
   })
 
-  test('and in a lease for each million by who missed more', () => {
+  test('is caught up with at one lease per million missed elections', () => {
     const core = amongLiars()
     const term = 3.5 * termJump
     let leases = 0
@@ -99,7 +99,7 @@ describe('a mesh that has seen many elections', () => {
 })
 
 describe('a member that lies', () => {
-  test('by a forged token of another is put right by that one, and ends no office for long', () => {
+  test('with another’s forged token is corrected by that root, and disrupts leadership only briefly', () => {
     const core = amongLiars()
     const forged = { token: { term: 5, inc: 10, peerId: 'me' }, held: true }
     core.hear('a', { type: 'facts', facts: [], claim: forged })
@@ -117,7 +117,7 @@ describe('a member that lies', () => {
     expect(sent([...forged, ...replayed], 'beaten')).toEqual([])
   })
 
-  test('by acknowledging beats as no member of the committee is counted, and prolongs no lease', () => {
+  test('by acknowledging from outside the committee is counted, and extends no lease', () => {
     const core = new CoreHarness(record('me'))
     core.start()
     core.give({ type: 'connected', peerId: 'x' })
@@ -127,7 +127,7 @@ describe('a member that lies', () => {
     expect(core.state.election.leadership?.acked.has('x')).toBe(false)
   })
 
-  test('by handing over what it does not hold makes nobody stand', () => {
+  test('by handing over leadership that it does not hold starts no election', () => {
     const core = amongLiars()
     core.hear('b', { type: 'beat', token: { term: 5, inc: 11, peerId: 'b' }, beat: 1 })
     core.hear('a', { type: 'handover', token: { term: 5, inc: 11, peerId: 'b' } })

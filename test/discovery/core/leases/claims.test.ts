@@ -62,7 +62,7 @@ describe('an arbiter', () => {
     ])
   })
 
-  test('gives a name that is given up to whoever has waited longest, also when it asked later', () => {
+  test('grants a released name to the longest waiter, even if its request arrived later', () => {
     const core = arbiter()
     for (const id of ['a', 'b', 'c']) core.meet(id, { inc: 2 })
     core.hear('a', claims('a', 1, [want(1, 'crown')]))
@@ -73,7 +73,7 @@ describe('an arbiter', () => {
     expect(answersTo(effects, 'b')).toBeUndefined()
   })
 
-  test('takes no older telling after a newer one', () => {
+  test('ignores an older claims message after a newer one', () => {
     const core = arbiter()
     core.meet('a', { inc: 2 })
     core.hear('a', claims('a', 2, []))
@@ -95,7 +95,7 @@ describe('an arbiter', () => {
     expect(answersTo(effects, 'b')).toMatchObject([{ outcome: 'held' }])
   })
 
-  test('frees what a root held that refuses connections, at once', () => {
+  test('frees at once the names of a root that refuses connections', () => {
     const core = arbiter()
     for (const id of ['a', 'b']) core.meet(id, { inc: 2 })
     core.hear('a', claims('a', 1, [want(1, 'crown')]))
@@ -117,7 +117,7 @@ describe('an arbiter', () => {
     expect(answersTo(effects, 'b')).toBeUndefined()
   })
 
-  test('believes nobody who speaks for an actor of another tree', () => {
+  test('ignores claims made for an actor of another tree', () => {
     const core = arbiter()
     for (const id of ['a', 'b']) core.meet(id, { inc: 2 })
     core.hear('a', claims('a', 1, [want(1, 'crown')]))
@@ -126,7 +126,7 @@ describe('an arbiter', () => {
     expect(core.state.counters.dropped).toBe(1)
   })
 
-  test('refuses more claims than a mesh may have, and longer lines than a name may have', () => {
+  test('enforces the limits on claims per mesh and waiters per name', () => {
     const core = arbiter({ claims: 3, claimLine: 1 } as never)
     core.meet('a', { inc: 2 })
     const wants = [want(1, 'crown'), want(2, 'crown'), want(3, 'crown'), want(4, 'orb'), want(5, 'sceptre')]
@@ -153,7 +153,7 @@ describe('a new arbiter', () => {
   }
   const fence = { ...earlier, serial: 7 }
 
-  test('takes what holders tell it, with the fences that they have', () => {
+  test('adopts the names and fences that holders report', () => {
     const core = successor()
     const answers = answersTo(core.hear('a', claims('a', 9, [want(1, 'crown', { fence })])), 'a')
     expect(answers).toEqual([{ id: 1, outcome: 'held', fence }])
@@ -183,7 +183,7 @@ describe('a new arbiter', () => {
     ])
   })
 
-  test('grants at once when its predecessor has handed its books over, and keeps what is in them', () => {
+  test('grants at once after a handover, and keeps the inherited grants', () => {
     const core = new CoreHarness(record('arb', { inc: 1 }))
     core.start(true)
     const token = { term: 1, inc: 0, peerId: 'old' }
@@ -204,7 +204,7 @@ describe('a new arbiter', () => {
     expect(answersTo(core.pass(claimLease / 2 + margin), 'b')).toMatchObject([{ outcome: 'held' }])
   })
 
-  test('does not believe books of anybody but the arbiter that was', () => {
+  test('accepts a handover only from the previous arbiter', () => {
     const core = successor()
     const token = { term: 4, inc: 1, peerId: 'former' }
     core.hear('a', { type: 'books', token, grants: [] })
@@ -242,7 +242,7 @@ describe('a claimant', () => {
     expect(sent(core.pass(claimRenew), 'claims').map(({ message }) => message.round)).toEqual([2])
   })
 
-  test('holds from the sending of what was answered, not from the answer', () => {
+  test('counts its lease from sending the request, not from the answer', () => {
     const core = claimant()
     core.give({ type: 'claim', id: 1, name: 'crown' })
     const asked = core.now
@@ -257,7 +257,7 @@ describe('a claimant', () => {
     expect(holds(core.state, 1, asked + claimLease)).toBe(false)
   })
 
-  test('stops to believe when nobody answers for a lease, before anything else is done', () => {
+  test('gives up its claim after a lease without answers, before doing anything else', () => {
     const core = claimant()
     core.give({ type: 'claim', id: 1, name: 'crown' })
     grant(core, 1, [{ id: 1, outcome: 'held', fence }])
@@ -267,7 +267,7 @@ describe('a claimant', () => {
     expect(core.state.claims.own.size).toBe(0)
   })
 
-  test('holds nothing by an answer that is older than a lease', () => {
+  test('ignores a grant that is older than a lease', () => {
     const core = claimant()
     core.give({ type: 'claim', id: 1, name: 'crown' })
     core.pass(claimLease)
@@ -306,7 +306,7 @@ describe('a claimant', () => {
     expect(sent(effects, 'claims')).toMatchObject([{ to: 'next', message: { wants: [{ id: 1, fence }] } }])
   })
 
-  test('gives everything up with one telling', () => {
+  test('releases everything in one message', () => {
     const core = claimant()
     core.give({ type: 'claim', id: 1, name: 'crown' })
     core.give({ type: 'claim', id: 2, name: 'orb' })
@@ -338,7 +338,7 @@ describe('an actor between a claimant and the arbiter', () => {
     expect(answersTo(effects, 'b')).toMatchObject([{ outcome: 'held' }])
   })
 
-  test('tells a root that takes it for the arbiter who that is', () => {
+  test('redirects a root that mistakes it for the arbiter', () => {
     const core = new CoreHarness(record('notme', { inc: 5 }))
     core.start(true)
     core.meet('arb', { inc: 1 })
@@ -350,7 +350,7 @@ describe('an actor between a claimant and the arbiter', () => {
     expect(sent(effects, 'facts')).toEqual([{ to: 'a', message: { type: 'facts', facts: [], claim } }])
   })
 
-  test('remembers a bounded number of ways back', () => {
+  test('remembers a bounded number of return routes', () => {
     const core = arbiter({ claimRoutes: 4 } as never)
     core.meet('a', { inc: 2 })
     for (let life = 1; life <= 20; life++) core.hear('a', claims('a', 1, [], life))

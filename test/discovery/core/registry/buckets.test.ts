@@ -53,7 +53,7 @@ describe('a table of buckets', () => {
     }
   })
 
-  test('differs from another exactly where one of them has what the other has not (300 seeds)', () => {
+  test('differs from another exactly in the buckets whose contents differ (300 seeds)', () => {
     for (let seed = 1; seed <= 300; seed++) {
       const rng = seeded(seed)
       const [one, other] = [new Buckets(), new Buckets()]

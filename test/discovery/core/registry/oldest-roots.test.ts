@@ -32,7 +32,7 @@ test('the elders are the oldest roots, whoever comes and goes (100 seeds)', () =
   }
 })
 
-test('a map of many values gives those of a key in the order in which they came', () => {
+test('Multimap returns a key’s values in insertion order', () => {
   const map = new Multimap<{ id: number }>()
   const [a, b, c] = [{ id: 1 }, { id: 2 }, { id: 3 }]
   expect([...map.get('x')]).toEqual([])
@@ -50,7 +50,7 @@ test('a map of many values gives those of a key in the order in which they came'
   expect([[...map.get('x')], [...map.get('y')]]).toEqual([[], []])
 })
 
-test('a large map is gone through in stretches, everything in a bounded number of them, also while it shrinks', () => {
+test('RoundRobin covers a large map in a bounded number of batches, even while it shrinks', () => {
   const map = new Map(Array.from({ length: 50_000 }, (_, index) => [index, index]))
   const rounds = new RoundRobin(map)
   const seen = new Set<number>()
@@ -68,7 +68,7 @@ test('a large map is gone through in stretches, everything in a bounded number o
   expect([...rounds.next()].length).toBeGreaterThan(0)
 })
 
-test('a small map is gone through at once, each time', () => {
+test('RoundRobin covers a small map in one batch', () => {
   const map = new Map([
     [1, 1],
     [2, 2],

@@ -74,7 +74,7 @@ describe('merging', () => {
     }
   })
 
-  test('what one registry tells makes another show the same (500 seeds)', () => {
+  test('a registry’s facts reproduce it in another (500 seeds)', () => {
     for (let seed = 1; seed <= 500; seed++) {
       const one = filled(randomFacts(seed))
       const other = filled([...one.facts(0)])
@@ -102,7 +102,7 @@ describe('merging', () => {
   })
 })
 
-describe('one life', () => {
+describe('one incarnation', () => {
   test.each([
     ['dead', 'left', 'left'],
     ['left', 'dead', 'left'],
@@ -112,7 +112,7 @@ describe('one life', () => {
     expect(registry.tombstone('r')?.state).toBe(result)
   })
 
-  test('an ended life never comes back, whatever its content', () => {
+  test('an ended incarnation never comes back, whatever its content', () => {
     const registry = filled([endFact('r')])
     expect(registry.mergeRecord(known('r', { seq: 99 }), 0).outcome).toBe('accused')
     expect(registry.get('r')).toBeUndefined()
@@ -132,7 +132,7 @@ describe('one life', () => {
     expect(registry.tombstone('r')?.state).toBe('left')
   })
 
-  test('a new life of the same peer id retires the old one', () => {
+  test('a new incarnation of a peer id retires the old one', () => {
     const registry = filled([recordFact('r'), recordFact('r.a', { parent: 'r', inc: 5 })])
     const { changes } = registry.mergeRecord(known('r', { inc: 9 }), 0)
     expect(changes).toMatchObject([
@@ -174,7 +174,7 @@ describe('subtrees', () => {
     expect(filled(tree.slice(1, 3)).digest.count).toBe(0)
   })
 
-  test('a child that is older than its parent belongs to an earlier life of it', () => {
+  test('a child that is older than its parent is hidden, as it belongs to an earlier incarnation', () => {
     const registry = filled([recordFact('r', { inc: 9 }), recordFact('a', { parent: 'r', inc: 8 })])
     expect(registry.get('a')).toBeUndefined()
   })
@@ -237,7 +237,7 @@ describe('looking up', () => {
 })
 
 describe('bounds', () => {
-  test('an end is forgotten after its time, however it came by its age', () => {
+  test('a tombstone expires after its TTL, including the age that it arrived with', () => {
     const registry = filled([endFact('old', { age: times.tombstoneTtl - 1 }), endFact('new')])
     registry.sweep(1)
     expect(registry.tombstone('old')).toBeUndefined()
@@ -245,7 +245,7 @@ describe('bounds', () => {
     expect(filled([endFact('expired', { age: times.tombstoneTtl })]).ended).toBe(0)
   })
 
-  test('ages travel: a registry tells how old an end is now', () => {
+  test('a registry reports a tombstone’s current age', () => {
     const registry = filled([endFact('r', { age: 100 })])
     expect([...registry.facts(50)]).toMatchObject([{ end: { age: 150 } }])
   })
@@ -259,7 +259,7 @@ describe('bounds', () => {
   })
 
   // Security: Fill the registry with fake actors
-  test('a full registry refuses new actors, takes news of the known, and gives hidden ones up first', () => {
+  test('a full registry refuses new actors, updates known ones, and evicts hidden ones first', () => {
     const registry = new Registry(times, { ...coreLimits, members: 2 })
     merge(registry, recordFact('hidden', { parent: 'r' }))
     merge(registry, recordFact('a'))
@@ -269,7 +269,7 @@ describe('bounds', () => {
     expect(registry.mergeRecord(known('a', { seq: 1 }), 0).outcome).toBe('new')
   })
 
-  test('the oldest end makes room for a new one', () => {
+  test('the oldest tombstone makes room for a new one', () => {
     const registry = new Registry(times, { ...coreLimits, tombstones: 2 })
     for (const peerId of ['a', 'b', 'c']) merge(registry, endFact(peerId))
     expect(registry.ended).toBe(2)

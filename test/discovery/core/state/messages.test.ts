@@ -150,7 +150,7 @@ describe('a bad message is refused by name', () => {
     expect(() => parseMessage(value, unseal)).toThrow(message)
   })
 
-  test('an age beyond the bound is taken for the bound', () => {
+  test('an age above the limit is clamped', () => {
     const fact = ['end', 'a', 1, 0, 'dead', 'b', Number.MAX_SAFE_INTEGER]
     expect(parseMessage({ type: 'facts', facts: [fact] }, unseal)).toMatchObject({
       facts: [{ end: { age: coreLimits.age } }],

@@ -62,7 +62,7 @@ const problems = (effects: readonly Effect[]): unknown[] =>
   events(effects).flatMap((event) => (event.type === 'electorate' ? [[event.problem, ...event.names]] : []))
 
 describe('a vote', () => {
-  test('is given once it is kept, not before', () => {
+  test('is granted only after it is persisted', () => {
     const core = settled()
     const asked = askVote(core, 'B', 6, 11)
     expect(votesIn(asked)).toEqual([])
@@ -70,7 +70,7 @@ describe('a vote', () => {
     expect(votesIn(persist(core, asked))).toEqual([true])
   })
 
-  test('that cannot be kept is not given', () => {
+  test('that cannot be persisted is not granted', () => {
     const core = settled()
     const [write] = persists(askVote(core, 'B', 6, 11))
     expect(votesIn(core.give({ type: 'persistFailed', id: write?.id ?? 0 }))).toEqual([false])
@@ -81,7 +81,7 @@ describe('a vote', () => {
     expect(votesIn(askVote(core, 'B', 6, 11))).toEqual([true])
   })
 
-  test('of a candidate for itself is kept before it asks others', () => {
+  test('of a candidate for itself is persisted before it asks others', () => {
     const core = settled()
     const asking = core.pass(rankDelay)
     const answers = sent(asking, 'prevote').flatMap(({ to, message: { term } }) =>
@@ -92,7 +92,7 @@ describe('a vote', () => {
     expect(sent(persist(core, answers), 'vote').map(({ to }) => to)).toEqual(['B', 'C'])
   })
 
-  test('is not asked for by a candidate that acknowledged a beat while its own was on its way to the disk', () => {
+  test('is not requested by a candidate that acknowledged a heartbeat while persisting its own', () => {
     const core = settled()
     const asking = core.pass(rankDelay)
     const standing = sent(asking, 'prevote').flatMap(({ to, message: { term } }) =>
@@ -103,7 +103,7 @@ describe('a vote', () => {
     expect(sent(persist(core, standing), 'vote')).toEqual([])
   })
 
-  test('is refused while another one is on its way to the disk', () => {
+  test('is refused while another is being persisted', () => {
     const core = settled()
     const first = askVote(core, 'B', 6, 11)
     expect(votesIn(askVote(core, 'C', 7, 12))).toEqual([false])
@@ -134,7 +134,7 @@ describe('a vote', () => {
     expect(core.state.counters.foreignVotes).toBe(2)
   })
 
-  test('for another electorate is refused, counted, and told of once', () => {
+  test('for another electorate is refused, counted, and reported once', () => {
     const core = settled()
     const other = declareQuorum(['a', 'b']).name
     const asked = askVote(core, 'B', 6, 11, other)
@@ -146,7 +146,7 @@ describe('a vote', () => {
 })
 
 describe('an elector without its votes', () => {
-  test('neither votes nor stands until every other one has told it a term, and votes above it alone', () => {
+  test('neither votes nor stands until all others have reported their terms, then votes only above them', () => {
     const core = elector()
     expect(votesIn(askVote(core, 'B', 9, 11))).toEqual([false])
     expect(sent(core.pass(beat), 'rollcall').map(({ to }) => to)).toEqual(['B', 'C'])
@@ -160,7 +160,7 @@ describe('an elector without its votes', () => {
     expect(votesIn(persist(core, askVote(core, 'B', 13, 11)))).toEqual([true])
   })
 
-  test('believes no answer to an earlier life, of a stranger, or of one that counts others', () => {
+  test('ignores answers meant for an earlier incarnation, from strangers, or for another electorate', () => {
     const core = elector()
     core.hear('B', { type: 'roll', inc: 9, roll, settled: true, term: 9, electorate })
     core.hear('D', { type: 'roll', inc: 10, roll, settled: true, term: 9, electorate })
@@ -177,7 +177,7 @@ describe('an elector without its votes', () => {
     expect(votesIn(persist(core, askVote(core, 'B', 1, 11)))).toEqual([true])
   })
 
-  test('says whom it waits for, once, when it has waited a while', () => {
+  test('reports once whom it is waiting for', () => {
     const core = elector()
     tells(core, 'B', 0)
     expect(problems(core.pass(60_000))).toEqual([['incomplete', 'c']])
@@ -212,7 +212,7 @@ describe('a declared electorate', () => {
     expect(votesIn(persist(core, askVote(core, 'C', 7, 12)))).toEqual([true])
   })
 
-  test('counts an elector once, whatever its peer id: the youngest one of that name', () => {
+  test('counts each elector name once, using its youngest root', () => {
     const core = settled()
     core.meet('B2', { name: 'b', inc: 99 })
     const asking = core.pass(rankDelay)
@@ -220,13 +220,13 @@ describe('a declared electorate', () => {
     expect(votesIn(askVote(core, 'B', 9, 11))).toEqual([false])
   })
 
-  test('has no seat for one whose name a younger root has taken, which it says', () => {
+  test('unseats a root whose name a younger one has taken, and reports it', () => {
     const core = settled()
     expect(problems(core.meet('A2', { name: 'a', inc: 99 }))).toEqual([['doubled', 'a']])
     expect(sent(core.pass(10 * lease), 'prevote')).toEqual([])
   })
 
-  test.each([[['a']], [1]])('of one, declared as %s, elects itself, and keeps that first', (declared) => {
+  test.each([[['a']], [1]])('of one, declared as %s, persists its vote and elects itself', (declared) => {
     const core = new CoreHarness(record('A', { name: 'a' }), {}, declareQuorum(declared))
     let effects = core.start()
     for (let round = 0; round < 20; round++) effects = [...persist(core, effects), ...core.pass(rankDelay)]
@@ -240,7 +240,7 @@ describe('an electorate that is declared by its size', () => {
   const fresh = (core: CoreHarness, from: string, names: readonly string[] | null, settledThere = false): Effect[] =>
     core.hear(from, { type: 'roll', inc: 10, roll: names, settled: settledThere, term: 0, electorate: 'size:3' })
 
-  test('is agreed on, on disk, when as many as were declared are there, and counts when all have agreed', () => {
+  test('is persisted once that many roots are present, and takes effect when all agree', () => {
     const core = elector(undefined, bySize)
     fresh(core, 'B', null)
     core.pass(2 * beat)
@@ -252,7 +252,7 @@ describe('an electorate that is declared by its size', () => {
     expect(persists(fresh(core, 'C', roll))).toMatchObject([{ votes: { roll, settled: true } }])
   })
 
-  test('is not agreed on while more want to be electors, which is told', () => {
+  test('is not agreed while there are too many candidates, which is reported', () => {
     const core = elector(undefined, bySize)
     for (const peerId of ['B', 'C', 'D']) fresh(core, peerId, null)
     const told = core.pass(10 * lease)
@@ -272,13 +272,13 @@ describe('an electorate that is declared by its size', () => {
     expect(arbiterOf(core.state)).toEqual(token)
   })
 
-  test('lets a list go that one on it will never agree to', () => {
+  test('abandons a list that one of its members will never accept', () => {
     const core = elector(kept({ roll, settled: false, term: 0 }), bySize)
     fresh(core, 'B', ['b', 'c', 'd'], true)
     expect(core.state.elector?.roll).toEqual(['b', 'c', 'd'])
   })
 
-  test('does not choose between two lists that are at odds: it says so', () => {
+  test('reports conflicting lists instead of choosing one', () => {
     const core = elector(kept({ roll, settled: false, term: 0 }), bySize)
     expect(problems(fresh(core, 'B', ['b', 'c', 'd']))).toEqual([['crowded', 'a', 'b', 'c', 'd']])
     expect(core.state.elector?.roll).toEqual(roll)

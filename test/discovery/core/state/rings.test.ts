@@ -71,7 +71,7 @@ describe('roots on rings', () => {
     expect(Math.min(...names(200).map((peerId) => watchers.get(peerId) ?? 0))).toBeGreaterThanOrEqual(RINGS - 2)
   })
 
-  test('who reaches further watches as many more on each ring, up to a bound, and those alone again afterwards', () => {
+  test('a wider reach watches more successors per ring, up to a limit, and can shrink again', () => {
     const view = viewOf('peer7', names(2_000))
     const usual = view.successors
     let before = usual
@@ -95,7 +95,7 @@ describe('roots on rings', () => {
     expect(view.successors.sort()).toEqual(usual.sort())
   })
 
-  test('whoever is a neighbour has this root as a neighbour, so that both want the link', () => {
+  test('are neighbours symmetrically, so both want the link', () => {
     const all = names(60)
     const views = new Map(all.map((self) => [self, viewOf(self, all).neighbours]))
     for (const [self, neighbours] of views)
@@ -117,7 +117,7 @@ describe('roots on rings', () => {
     }
   })
 
-  test('cost a look at all roots only when a neighbour goes', () => {
+  test('scan all roots only when a neighbour leaves', () => {
     const view = viewOf('self', names(500))
     const { neighbours } = view
     const { scans } = view
@@ -133,7 +133,7 @@ describe('roots on rings', () => {
     expect(view.scans).toBe(scans + 1)
   })
 
-  test('form one whole: whatever single root is taken out, the rest can reach each other over neighbours', () => {
+  test('stay connected when any single root is removed', () => {
     const all = names(40)
     const views = new Map(all.map((self) => [self, viewOf(self, all).neighbours]))
     for (const gone of all) {

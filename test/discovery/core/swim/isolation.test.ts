@@ -23,8 +23,8 @@ function answer(core: CoreHarness, dials: readonly Effect[], outcome: DialOutcom
   return dialled(dials).flatMap((peerId) => core.give({ type: 'dialled', peerId, outcome }))
 }
 
-describe('a root that has lost most of its mesh and meets somebody who shows more', () => {
-  test('dials some of the lost before it asks or tells anything', () => {
+describe('a root that has lost most of its mesh and meets a peer that knows more', () => {
+  test('dials some lost roots before it syncs', () => {
     const { core, effects } = meets('z0')
     expect(dialled(effects)).toHaveLength(2 * coreLimits.lostDials)
     expect(sent(effects, 'buckets')).toEqual([])
@@ -33,7 +33,7 @@ describe('a root that has lost most of its mesh and meets somebody who shows mor
     expect(sent(asked, 'state').map(({ message }) => message)).toMatchObject([{ facts: [], until: 0 }])
   })
 
-  test('takes back that they are dead when most of those are there: it was cut off itself', () => {
+  test('retracts its verdicts when most of those answer, because it was the one cut off', () => {
     const { core, effects } = meets('z0')
     const after = answer(core, effects, 'reached')
     expect(sent(after, 'buckets').map(({ to }) => to)).toEqual(['z0'])
@@ -47,7 +47,7 @@ describe('a root that has lost most of its mesh and meets somebody who shows mor
     expect(core.state.registry.rootCount).toBe(1 + all.length)
   })
 
-  test('stands by it when they do not answer, and tells it: the other one has not noticed yet', () => {
+  test('keeps and sends its verdicts when they do not answer', () => {
     const { core, effects } = meets('z0')
     const after = answer(core, effects, 'failed')
     expect(sent(after, 'buckets').map(({ to }) => to)).toEqual(['z0'])
@@ -88,7 +88,7 @@ describe('a root that has lost most of its mesh and meets somebody who shows mor
     expect(stands()).toBe(true)
   })
 
-  test('takes no stream for a sign of life that there was before they were lost', () => {
+  test('does not take a stream from before the loss as a sign of life', () => {
     const core = new CoreHarness(record('me'))
     core.start()
     const dead = all.slice(0, 6)
@@ -115,13 +115,13 @@ describe('a root that has lost most of its mesh and meets somebody who shows mor
   })
 })
 
-test('a root that has lost less than that asks at once', () => {
+test('a root that has lost only a minority syncs at once', () => {
   const { effects } = meets('z0', all.slice(0, 10))
   expect(sent(effects, 'buckets').map(({ to }) => to)).toEqual(['z0'])
 })
 
-describe('the end of somebody who was never here', () => {
-  test('is not taken from a registry, so that who joins a part that is cut off has nothing to take back', () => {
+describe('a tombstone of an unknown actor', () => {
+  test('is not taken from a sync, so a newcomer to an isolated part has nothing to retract', () => {
     const core = new CoreHarness(record('me'))
     core.start()
     core.meet('a')
@@ -130,7 +130,7 @@ describe('the end of somebody who was never here', () => {
     expect(core.state.registry.get('x')).toBeDefined()
   })
 
-  test('is not told to whom it never showed: it would not be remembered there, and told again and again', () => {
+  test('is not sent to a peer that never knew the actor, which would drop it each time', () => {
     const core = new CoreHarness(record('me'))
     core.start()
     core.meet('a')
@@ -156,7 +156,7 @@ describe('a child', () => {
     expect(core.state.own?.record.rev).toBe(1)
   })
 
-  test('shows a root again that its parent shows again', () => {
+  test('restores a root that its parent has restored', () => {
     const core = new CoreHarness(record('me', { parent: 'p' }))
     core.start()
     core.meet('p')

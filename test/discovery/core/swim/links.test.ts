@@ -67,7 +67,7 @@ describe('roots', () => {
     expect(dialled(core.pass(4 * dialTimeout))).toContain('z')
   })
 
-  test('dials that fail become rarer, at random times of their own, and are no verdict while others reach the root', () => {
+  test('failed dials back off with jitter, and are no verdict while others reach the root', () => {
     const core = root()
     core.meet('helper')
     core.learn([recordFact('z')])
@@ -93,7 +93,7 @@ describe('roots', () => {
     expect(core.state.registry.get('z')).toBeDefined()
   })
 
-  test('a dial that is reached and stays without a stream is tried again, rarely', () => {
+  test('a dial that connects but yields no stream is retried with backoff', () => {
     const core = root()
     core.learn([recordFact('z')])
     const dials = answer(core, 'z', 'reached', 30_000)
@@ -124,7 +124,7 @@ describe('a closed connection', () => {
     expect(published(core.pass(100))).toContainEqual(endFact('z', { by: 'm' }))
   })
 
-  test('of a root that others have called dead is looked into by everybody, and not only by its neighbours on the rings', () => {
+  test('to a root that others declared dead is verified even by non-neighbours', () => {
     const core = root()
     const names = Array.from({ length: 40 }, (_, index) => `z${index}`)
     for (const name of names) core.meet(name)
@@ -137,7 +137,7 @@ describe('a closed connection', () => {
     expect(core.state.registry.get(far)).toBeUndefined()
   })
 
-  test('that was looked into, and whose next life is there before the last refusal, is not called dead', () => {
+  test('is no death if a new incarnation appears before the last refusal', () => {
     const core = root()
     const names = Array.from({ length: 40 }, (_, index) => `z${index}`)
     for (const name of names) core.meet(name)
@@ -179,7 +179,7 @@ describe('a closed connection', () => {
     expect(core.state.dials.get('z')?.refusals).toBe(0)
   })
 
-  test('to a child is not looked into: its process tells', () => {
+  test('to a child is not verified, because its exit is reported', () => {
     const core = root()
     core.meet('child', { parent: 'm' })
     expect(dialled(core.give({ type: 'disconnected', peerId: 'child' }))).toEqual([])
@@ -204,7 +204,7 @@ describe('a root that was declared dead', () => {
     expect(core.state.lost.size).toBe(0)
   })
 
-  test('is dialled the more rarely the more roots there are to do so, and few at a time', () => {
+  test('is dialled less often in a larger mesh, and few at a time', () => {
     const dialsIn = (others: number): number => {
       const core = root()
       for (let index = 0; index < others; index++) core.learn([recordFact(`k${index}`)])
@@ -219,7 +219,7 @@ describe('a root that was declared dead', () => {
     expect(dialsIn(160)).toBeLessThanOrEqual(coreLimits.lostDials)
   })
 
-  test('is dialled soon by one that has lost a large mesh, whose roots each dial rarely', () => {
+  test('is dialled soon by a root that has lost a large mesh', () => {
     const core = root()
     const all = Array.from({ length: 3_200 }, (_, index) => `z${index}`)
     core.learn(all.map((peerId) => recordFact(peerId)))
@@ -231,7 +231,7 @@ describe('a root that was declared dead', () => {
     )
   })
 
-  test('is dialled with more others at a time by one that has lost most of its mesh, up to a bound', () => {
+  test('is dialled in larger batches by a root that has lost most of its mesh, up to a limit', () => {
     const atOnce = (lost: number): number => {
       const core = root()
       for (let index = 0; index < lost; index++) core.learn([recordFact(`z${index}`), endFact(`z${index}`)])
@@ -245,7 +245,7 @@ describe('a root that was declared dead', () => {
     expect(atOnce(900)).toBe(MAX_REDIAL_MULTIPLIER * coreLimits.lostDials)
   })
 
-  test('is dialled with others that were lost at other times: those that are lost together may be gone together', () => {
+  test('is dialled in a batch with roots lost at other times', () => {
     const core = root()
     const lost = Array.from({ length: 900 }, (_, index) => `z${index}`)
     for (const peerId of lost) core.learn([recordFact(peerId), endFact(peerId)])
@@ -256,7 +256,7 @@ describe('a root that was declared dead', () => {
     expect(rows.length).toBeLessThan(places.length / 2)
   })
 
-  test('one of too many is forgotten', () => {
+  test('is forgotten above the limit of lost roots', () => {
     const core = root({ lost: 1 })
     core.learn([recordFact('y'), recordFact('z')])
     core.learn([endFact('y'), endFact('z')])
@@ -264,7 +264,7 @@ describe('a root that was declared dead', () => {
   })
 })
 
-describe('addresses told from outside', () => {
+describe('seeds', () => {
   const seed = (peerId: string) => ({ peerId, addrs: [`/x/${peerId}`], eager: true })
 
   test('one that refuses is given up at once, one that fails after some tries', () => {
@@ -319,7 +319,7 @@ describe('addresses told from outside', () => {
     expect(dialled(core.pass(60_000)).length).toBeGreaterThan(0)
   })
 
-  test('in a large mesh all wait for each other with one that appears: one dial is enough', () => {
+  test('in a large mesh, a new one is not dialled by every root at once', () => {
     const core = root()
     for (let index = 0; index < 100; index++) core.learn([recordFact(`k${index}`)])
     core.state.dials.clear()
@@ -331,7 +331,7 @@ describe('addresses told from outside', () => {
     expect(dialled(small.give(appears))).toEqual(['z'])
   })
 
-  test('one of a later life is dialled when the former one is missed', () => {
+  test('one of a later incarnation is dialled when the former one is lost', () => {
     const core = root()
     core.meet('z')
     core.give({ type: 'disconnected', peerId: 'z' })

@@ -65,7 +65,7 @@ describe('a root', () => {
     expect(core.state.counters.acks).toBeGreaterThan(100)
   })
 
-  test('that was cut off watches no more others than usual as soon as half of them answer', () => {
+  test('that was cut off watches the usual number again once half of them answer', () => {
     const reachAt = (heard: number): number => {
       const core = rootAmong(60)
       const { health, rings } = core.state.liveness
@@ -79,7 +79,7 @@ describe('a root', () => {
     expect(reachAt(0.6)).toBe(1)
   })
 
-  test('that was cut off asks as often as one that is well when it is answered', () => {
+  test('that was cut off probes at the normal rate once it gets answers', () => {
     const probesOf = (silent: readonly string[]): number => {
       const core = rootAmong(2, silent)
       let count = 0
@@ -103,7 +103,7 @@ describe('a root', () => {
     expect(core.state.registry.get('p0')).toBeDefined()
   })
 
-  test('makes a connection anew that leaves probes unanswered while others reach the root', () => {
+  test('reopens a connection that leaves probes unanswered while others reach the root', () => {
     const core = rootAmong(5, ['p0'])
     const effects = passHelped(core, (coreLimits.unansweredProbes + 2) * probe.interval, 'ack')
     expect(effects.filter(({ type }) => type === 'drop')).toEqual([{ type: 'drop', peerId: 'p0', unresponsive: true }])
@@ -147,7 +147,7 @@ describe('a root', () => {
     expect(core.state.counters.lags).toBeGreaterThan(0)
   })
 
-  test('gives others more time while it hears nobody, as the fault is probably its own', () => {
+  test('extends its timeouts while nobody answers, as the fault is probably its own', () => {
     const quiet = rootAmong(5, ['p0', 'p1', 'p2', 'p3', 'p4'])
     quiet.pass(5_000)
     expect(quiet.state.liveness.health.score).toBeGreaterThan(3)
@@ -157,7 +157,7 @@ describe('a root', () => {
   })
 
   test.each([1, 2, 3, 5, 8, 13, 21, 34, 55])(
-    'that has given up all others (%d) trusts itself again, and refutes what is said of it',
+    'that has declared all others dead (%d) trusts itself again, and refutes accusations',
     (others) => {
       const core = rootAmong(others)
       core.pass(probe.interval)
@@ -187,7 +187,7 @@ describe('a child', () => {
     expect(sent(parent.pass(5_000), 'probe').map(({ to }) => to)).not.toContain('c')
   })
 
-  test('that is stopped stays: it is its parent’s to end', () => {
+  test('that is frozen stays registered, because only its parent may end it', () => {
     const parent = rootAmong(1)
     parent.meet('c', { parent: 'me' })
     parent.silent.add('c')
@@ -203,7 +203,7 @@ describe('a neighbour that is asked', () => {
     expect(ack).toMatchObject({ to: 'p0', message: { seq: 77 } })
   })
 
-  test('tells whoever it holds for dead that it does', () => {
+  test('tells a prober that it considers dead of the verdict', () => {
     const core = rootAmong(2)
     core.learn([endFact('p0')])
     const facts = sent(core.hear('p0', { type: 'probe', seq: 1, digest }), 'facts')
@@ -217,7 +217,7 @@ describe('a neighbour that is asked', () => {
     expect(sent(effects, 'ack')).toMatchObject([{ to: 'p0', message: { seq: 5 } }])
   })
 
-  test('says so in time when it gets no answer either', () => {
+  test('sends a nack in time when it gets no answer either', () => {
     const core = rootAmong(3, ['p1'])
     core.hear('p0', { type: 'probeRequest', seq: 5, target: 'p1' })
     const nacks = sent(core.pass(probe.indirect - 1), 'nack')
@@ -234,7 +234,7 @@ describe('a neighbour that is asked', () => {
     expect(sent(effects, 'ack').map(({ message }) => message.seq)).toEqual([5, 6])
   })
 
-  test(`does no more than ${coreLimits.indirectProbesEach} things at a time for one neighbour, however much that asks for`, () => {
+  test(`runs at most ${coreLimits.indirectProbesEach} indirect probes at a time for one neighbour`, () => {
     const core = rootAmong(3)
     const effects = Array.from({ length: 200 }, (_, seq) =>
       core.hear('p0', { type: 'probeRequest', seq, target: 'p1' }),

@@ -43,7 +43,7 @@ function timeToVerdict(confirmations: number): number {
 }
 
 describe('a suspicion', () => {
-  test('lasts longest with one accuser, shorter with each one more, and shortest with all that count', () => {
+  test('shortens with each confirmation, down to a minimum', () => {
     const times = Array.from({ length: CONFIRMATIONS + 2 }, (_, confirmations) => timeToVerdict(confirmations))
     expect(times[0]).toBeGreaterThanOrEqual(suspicion.max - 20)
     expect(times[0]).toBeLessThanOrEqual(suspicion.max + 100)
@@ -54,7 +54,7 @@ describe('a suspicion', () => {
     expect(times[CONFIRMATIONS + 1]).toBe(times[CONFIRMATIONS])
   })
 
-  test('does not wait for the word of those who have died meanwhile', () => {
+  test('does not wait for confirmations from roots that have died', () => {
     const core = watcher()
     untilAccused(core)
     const from = core.now
@@ -64,7 +64,7 @@ describe('a suspicion', () => {
     expect(core.now - from).toBeLessThanOrEqual(suspicion.min + 100)
   })
 
-  test('that one more accuser ends at once is no sign that this process was stopped', () => {
+  test('that a confirmation ends at once is not mistaken for a local pause', () => {
     const core = watcher()
     untilAccused(core)
     passHelped(core, suspicion.min + 1_000)
@@ -85,7 +85,7 @@ describe('a suspicion', () => {
     ])
   })
 
-  test('says nothing of who is shown: a suspect can be found until the verdict', () => {
+  test('leaves the suspect findable until the verdict', () => {
     const core = watcher()
     untilAccused(core)
     expect(core.state.registry.find('name of p0')).toHaveLength(1)
@@ -101,7 +101,7 @@ describe('a suspicion', () => {
     expect(core.state.counters.falseSuspicions).toBe(1)
   })
 
-  test('of many accusers counts each once, and none that is no root or speaks of itself', () => {
+  test('counts each accuser once, and ignores non-roots and self-accusations', () => {
     const core = watcher()
     core.meet('c', { parent: 'p1' })
     const accusers = () => [...(core.state.liveness.suspicions.get('p0')?.accusers ?? [])].sort()
@@ -111,7 +111,7 @@ describe('a suspicion', () => {
     expect(accusers()).toEqual(['p1', 'p2', 'p3', 'p4'])
   })
 
-  test('of an earlier or a later life is not one of this', () => {
+  test('of another incarnation does not apply to this one', () => {
     const core = watcher()
     core.learn([recordFact('p1', { rev: 3 })])
     const replies = sent(core.learn([suspect('p1', 'p2', { rev: 2 })], 'p2', 'stream'), 'facts')
@@ -151,7 +151,7 @@ describe('a suspicion', () => {
 })
 
 describe('a verdict', () => {
-  test('that another registry tells of counts as a suspicion, of which its owner hears', () => {
+  test('received in a sync counts as a suspicion, and the suspect is told', () => {
     const core = watcher()
     core.learn([recordFact('far')])
     core.state.links.delete('far')
@@ -163,7 +163,7 @@ describe('a verdict', () => {
     expect(core.state.registry.get('far')).toBeDefined()
   })
 
-  test('that another registry tells of comes true when nobody refutes it', () => {
+  test('received in a sync takes effect if it is not refuted', () => {
     const core = watcher()
     core.learn([recordFact('far')])
     core.learn([endFact('far', { by: 'p9' })], 'p1', 'stream')
@@ -171,7 +171,7 @@ describe('a verdict', () => {
     expect(core.state.registry.get('far')).toBeUndefined()
   })
 
-  test('of somebody who is called dead is only a suspicion: one that hears nobody thinks that it is alone', () => {
+  test('by a root that is itself declared dead is only a suspicion', () => {
     const core = watcher()
     core.learn([endFact('p5', { by: 'p1' })])
     core.learn([endFact('p1', { by: 'p5' })])
@@ -179,7 +179,7 @@ describe('a verdict', () => {
     expect(core.state.liveness.suspicions.get('p1')?.verdict).toBe(true)
   })
 
-  test('by gossip of a living root is one', () => {
+  test('gossiped by a live root takes effect at once', () => {
     const core = watcher()
     core.learn([endFact('p1', { by: 'p2' })])
     expect(core.state.registry.get('p1')).toBeUndefined()
@@ -195,7 +195,7 @@ describe('a verdict', () => {
   })
 })
 
-describe('whoever is accused', () => {
+describe('an accused root', () => {
   test('refutes it with a higher revision, once', () => {
     const core = watcher()
     const effects = core.learn([suspect('me', 'p1'), suspect('me', 'p2')])
@@ -206,7 +206,7 @@ describe('whoever is accused', () => {
     expect(core.state.own?.record.rev).toBe(1)
   })
 
-  test('tells its neighbours itself: who has just come back to it hears no gossip yet, and would call it dead', () => {
+  test('sends its refutation directly to neighbours, which may not receive gossip yet', () => {
     const core = watcher()
     core.learn([recordFact('child', { parent: 'me' })])
     core.give({ type: 'connected', peerId: 'child' })
@@ -216,7 +216,7 @@ describe('whoever is accused', () => {
     expect(told.map(({ to }) => to).toSorted()).toEqual(['p0', 'p1', 'p2', 'p3', 'p4', 'p5'])
   })
 
-  test('waits with it until it is answered again: what others say of it is right', () => {
+  test('delays its refutation until its probes are answered again', () => {
     const core = watcher()
     core.silent.clear()
     for (let index = 0; index < 6; index++) core.silent.add(`p${index}`)
@@ -230,7 +230,7 @@ describe('whoever is accused', () => {
     expect(core.state.own?.record.rev).toBe(1)
   })
 
-  test('among a few roots refutes it as soon as somebody answers: the others may be dead', () => {
+  test('in a small mesh refutes as soon as any root answers', () => {
     const core = watcher(3)
     for (let index = 0; index < 4; index++) core.silent.add(`p${index}`)
     core.pass(1.3 * suspicion.max)
@@ -243,7 +243,7 @@ describe('whoever is accused', () => {
     expect(core.state.own?.record.rev).toBe(1)
   })
 
-  test('is out the longer the more often it is cut off', () => {
+  test('stays out longer each time it is cut off', () => {
     const core = watcher()
     core.silent.clear()
     const timesBack: number[] = []

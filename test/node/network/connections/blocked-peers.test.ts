@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { BlockedPeers, MAX_BLOCKED_PEERS } from '../../../../node/network/connections/blocked-peers.ts'
 
-test('a peer is barred for its time, and nobody else is', () => {
+test('a block applies to one peer and expires', () => {
   const now = vi.spyOn(performance, 'now').mockReturnValue(1_000)
   onTestFinished(() => now.mockRestore())
   const barred = new BlockedPeers()
@@ -12,7 +12,7 @@ test('a peer is barred for its time, and nobody else is', () => {
   expect(barred.has('one')).toBe(false)
 })
 
-test('whoever is barred again is barred for the later time', async () => {
+test('blocking a peer again extends the block', async () => {
   const barred = new BlockedPeers()
   barred.block('one', 5)
   barred.block('one', 100_000)
@@ -20,7 +20,7 @@ test('whoever is barred again is barred for the later time', async () => {
   expect(barred.has('one')).toBe(true)
 })
 
-test('above MAX_BLOCKED_PEERS the one that was barred first is let in', () => {
+test('above MAX_BLOCKED_PEERS the oldest block is dropped', () => {
   const barred = new BlockedPeers()
   for (let i = 0; i <= MAX_BLOCKED_PEERS; i++) barred.block(`peer ${i}`, 100_000)
   expect(barred.has('peer 0')).toBe(false)

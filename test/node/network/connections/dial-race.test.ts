@@ -14,7 +14,7 @@ async function silence(_: string, signal: AbortSignal): Promise<string> {
   )
 }
 
-test('the next address is tried ATTEMPT_DELAY_MS after one that says nothing, which is aborted', async () => {
+test('the next address is tried ATTEMPT_DELAY_MS after a silent one, which is then aborted', async () => {
   const began = performance.now()
   const aborted: string[] = []
   const first = await firstToAnswer(
@@ -31,7 +31,7 @@ test('the next address is tried ATTEMPT_DELAY_MS after one that says nothing, wh
   expect(aborted).toEqual(['silent'])
 })
 
-test('the next address is tried at once when one fails, and all failures are told when none answers', async () => {
+test('the next address is tried at once after a failure, and all failures are reported if none answers', async () => {
   const tried: string[] = []
   const race = firstToAnswer(
     ['a', 'b', 'c'],
@@ -51,7 +51,7 @@ test('the next address is tried at once when one fails, and all failures are tol
   ])
 })
 
-test('what answers although another one was first is given back', async () => {
+test('a connection that succeeds after the winner is released', async () => {
   const late = Promise.withResolvers<string>()
   const given = Promise.withResolvers<string>()
   const first = await firstToAnswer(
@@ -64,7 +64,7 @@ test('what answers although another one was first is given back', async () => {
   expect([first, await within('it is given back', given.promise)]).toEqual(['quick', 'slow'])
 })
 
-test('a race ends with its signal, and one without addresses at once', async () => {
+test('a dial race ends with its signal, and fails at once without addresses', async () => {
   const ending = new AbortController()
   const race = firstToAnswer(['a', 'b'], silence, () => {}, ending.signal)
   ending.abort(new Error('enough'))

@@ -5,7 +5,7 @@ import { BlockedPeers } from '../../../../node/network/connections/blocked-peers
 import { Dialling, type Libp2pComponents } from '../../../../node/network/connections/dialling.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 
-test('of a peer of another machine that is connected by a relay no loopback address is dialled: it leads to this machine', async () => {
+test('a relayed peer on another machine is never dialled at a loopback address', async () => {
   const [relay, peer] = (await Promise.all([openIdentity(), openIdentity()])).map(({ peerId }) => peerId)
   const dialled: string[] = []
   const dial = async (address: Multiaddr): Promise<never> => {

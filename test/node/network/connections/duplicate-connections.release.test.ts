@@ -20,7 +20,7 @@ import {
 
 expectNothingLeft()
 
-test('gossip goes over to a connection that answers more slowly, and neither end parts from the other one', async () => {
+test('gossip moves to a slower preferred connection and keeps its subscribers', async () => {
   await using pair = await startPair()
   const { lower, higher } = pair
   await gossipOverHigher(pair)
@@ -32,7 +32,7 @@ test('gossip goes over to a connection that answers more slowly, and neither end
   expect(await gossipsBothWays(pair)).toBe(true)
 })
 
-test('gossip does not go over to a connection that has ended while its answer was waited for', async () => {
+test('gossip does not move to a connection that closed during the probe', async () => {
   await using pair = await startPair()
   const { lower, higher } = pair
   await gossipOverHigher(pair)
@@ -47,7 +47,7 @@ test('gossip does not go over to a connection that has ended while its answer wa
   await eventually('both gossip', async () => await gossipsBothWays(pair))
 })
 
-test('gossip comes back from a connection that ends before it has gone over', async () => {
+test('gossip moves back when the preferred connection closes during the move', async () => {
   await using pair = await startPair()
   const { lower, higher } = pair
   await gossipOverHigher(pair)
@@ -66,7 +66,7 @@ test('gossip comes back from a connection that ends before it has gone over', as
   await eventually('both gossip', async () => await gossipsBothWays(pair))
 })
 
-test('of three that one end has dialled one is left, also when the one that was to stay ends', async () => {
+test('one of three connections from the same dialler remains, even if the preferred one closes', async () => {
   await using pair = await startPair()
   const { lower: from, higher: to } = pair
   // the other end knows them in the opposite order
@@ -99,7 +99,7 @@ test('of three that one end has dialled one is left, also when the one that was 
   await eventually('one is left', () => dialsOf(pair).flat().join() === 'lower,lower')
 })
 
-test('one that was to end is left for a later one when the one that was to stay has ended', async () => {
+test('a duplicate yields to a later connection after the first preferred one closes', async () => {
   await using pair = await startPair()
   const { lower, higher } = pair
   await higher.connect(lower.peerId, lower.addresses())
@@ -117,7 +117,7 @@ test('one that was to end is left for a later one when the one that was to stay 
   await untilOne(pair)
 })
 
-test('gossip that each end has begun over another one goes on both ways when one of these ends', async () => {
+test('gossip that each side began on a different connection survives when one closes', async () => {
   await using pair = await startPair()
   const { lower: from, higher: to } = pair
   for (const { gossip } of [from, to]) gossip!.subscribe(TOPIC)

@@ -12,7 +12,7 @@ expectNothingLeft()
 test.each([
   ['the one that ends', 'higher'],
   ['the one that stays', 'lower'],
-] as const)('gossip that met over %s is heard in both directions over the one that is left', async (_which, first) => {
+] as const)('gossip that began on %s works both ways on the remaining connection', async (_which, first) => {
   await using pair = await startPair()
   const { lower, higher } = pair
   const heard = new Set<string>()
@@ -39,7 +39,7 @@ test.each([
   await reaches(higher, lower, 'and back')
 })
 
-test('gossip that each end has begun over its own dial is heard in both directions over the one that is left', async () => {
+test('gossip works both ways on the connection that remains after simultaneous dials', async () => {
   await using pair = await startPair()
   const { lower, higher } = pair
   for (const { gossip } of [lower, higher]) gossip!.subscribe(TOPIC)
@@ -60,7 +60,7 @@ test('gossip that each end has begun over its own dial is heard in both directio
   }
 })
 
-test('one that answers is not ended for one that is silent', async () => {
+test('a responsive connection is not closed in favour of a silent one', async () => {
   await using pair = await startPair()
   const { lower, higher } = pair
   await using path = await startLossyPath(portOf(higher))
@@ -80,7 +80,7 @@ test.each([
   ['lower', 'higher'],
   ['higher', 'lower'],
 ] as const)(
-  'of two that the %s peer id has dialled one is left, whichever the other end knew first',
+  'one of two connections dialled by the %s peer id remains, whichever the listener saw first',
   async (one, other) => {
     await using pair = await startPair()
     const [from, to] = [pair[one], pair[other]]
@@ -102,7 +102,7 @@ test.each([
   },
 )
 
-test('the one over which an actor has its place at a relay stays', async () => {
+test('a duplicate connection that holds a relay reservation stays open', async () => {
   await using pair = await startPair(true)
   await using others = await startPair()
   const { lower, higher } = pair

@@ -20,7 +20,7 @@ async function listener(secret: Uint8Array): Promise<{ host: Host; heard: Set<st
   return { host, heard, [Symbol.asyncDispose]: async () => await host.stop() }
 }
 
-test(`gossip goes on over the connection that is left when another one breaks, GOSSIP_RECONNECT_MS (${GOSSIP_RECONNECT_MS} ms) later`, async () => {
+test(`gossip moves to the remaining connection GOSSIP_RECONNECT_MS (${GOSSIP_RECONNECT_MS} ms) after another breaks`, async () => {
   const secret = new Uint8Array(randomBytes(32))
   await using a = await listener(secret)
   await using b = await listener(secret)

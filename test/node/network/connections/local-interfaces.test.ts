@@ -16,7 +16,7 @@ vi.mock('node:os', async (importActual) => {
   }
 })
 
-test('when the system does not tell addresses, those of before count; without any an error says what to allow', () => {
+test('a failure to list interfaces uses the last list, or throws with advice if there is none', () => {
   system.tells = false
   expect(() => localInterfaces()).toThrow(/AF_NETLINK.*ulimit -n.*system error 97/)
   system.tells = true
@@ -27,7 +27,7 @@ test('when the system does not tell addresses, those of before count; without an
   system.tells = true
 })
 
-test('addresses are told in the order in which others should try them: interfaces, relays, bridges, this machine, its files', () => {
+test('addresses are ordered for dialling: interfaces, relays, bridges, loopback, unix sockets', () => {
   const interfaces = new Map([
     ['172.17.0.1', 'docker0'],
     ['172.18.0.1', 'br-0af3'],
@@ -64,19 +64,19 @@ test('addresses are told in the order in which others should try them: interface
   ])
 })
 
-test('an address of the same range as a bridge is no bridge where another interface has it, as in a container', () => {
+test('an address in a bridge’s range is not a bridge if it is on another interface', () => {
   const both = ['/ip4/172.17.0.2/tcp/1', '/ip4/127.0.0.1/tcp/1']
   expect(inDialOrder(both.toReversed(), new Map([['172.17.0.2', 'eth0']]))).toEqual(both)
 })
 
-test('the addresses of this machine are known by their interfaces', () => {
+test('localInterfaces maps each local address to its interface', () => {
   const own = localInterfaces()
   for (const [name, addresses] of Object.entries(networkInterfaces()))
     for (const { address } of addresses ?? []) expect(own.get(address)).toBe(name)
   expect(own.size).toBeGreaterThan(0)
 })
 
-test('the address of a socket of both families is the one of its interface', () => {
+test('an IPv4-mapped address is reduced to plain IPv4', () => {
   expect([plainIp('::ffff:192.0.2.1'), plainIp('2001:db8::1'), plainIp(undefined)]).toEqual([
     '192.0.2.1',
     '2001:db8::1',
@@ -85,7 +85,7 @@ test('the address of a socket of both families is the one of its interface', () 
   expect([ipOf('/ip6/2001:db8::1/tcp/1'), ipOf('/unix/x')]).toEqual(['2001:db8::1', undefined])
 })
 
-test('the address of a bridge is not known as that of one machine: each with containers has it', () => {
+test('a bridge address does not identify this machine, because other machines have it too', () => {
   const own = new Map([
     ['172.17.0.1', 'docker0'],
     ['192.168.1.5', 'eth0'],

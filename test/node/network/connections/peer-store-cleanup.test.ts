@@ -38,7 +38,7 @@ test('a peer is forgotten when its last connection has closed, and those that ar
   await eventually('who has left is forgotten', async () => (await known(here)).join() === stays.peerId.toString())
 })
 
-test('so is one that could not be dialled', async () => {
+test('a peer that could not be dialled is forgotten', async () => {
   const [here, gone] = nodes as [Libp2p, Libp2p]
   const dialling = new Dialling(here, new BlockedPeers(), {} as Libp2pComponents)
   const addresses = gone.getMultiaddrs().map(String)

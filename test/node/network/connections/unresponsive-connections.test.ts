@@ -15,7 +15,7 @@ async function startOne(): Promise<Host & AsyncDisposable> {
   return Object.assign(host, { [Symbol.asyncDispose]: async () => await host.stop() })
 }
 
-test('a connection over which nothing comes back is aborted, one that answers is kept', async () => {
+test('a silent connection is aborted, and a responsive one is kept', async () => {
   await using a = await startOne()
   await using b = await startOne()
   const [, port = ''] = /\/tcp\/(\d+)/.exec(a.addresses()[0] ?? '') ?? []

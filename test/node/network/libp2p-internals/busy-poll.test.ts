@@ -59,8 +59,8 @@ function writesPassed(poll: BusyPoll): number {
   for (let passed = 0; ; passed++) if (ask(poll)) return passed
 }
 
-describe('an answer is looked for', () => {
-  test('for so long after a write, and then the event loop sleeps', () => {
+describe('busy polling for an answer', () => {
+  test('lasts POLL_MS after a write, then lets the event loop sleep', () => {
     const poll = settled()
     const from = now
     poll.wrote()
@@ -68,23 +68,23 @@ describe('an answer is looked for', () => {
     expect(now - from).toBeLessThanOrEqual(POLL_MS + 2 * LOOK_MS)
   })
 
-  test('not of a new connection: those that a start waits for take their time', () => {
+  test('skips the first writes of a new connection', () => {
     expect(writesPassed(new BusyPoll(true))).toBe(FIRST_WRITES)
   })
 
-  test('until it is there', () => {
+  test('stops when the answer arrives', () => {
     const poll = settled()
     poll.wrote()
     poll.read(100)
     expect(turnsAwake()).toBe(1)
   })
 
-  test('after each write while answers come soon', () => {
+  test('follows every write while answers come quickly', () => {
     const poll = settled()
     expect(Array.from({ length: 100 }, () => ask(poll))).not.toContain(false)
   })
 
-  test('less often each time that none comes, down to a bound, and always again when they do', () => {
+  test('backs off up to a limit while no answers come, and recovers when they do', () => {
     const poll = settled()
     const passed: number[] = []
     for (let i = 0; i < 12; i++) {
@@ -98,26 +98,26 @@ describe('an answer is looked for', () => {
     expect(Array.from({ length: 100 }, () => ask(poll))).not.toContain(false)
   })
 
-  test('no longer when something else was at work meanwhile', () => {
+  test('stops when other work has run meanwhile', () => {
     const poll = settled()
     poll.wrote()
     expect(turnsAwake(2 * DISTURBED_MS)).toBe(1)
     expect(writesPassed(poll)).toBe(1)
   })
 
-  test('not while the connection carries bulk', () => {
+  test('pauses while the connection carries bulk data', () => {
     const poll = settled()
     poll.read(BULK_BYTES)
     expect(writesPassed(poll)).toBe(WRITES_SKIPPED_IN_BULK)
   })
 
-  test('so many times at most, though the clock stands still', () => {
+  test('stops after MAX_POLLS even if the clock stands still', () => {
     const poll = settled()
     poll.wrote()
     expect(turnsAwake(0)).toBe(MAX_POLLS)
   })
 
-  test('never when that is switched off', () => {
+  test('can be switched off', () => {
     const poll = settled(false)
     expect(ask(poll)).toBe(false)
   })

@@ -73,7 +73,7 @@ describe('the noise decoder', () => {
     }
   })
 
-  test('frees a large read when its frames are opened: small plaintext of it, handed on, has memory of its own', () => {
+  test('frees a large read after decrypting it, and copies out small plaintexts', () => {
     const handedOn: Uint8Array[] = []
     const decoder = new NoiseDecoder(plain, (part) => handedOn.push(part) > 0)
     const frames = (...sizes: number[]): Uint8Array =>
@@ -90,14 +90,14 @@ describe('the noise decoder', () => {
     expect([start.byteLength, rest.byteLength]).toEqual([0, 0])
   })
 
-  test('opens a small read in place', () => {
+  test('decrypts a small read in place', () => {
     const handedOn: Uint8Array[] = []
     const read = new Uint8Array(Buffer.concat(seal(plain, [randomBytes(40)], 40)))
     new NoiseDecoder(plain, (part) => handedOn.push(part) > 0).push(read)
     expect(handedOn.map(({ buffer }) => buffer)).toEqual([read.buffer])
   })
 
-  test('stopped, it gives the frames that are left', () => {
+  test('returns the remaining frames when stopped', () => {
     const wire = Buffer.concat([1, 2, 3].flatMap((size) => seal(plain, [randomBytes(size)], size)))
     const got: number[] = []
     const left = new NoiseDecoder(plain, (part) => got.push(part.byteLength) < 2).push(wire)
@@ -152,7 +152,7 @@ describe('the yamux decoder', () => {
     }
   })
 
-  test('stopped anywhere, what it gives up and what it did not take are the rest of the same frames', () => {
+  test('loses no bytes of a frame wherever it is stopped', () => {
     for (let first = 1; first < wire.byteLength; first++) {
       const { decoder, taken, frames } = collector()
       decoder.push(wire.subarray(0, first))

@@ -70,7 +70,7 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
     await expectOthersServed(pair)
   })
 
-  test('empty noise frames are passed over', async () => {
+  test('empty noise frames are skipped', async () => {
     await using pair = await hostPair(dialler, listener)
     const [near, far] = await pair.open()
     const sink = new Sink(far)
@@ -107,7 +107,7 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
     await expectOthersServed(pair)
   })
 
-  test('a flagged data frame and zero-length frames are taken as stock takes them', async () => {
+  test('flagged and empty data frames are handled as on the stock path', async () => {
     await using pair = await hostPair(dialler, listener)
     const [near, far] = await pair.open()
     const sink = new Sink(far)
@@ -123,7 +123,7 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
   })
 })
 
-describe('a length that nothing could hold ends the connection at its header, not when memory is full', () => {
+describe('an impossible frame length ends the connection at the header, before it is buffered', () => {
   test.each([
     ['on an open stream', (id: number) => header(DATA, 0, id, 0xffff_ffff)],
     ['on an open stream, with a flag', (id: number) => header(DATA, ACK, id, 0xffff_ffff)],
@@ -142,7 +142,7 @@ describe('a length that nothing could hold ends the connection at its header, no
   })
 })
 
-describe.each(PAIRS)('nonces that are used up, %s', (_, dialler, listener) => {
+describe.each(PAIRS)('exhausted nonces, %s', (_, dialler, listener) => {
   const USED_UP = 'Cipherstate has reached maximum n'
 
   test.each([

@@ -18,8 +18,8 @@ const WINDOW_UPDATE = 1
 /** What a noise frame holds beside a yamux header. */
 const FULL_FRAME = 65_519 - 12
 
-describe('which path a host takes', () => {
-  test('the fast one, unless the option or the environment says off; the option wins', async () => {
+describe('choosing the fast path', () => {
+  test('is the default, and the option overrides the environment', async () => {
     for (const [option, environment, fast] of [
       [undefined, undefined, true],
       [undefined, 'off', false],
@@ -96,7 +96,7 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
     expect(digestOf(sink.all())).toBe(digestOf(Buffer.from('small'), Buffer.alloc(100_000, 1), Buffer.from('ab')))
   })
 
-  test('what a listener keeps, and what a sender sent, stays as it was', async () => {
+  test('buffers kept by a listener or a sender are not modified later', async () => {
     await using pair = await hostPair(dialler, listener)
     const [near, far] = await pair.open()
     const kept: Uint8Array[] = []
@@ -160,7 +160,7 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
     expect(digestOf(sink.all().subarray(5, 5 + piece.byteLength))).toBe(digestOf(piece))
   })
 
-  test('a peer whose socket does not read makes send ask to wait, and drain comes when it reads again', async () => {
+  test('send signals backpressure while the peer does not read, and drain follows when it does', async () => {
     await using pair = await hostPair(dialler, listener)
     const streams = await Promise.all(Array.from({ length: 16 }, async () => await pair.open()))
     const sinks = streams.map(([, far]) => new Sink(far))
@@ -199,7 +199,7 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
     await eventually('the other stream goes on', () => otherSink.bytes === 11)
   })
 
-  test('what is in flight to a stream that was aborted is passed over', async () => {
+  test('data in flight to an aborted stream is discarded', async () => {
     await using pair = await hostPair(dialler, listener)
     const [near, far] = await pair.open()
     const [other, otherFar] = await pair.open()
@@ -371,7 +371,7 @@ describe('what the fast path saves', () => {
     await eventually('all arrives', () => sink.bytes === 70_069)
   })
 
-  test('a piece of a stream does not fill the socket: send asks to wait after more than two at once', async () => {
+  test('send signals backpressure only after more than two pieces at once', async () => {
     await using pair = await hostPair('on', 'on')
     const [near, far] = await pair.open()
     const sink = new Sink(far)
@@ -383,7 +383,7 @@ describe('what the fast path saves', () => {
     await eventually('all arrives', () => sink.bytes === 5 + 4 * piece.byteLength)
   })
 
-  test('a window is opened again when half of it is used, not before', async () => {
+  test('the window is updated when half of it is used, not before', async () => {
     await using pair = await hostPair('off', 'on')
     const [near, far] = await pair.open()
     const sink = new Sink(far)
@@ -426,7 +426,7 @@ describe('what the fast path saves', () => {
     await eventually('both hear it', () => got.at(-1) === '!' && sink.bytes === 1)
   })
 
-  test('what a listener of bytes throws is uncaught, as with events, and the connection goes on', async () => {
+  test('an error in a byte listener is uncaught, as with events, and the connection survives', async () => {
     await using pair = await hostPair('off', 'on')
     const [near, far] = await pair.open()
     const got: string[] = []

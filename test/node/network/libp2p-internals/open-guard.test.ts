@@ -46,7 +46,7 @@ function guarded(): Guarded {
   return { opened, aborts, flooded, muxer, open }
 }
 
-test('MAX_OPENS_AT_ONCE streams in one go are taken; one more cuts the peer off, once, and nothing more is taken', () => {
+test('a burst above MAX_OPENS_AT_ONCE streams disconnects the peer once, and no more are accepted', () => {
   const { open, opened, aborts, flooded, muxer } = guarded()
   open(MAX_OPENS_AT_ONCE)
   expect([opened.length, aborts, flooded]).toEqual([MAX_OPENS_AT_ONCE, [], []])
@@ -56,7 +56,7 @@ test('MAX_OPENS_AT_ONCE streams in one go are taken; one more cuts the peer off,
   expect(aborts).toHaveLength(2)
 })
 
-test('a flood is no slower for a machine that is busy: no time counts within a turn of the event loop', () => {
+test('time within one event loop turn does not refill the allowance', () => {
   const { open, opened, aborts } = guarded()
   for (let i = 0; i <= MAX_OPENS_AT_ONCE; i++) {
     open(1)
@@ -67,7 +67,7 @@ test('a flood is no slower for a machine that is busy: no time counts within a t
   expect(aborts).toHaveLength(2)
 })
 
-test('OPENS_PER_SECOND are taken for as long as they come', () => {
+test('a steady OPENS_PER_SECOND is accepted indefinitely', () => {
   const { open, opened, aborts } = guarded()
   open(MAX_OPENS_AT_ONCE)
   for (let i = 0; i < 1_000; i++) {

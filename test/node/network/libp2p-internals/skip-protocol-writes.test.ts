@@ -14,7 +14,7 @@ const start = async (): Promise<Libp2p> =>
     streamMuxers: [yamux()],
   })
 
-test("the peer store is told who speaks other protocols, and not who speaks this project's", async () => {
+test('the peer store records foreign protocols, but not greenroom’s', async () => {
   const [here, there] = [await start(), await start()]
   try {
     for (const { peerStore } of [here, there]) skipProtocolWrites(peerStore)

@@ -101,7 +101,7 @@ const PUBLIC = '/ip4/1.0.0.1/tcp/4001'
 const INSIDE = '/ip4/192.168.1.2/tcp/4001'
 const OUTSIDE = '/ip4/1.2.3.4/tcp/4001'
 
-test('an address at which a relay connects, and that the member did not know of, is told to others for as long as it does', async () => {
+test('an address that a relay’s dial-back discovers is announced while it stays reachable', async () => {
   hurry()
   const open = new Set([OUTSIDE])
   const handler = await relaying(
@@ -126,7 +126,7 @@ test('an address at which a relay connects, and that the member did not know of,
   expect(found()).toEqual([])
 })
 
-test('that a relay connects to it in a network of theirs says nothing of others, when they come to the relay from outside', async () => {
+test('a dial-back over a private network does not prove reachability from outside', async () => {
   hurry()
   const dial = async (): Promise<void> => {}
   for (const [own, reached] of [
@@ -141,12 +141,12 @@ test('that a relay connects to it in a network of theirs says nothing of others,
   }
 })
 
-test('a relay that tells others its name alone tries as any other one', async () => {
+test('a relay that announces only a DNS name still dials back', async () => {
   const handler = await relaying(async () => {}, ['/dns4/relay.example.org/tcp/4001'], ['/ip4/10.0.0.1/tcp/4001'])
   expect(await asking(handler, [INSIDE], '/ip4/1.2.3.4/tcp/50000').ask()).toBe(true)
 })
 
-test('what a relay alone gets to says nothing of others: itself, and containers of its machine', async () => {
+test('addresses that only the relay can reach do not count: its own and its containers’', async () => {
   hurry()
   const dialled: string[] = []
   const handler = await relaying(async (address) => {
@@ -160,7 +160,7 @@ test('what a relay alone gets to says nothing of others: itself, and containers 
 })
 
 // Security: Scan ports by dial-back
-test('that it cannot connect a relay says after DIAL_BACK_MS, and never sooner: else it would tell which ports of others are open', async () => {
+test('a failed dial-back is reported only after DIAL_BACK_MS, so timing reveals no open ports', async () => {
   const over = new AbortController()
   vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) =>
     ms === DIAL_BACK_MS ? over.signal : new AbortController().signal,
@@ -182,7 +182,7 @@ test('that it cannot connect a relay says after DIAL_BACK_MS, and never sooner: 
 })
 
 // Security: Aim dial-back at a third party
-test('a relay dials ports of other machines alone, a few of them, and whoever answers has to be the member', async () => {
+test('a relay dials only a few ports, on other machines, and verifies the member’s identity', async () => {
   hurry()
   const dialled: string[] = []
   const handler = await relaying(async (address) => {
@@ -209,7 +209,7 @@ test('a relay dials ports of other machines alone, a few of them, and whoever an
     expect(address).toMatch(new RegExp(`^/ip4/(198.51.100.9|1.2.3.4)/tcp/\\d/p2p/${member}$`))
 })
 
-test(`one that nothing answers is given up after DIAL_BACK_MS (${DIAL_BACK_MS} ms); MAX_DIALLED_BACK (${MAX_DIALLED_BACK}) are tried at a time`, async () => {
+test(`a silent dial-back times out after DIAL_BACK_MS (${DIAL_BACK_MS} ms), and MAX_DIALLED_BACK (${MAX_DIALLED_BACK}) run at a time`, async () => {
   const late = new AbortController()
   vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) =>
     ms === DIAL_BACK_MS ? late.signal : new AbortController().signal,
@@ -229,7 +229,7 @@ test(`one that nothing answers is given up after DIAL_BACK_MS (${DIAL_BACK_MS} m
 })
 
 // Security: Report a false address as a relay
-test('an answer that is not the address of a port is told to nobody', async () => {
+test('a relay’s answer that is no IP address and port is not announced', async () => {
   for (const answer of ['/dns4/example.org/tcp/80', '/unix/x', 'nonsense']) {
     const { ask, found } = asking((far) => void lpStream(far).write(Buffer.from(answer)), [INSIDE], OUTSIDE)
     await expect(ask()).rejects.toThrow(/./)

@@ -12,7 +12,7 @@ const [relay, peer] = (await Promise.all([openIdentity(), openIdentity()])).map(
   string,
 ]
 
-test('whoever came by a relay is dialled at its own addresses first: it may be open to others, though this actor is not', async () => {
+test('a peer that connected through a relay is first dialled at its own addresses', async () => {
   const open: Connection[] = []
   const node = Object.assign(new EventTarget(), { getConnections: () => open, handle: async () => {} })
   const dialled: string[] = []

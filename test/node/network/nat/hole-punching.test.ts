@@ -94,7 +94,7 @@ function over(peer: string): Partial<Connection> {
   return { remotePeer: peerIdFromString(peer), remoteAddr: multiaddr(`${RELAY}/p2p-circuit/p2p/${peer}`) }
 }
 
-test('both ends dial the address at which the relay saw the other one, from the port that it saw, and one is the dialled one', async () => {
+test('both ends dial each other’s observed address from their observed port, and only one is the initiator', async () => {
   using a = new End('203.0.113.1')
   using b = new End('203.0.113.2')
   await a.begin(two, await b.answer(one))
@@ -105,7 +105,7 @@ test('both ends dial the address at which the relay saw the other one, from the 
   expect([fromA.options.initiator, fromB.options.initiator]).toEqual([true, false])
 })
 
-test(`who is refused dials again, for PUNCH_MS (${PUNCH_MS} ms) at most`, async () => {
+test(`a refused dial is retried for at most PUNCH_MS (${PUNCH_MS} ms)`, async () => {
   const over = new Map<number, AbortController>()
   vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) => {
     const controller = over.get(ms) ?? new AbortController()
@@ -127,7 +127,7 @@ test(`who is refused dials again, for PUNCH_MS (${PUNCH_MS} ms) at most`, async 
   expect([...over.keys()].toSorted((x, y) => x - y)).toEqual([SEEN_MS, PUNCH_MS])
 })
 
-test(`an end does so with MAX_PUNCHING (${MAX_PUNCHING}) others at a time, over one connection to their relay`, async () => {
+test(`at most MAX_PUNCHING (${MAX_PUNCHING}) punches run at a time, sharing one connection to the relay`, async () => {
   using a = new End('203.0.113.1')
   const others = await Promise.all(Array.from({ length: MAX_PUNCHING + 1 }, async () => (await openIdentity()).peerId))
   const heard = new Set<string>()
@@ -146,7 +146,7 @@ test(`an end does so with MAX_PUNCHING (${MAX_PUNCHING}) others at a time, over 
 
 // Security: Aim hole punching at a third party
 test.each(['/dns4/example.org/tcp/80', '/ip4/203.0.113.9/udp/53', '/unix/x', 'nonsense', ''])(
-  'an end that says it is at %j is not dialled',
+  'a peer that claims the address %j is not dialled',
   async (address) => {
     using a = new End('203.0.113.1')
     await a.begin(two, (far) => void lpStream(far).write(Buffer.from(address)))
@@ -154,7 +154,7 @@ test.each(['/dns4/example.org/tcp/80', '/ip4/203.0.113.9/udp/53', '/unix/x', 'no
   },
 )
 
-test('a relay tells nothing but the address that it sees', async () => {
+test('a relay reports only the address that it observes', async () => {
   const [near, far] = await streamPair()
   atRelay.handlers.get(OBSERVED_ADDRESS_PROTOCOL)!(far, {
     remoteAddr: multiaddr('/ip4/203.0.113.1/tcp/1'),

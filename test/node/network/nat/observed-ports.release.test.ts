@@ -47,7 +47,7 @@ async function start(identity: Identity): Promise<Node> {
 }
 
 test.each(['lower', 'higher'])(
-  'the connection by which a relay sees a port of the %s peer id is there for that alone, and as long as it is used',
+  'the connection that observes a port of the %s peer id carries no calls, and stays open while the port is in use',
   async (which) => {
     const [lower, higher] = [await openIdentity(), await openIdentity()].toSorted((a, b) =>
       a.peerId < b.peerId ? -1 : 1,

@@ -60,7 +60,7 @@ test.each([-3, 3])('a relay whose clock is off by %i hours is asked to renew aft
   await expectRelayed(child, relay)
 })
 
-test('a relay that has failed once is used when it works', async () => {
+test('a reservation succeeds at a relay that failed earlier', async () => {
   const identity = await openIdentity()
   await using child = await host()
   await using before = await host({ identity })
@@ -72,7 +72,7 @@ test('a relay that has failed once is used when it works', async () => {
   await expectRelayed(child, relay)
 })
 
-test('a reservation can be taken over the unix socket that a child has to its root', async () => {
+test('a child can reserve over its unix socket to the root', async () => {
   await using root = await host({ relays: true })
   await using child = await host()
   await child.connect(root.peerId, root.addresses())

@@ -57,7 +57,7 @@ function actor(giving: Set<string>) {
 
 const relays = ['r1', 'r2', 'r3', 'r4'].map((peerId) => ({ peerId, addrs: ['/ip4/192.0.2.1/tcp/1'] }))
 
-test('places are kept at MAX_RELAYS of those that give one, and no other is asked', async () => {
+test('reserves at up to MAX_RELAYS relays, and asks no others', async () => {
   const { host, places, asked } = actor(new Set(['r2', 'r3', 'r4']))
   const keeping = new RelayReservations(host, [{ peerId: 'self', addrs: ['/ip4/192.0.2.9/tcp/1'] }, ...relays])
   await keeping.first
@@ -67,7 +67,7 @@ test('places are kept at MAX_RELAYS of those that give one, and no other is aske
   keeping.close()
 })
 
-test('a place that is lost is asked for again, there and elsewhere', async () => {
+test('replaces a lost reservation at the same relay or another', async () => {
   const giving = new Set(['r1', 'r2', 'r4'])
   const { host, places, lose } = actor(giving)
   const keeping = new RelayReservations(host, relays)
@@ -79,7 +79,7 @@ test('a place that is lost is asked for again, there and elsewhere', async () =>
   keeping.close()
 })
 
-test('who gives none is asked ever more seldom, and not at all once it is over', async () => {
+test('backs off from a relay that refuses, and stops asking after close', async () => {
   const { host, asked } = actor(new Set())
   const keeping = new RelayReservations(host, relays.slice(0, 1))
   await keeping.first
@@ -101,8 +101,8 @@ test('an actor that no relay accepts warns once', async ({ onTestFinished }) => 
   expect(lines).toEqual([expect.stringContaining('other hosts may not reach this actor')])
 })
 
-describe('who wants places only where they are needed', () => {
-  test('keeps those that it has, and no more than MAX_RELAYS, when a relay is back', async () => {
+describe('reserving only where needed', () => {
+  test('keeps existing reservations, at most MAX_RELAYS, when a relay returns', async () => {
     const giving = new Set(['r1', 'r2', 'r3'])
     const { host, places, lose, reachedBy } = actor(giving)
     for (const relay of giving) reachedBy.set(relay, false)
@@ -118,7 +118,7 @@ describe('who wants places only where they are needed', () => {
     keeping.close()
   })
 
-  test('believes no relay that was asked in another network', async () => {
+  test('ignores a dial-back answer from before a network change', async () => {
     const { host, places } = actor(new Set(['r1']))
     const answers: ((reached: boolean) => void)[] = []
     const isReachedBy = async (): Promise<boolean> => await new Promise((resolve) => answers.push(resolve))
@@ -135,7 +135,7 @@ describe('who wants places only where they are needed', () => {
     keeping.close()
   })
 
-  test('keeps them at relays that cannot connect to it', async () => {
+  test('reserves at relays that cannot dial back', async () => {
     const { host, places, reachedBy } = actor(new Set(['r1', 'r2', 'r3']))
     reachedBy.set('r2', true).set('r3', false)
     const keeping = new RelayReservations(host, relays, true)
@@ -144,7 +144,7 @@ describe('who wants places only where they are needed', () => {
     keeping.close()
   })
 
-  test('finds out anew every DIAL_BACK_AGAIN_MS', async () => {
+  test('repeats the dial-back every DIAL_BACK_AGAIN_MS', async () => {
     const { host, places, reachedBy } = actor(new Set(['r1', 'r2']))
     reachedBy.set('r1', true).set('r2', true)
     const keeping = new RelayReservations(host, relays.slice(0, 2), true)
@@ -157,7 +157,7 @@ describe('who wants places only where they are needed', () => {
     keeping.close()
   })
 
-  test('finds out anew when its machine has other addresses, and not when it tells of others', async () => {
+  test('repeats the dial-back when local addresses change, but not when announced ones do', async () => {
     const { host, places, reachedBy } = actor(new Set(['r1']))
     reachedBy.set('r1', true)
     const keeping = new RelayReservations(host, relays.slice(0, 1), true)

@@ -28,7 +28,7 @@ async function host(
 
 describe('a root that relays', () => {
   // Security: Read relayed traffic
-  test('passes on whole connections, without the limits for strangers, and both ends know each other', async () => {
+  test('forwards connections without data limits, and both ends authenticate each other', async () => {
     await using root = await host({ relays: true })
     const relay = relayAddress(root.addresses())!
     // only there, as if its own port were closed; actors below a root do not gossip
@@ -51,7 +51,7 @@ describe('a root that relays', () => {
     expect(await within('all of it', received.promise)).toEqual({ bytes: pieces * 64 * 1024, peer: caller.peerId })
   })
 
-  test('does not keep the bytes that it has passed on', async () => {
+  test('does not retain forwarded bytes', async () => {
     setFlagsFromString('--expose-gc')
     const collect = runInNewContext('gc') as () => void
     const held = (): number => {
@@ -76,7 +76,7 @@ describe('a root that relays', () => {
     expect(held() - before).toBeLessThan(received / 4)
   })
 
-  test('is no way to whoever does not listen there', async () => {
+  test('cannot reach a peer without a reservation', async () => {
     await using root = await host({ relays: true })
     await using child = await host()
     await using caller = await host()
@@ -84,7 +84,7 @@ describe('a root that relays', () => {
     expect(caller.isConnected(child.peerId)).toBe(false)
   })
 
-  test('is a way for those as well whom it is connected to by another relay alone', async () => {
+  test('also serves peers that are connected to it only through another relay', async () => {
     await using root = await host({ relays: true })
     await using other = await host({ relays: true })
     await using child = await host({ relay: relayAddress(root.addresses())!, listen: [], gossips: false })
@@ -95,7 +95,7 @@ describe('a root that relays', () => {
     expect(connection.remotePeer.toString()).toBe(child.peerId)
   })
 
-  test('a host that does not relay is no way either, and says so at once', async () => {
+  test('a host that does not relay refuses at once', async () => {
     await using root = await host()
     const relay = relayAddress(root.addresses())!
     await using child = await host({ relay })
@@ -117,7 +117,7 @@ test.each([
   expect(isExternalAddress(address)).toBe(outside)
 })
 
-test('an actor reaches its relay on the shortest way: the loopback interface if it listens there', () => {
+test('an actor dials its relay over loopback if the relay listens there', () => {
   const [unix, lan, loopback] = ['/unix/x/p2p/a', '/ip4/192.0.2.7/tcp/1/p2p/a', '/ip4/127.0.0.1/tcp/1/p2p/a']
   expect(relayAddress([unix, lan, loopback])).toBe(loopback)
   expect(relayAddress([unix, lan])).toBe(lan)

@@ -46,7 +46,7 @@ const changed = (until: number): TimedSecret[] => [
 ]
 
 // Security: Keep an unregistered connection through a rotation
-test('a connection ends with the secret that it was made with, unless its peer was a member before or shows a valid one', async () => {
+test('a connection closes when its secret expires, unless the peer was a member before or proves a valid secret', async () => {
   await using ada = await Peer.start()
   await using member = await Peer.start()
   await using unseen = await Peer.start()
@@ -69,7 +69,7 @@ test('a connection ends with the secret that it was made with, unless its peer w
   await expect(stranger.meet(ada)).rejects.toThrow(/./)
 })
 
-test('a host that starts while a former secret is valid cuts off who has come by that one alone, and says why', async () => {
+test('a host started during a rotation disconnects peers that have only the old secret, and logs why', async () => {
   const lines: string[] = []
   const restore = redirectLogs((line) => void lines.push(line))
   setLogLevel('info')
@@ -101,7 +101,7 @@ test('a connection does not outlive a secret that expired during its handshake',
 })
 
 // Security: Replay that proof
-test('what a member shows is of no use to whoever passes it on', async () => {
+test('a member’s proof cannot be replayed by another peer', async () => {
   await using ada = await Peer.start()
   await using honest = await Peer.start()
   await using stranger = await Peer.start()

@@ -31,8 +31,8 @@ async function hostWithDoor(
 
 const ports = (host: Host): string[] => host.addresses().filter((address) => address.includes('/tcp/'))
 
-describe('the door of a host', () => {
-  test('answers one question of whoever has its key, and knows who asks', async () => {
+describe('the join endpoint', () => {
+  test('answers one request from a holder of its key, and identifies the requester', async () => {
     await using host = await hostWithDoor()
     const identity = await openIdentity()
     const answer = await requestJoin(ports(host), identity, key, Buffer.from('may I'))
@@ -40,7 +40,7 @@ describe('the door of a host', () => {
   })
 
   // Security: Make calls through the join endpoint
-  test('a visitor never becomes a connection of the host', async () => {
+  test('never adds a requester to the host’s connections', async () => {
     const asked = Promise.withResolvers<void>()
     const answered = Promise.withResolvers<void>()
     await using host = await hostWithDoor(async () => {
@@ -60,7 +60,7 @@ describe('the door of a host', () => {
   })
 
   // Security: Use the join endpoint without an invitation
-  test('with another key nobody gets as far as to ask', async () => {
+  test('refuses a wrong key before reading the request', async () => {
     let questions = 0
     await using host = await hostWithDoor(async () => {
       questions++
@@ -71,7 +71,7 @@ describe('the door of a host', () => {
     expect(questions).toBe(0)
   })
 
-  test('a host without one turns visitors away, and members do not notice', async () => {
+  test('is absent by default: requests fail, and members still connect', async () => {
     await using host = await hostWithDoor()
     const closed = await startHost({ identity: await openIdentity(), secret })
     await expect(requestJoin(ports(closed), await openIdentity(), key, Buffer.from('hi'))).rejects.toThrow(/./)
@@ -80,7 +80,7 @@ describe('the door of a host', () => {
     await closed.stop()
   })
 
-  test('the addresses are tried one after the other, and what failed at each is told', async () => {
+  test('requestJoin tries the addresses in turn, and reports each failure', async () => {
     await using host = await hostWithDoor()
     const gone = '/ip4/127.0.0.1/tcp/1'
     const answer = await requestJoin([gone, ...ports(host)], await openIdentity(), key, Buffer.from('hi'))
@@ -89,7 +89,7 @@ describe('the door of a host', () => {
     await expect(failed).rejects.toMatchObject({ errors: [expect.any(Error), expect.any(Error)] })
   })
 
-  test('a question above MAX_QUESTION_BYTES is not heard', async () => {
+  test('refuses a request above MAX_QUESTION_BYTES', async () => {
     let questions = 0
     await using host = await hostWithDoor(async () => {
       questions++
@@ -100,7 +100,7 @@ describe('the door of a host', () => {
     expect(questions).toBe(0)
   })
 
-  test('MAX_VISITS are answered at a time, one more is turned away, and there is room again when they leave', async () => {
+  test('serves at most MAX_VISITS requests at a time, and accepts more when they end', async () => {
     const open = Promise.withResolvers<void>()
     let inside = 0
     await using host = await hostWithDoor(async () => {
@@ -119,7 +119,7 @@ describe('the door of a host', () => {
   })
 
   // Security: Stall the join endpoint
-  test('who says nothing is shown out within VISIT_TIMEOUT_MS', async () => {
+  test('closes a silent connection after VISIT_TIMEOUT_MS', async () => {
     await using host = await hostWithDoor()
     const timeout = new AbortController()
     const signal = LoopTimer.signal.bind(LoopTimer)
