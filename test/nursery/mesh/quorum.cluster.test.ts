@@ -62,8 +62,8 @@ async function kill(root: Program): Promise<void> {
   await root.waitForExit()
 }
 
-describe.each(['a,b,c', '3'])('of three electors, declared as %s', (quorum) => {
-  test('two that are killed leave the third without an arbiter; with one of them back there is one, of a later term', async () => {
+describe.each(['a,b,c', '3'])('three electors, declared as %s', (quorum) => {
+  test('have no arbiter when two are killed, and elect one in a later term when one returns', async () => {
     const [a, b, c] = await Promise.all(['a', 'b', 'c'].map((name) => startElector(name, quorum)))
     if (a === undefined || b === undefined || c === undefined) throw new Error('there are three')
     await complete(3)
@@ -77,7 +77,7 @@ describe.each(['a,b,c', '3'])('of three electors, declared as %s', (quorum) => {
 })
 
 describe('an elector', () => {
-  test('of the same name on the same machine is refused', async () => {
+  test('is refused if one of its name runs on the same machine', async () => {
     await startElector('a', 'a,b,c')
     const env = { GREENROOM_QUORUM: 'a,b,c', XDG_STATE_HOME: join(runtimeDir.path, 'state') }
     const twin = await startProgram(program, { args: ['test', 'a'], env })
@@ -85,14 +85,14 @@ describe('an elector', () => {
     expect((await twin.waitForExit()).code).toBe(1)
   })
 
-  test('waits for all others the first time, and says for whom', async () => {
+  test('waits for all others before the first election, and logs which are missing', async () => {
     const [a, b] = [await startElector('a', 'a,b,c'), await startElector('b', 'a,b,c')]
     await a.waitForLine(/the electorate is not complete and has no arbiter: it waits for 'c'/)
     expect([termSeenBy(a), termSeenBy(b)]).toEqual([undefined, undefined])
     await commonTerm([a, b, await startElector('c', 'a,b,c')])
   })
 
-  test('and another whose electorate is another tell of it, and neither counts the other', async () => {
+  test('warns of a peer with a different electorate, and does not count its vote', async () => {
     const a = await startElector('a', 'a,b')
     const b = await startElector('b', 'b,c')
     await Promise.any([a, b].map((root) => root.waitForLine(/has a different electorate/)))
@@ -100,7 +100,7 @@ describe('an elector', () => {
   })
 })
 
-test('an arbiter that is ended in order hands its office over well within a lease', async () => {
+test('an arbiter that stops gracefully hands over well within a lease', async () => {
   // The bound comes from the lease and cannot scale with the machine, so these electors have a longer lease.
   const onLan = new URL('../fixtures/elector-program.ts', import.meta.url)
   const roots = await Promise.all(['a', 'b', 'c'].map((name) => startElector(name, 'a,b,c', onLan)))

@@ -10,7 +10,7 @@ expectNothingLeft()
 const program = new URL('../fixtures/crossing-program.ts', import.meta.url)
 const ROOTS = 6
 
-test('of roots that start at the same moment, and dial each other, each pair ends with one connection and never parts', async () => {
+test('roots that dial each other at once keep one connection per pair, and never disconnect', async () => {
   const names = Array.from({ length: ROOTS }, (_, index) => `root ${index}`)
   const roots = await Promise.all(
     names.map((name) => startProgram(program, { args: ['crossing', name, String(ROOTS - 1)] })),

@@ -3,46 +3,22 @@ import { randomBytes } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { openNursery, run, type RunOptions, topic } from '../../../index.ts'
-import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
-import { openTestMesh } from '../../../testing/index.ts'
+import { openNursery, run, type RunOptions } from '../../../index.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { INSTALL_MS } from '../../support/installed.ts'
+import { startProgram } from '../../support/program.ts'
+import { releasedBuild } from '../../support/released.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { greenroom, startGreenroom } from '../../cli/support/greenroom.ts'
 import { shareSecret } from '../../hosts/support/member.ts'
 import { makeNetwork, type Network, whyNoNetwork } from '../../hosts/support/network.ts'
-import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
-import { INSTALL_MS } from '../../support/installed.ts'
-import { type ProgramOptions, startProgram } from '../../support/program.ts'
-import { releasedBuild } from '../../support/released.ts'
-import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { listen, news, pid, send, take, type Tally, tally } from './fixtures/news.ts'
+import { listen, news, pid, send, type Tally, tally } from './fixtures/news.ts'
+import { complete, startMember } from './support/members.ts'
 
 const runtimeDir = useRuntimeDir()
 expectNothingLeft()
 
-const complete = (received: number): Tally => ({ received, missed: 0, misplaced: 0 })
-
-async function startMember(options: RunOptions, where: ProgramOptions = {}) {
-  const args = [JSON.stringify({ mesh: 'news', ...options })]
-  const program = await startProgram(new URL('./fixtures/member.ts', import.meta.url), { ...where, args })
-  const after = async (start: string): Promise<unknown> =>
-    JSON.parse((await program.waitForLine(start, 40_000)).slice(start.length))
-  let asked = 0
-  return {
-    program,
-    addresses: (await after('ready ')) as string[],
-    ask: async (...call: unknown[]) => {
-      program.type(JSON.stringify(call))
-      return await after(`answer ${++asked} `)
-    },
-    accusations: () => program.stdout.filter((line) => /"type":"(suspected|accused|down)"/.test(line)),
-    [Symbol.asyncDispose]: async () => {
-      program.endInput()
-      await program.waitForExit()
-    },
-  }
-}
-
-test('a frozen child holds up nobody for long, and learns exactly what it missed', async () => {
+test('a frozen child delays other subscribers only briefly, and counts exactly what it missed', async () => {
   await run(() =>
     openNursery(async (nursery) => {
       const child = await nursery.startActor('frozen', { modules: [news] })
@@ -61,37 +37,6 @@ test('a frozen child holds up nobody for long, and learns exactly what it missed
     }),
   )
 })
-
-test('a frozen root does not stop the delivery to others, and counts its loss when it wakes', async () => {
-  await using writer = await startMember({})
-  await using frozen = await startMember({})
-  await Promise.all([writer, frozen].map(({ ask }) => ask('listen', 'flood', 3_000)))
-  frozen.program.kill('SIGSTOP')
-  await writer.ask('send', 'flood', 3_000, 10_000)
-  expect(await writer.ask('tally')).toEqual(complete(3_000))
-  frozen.program.kill('SIGCONT')
-  const { received, missed, misplaced } = (await frozen.ask('tally')) as Tally
-  expect([received + missed, misplaced]).toEqual([3_000, 0])
-  expect(received).toBeLessThan(1_700)
-})
-
-test('many roots forward gossip to each other, and each gets every message once', async () => {
-  await using mesh = await openTestMesh()
-  const subscriptions = []
-  const senders = new Set<string>()
-  for (let i = 0; i < 10; i++) {
-    const actor = await mesh.startActor(`root-${i}`)
-    subscriptions.push(await actor.act(() => topic('wide').subscribe()))
-    const gossip = await actor.act(() => currentRuntime().host.gossip!)
-    gossip.addEventListener('gossipsub:message', ({ detail }) => {
-      if (detail.msg.topic.endsWith('/wide')) senders.add(String(detail.propagationSource))
-    })
-  }
-  for (let n = 0; n < 10 || senders.size < 2; n++) {
-    await mesh.act(() => topic('wide').publish(n))
-    for (const messages of subscriptions) expect(await take(messages, 1)).toEqual([n])
-  }
-}, 120_000)
 
 test(
   'topics work in a mesh whose oldest root runs the first release',

@@ -9,6 +9,7 @@ import {
   run,
   watchArbiter,
 } from '../../../index.ts'
+import { openTestMesh } from '../../../testing/index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -17,24 +18,26 @@ import { actors, whoAmI } from '../fixtures/actors.ts'
 useRuntimeDir()
 expectNothingLeft()
 
-test('the arbiter of a mesh of one is asked on itself, and can be called there', async () => {
+test('a lone root is its own arbiter, and can be called through that portal', async () => {
   await run(
     async () => {
       const { portal, term, provisional } = await getArbiter()
       expect({ id: portal.id, term, provisional }).toEqual({ id: currentActor().id, term: 1, provisional: false })
       expect(await portal.run(whoAmI)).toMatchObject({ name: 'root' })
     },
-    { modules: [actors] },
+    // With a short lease, a stalled machine would start a second term.
+    { modules: [actors], profile: 'wan' },
   )
 })
 
-test('children know the arbiter of their tree', async () => {
-  await run(() =>
+test('watchArbiter names the root of a tree with children', async () => {
+  await using mesh = await openTestMesh({ profile: 'wan' })
+  await mesh.act(() =>
     openNursery(async (nursery) => {
       const child = await nursery.startActor('child', { modules: [actors] })
       const changes = watchArbiter()
       const { value } = await changes.next()
-      expect(value).toMatchObject({ term: 1, actor: { name: 'root' }, provisional: false })
+      expect(value).toMatchObject({ term: 1, actor: { name: 'test' }, provisional: false })
       await changes.return(undefined as never)
       expect(await child.run(whoAmI)).toMatchObject({ name: 'child' })
       nursery.cancel()
@@ -42,7 +45,7 @@ test('children know the arbiter of their tree', async () => {
   )
 })
 
-test('without a majority of the declared electors there is no arbiter, and waiting for one says so', async () => {
+test('there is no arbiter without a majority of declared electors, and a deadline error says so', async () => {
   await using _mesh = await joinMesh({ mesh: 'minority', name: 'a', arbiter: { quorum: ['a', 'b', 'c'] } })
   const waiting = failAfter(deadline(300), getArbiter)
   await expect(waiting).rejects.toBeInstanceOf(DeadlineExceeded)

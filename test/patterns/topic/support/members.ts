@@ -1,0 +1,26 @@
+import { type RunOptions } from '../../../../index.ts'
+import { type ProgramOptions, startProgram } from '../../../support/program.ts'
+import { type Tally } from '../fixtures/news.ts'
+
+export const complete = (received: number): Tally => ({ received, missed: 0, misplaced: 0 })
+
+export async function startMember(options: RunOptions, where: ProgramOptions = {}) {
+  const args = [JSON.stringify({ mesh: 'news', ...options })]
+  const program = await startProgram(new URL('../fixtures/member.ts', import.meta.url), { ...where, args })
+  const after = async (start: string): Promise<unknown> =>
+    JSON.parse((await program.waitForLine(start, 40_000)).slice(start.length))
+  let asked = 0
+  return {
+    program,
+    addresses: (await after('ready ')) as string[],
+    ask: async (...call: unknown[]) => {
+      program.type(JSON.stringify(call))
+      return await after(`answer ${++asked} `)
+    },
+    accusations: () => program.stdout.filter((line) => /"type":"(suspected|accused|down)"/.test(line)),
+    [Symbol.asyncDispose]: async () => {
+      program.endInput()
+      await program.waitForExit()
+    },
+  }
+}
