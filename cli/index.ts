@@ -14,7 +14,7 @@ if (problem !== undefined) {
   process.exit(1)
 }
 const { main } = await start()
-process.exitCode = await main(process.argv.slice(2))
+process.exitCode = await main(process.argv.slice(2), process)
 // An abandoned dial would keep the process alive for seconds.
 process.stdout.write('', () => setTimeout(() => process.exit(), LINGER_MS).unref())
 

@@ -1,14 +1,20 @@
+import { Console } from 'node:console'
 import { CommanderError } from 'commander'
 import { CommandError, describeFailure, exitCodeOf, reportOf } from './command-error.ts'
 import { EXIT } from './exit-code.ts'
+import { type Io, withIo } from './io.ts'
 import { allWritten, watchReader } from './output/output.ts'
 import { greenroomCommand } from './program.ts'
 
 /** Runs the command with the arguments after its name. Returns the exit code. */
-export async function main(args: readonly string[]): Promise<number> {
+export async function main(args: readonly string[], io: Io): Promise<number> {
+  return await withIo(io, async () => await runCommand(args, io))
+}
+
+async function runCommand(args: readonly string[], io: Io): Promise<number> {
   // The reader of stdout may exit at any time, as `head` does.
   watchReader()
-  if (args[0] === 'complete' && args[1] === '--') return await answerShell(args.slice(2))
+  if (args[0] === 'complete' && args[1] === '--') return await answerShell(args.slice(2), io)
   let code: number = EXIT.done
   const json = wantsJson(args)
   const program = greenroomCommand(
@@ -26,9 +32,11 @@ export async function main(args: readonly string[]): Promise<number> {
     // commander also throws after --help and --version.
     if (error instanceof CommanderError && error.exitCode === 0) return EXIT.done
     const failure = error instanceof CommanderError ? wrongUsage(error) : error
-    if (json) console.error(JSON.stringify(reportOf(failure)))
+    // A console ignores a closed stderr, which would otherwise change the exit code.
+    const errors = new Console(io.stderr)
+    if (json) errors.log(JSON.stringify(reportOf(failure)))
     // commander has already printed its own errors.
-    else if (failure === error) console.error(`greenroom: ${describeFailure(error)}`)
+    else if (failure === error) errors.log(`greenroom: ${describeFailure(error)}`)
     return exitCodeOf(failure)
   }
 }
@@ -45,13 +53,14 @@ function wantsJson(args: readonly string[]): boolean {
 }
 
 /** Prints shell completions, then exits without waiting for an unresponsive mesh. */
-async function answerShell(words: readonly string[]): Promise<never> {
+async function answerShell(words: readonly string[], io: Io): Promise<number> {
   try {
     const { complete } = await import('./commands/completion.ts')
     await complete(words)
   } catch {
     // An error message would garble the prompt.
   }
-  await new Promise((resolve) => process.stdout.write('', resolve))
-  process.exit(EXIT.done)
+  await new Promise((resolve) => io.stdout.write('', resolve))
+  io.exit(EXIT.done)
+  return EXIT.done
 }

@@ -11,6 +11,7 @@ import { declareTopics } from './declare/topics.ts'
 import { EXIT_CODES_HELP } from './exit-code.ts'
 import { declareDebug } from './declare/debug.ts'
 import { declareNng } from './declare/nng.ts'
+import { currentIo } from './io.ts'
 
 /**
  * Builds the command. Each subcommand's implementation is imported only when it runs.
@@ -19,13 +20,13 @@ import { declareNng } from './declare/nng.ts'
  */
 export function greenroomCommand(
   act: Act,
-  writeError = (text: string): void => void process.stderr.write(text),
+  writeError = (text: string): void => void currentIo().stderr.write(text),
 ): Command {
   const program = new Command('greenroom')
     .description('joins, inspects and controls meshes of actors')
     .version(GREENROOM_VERSION, '-V, --version', 'prints the version of greenroom')
     .exitOverride()
-    .configureOutput({ writeErr: writeError })
+    .configureOutput({ writeOut: (text) => void currentIo().stdout.write(text), writeErr: writeError })
     .enablePositionalOptions()
     .showHelpAfterError("('greenroom help <command>' shows its arguments and examples)")
     .addHelpText('after', EXIT_CODES_HELP)

@@ -9,6 +9,7 @@ import type { Output } from '../output/output.ts'
 import { visible } from '../output/text.ts'
 import { readArguments } from '../input/read-arguments.ts'
 import { toJson } from '../output/value.ts'
+import { currentIo } from '../io.ts'
 
 /** Nesting depth of values printed without `--json`. */
 const SHOWN_DEPTH = 8
@@ -87,17 +88,18 @@ async function assertKind(portal: Portal, functionId: string, wanted: FunctionDe
 
 /** Text goes into a pipe or file unchanged. Its own last line break is the one that ends the printed line. */
 export function printable(value: unknown, onOneLine: boolean): string {
-  if (typeof value !== 'string' || process.stdout.isTTY) return showValue(value, onOneLine)
+  if (typeof value !== 'string' || currentIo().stdout.isTTY) return showValue(value, onOneLine)
   return value.endsWith('\n') ? value.slice(0, -1) : value
 }
 
 /** Escapes a string for the terminal, and formats other values with `inspect`. */
 export function showValue(value: unknown, onOneLine: boolean): string {
   if (typeof value === 'string') return onOneLine ? visible(value) : value.split('\n').map(visible).join('\n')
+  const { stdout, env } = currentIo()
   return inspect(value, {
     depth: SHOWN_DEPTH,
-    ...(process.stdout.isTTY ? {} : { maxStringLength: null, maxArrayLength: null }),
-    colors: process.stdout.isTTY && process.env['NO_COLOR'] === undefined,
+    ...(stdout.isTTY ? {} : { maxStringLength: null, maxArrayLength: null }),
+    colors: stdout.isTTY === true && env['NO_COLOR'] === undefined,
     breakLength: onOneLine ? Number.POSITIVE_INFINITY : 100,
     compact: onOneLine ? true : 3,
   })

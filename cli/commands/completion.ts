@@ -5,6 +5,7 @@ import { readContexts } from '../mesh/contexts.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { greenroomCommand } from '../program.ts'
 import { shortId, visible } from '../output/text.ts'
+import { currentIo } from '../io.ts'
 
 /** Timeout in milliseconds for looking up actor and function names, while the user waits at the prompt. */
 const COMPLETION_MS = 800
@@ -31,10 +32,11 @@ export async function complete(words: readonly string[]): Promise<void> {
       typed,
     ),
   )
-  if (offer === null) console.log(':files')
+  const { stdout } = currentIo()
+  if (offer === null) stdout.write(':files\n')
   else
     for (const [value, description] of offer.filter(([one]) => one.startsWith(last)).slice(0, MAX_COMPLETIONS))
-      console.log(`${value}\t${description}`)
+      stdout.write(`${value}\t${description}\n`)
 }
 
 function unquoted(word: string): string {

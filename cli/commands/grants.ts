@@ -14,6 +14,7 @@ import { operatorName } from '../../node/actor/operator-name.ts'
 import { checkInvitation } from '../../nursery/guest/gateway-link.ts'
 import { guestInvitationOf, readJoinTarget } from '../../nursery/joining/find-seeds.ts'
 import { printGuest } from './membership.ts'
+import { currentIo } from '../io.ts'
 
 export interface GrantCommandOptions extends MeshCommandOptions {
   readonly at?: string
@@ -30,7 +31,7 @@ export async function grant(
 ): Promise<number> {
   const { at, expires, from, accept } = options
   if (accept !== undefined && holder === undefined) {
-    const text = accept === '-' ? await (process.stdin.isTTY ? readInputLine() : readInput()) : accept
+    const text = accept === '-' ? await (currentIo().stdin.isTTY ? readInputLine() : readInput()) : accept
     return await withMeshName(options, async (_mesh, output) => await printAccepted(await acceptGrant(text), output))
   }
   if (accept !== undefined || holder === undefined || rights.length === 0)

@@ -8,6 +8,7 @@ import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { showGap } from '../output/show-event.ts'
 import { showTime, visible, showRef } from '../output/text.ts'
+import { currentIo } from '../io.ts'
 
 /** Default number of past lines. */
 export const RECENT_LINES = 100
@@ -84,7 +85,7 @@ function namesOf(meshView: MeshView, given: readonly string[]): { readonly actor
 const COLOURS = { trace: 'gray', debug: 'cyan', info: 'green', warn: 'yellow', error: 'red' } as const
 
 function showLine({ at, level, actor, area, text, call }: LogLine): string {
-  const word = styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stdout })
+  const word = styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: currentIo().stdout })
   const where = `${showRef(actor)} ${visible(area)}${call === undefined ? '' : ` [${visible(String(call.id))}]`}`
   return `${showTime(at)} ${word} ${where}: ${escapeLogText(text)}`
 }

@@ -14,6 +14,7 @@ import { type MeshCommandOptions, withMesh, within } from '../mesh/with-mesh.ts'
 import { visible } from '../output/text.ts'
 import { toJson } from '../output/value.ts'
 import { printable } from './call.ts'
+import { currentIo } from '../io.ts'
 
 export interface SubscribeCommandOptions extends MeshCommandOptions {
   /** Stop after this many messages, lost ones included. */
@@ -43,9 +44,10 @@ export async function publish(topic: string, texts: readonly string[], options: 
 }
 
 async function publishLines(outbox: Outbox, topic: string, json: boolean): Promise<void> {
-  if (process.stdin.isTTY) process.stderr.write('type one message per line; Ctrl-D ends the input\n')
+  const { stdin, stderr } = currentIo()
+  if (stdin.isTTY) stderr.write('type one message per line; Ctrl-D ends the input\n')
   let number = 0
-  for await (const line of readLines(addAbortSignal(currentSignal(), process.stdin), MAX_TOPIC_MESSAGE_BYTES)) {
+  for await (const line of readLines(addAbortSignal(currentSignal(), stdin), MAX_TOPIC_MESSAGE_BYTES)) {
     number += 1
     if (json && line.trim() === '') continue
     try {

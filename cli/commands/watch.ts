@@ -4,6 +4,7 @@ import { EXIT } from '../exit-code.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshChoice } from '../mesh/choose-mesh.ts'
 import { openMeshView } from '../mesh/mesh-view.ts'
+import { currentIo } from '../io.ts'
 
 /** Default refresh interval in milliseconds. */
 export const WATCH_INTERVAL_MS = 1_000
@@ -51,13 +52,14 @@ export async function watch(options: WatchOptions): Promise<number> {
 /** @throws CommandError without an interactive terminal */
 function checkTerminal(): void {
   const instead = "'greenroom top --follow' and 'greenroom events --follow' print lines"
-  if (!process.stdout.isTTY || !process.stdin.isTTY)
+  const { stdin, stdout, env } = currentIo()
+  if (!stdout.isTTY || !stdin.isTTY)
     throw new CommandError(
       'NO_TERMINAL',
       EXIT.usage,
       `watch needs a terminal to draw on and to read keys from: ${instead}`,
     )
-  if (process.env['TERM'] === 'dumb' || process.env['TERM'] === '')
+  if (env['TERM'] === 'dumb' || env['TERM'] === '')
     throw new CommandError('DUMB_TERMINAL', EXIT.usage, `this terminal cannot move its cursor (TERM=dumb): ${instead}`)
 }
 

@@ -1,6 +1,7 @@
 import { Argument } from 'commander'
 import type { Shell } from '../commands/shell-scripts.ts'
 import { type Declaration, withExamples } from './declaration.ts'
+import { currentIo } from '../io.ts'
 
 /** Declares the subcommands for contexts and shell completion. */
 export function declareSetup(declaration: Declaration): void {
@@ -56,7 +57,7 @@ export function declareSetup(declaration: Declaration): void {
     .action(
       act(
         async (shell: Shell) =>
-          void process.stdout.write((await import('../commands/shell-scripts.ts')).SHELL_SCRIPTS[shell]),
+          void currentIo().stdout.write((await import('../commands/shell-scripts.ts')).SHELL_SCRIPTS[shell]),
       ),
     )
 }

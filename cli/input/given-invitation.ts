@@ -2,6 +2,7 @@ import { isInvitation } from '../../node/input/find-invitation.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { readInputLine } from './read-input.ts'
+import { currentIo } from '../io.ts'
 
 /**
  * Returns the invitation argument, or reads it from stdin for `-`. Hides an argument from process lists where the
@@ -11,7 +12,8 @@ import { readInputLine } from './read-input.ts'
  */
 export async function givenInvitation(given: string): Promise<string> {
   if (given !== '-') {
-    process.title = withoutInvitations(process.argv).join(' ')
+    const io = currentIo()
+    io.title = withoutInvitations(io.argv).join(' ')
     return given
   }
   const line = await readInputLine()

@@ -3,6 +3,7 @@ import { findInvitation, invitationLine, isInvitation } from '../../node/input/f
 import { unquote } from '../../node/input/unquote.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
+import { currentIo } from '../io.ts'
 
 /** Maximum bytes read from stdin. */
 export const MAX_INPUT_BYTES = 64 * 1024 * 1024
@@ -29,8 +30,8 @@ export async function readInput(): Promise<string> {
  * @throws CommandError `INPUT_TOO_LARGE`
  */
 export async function readInputLine(): Promise<string> {
-  const { stdin } = process
-  if (stdin.isTTY) process.stderr.write('paste the invitation and press Enter: ')
+  const { stdin, stderr } = currentIo()
+  if (stdin.isTTY) stderr.write('paste the invitation and press Enter: ')
   const pieces: Buffer[] = []
   const idle = new Error('no further line came')
   let text = ''
@@ -56,7 +57,7 @@ export async function readInputLine(): Promise<string> {
 /** Leaving the loop closes the input, so that its writer does not keep the command running. */
 async function* chunks(most: number): AsyncGenerator<Buffer> {
   let bytes = 0
-  for await (const piece of process.stdin as AsyncIterable<Buffer>) {
+  for await (const piece of currentIo().stdin as AsyncIterable<Buffer>) {
     bytes += piece.byteLength
     if (bytes > most) throw new CommandError('INPUT_TOO_LARGE', EXIT.usage, `${SOURCE} is larger than ${most} bytes`)
     yield piece

@@ -3,6 +3,7 @@ import { unquote } from '../../node/input/unquote.ts'
 import { CommandError } from '../command-error.ts'
 import { meshOf, readContexts } from './contexts.ts'
 import { EXIT } from '../exit-code.ts'
+import { currentIo } from '../io.ts'
 
 export const DEFAULT_MESH = 'default'
 
@@ -20,7 +21,8 @@ export function chooseMesh({ mesh, context }: MeshChoice): string {
     throw new CommandError('TWO_MESHES', EXIT.usage, '--mesh and --context cannot be combined: give one of them')
   if (mesh !== undefined) return unquote(mesh)
   if (context !== undefined) return meshOf(readContexts(), unquote(context))
-  const [meshOfShell, contextOfShell] = [readEnv('GREENROOM_MESH'), readEnv('GREENROOM_CONTEXT')]
+  const { env } = currentIo()
+  const [meshOfShell, contextOfShell] = [readEnv('GREENROOM_MESH', env), readEnv('GREENROOM_CONTEXT', env)]
   if (meshOfShell) return meshOfShell
   const contexts = readContexts()
   if (contextOfShell) return meshOf(contexts, contextOfShell)

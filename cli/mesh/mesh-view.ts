@@ -80,10 +80,12 @@ export async function openMeshView(mesh: string): Promise<MeshView> {
 }
 
 async function connect(mesh: string): Promise<MeshObserver> {
+  const connecting = observeMesh({ mesh })
   try {
-    // observeMesh is not cancellable. An abandoned attempt runs until the process exits.
-    return await untilCancelled(currentScope(), observeMesh({ mesh }))
+    return await untilCancelled(currentScope(), connecting)
   } catch (error) {
+    // observeMesh is not cancellable, so an abandoned attempt may still succeed.
+    connecting.then(async (late) => await late.leave()).catch(() => {})
     noteInterrupted(error, `connecting to mesh '${mesh}'`)
     if (!(error instanceof Error) || (error as { code?: unknown }).code !== 'MESH_UNREACHABLE') throw error
     if ((await guestInvitationOf(readJoinTarget(mesh))) !== undefined)

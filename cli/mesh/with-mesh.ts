@@ -3,6 +3,7 @@ import { chooseMesh, type MeshChoice } from './choose-mesh.ts'
 import { watchForClosedPipe } from '../output/closed-pipe.ts'
 import { type MeshView, openMeshView } from './mesh-view.ts'
 import { openOutput, type Output } from '../output/output.ts'
+import { currentIo } from '../io.ts'
 
 /** Milliseconds that a subcommand has to clean up after a signal. */
 const SIGNAL_GRACE_MS = 1_800
@@ -67,16 +68,17 @@ export async function within<T>(timeoutMs: number | undefined, body: () => Promi
 }
 
 function onSignal(end: (signal: EndingSignal) => void): () => void {
+  const io = currentIo()
   let timer: NodeJS.Timeout | undefined
   const listener = (signal: NodeJS.Signals): void => {
     const known = signal as EndingSignal
-    if (timer !== undefined) process.exit(EXIT_CODES[known])
-    timer = setTimeout(() => process.exit(EXIT_CODES[known]), SIGNAL_GRACE_MS)
+    if (timer !== undefined) io.exit(EXIT_CODES[known])
+    timer = setTimeout(() => io.exit(EXIT_CODES[known]), SIGNAL_GRACE_MS)
     end(known)
   }
-  for (const signal of Object.keys(EXIT_CODES) as EndingSignal[]) process.on(signal, listener)
+  for (const signal of Object.keys(EXIT_CODES) as EndingSignal[]) io.on(signal, listener)
   return () => {
     clearTimeout(timer)
-    for (const signal of Object.keys(EXIT_CODES) as EndingSignal[]) process.off(signal, listener)
+    for (const signal of Object.keys(EXIT_CODES) as EndingSignal[]) io.off(signal, listener)
   }
 }

@@ -1,5 +1,6 @@
 import { fstatSync } from 'node:fs'
 import type { WASI } from 'node:wasi'
+import { currentIo } from '../io.ts'
 
 // TypeScript declares this global only in its DOM library.
 declare const WebAssembly: { Memory: new (pages: { initial: number }) => { readonly buffer: ArrayBuffer } }
@@ -17,9 +18,10 @@ const [FD_WRITE, MONOTONIC_CLOCK, EIO] = [2, 1, 29]
  * `events -f | head -1` would run until the next event, as it still does on Windows.
  */
 export function watchForClosedPipe(): void {
-  if (process.platform === 'win32') return
-  const { stdout } = process
-  const stat = fstatSync(stdout.fd)
+  const { stdout } = currentIo()
+  const { fd } = stdout
+  if (process.platform === 'win32' || fd === undefined) return
+  const stat = fstatSync(fd)
   if (!stat.isSocket() && !stat.isFIFO()) return
   let isClosed: (() => boolean) | undefined
   const timer = setInterval(() => {
@@ -27,7 +29,7 @@ export function watchForClosedPipe(): void {
     if (stdout.writableLength > 0) return
     // An empty write fails on a closed socket, but not on a closed pipe.
     if (stat.isSocket()) stdout.write('')
-    else if ((isClosed ??= pipePoller(stdout.fd))()) stdout.write('\n')
+    else if ((isClosed ??= pipePoller(fd))()) stdout.write('\n')
   }, CHECK_MS).unref()
   stdout.once('error', () => clearInterval(timer))
 }

@@ -1,7 +1,8 @@
-import type { WriteStream } from 'node:tty'
+import type { Writable } from 'node:stream'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { type Column, drawTable } from './table.ts'
+import { currentIo } from '../io.ts'
 
 /** A subcommand's output: lines, tables and JSON, with backpressure. */
 export interface Output {
@@ -23,54 +24,57 @@ export interface Output {
   table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): Promise<void>
 }
 
-let unread: AbortController | undefined
+const readers = new WeakMap<Writable, AbortController>()
 
 export function openOutput(json: boolean): Output {
   const gone = watchReader()
-  const { stdout } = process
+  const { stdout, stderr } = currentIo()
   const line = async (text: string): Promise<void> => {
     if (gone.signal.aborted || stdout.write(`${text}\n`)) return
-    await drained(gone.signal)
+    await drained(stdout, gone.signal)
   }
   return {
     json,
     unread: gone.signal,
     get width() {
-      return (stdout as Partial<WriteStream>).columns
+      return stdout.columns
     },
     line,
-    note: (text) => void process.stderr.write(`${text}\n`),
+    note: (text) => void stderr.write(`${text}\n`),
     document: async (value) => await line(JSON.stringify(value, null, 2)),
     item: async (value) => await line(JSON.stringify(value)),
     clear: () => void stdout.write('\u001b[H\u001b[2J'),
     table: async (columns, rows) => {
-      for (const text of drawTable(columns, rows, (stdout as Partial<WriteStream>).columns)) await line(text)
+      for (const text of drawTable(columns, rows, stdout.columns)) await line(text)
     },
   }
 }
 
 /** Turns an error on stdout into an abort, because a closed pipe is not a failure of the command. */
 export function watchReader(): AbortController {
-  if (unread !== undefined) return unread
+  const { stdout } = currentIo()
+  const known = readers.get(stdout)
+  if (known !== undefined) return known
   const controller = new AbortController()
-  process.stdout.on('error', (error) => controller.abort(error))
-  return (unread = controller)
+  stdout.on('error', (error) => controller.abort(error))
+  readers.set(stdout, controller)
+  return controller
 }
 
 /** Waits until all is written. @throws CommandError `NOT_WRITTEN`, as on a disk that is full */
 export async function allWritten(): Promise<void> {
-  await new Promise<void>((resolve) => process.stdout.write('', () => resolve()))
+  await new Promise<void>((resolve) => currentIo().stdout.write('', () => resolve()))
   const { reason } = watchReader().signal as { reason?: NodeJS.ErrnoException }
   if (reason === undefined || reason.code === 'EPIPE' || reason.code === 'EIO') return
   throw new CommandError('NOT_WRITTEN', EXIT.failed, `the output cannot be written: ${reason.message}`)
 }
 
-async function drained(signal: AbortSignal): Promise<void> {
+async function drained(stdout: Writable, signal: AbortSignal): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
-  process.stdout.once('drain', resolve)
+  stdout.once('drain', resolve)
   const onAbort = (): void => resolve()
   signal.addEventListener('abort', onAbort)
   await promise
   signal.removeEventListener('abort', onAbort)
-  process.stdout.removeListener('drain', resolve)
+  stdout.removeListener('drain', resolve)
 }

@@ -2,8 +2,11 @@ import { machineOf } from '../scopes/cancel-scope.ts'
 import { unquote } from './unquote.ts'
 
 /** An environment variable without surrounding quotes, spaces or a carriage return; undefined when it is unset or blank. */
-export function readEnv(name: string): string | undefined {
-  return unquote(machineOf()?.variables[name] ?? process.env[name] ?? '') || undefined
+export function readEnv(
+  name: string,
+  env: Readonly<Record<string, string | undefined>> = process.env,
+): string | undefined {
+  return unquote(machineOf()?.variables[name] ?? env[name] ?? '') || undefined
 }
 
 /** The words for a flag that is set, and for one that is not. */
