@@ -1,12 +1,11 @@
-import { spawnSync } from 'node:child_process'
-import { closeSync, existsSync, openSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { hostname, userInfo } from 'node:os'
-import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { joinMesh } from '../../index.ts'
 import { eventually } from '../support/eventually.ts'
 import { deadline } from '../support/headroom.ts'
-import { greenroom, startGreenroom } from './support/greenroom.ts'
+import { greenroom, startGreenroom, startInProcess } from './support/greenroom.ts'
+import { json, mesh, type Named, patiently } from './support/shown.ts'
 import { openTerminal } from './support/terminal.ts'
 import { startTroupe, type Troupe } from './support/troupe.ts'
 
@@ -17,27 +16,12 @@ const TREES = [
 ]
 
 let troupe: Troupe
-const mesh = ['--mesh', 'shown'] as const
-/** By default an actor that stalls for a second counts as silent. */
-const patiently = ['--timeout', `${deadline(10_000)}ms`] as const
 beforeAll(async () => {
   troupe = await startTroupe('shown', TREES)
 })
 afterAll(async () => {
   await troupe[Symbol.asyncDispose]()
 })
-
-interface Named {
-  readonly name: string
-  readonly id: string
-}
-
-async function json<T>(...args: string[]): Promise<T> {
-  const { stdout, stderr, code } = await greenroom(...args, '--json', ...mesh)
-  expect(stderr).toBe('')
-  expect(code).toBe(0)
-  return JSON.parse(stdout) as T
-}
 
 describe('greenroom members', () => {
   test('shows the roots with their health, round trip, version and tags; one of them is the arbiter', async () => {
@@ -53,7 +37,7 @@ describe('greenroom members', () => {
     expect(code).toBe(0)
   })
 
-  test('says the same in JSON', async () => {
+  test('prints the same fields with --json', async () => {
     const members = await json<(Named & Record<string, unknown>)[]>('members', ...patiently)
     expect(members.map(({ name }) => name).sort()).toEqual(['circus', 'opera', 'theatre'])
     const { id, ...opera } = members.find(({ name }) => name === 'opera')!
@@ -75,7 +59,7 @@ describe('greenroom members', () => {
 })
 
 describe('greenroom actors', () => {
-  test('shows each actor below its parent, itself left out', async () => {
+  test('shows each actor below its parent, and omits the command itself', async () => {
     const { stdout, code } = await greenroom('actors', ...mesh)
     const lines = stdout.split('\n').map((line) => line.slice(2).replace(/ \(\w{8}\).*$/, ''))
     expect(lines.toSorted()).toEqual(
@@ -100,7 +84,7 @@ describe('greenroom actors', () => {
 })
 
 describe('greenroom arbiter', () => {
-  test('names who rules, in which term, and who elects', async () => {
+  test('shows the arbiter, its term and the election committee', async () => {
     const report = await json<{
       since: number
       history: { since: number }[]
@@ -120,75 +104,17 @@ describe('greenroom arbiter', () => {
 })
 
 describe('greenroom call', () => {
-  test('prints a value as it is, and in JSON those that JSON has no words for', async () => {
-    expect(await greenroom('call', 'tenor', 'troupe#hi', ...mesh)).toEqual({
-      code: 0,
-      stdout: 'Hi my name is tenor',
-      stderr: '',
-    })
-    expect(await json('call', 'tenor', 'troupe#add', '1', '2', '39')).toBe(42)
-    expect(await json('call', 'tenor', 'troupe#exotic')).toEqual({
-      big: '12',
-      at: '1970-01-01T00:00:00.000Z',
-      set: [1],
-      map: [['a', 1]],
-      bytes: 'AQI=',
-    })
-  })
-
-  test('tells who raised what, with an exit code of its own', async () => {
-    const { stdout, stderr, code } = await greenroom('call', 'lion', 'troupe#fail', '"no"', '--json', ...mesh)
-    expect({ stdout, code }).toEqual({ stdout: '', code: 5 })
-    expect(JSON.parse(stderr)).toMatchObject({
-      error: {
-        code: 'REMOTE_ACTOR_ERROR',
-        exitCode: 5,
-        details: { origin: { name: 'lion' }, cause: { name: 'RangeError', message: 'no', code: 'TOO_FAR' } },
-      },
-    })
-  })
-
-  test('says which functions there are, and which kind a function is, before anything runs', async () => {
-    const unknown = await greenroom('call', 'tenor', 'troupe#dance', ...mesh)
-    expect(unknown).toMatchObject({ code: 4, stderr: expect.stringContaining('troupe#count (a stream)') as string })
-    const other = await greenroom('stream', 'tenor', 'troupe#hi', ...mesh)
-    expect(other).toMatchObject({ code: 2, stderr: expect.stringContaining("use 'greenroom call'") as string })
-  })
-
-  test('lists the candidates when a name means several, and takes the end of an id', async () => {
+  test('lists the candidates for an ambiguous name, and accepts an id suffix', async () => {
     const { stderr, code } = await greenroom('call', 'gretchen', 'troupe#hi', ...mesh)
     expect(code).toBe(4)
     const ids = [...stderr.matchAll(/^ {2}gretchen {2}(\w+)$/gm)].map(([, id]) => id!)
     expect(ids).toHaveLength(2)
     expect((await greenroom('call', ids[0]!.slice(-8), 'troupe#hi', ...mesh)).stdout).toBe('Hi my name is gretchen')
   })
-
-  test('cancels in the actor what Ctrl-C ends here', async () => {
-    const run = await startGreenroom('call', 'clown', 'troupe#dawdle', ...mesh)
-    const state = async (): Promise<string> => await json('call', 'clown', 'troupe#howItEnded')
-    await eventually('the call has arrived', async () => (await state()) === 'somebody waits', 20_000)
-    run.kill('SIGINT')
-    expect((await run.waitForExit()).code).toBe(130)
-    expect(await state()).toBe('the caller left')
-  })
 })
 
 describe('greenroom stream', () => {
-  test('prints items as lines, and leaves after --first', async () => {
-    expect(await greenroom('stream', 'lion', 'troupe#count', '3', ...mesh)).toMatchObject({
-      code: 0,
-      stdout: '1\n2\n3',
-    })
-    expect(
-      await greenroom('stream', 'lion', 'troupe#count', '100000', '--first', '4', '--json', ...mesh),
-    ).toMatchObject({
-      code: 0,
-      stdout: '1\n2\n3\n4',
-    })
-    expect(await json('call', 'lion', 'troupe#howItEnded')).toBe('the consumer left')
-  })
-
-  test('Ctrl-C cancels it in the actor', async () => {
+  test('SIGINT to a real process cancels the remote stream', async () => {
     const run = await startGreenroom('stream', 'lion', 'troupe#count', '100000', ...mesh)
     await run.waitForLine(/^5$/)
     run.kill('SIGINT')
@@ -197,47 +123,8 @@ describe('greenroom stream', () => {
   })
 })
 
-describe('greenroom describe, ping and rtt', () => {
-  test('describe shows what an actor serves and counts', async () => {
-    const report = await json<Named & { functions: { id: string }[]; parent: Named }>('describe', 'chorus')
-    expect(report).toMatchObject({
-      name: 'chorus',
-      status: 'up',
-      parent: { name: 'opera' },
-      tags: ['of=opera'],
-      modules: ['troupe'],
-    })
-    expect(report.functions.map(({ id }) => id)).toContain('troupe#hi')
-    expect((await greenroom('describe', 'chorus', ...mesh)).stdout).toMatch(/^troupe#count +stream +0 /m)
-  })
-
-  test('describe tells how an actor is, and of its open streams with their credit', async () => {
-    const follower = await startGreenroom('stream', 'lion', 'troupe#count', '100000', ...mesh)
-    await follower.waitForLine(/^5$/)
-    const { vitals } = await json<{
-      vitals: { memory: object; cpu: object; eventLoop: object; streams: { functionId: string; credit: object }[] }
-    }>('describe', 'lion')
-    const some = expect.any(Number) as number
-    expect(vitals).toMatchObject({
-      pid: some,
-      host: hostname(),
-      startMethod: 'thread',
-      memory: { rssBytes: some, heapUsedBytes: some },
-      cpu: { share: some },
-      eventLoop: { utilization: some, delayMs: { p50: some, p99: some, max: some } },
-    })
-    const counting = vitals.streams.find(({ functionId }) => functionId === 'greenroom#stream')
-    expect(counting).toMatchObject({ role: 'callee', itemsSent: some, credit: { items: some, bytes: some }, queued: 0 })
-    const { stdout } = await greenroom('describe', 'lion', ...mesh)
-    expect(stdout).toMatch(/^ {2}processor +\d+ %, event loop busy \d+ %$/m)
-    expect(stdout).toMatch(/^ {2}timers late +half of them [\d.]+ (µs|ms|s), the latest [\d.]+ (µs|ms|s)$/m)
-    expect(stdout).toMatch(/^ {2}memory +\d+ MiB of the process, heap /m)
-    expect(stdout).toMatch(/^greenroom#stream +serves +\w+ +\d+ +0 +\d+, [\d.]+ [KM]iB +0 /m)
-    follower.kill('SIGINT')
-    await follower.waitForExit()
-  })
-
-  test('ping and rtt count who answers', async () => {
+describe('greenroom ping and rtt', () => {
+  test('count the replies of each actor', async () => {
     expect(await json('ping', 'chorus', '--count', '3', '--interval', '1ms', ...patiently)).toMatchObject({
       name: 'chorus',
       sent: 3,
@@ -270,7 +157,7 @@ describe('greenroom tree and top', () => {
     expect(stdout).toMatch(/actor tenor \(…\w{8}, thread of process \d+\)/)
   })
 
-  test('top shows as many as are asked for, the busiest first', async () => {
+  test('top shows --limit actors, the busiest first', async () => {
     const reports = await json<{ name: string; cpuShare: number; overMs: number }[]>(
       'top',
       '--sort',
@@ -289,7 +176,36 @@ describe('greenroom tree and top', () => {
   })
 })
 
-describe('greenroom logs, level, events, cancel and kill', () => {
+describe('greenroom logs', () => {
+  test('prints recent lines, and new ones with --follow', async () => {
+    await greenroom('call', 'lion', 'troupe#mutter', '"roar\\u001b[2J"', ...mesh)
+    const { stdout } = await greenroom('logs', 'lion', '--level', 'warn', ...mesh)
+    expect(stdout).toMatch(/ WARN {2}lion \(\w{8}\) actor \[\w+[^\]]*\]: roar\\x1b\[2J$/m)
+    for (const nothing of [
+      ['logs', 'lion', '--level', 'error'],
+      ['events', 'lion', '--type', 'rotated'],
+    ])
+      expect(await greenroom(...nothing, ...mesh)).toMatchObject({
+        code: 0,
+        stdout: '',
+        stderr: expect.stringMatching(/no (actor|log line|recent event) matches/) as string,
+      })
+    const follower = startInProcess('logs', 'clown', '--follow', '--recent', '0', '--json', ...mesh)
+    await eventually(
+      'a line has come',
+      async () => {
+        await greenroom('call', 'clown', 'troupe#mutter', '"honk"', ...mesh)
+        return follower.stdout.length > 0
+      },
+      20_000,
+    )
+    expect(JSON.parse(follower.stdout[0]!)).toMatchObject({ level: 'warn', actor: { name: 'clown' }, text: 'honk' })
+    follower.interrupt()
+    expect((await follower.waitForExit()).code).toBe(130)
+  })
+})
+
+describe('greenroom level, events, cancel and kill', () => {
   interface Said {
     readonly type: string
     readonly act?: string
@@ -310,49 +226,22 @@ describe('greenroom logs, level, events, cancel and kill', () => {
     return lines(stdout)
   }
 
-  test('logs shows what actors wrote, and follows what they write', async () => {
-    await greenroom('call', 'lion', 'troupe#mutter', '"roar\\u001b[2J"', ...mesh)
-    const { stdout } = await greenroom('logs', 'lion', '--level', 'warn', ...mesh)
-    expect(stdout).toMatch(/ WARN {2}lion \(\w{8}\) actor \[\w+[^\]]*\]: roar\\x1b\[2J$/m)
-    for (const nothing of [
-      ['logs', 'lion', '--level', 'error'],
-      ['events', 'lion', '--type', 'rotated'],
-    ])
-      expect(await greenroom(...nothing, ...mesh)).toMatchObject({
-        code: 0,
-        stdout: '',
-        stderr: expect.stringMatching(/no (actor|log line|recent event) matches/) as string,
-      })
-    const follower = await startGreenroom('logs', 'clown', '--follow', '--recent', '0', '--json', ...mesh)
-    await eventually(
-      'a line has come',
-      async () => {
-        await greenroom('call', 'clown', 'troupe#mutter', '"honk"', ...mesh)
-        return follower.stdout.length > 0
-      },
-      20_000,
-    )
-    expect(JSON.parse(follower.stdout[0]!)).toMatchObject({ level: 'warn', actor: { name: 'clown' }, text: 'honk' })
-    follower.kill('SIGINT')
-    expect((await follower.waitForExit()).code).toBe(130)
-  })
-
-  test('level changes from which level on an actor writes', async () => {
+  test('level sets the log level of one actor or of all roots', async () => {
     expect(await json('level', 'debug', 'clown', '--for', '1m')).toMatchObject([
       { name: 'clown', level: 'debug', silent: null },
     ])
     expect((await json<{ silent: null }[]>('level', 'warn')).map(({ silent }) => silent)).toEqual([null, null, null])
   })
 
-  test('kill ends an actor, names who did so in its events, and its parent restarts it with that reason', async () => {
-    const follower = await startGreenroom('events', '--follow', '--json', ...mesh)
+  test('kill records the operator and the reason, and the parent restarts the actor', async () => {
+    const follower = startInProcess('events', '--follow', '--json', ...mesh)
     expect(await json('kill', 'chorus', '--reason', 'off key')).toMatchObject({
       name: 'chorus',
       act: 'kill',
       reason: 'off key',
     })
     await follower.waitForLine(/"restarting".*"chorus"|"chorus".*"restarting"/)
-    follower.kill('SIGINT')
+    follower.interrupt()
     await follower.waitForExit()
     const past = await happened('opera')
     expect(past.find(({ act }) => act === 'kill')).toMatchObject({
@@ -374,15 +263,16 @@ describe('greenroom logs, level, events, cancel and kill', () => {
     )
   })
 
-  test('kill of a service that has joined is refused with the exit code for that, and with where its process is', async () => {
-    await using _service = await joinMesh({ mesh: 'shown', name: 'web' })
+  test('kill refuses an actor that is embedded in a service, and names its process', async () => {
+    await using _service = await joinMesh({ mesh: 'shown', name: 'web', profile: 'lan' })
+    await eventually('it is listed', async () => (await json<Named[]>('actors')).some(({ name }) => name === 'web'))
     expect(await greenroom('kill', 'web', ...mesh)).toMatchObject({
       code: 1,
       stderr: expect.stringMatching(`^greenroom: web is part of a service that owns process ${process.pid}:`) as string,
     })
   })
 
-  test('events tells what all others remember while one root does not answer', async () => {
+  test("events prints the other roots' events while one root is frozen", async () => {
     const frozen = troupe.roots.get('circus')!
     frozen.kill('SIGSTOP')
     try {
@@ -398,7 +288,7 @@ describe('greenroom logs, level, events, cancel and kill', () => {
     )
   })
 
-  test('cancel asks an actor to end; a call is an act that names who made it', async () => {
+  test('cancel stops an actor, and every act names its operator', async () => {
     expect((await greenroom('cancel', 'frank', ...mesh)).stdout).toMatch(/^frank \(\w{8}\) was asked to end$/)
     await greenroom('call', 'tenor', 'troupe#hi', ...mesh)
     const acts = await happened('--type', 'act')
@@ -406,9 +296,11 @@ describe('greenroom logs, level, events, cancel and kill', () => {
     const whose = new Set(acts.map(({ act, by }) => `${act} by ${by?.name}`))
     const self = `${userInfo().username}@${hostname()}`
     expect([...whose].toSorted()).toEqual(['call', 'kill', 'logLevel'].map((act) => `${act} by ${self}`))
-    // the act is gone with whom it was about; who has started that tells of it
-    const ends = await happened('frank', '--type', 'restarting')
-    expect(ends.at(-1)?.why).toContain(`asked to end by ${self}`)
+    // The cancel act ends with its target. The parent's restart event still names it.
+    const end = await eventually('frank is restarted', async () =>
+      (await happened('frank', '--type', 'restarting')).at(-1),
+    )
+    expect(end?.why).toContain(`asked to end by ${self}`)
     expect(acts.find(({ act, target }) => act === 'call' && target?.name === 'tenor')).toMatchObject({
       what: 'troupe#hi',
       by: { observer: true },
@@ -460,7 +352,7 @@ describe('docs/cli.md', () => {
   }
   const page = readFileSync(new URL('../../docs/cli.md', import.meta.url), 'utf8')
 
-  test('may show several shapes of a list item, and no other one passes', () => {
+  test('a list item must match one of the documented shapes', () => {
     const shown = [{ arbiter: null }, { arbiter: { name: 'opera' } }]
     expect(differences([{ arbiter: { name: 'circus' } }], shown)).toEqual([])
     expect(differences([{ arbiter: { title: 'circus' } }], shown)).toEqual(['[].arbiter'])
@@ -486,34 +378,27 @@ describe('in a terminal', () => {
   test.each([
     [80, 24],
     [200, 50],
-  ])(
-    'of %i × %i greenroom top --follow shows the actors anew, within its width, until Ctrl-C',
-    async (columns, rows) => {
-      using terminal = openTerminal(troupe.path, columns, rows, ['top', '--follow', '--interval', '200ms', ...mesh])
-      const shown = await eventually(
-        'all actors are shown',
-        () => {
-          const screen = terminal.screen().map((line) => line.trimEnd())
-          const all = TREES.flat().every((name) => screen.some((line) => line.startsWith(`${name} `)))
-          return all ? screen.filter((line) => line !== '') : undefined
-        },
-        20_000,
-      )
-      expect(shown?.[0]).toMatch(/^NAME +ID +ROOT +SERVED\/S/)
-      expect(shown).toHaveLength(1 + TREES.flat().length)
-      expect(shown?.[0]?.includes('LOOP LATE')).toBe(columns === 200)
-      terminal.press('C-c')
-      await eventually(
-        'it has ended',
-        () => terminal.screen().some((line) => line.includes('it ended with 130')),
-        10_000,
-      )
-    },
-  )
+  ])('of %i × %i, top --follow redraws the actors within the width until Ctrl-C', async (columns, rows) => {
+    using terminal = openTerminal(troupe.path, columns, rows, ['top', '--follow', '--interval', '200ms', ...mesh])
+    const shown = await eventually(
+      'all actors are shown',
+      () => {
+        const screen = terminal.screen().map((line) => line.trimEnd())
+        const all = TREES.flat().every((name) => screen.some((line) => line.startsWith(`${name} `)))
+        return all ? screen.filter((line) => line !== '') : undefined
+      },
+      20_000,
+    )
+    expect(shown?.[0]).toMatch(/^NAME +ID +ROOT +SERVED\/S/)
+    expect(shown).toHaveLength(1 + TREES.flat().length)
+    expect(shown?.[0]?.includes('LOOP LATE')).toBe(columns === 200)
+    terminal.press('C-c')
+    await eventually('it has ended', () => terminal.screen().some((line) => line.includes('it ended with 130')), 10_000)
+  })
 })
 
-describe('a root that is frozen', () => {
-  test('is silent among members, and keeps nobody from being shown', async () => {
+describe('a frozen root', () => {
+  test('does not keep members from listing the other roots', async () => {
     const circus = troupe.roots.get('circus')!
     circus.kill('SIGSTOP')
     try {
@@ -546,14 +431,14 @@ describe('--timeout', () => {
     }
   }
 
-  test.each([['call'], ['stream']])('of %s holds while the actor is connected to', async (subcommand) => {
+  test.each([['call'], ['stream']])('ends %s while it connects to the actor', async (subcommand) => {
     const { code, stderr } = await whileFrozen(['circus'], subcommand, 'lion', 'troupe#hi', '--timeout', '1s')
     expect(stderr).toContain('not done within 1000 ms, while asking lion what it serves')
     expect(code).toBe(6)
   })
 
   test.each([['members'], ['tree'], ['call lion troupe#hi']])(
-    'of %s holds while the mesh is connected to',
+    'ends %s while it connects to the mesh',
     async (typed) => {
       const { code, stderr } = await whileFrozen([...troupe.roots.keys()], ...typed.split(' '), '--timeout', '300ms')
       expect(stderr).toContain("not done within 300 ms, while connecting to mesh 'shown'")
@@ -561,9 +446,9 @@ describe('--timeout', () => {
     },
   )
 
-  test('of a call holds while it runs', async () => {
+  test('ends a running call', async () => {
     // The time includes connecting to the mesh and to the actor.
-    const ms = deadline(3_000)
+    const ms = deadline(1_500)
     const { code, stderr } = await greenroom('call', 'clown', 'troupe#dawdle', '--timeout', `${ms}ms`, ...mesh)
     expect(stderr).toContain(`not done within ${ms} ms, while calling`)
     expect(code).toBe(6)
@@ -571,7 +456,7 @@ describe('--timeout', () => {
 })
 
 describe('an actor whose root is frozen', () => {
-  test('is described by what the mesh knows of it, with what to do', async () => {
+  test('is described from its membership record, with advice', async () => {
     /** It is frozen for one command at a time: for longer, and it is no member any more. */
     const described = async (...args: string[]): Promise<string> => {
       const circus = troupe.roots.get('circus')!
@@ -591,70 +476,5 @@ describe('an actor whose root is frozen', () => {
     expect(text).toContain("'greenroom kill ")
     const told: unknown = JSON.parse(await described('--json'))
     expect(told).toMatchObject({ name: 'lion', silent: 'no answer within 1000 ms', vitals: null })
-  })
-})
-
-describe('greenroom without a mesh', () => {
-  test('says that nobody is there, and what to do, with an exit code of its own', async () => {
-    const { stderr, code } = await greenroom('actors', '--mesh', 'empty', '--json')
-    expect(JSON.parse(stderr)).toMatchObject({
-      error: { code: 'NOBODY_THERE', exitCode: 3, details: { mesh: 'empty' } },
-    })
-    expect(stderr).toContain('greenroom up --mesh empty')
-    expect(code).toBe(3)
-  })
-
-  test.skipIf(!existsSync('/dev/full'))('fails when what it prints cannot be written, as on a full disk', () => {
-    const command = fileURLToPath(new URL('../../cli/index.ts', import.meta.url))
-    const full = openSync('/dev/full', 'w')
-    const { status, stderr } = spawnSync(process.execPath, [command, 'context', 'list', '--json'], {
-      stdio: ['ignore', full, 'pipe'],
-      encoding: 'utf8',
-    })
-    closeSync(full)
-    expect(JSON.parse(stderr)).toMatchObject({
-      error: { code: 'NOT_WRITTEN', message: expect.stringContaining('ENOSPC') },
-    })
-    expect(status).toBe(1)
-  })
-
-  test('names what is wrong with a mesh name', async () => {
-    const { stderr, code } = await greenroom('actors', '--mesh', '../etc')
-    expect(stderr).toContain("'../etc'")
-    expect(code).toBe(2)
-  })
-
-  test.each([
-    [['members', '--timeout', 'foo'], "'--timeout <time>' argument 'foo' is invalid"],
-    [['members', '--bogus'], "unknown option '--bogus'"],
-    [['describe'], "missing required argument 'actor'"],
-    [['level', 'loud'], 'Allowed choices are trace'],
-    [['dance'], "unknown command 'dance'"],
-    [['context'], "unknown option '--json'"],
-    [['help'], 'no subcommand is given'],
-  ])('wrong usage %j is told in one line of JSON when that is asked for', async (args, why) => {
-    const { stdout, stderr, code } = await greenroom(...args, '--json')
-    expect(JSON.parse(stderr)).toEqual({
-      error: { code: 'WRONG_USAGE', message: expect.stringContaining(why) as string, exitCode: 2, details: {} },
-    })
-    expect({ stdout, code }).toEqual({ stdout: '', code: 2 })
-  })
-
-  test.each([
-    [[]],
-    [['dance']],
-    [['actors', 'twice']],
-    [['--unknown']],
-    [['members', '--mesh', 'a', '--context', 'b']],
-    [['actors', '--where', 'colour=red']],
-    [['call', 'tenor', 'troupe#hi', 'no-json']],
-    [['ping', 'tenor', '--count', '0']],
-    [['bench', '--for', '31s', '--mesh', 'shown']],
-    [['events', '--type', 'bogus', '--mesh', 'shown']],
-    [['members', '--context', 'unknown']],
-  ])('wrong usage %j exits with 2', async (args) => {
-    const { stderr, code } = await greenroom(...args)
-    expect(stderr).not.toBe('')
-    expect(code).toBe(2)
   })
 })

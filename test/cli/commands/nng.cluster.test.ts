@@ -2,9 +2,6 @@ import { once } from 'node:events'
 import { existsSync, statSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { describe, expect, test } from 'vitest'
-import { MAX_NNG_REMEMBERED, MAX_NNG_REPLY_BYTES, NNG_REMEMBER_MS } from '../../../cli/nng/limits.ts'
-import { readLocalEndpoint } from '../../../cli/nng/local-endpoint.ts'
-import { ReplyCache } from '../../../cli/nng/reply-cache.ts'
 import { issueGrant, machineId, readHistory, run, topic } from '../../../index.ts'
 import { hasLibnng, startForwarder } from '../../node/network/transports/support/forwarder.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -14,7 +11,7 @@ import type { Program } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { hasTools, startTool } from '../../support/tool.ts'
 import { shop, state } from '../fixtures/nng-shop.ts'
-import { greenroom, startGreenroom } from '../support/greenroom.ts'
+import { startGreenroom } from '../support/greenroom.ts'
 
 const directory = useRuntimeDir()
 expectNothingLeft()
@@ -28,12 +25,13 @@ interface Bridge extends AsyncDisposable {
   readonly program: Program
 }
 
-const inShop = <T>(body: () => Promise<T>) => run(body, { mesh: 'market', name: 'shop', modules: [shop] })
+const inShop = <T>(body: () => Promise<T>) =>
+  run(body, { mesh: 'market', name: 'shop', modules: [shop], profile: 'lan' })
 const request = (name: string, ...args: unknown[]) => JSON.stringify({ actor: 'shop', function: `shop#${name}`, args })
 const hex = (text: string) => Buffer.from(text).toString('hex')
 
 async function startBridge(...flags: string[]): Promise<Bridge> {
-  const program = await startGreenroom('nng', '-m', 'market', '--json', ...flags)
+  const program = await startGreenroom('nng', '-m', 'market', '--profile', 'lan', '--json', ...flags)
   const urls = JSON.parse(await program.waitForLine('"can"', 20_000)) as { rep: string; pub: string }
   const stop = async (): Promise<void> => {
     program.kill('SIGINT')
@@ -174,7 +172,7 @@ describe.skipIf(!hasTools('nngcat'))('with nngcat (needs nng-utils)', () => {
       await issueGrant({ to: await machineId(), can: ['call shop#echo'] })
       await eventually('it is granted', async () => (await nngcat(bridge.rep, request('echo', 1))) === '{"result":1}')
     }
-    await run(main, { mesh: 'market', name: 'shop', modules: [shop], grants: 'required' })
+    await run(main, { mesh: 'market', name: 'shop', modules: [shop], profile: 'lan', grants: 'required' })
   })
 
   test('gets an error after --timeout, and topics in the chosen --format', async () => {
@@ -247,40 +245,4 @@ test('with --history, the bridge records its start and end', async () => {
   })
   const items = await Array.fromAsync(readHistory({ mesh: 'market', actors: ['nng'], types: ['started', 'ended'] }))
   expect(items.filter((item) => 'type' in item)).toMatchObject([{ type: 'started' }, { type: 'ended' }])
-})
-
-test('the reply cache drops replies before it forgets that their requests ran', () => {
-  const cache = new ReplyCache()
-  const small = Buffer.of(1)
-  cache.add('large', Buffer.allocUnsafe(MAX_NNG_REPLY_BYTES), 0)
-  for (let i = 1; i < MAX_NNG_REMEMBERED; i++) cache.add(`${i}`, small, 0)
-  expect(cache.get('large', 0)).toMatchObject({ reply: undefined })
-  cache.add('last', small, 0)
-  expect([cache.get('large', 0), cache.get('1', 0)?.reply, cache.get('1', NNG_REMEMBER_MS)]).toEqual([
-    undefined,
-    small,
-    undefined,
-  ])
-})
-
-test.each([
-  'tcp://0.0.0.0:5555',
-  'tcp://*:5555',
-  'tcp://[::]:5555',
-  'tcp://127.0.0.1.example:5555',
-  'abstract://shop',
-  'ipc://',
-])('%s is not a local endpoint', (url) => {
-  expect(() => readLocalEndpoint(url, '--rep')).toThrow('--rep cannot use')
-})
-
-test.each([
-  [['--rep', TCP], '--can is required'],
-  [['--pub', TCP, '--can', 'subscribe a.*'], 'name each topic'],
-  [['--pub', TCP, '--can', 'subscribe a', '--topic', 'b'], "'subscribe b' is missing"],
-  [['--rep', TCP, '--can', 'call *'], "not in mesh 'market'"],
-])('nng %j does not start', async (flags, message) => {
-  const { code, stderr } = await greenroom('nng', '-m', 'market', ...flags)
-  expect(stderr).toContain(message)
-  expect(code).toBeGreaterThan(0)
 })

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { greenroom, startGreenroom } from '../support/greenroom.ts'
+import { greenroom, greenroomProcess, startGreenroom } from '../support/greenroom.ts'
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
@@ -16,34 +16,34 @@ function programOf(code: string): string {
   return file
 }
 
-test('greenroom run puts a program into the mesh, hands its arguments on, and ends with its exit code', async () => {
+test('greenroom run starts a program in the mesh, passes its arguments and returns its exit code', async () => {
   const file = programOf(`
     await run(() => console.log(discovery.snapshot().mesh, currentActor().name, ...process.argv.slice(2)), { name: 'soloist' })
     process.exitCode = 7`)
-  expect(await greenroom('run', '--mesh', 'stage', file, '--loud', 'twice')).toEqual({
+  expect(await greenroomProcess('run', '--mesh', 'stage', file, '--loud', 'twice')).toEqual({
     code: 7,
     stdout: 'stage soloist --loud twice',
     stderr: '',
   })
 })
 
-test('greenroom run gives a program the library from the bundle that the command itself starts from', async () => {
+test("greenroom run loads the program's library from the command's bundle", async () => {
   const file = programOf(`console.log(import.meta.resolve('${index}'))`)
-  const { stdout } = await greenroom('run', file)
+  const { stdout } = await greenroomProcess('run', file)
   expect(stdout).toMatch(/\/index\.mjs$/)
 })
 
-test("what follows the file is the program's, as it is; the example in the help does what it seems to", async () => {
+test("arguments after the file reach the program unchanged, as in the help's example", async () => {
   const file = programOf('console.log(JSON.stringify(process.argv.slice(2)))')
   const { stdout: help } = await greenroom('help', 'run')
   const [, example = ''] = /^ *greenroom (run --mesh .*)$/m.exec(help) ?? []
   const given = example.split(' ').map((word) => (word === 'worker.ts' ? file : word))
-  expect(JSON.parse((await greenroom(...given)).stdout)).toEqual(['--verbose'])
+  expect(JSON.parse((await greenroomProcess(...given)).stdout)).toEqual(['--verbose'])
   const words = ['--mesh', 'other', '--', '--json', '--help']
-  expect(JSON.parse((await greenroom('run', file, ...words)).stdout)).toEqual(words)
+  expect(JSON.parse((await greenroomProcess('run', file, ...words)).stdout)).toEqual(words)
 })
 
-test('greenroom run ends its program when it is told to end', async () => {
+test('greenroom run forwards SIGTERM to its program', async () => {
   const file = programOf(`
     await run(async () => {
       console.log('it plays')
@@ -55,8 +55,8 @@ test('greenroom run ends its program when it is told to end', async () => {
   expect((await program.waitForExit()).code).toBe(143)
 })
 
-test('greenroom run says what it wants when there is no such file', async () => {
-  const { code, stderr } = await greenroom('run', '--json', join(runtime.path, 'none.ts'))
+test('greenroom run rejects a missing file', async () => {
+  const { code, stderr } = await greenroomProcess('run', '--json', join(runtime.path, 'none.ts'))
   expect(code).toBe(2)
   expect(JSON.parse(stderr)).toMatchObject({ error: { code: 'NO_PROGRAM' } })
 })

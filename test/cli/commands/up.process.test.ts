@@ -1,9 +1,12 @@
+import { readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { machine } from '../support/detached-peer.ts'
 
-useRuntimeDir()
+const runtime = useRuntimeDir()
 expectNothingLeft()
 
 test('up stops in order after a SIGTERM that arrives during its start', async () => {
@@ -15,4 +18,34 @@ test('up stops in order after a SIGTERM that arrives during its start', async ()
   })
   expect(await peer.waitForExit()).toEqual({ code: 143, signal: null })
   expect(peer.stderr.join('\n')).not.toContain('the function given to run()')
+})
+
+test.each([[[]], [['--json']]])(
+  'up --detach %j reports why the peer failed to start, and leaves no process',
+  async (how) => {
+    const { run, path } = machine(runtime.path, 'one')
+    const up = await run('up', '--mesh', 'studio', '--detach', '--listen', '/ip4/198.51.100.1/tcp/1', ...how)
+    const why = expect.stringMatching(
+      /198\.51\.100\.1\/tcp\/1 \(this machine does not have that address\).*host-peer\.log/,
+    )
+    expect(up).toMatchObject({ code: 1, stderr: why as string })
+    const log = join(path, 'studio', 'host-peer.log')
+    expect(readFileSync(log, 'utf8')).toContain('198.51.100.1')
+    expect(statSync(log).mode & 0o777).toBe(0o600)
+  },
+)
+
+test.each([
+  [['--max-actors', '3'], '--allow-spawn'],
+  [['--allow-spawn', '--max-actors', '5000'], 'maxActors must be a whole number from 1 to 4096, got 5000'],
+  [
+    ['--allow-spawn', '--max-actors-per-peer', '5000'],
+    'maxActorsPerPeer must be a whole number from 1 to 4096, got 5000',
+  ],
+  [['--listen', 'foo'], "listen cannot use the address 'foo': give one like '/ip4/0.0.0.0/tcp/4001'"],
+  [['--listen', 'foo', '--detach'], "listen cannot use the address 'foo': give one like '/ip4/0.0.0.0/tcp/4001'"],
+])('up %j starts nothing, and says why', async (args, why) => {
+  const { code, stderr } = await machine(runtime.path, 'one').run('up', '--mesh', 'studio', ...args)
+  expect(code).toBe(2)
+  expect(stderr).toContain(why)
 })

@@ -36,7 +36,7 @@ export function openTerminal(
   // the shell stays, so that what the command leaves behind can be seen: among that, whether lines are edited and echoed
   const after =
     'echo "it ended with $?"; stty -a | tr " ;" "\\n\\n" | grep -E "^-?(icanon|echo)$" | sort | xargs; exec cat'
-  return openTerminalOf(directory, columns, rows, `${settings.join('')}${typed}; ${after}`)
+  return openTerminalOf(directory, columns, rows, `unset NO_COLOR; ${settings.join('')}${typed}; ${after}`)
 }
 
 /** A terminal in which a shell runs what is given. */

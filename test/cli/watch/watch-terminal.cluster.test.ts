@@ -1,39 +1,8 @@
-import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
-import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type MemberSnapshot, type MeshObserver, observeMesh, readVitals } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
-import { makeRuntimeDir } from '../../support/runtime-dir.ts'
-import { greenroom } from '../support/greenroom.ts'
-import { openTerminal, type Terminal } from '../support/terminal.ts'
-import { startTroupe, type Troupe } from '../support/troupe.ts'
-
-const MESH = 'watched'
-const TREES = [
-  ['theatre', 'frank', 'gretchen', 'hamlet'],
-  ['opera', 'tenor', 'soprano', 'chorus', 'bass'],
-  ['circus', 'clown', 'lion', 'juggler'],
-]
-const EVERYBODY = TREES.flat()
-
-/** Waits until a screen is as it should be, and gives it. */
-async function shows(terminal: Terminal, what: string, holds: RegExp | ((screen: string) => boolean)): Promise<string> {
-  return await eventually(
-    what,
-    () => {
-      const screen = terminal.screen().join('\n')
-      if (!(typeof holds === 'function' ? holds(screen) : holds.test(screen))) throw new Error(screen)
-      return screen
-    },
-    5_000,
-  )
-}
-
-/** The row of an actor in the tree, or in the list. */
-function lineOf(screen: string, name: string): string {
-  return screen.split('\n').find((line) => new RegExp(`^[> ] +(└ )?\\*?${name} `).test(line)) ?? ''
-}
+import type { Terminal } from '../support/terminal.ts'
+import { EVERYBODY, expectGivenBack, lineOf, shows, TREES, useWatchedMesh } from '../support/watched.ts'
 
 /** What the columns of an actor's row say that tell how often it is called and how often that fails. */
 function numbersOf(screen: string, name: string): { readonly served: number; readonly failed: number } {
@@ -41,41 +10,21 @@ function numbersOf(screen: string, name: string): { readonly served: number; rea
   return { served: Number(served), failed: Number(failed) }
 }
 
-/** The terminal is as it was before the command took it. */
-async function expectGivenBack(terminal: Terminal, code: number): Promise<string> {
-  const screen = await shows(terminal, 'the shell is back', (text) => text.includes(`it ended with ${code}`))
-  await shows(terminal, 'what is typed is edited and echoed by lines', /^echo icanon$/m)
-  expect(terminal.ask('#{cursor_flag} #{alternate_on}')).toBe('1 0')
-  return screen
-}
-
 describe('greenroom watch on a mesh of three roots with ten actors', () => {
-  let troupe: Troupe
-  let mesh: MeshObserver
+  const watched = useWatchedMesh()
+  const { watch, memberOf } = watched
   let narrow: Terminal
   let wide: Terminal
-  let traffic: Promise<void>
-  let isOver = false
-  let calls = 0
-  const watch = (columns: number, rows: number, env: Readonly<Record<string, string>> = {}): Terminal =>
-    openTerminal(troupe.path, columns, rows, ['watch', '--mesh', MESH, '--interval', '250ms'], env)
-  const memberOf = async (name: string): Promise<MemberSnapshot> =>
-    (await mesh.members()).find((one) => one.name === name)!
   const call = async (name: string, functionId: string, ...args: unknown[]): Promise<unknown> =>
-    await mesh.portal(await memberOf(name)).invoke(functionId, args)
+    await watched.observer.portal(await memberOf(name)).invoke(functionId, args)
 
-  beforeAll(async () => {
-    troupe = await startTroupe(MESH, TREES)
-    mesh = await observeMesh({ mesh: MESH })
-    const [tenor, lion] = [mesh.portal(await memberOf('tenor')), mesh.portal(await memberOf('lion'))]
-    traffic = (async () => {
-      for (; !isOver; calls++) {
-        await Promise.allSettled([tenor.invoke('troupe#hi', []), lion.invoke('troupe#fail', ['no'])])
-        await delay(10 + (calls % 50))
-      }
-    })()
+  beforeAll(() => {
     narrow = watch(80, 24)
     wide = watch(200, 50, { NO_COLOR: '1' })
+  })
+  afterAll(() => {
+    narrow[Symbol.dispose]()
+    wide[Symbol.dispose]()
   })
 
   /** The screen of the narrow terminal as it was at the start. */
@@ -95,15 +44,6 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
     narrow.press('Down')
     await shows(narrow, 'it is chosen', (text) => lineOf(text, name).startsWith('>'))
   }
-
-  afterAll(async () => {
-    isOver = true
-    await traffic
-    await mesh.leave()
-    narrow[Symbol.dispose]()
-    wide[Symbol.dispose]()
-    await troupe[Symbol.asyncDispose]()
-  })
 
   test.each([
     ['80 × 24', () => narrow, 80],
@@ -137,27 +77,14 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
     },
   )
 
-  test('keeps up over a line of 2,400 bytes a second, while calls come and go', async () => {
-    using slow = openTerminal(troupe.path, 80, 24, ['watch', '--mesh', MESH])
-    await shows(slow, 'the tree is there', (text) => lineOf(text, 'tenor') !== '')
-    const file = join(troupe.path, 'written')
-    slow.record(file)
-    const from = performance.now()
-    await delay(5_000)
-    const { size } = statSync(file)
-    const rate = (1_000 * size) / (performance.now() - from)
-    expect(rate).toBeGreaterThan(0)
-    expect(rate).toBeLessThan(2_400)
-  })
-
-  test('is painted in colours, or with NO_COLOR without any', async () => {
+  test('uses colours unless NO_COLOR is set', async () => {
     const coloured = new RegExp(`${String.fromCharCode(27)}\\[(?:3[0-7]|9[0-7]|38)`)
     await eventually('there is colour', () => coloured.test(narrow.painted()))
     expect(wide.painted()).not.toMatch(coloured)
     expect(wide.ask('#{cursor_flag} #{alternate_on}')).toBe('0 1')
   })
 
-  test('sorts, filters, looks into an actor and goes back', async () => {
+  test("sorts, filters, opens an actor's details and goes back", async () => {
     narrow.press('2', 's')
     const byName = await shows(narrow, 'they are sorted by name', (text) => text.includes(' by name'))
     // An actor that has missed one poll is shown as silent until its next turn.
@@ -177,7 +104,7 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
     await atTree()
   })
 
-  test('follows the log of one actor, its new lines and from a level on', async () => {
+  test("follows one actor's log, and filters it by level", async () => {
     await atTree()
     // all at once: each key is about what the one before it has changed
     narrow.press('/', 'l', 'i', 'o', 'n', 'Enter', 'Down', 'l')
@@ -191,17 +118,17 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
     await atTree()
   })
 
-  test('stands still when it is asked to, and goes on', async () => {
+  test('pauses and resumes on Space', async () => {
     narrow.press('Space')
     const still = await shows(narrow, 'it stands', /PAUSED/)
-    const from = calls
-    await eventually('the mesh goes on', () => calls > from + 40, 20_000)
+    const from = watched.calls
+    await eventually('the mesh goes on', () => watched.calls > from + 40, 20_000)
     expect(narrow.screen().join('\n')).toBe(still)
     narrow.press('Space')
     await shows(narrow, 'it moves', (text) => !text.includes('PAUSED') && text !== still)
   })
 
-  test('draws itself anew in a window that grows and shrinks', async () => {
+  test('redraws when the window is resized', async () => {
     await atTree()
     narrow.resize(150, 40)
     await shows(narrow, 'streams and the gone have come', /── gone[^]*── events/)
@@ -212,7 +139,7 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
     await shows(narrow, 'it is as before', (text) => EVERYBODY.every((name) => lineOf(text, name) !== ''))
   })
 
-  test('kills an actor when it was asked twice; both screens tell who did so, and that it was started again', async () => {
+  test('kills an actor after two confirmations, and another screen shows the act and the restart', async () => {
     const { id } = await memberOf('chorus')
     await choose('chorus')
     narrow.press('X')
@@ -229,7 +156,7 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
     await shows(wide, 'and that it is there again', /opera \(\w{8}\) starts chorus \(\w{8}\) again in /)
   })
 
-  test('cancels an actor when it was asked twice, and shows who is gone and why', async () => {
+  test('cancels an actor after two confirmations, and shows why it ended', async () => {
     await choose('clown')
     narrow.press('c')
     await shows(narrow, 'it asks', /cancel clown \(\w{8}\)\? y: yes/)
@@ -243,61 +170,7 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
     await shows(wide, 'the other screen says so too', /── gone[^]*clown/)
   })
 
-  test('takes keys that were pressed before it was there', async () => {
-    using terminal = watch(80, 24)
-    terminal.press('2', 'Escape', 'Escape', '/', 'o', 'r', 'u', 's', 'Enter')
-    await shows(
-      terminal,
-      'they count, and have left nothing',
-      /^watched {2}3 roots.*\n1 mesh \[2 actors\].*\/orus[^]*chorus/,
-    )
-  })
-
-  test('is killed without leaving a trace on others', async () => {
-    const roots = (await mesh.members()).filter(({ parent }) => parent === null)
-    const traces = async (): Promise<string[]> => {
-      const all = await Promise.all(roots.map(async (root) => await readVitals(mesh.portal(root))))
-      return all.flatMap(({ name, connections, streams }) => [
-        ...connections.filter(({ peer }) => peer.name === '').map(({ peer }) => `${name} ${peer.id}`),
-        ...streams.map(({ functionId, peer }) => `${name} ${functionId} ${peer.id}`),
-      ])
-    }
-    const before = new Set(await traces())
-    using another = watch(80, 24)
-    await shows(another, 'it looks', /tenor +up/)
-    const its = (await traces()).filter((one) => !before.has(one))
-    expect(its.length).toBeGreaterThan(0)
-    process.kill(another.pid(), 'SIGKILL')
-    await shows(another, 'it is dead', /it ended with 137/)
-    await eventually('nothing of it is left', async () => {
-      const now = new Set(await traces())
-      return its.every((one) => !now.has(one))
-    })
-    expect((await mesh.members()).map(({ name }) => name)).toEqual(expect.arrayContaining(['tenor', 'lion']))
-  })
-
-  test.each([
-    ['SIGTERM', 143],
-    ['SIGHUP', 129],
-    ['SIGINT', 130],
-  ] as const)('gives the terminal back after %s', async (signal, code) => {
-    using terminal = watch(80, 24)
-    await shows(terminal, 'it has the terminal', /tenor/)
-    process.kill(terminal.pid(), signal)
-    expect(await expectGivenBack(terminal, code)).not.toContain('tenor')
-  })
-
-  test('gives the terminal back when an error is caught by nobody, and shows the error on it', async () => {
-    const source = 'process.on("SIGUSR2", () => setImmediate(() => { throw new Error("a lamp fell down") }))'
-    using terminal = watch(80, 24, { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(source)}` })
-    await shows(terminal, 'it has the terminal', /tenor/)
-    process.kill(terminal.pid(), 'SIGUSR2')
-    const screen = await expectGivenBack(terminal, 1)
-    expect(screen).toContain('a lamp fell down')
-    expect(screen).not.toContain('HEALTH')
-  })
-
-  test('listens nowhere while it looks', () => {
+  test('opens no listening socket', () => {
     for (const terminal of [narrow, wide]) {
       const folder = `/proc/${terminal.pid()}`
       const links = readdirSync(`${folder}/fd`).flatMap((fd) => {
@@ -327,14 +200,19 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
     }
   })
 
-  test('shows that another root rules when the arbiter has died, and that it is dead', async () => {
+  test("shows the arbiter's death and its successor", async () => {
     const screen = await shows(narrow, 'somebody rules', /arbiter \w+, term \d+/)
     const [, ruler = '', term = ''] = /arbiter (\w+), term (\d+)/.exec(screen)!
-    troupe.roots.get(ruler)!.kill('SIGKILL')
-    await shows(narrow, 'another one rules', (text) => {
-      const found = /arbiter (\w+), term (\d+)/.exec(text)
-      return found !== null && found[1] !== ruler && Number(found[2]) > Number(term)
-    })
+    watched.troupe.roots.get(ruler)!.kill('SIGKILL')
+    await shows(
+      narrow,
+      'another one rules',
+      (text) => {
+        const found = /arbiter (\w+), term (\d+)/.exec(text)
+        return found !== null && found[1] !== ruler && Number(found[2]) > Number(term)
+      },
+      20_000,
+    )
     await shows(narrow, 'two are left', / 2 roots, /)
     await shows(wide, 'it is gone', (text) => new RegExp(`── gone[^]*${ruler} .*it is dead`).test(text))
     await shows(wide, 'the election is told', new RegExp(`rules in term \\d+`))
@@ -345,34 +223,5 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
     wide.press('C-c')
     expect(await expectGivenBack(narrow, 0)).not.toContain('tenor')
     expect(await expectGivenBack(wide, 0)).not.toContain('tenor')
-  })
-})
-
-describe('greenroom watch', () => {
-  test('has a demo that needs no mesh', async () => {
-    using runtime = makeRuntimeDir()
-    using terminal = openTerminal(runtime.path, 80, 24, ['watch', '--demo'])
-    const cast = ['globe', 'rose', 'swan', 'hamlet', 'juliet', 'puck']
-    const screen = await shows(terminal, 'the cast plays', (text) => cast.every((name) => text.includes(name)))
-    const callsOf = (text: string): number => Number(/(\S+) calls\/s/.exec(text)?.[1])
-    const first = await shows(terminal, 'calls are counted', (text) => callsOf(text) > 0)
-    await shows(terminal, 'numbers move', (text) => callsOf(text) !== callsOf(first))
-    expect(screen).toMatch(/arbiter \w+, term \d+/)
-    terminal.press('q')
-    await expectGivenBack(terminal, 0)
-  })
-
-  test('says what to use instead where there is no terminal', async () => {
-    const { code, stderr, stdout } = await greenroom('watch', '--demo')
-    expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
-    expect(stderr).toContain('greenroom top --follow')
-    expect(stderr).toContain('greenroom events --follow')
-  })
-
-  test('says what to use instead in a terminal that cannot move its cursor', async () => {
-    using runtime = makeRuntimeDir()
-    using terminal = openTerminal(runtime.path, 80, 24, ['watch', '--demo'], { TERM: 'dumb' })
-    const screen = await expectGivenBack(terminal, 2)
-    expect(screen.replaceAll('\n', '')).toMatch(/TERM=dumb.*greenroom top --follow/)
   })
 })

@@ -2,44 +2,40 @@ import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'nod
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { chooseMesh } from '../../../cli/mesh/choose-mesh.ts'
-import { addContext, listContexts, removeContext, useContext } from '../../../cli/commands/context.ts'
 import { contextsFile, saveContexts, MAX_CONTEXTS, readContexts } from '../../../cli/mesh/contexts.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { greenroomWith } from '../support/greenroom.ts'
+import { greenroom } from '../support/greenroom.ts'
 
 const runtime = useRuntimeDir()
-let said: string[] = []
 beforeEach(() => {
-  said = []
   vi.stubEnv('XDG_CONFIG_HOME', join(runtime.path, 'config'))
   vi.stubEnv('GREENROOM_MESH', '')
   vi.stubEnv('GREENROOM_CONTEXT', '')
-  vi.spyOn(process.stdout, 'write').mockImplementation((text) => said.push(String(text)) > 0)
 })
-afterEach(() => {
-  vi.unstubAllEnvs()
-  vi.restoreAllMocks()
-})
+afterEach(() => void vi.unstubAllEnvs())
+
+async function context(...args: string[]): Promise<void> {
+  expect(await greenroom('context', ...args)).toMatchObject({ code: 0, stderr: '' })
+}
 
 describe('contexts', () => {
-  test('the first one is in use, another one when it is asked for, none when it is removed', async () => {
+  test('the first context is current until another is used, and removing the current one leaves none', async () => {
     expect(chooseMesh({})).toBe('default')
-    await addContext('home', 'kitchen', {})
-    await addContext('work', 'studio', {})
+    await context('add', 'home', 'kitchen')
+    await context('add', 'work', 'studio')
     expect(chooseMesh({})).toBe('kitchen')
     expect(chooseMesh({ context: 'work' })).toBe('studio')
-    await useContext('work', {})
+    await context('use', 'work')
     expect(chooseMesh({})).toBe('studio')
-    await removeContext('work', {})
+    await context('remove', 'work')
     expect(chooseMesh({})).toBe('default')
-    said = []
-    await listContexts({ json: true })
-    expect(JSON.parse(said.join(''))).toEqual([{ name: 'home', mesh: 'kitchen', current: false }])
+    const { stdout } = await greenroom('context', 'list', '--json')
+    expect(JSON.parse(stdout)).toEqual([{ name: 'home', mesh: 'kitchen', current: false }])
   })
 
-  test('what is given stands above the shell, and the shell above the context in use', async () => {
-    await addContext('home', 'kitchen', {})
-    await addContext('work', 'studio', {})
+  test('options override environment variables, which override the current context', async () => {
+    await context('add', 'home', 'kitchen')
+    await context('add', 'work', 'studio')
     vi.stubEnv('GREENROOM_CONTEXT', 'work')
     expect(chooseMesh({})).toBe('studio')
     vi.stubEnv('GREENROOM_MESH', 'stage')
@@ -49,8 +45,8 @@ describe('contexts', () => {
     expect(() => chooseMesh({ mesh: 'cellar', context: 'home' })).toThrow('give one of them')
   })
 
-  test('are kept for this user alone', async () => {
-    await addContext('home', 'kitchen', {})
+  test('are stored in a file that only the user can read', async () => {
+    await context('add', 'home', 'kitchen')
     expect(statSync(contextsFile()).mode & 0o777).toBe(0o600)
     expect(statSync(dirname(contextsFile())).mode & 0o777).toBe(0o700)
     expect(JSON.parse(readFileSync(contextsFile(), 'utf8'))).toEqual({
@@ -59,7 +55,7 @@ describe('contexts', () => {
     })
   })
 
-  test('that others may write, or that are none, are refused', () => {
+  test('a malformed, oversized or world-writable file is refused', () => {
     mkdirSync(dirname(contextsFile()), { recursive: true })
     writeFileSync(contextsFile(), 'nonsense', { mode: 0o600 })
     expect(() => readContexts()).toThrow('cannot be read')
@@ -71,12 +67,11 @@ describe('contexts', () => {
     expect(() => readContexts()).toThrow('chmod 600')
   })
 
-  test('that cannot be read are what doctor finds, with or without a mesh that is named', async () => {
+  test('doctor reports an unreadable file, with or without --mesh', async () => {
     mkdirSync(dirname(contextsFile()), { recursive: true })
     writeFileSync(contextsFile(), 'nonsense', { mode: 0o600 })
-    const env = { XDG_CONFIG_HOME: join(runtime.path, 'config') }
     for (const [mesh, ...given] of [[null], ['stage', '--mesh', 'stage']]) {
-      const { stdout, stderr, code } = await greenroomWith(env, 'doctor', '--json', ...(given as string[]))
+      const { stdout, stderr, code } = await greenroom('doctor', '--json', ...(given as string[]))
       expect({ stderr, code }).toEqual({ stderr: '', code: 1 })
       expect(JSON.parse(stdout)).toMatchObject({
         mesh,
@@ -88,11 +83,11 @@ describe('contexts', () => {
     }
   })
 
-  test('are called by plain names, and are not more than 256', async () => {
-    await expect(addContext('../x', 'kitchen', {})).rejects.toThrow('1 to 64 letters')
-    await expect(addContext('x', 'no mesh', {})).rejects.toThrow('neither an invitation')
-    await expect(addContext('x', 'greenroom:nonsense', {})).rejects.toThrow('truncated or altered')
-    await expect(useContext('x', {})).rejects.toThrow("no context is called 'x'")
+  test('need valid names and targets, and are limited to 256', async () => {
+    expect((await greenroom('context', 'add', '../x', 'kitchen')).stderr).toContain('1 to 64 letters')
+    expect((await greenroom('context', 'add', 'x', 'no mesh')).stderr).toContain('neither an invitation')
+    expect((await greenroom('context', 'add', 'x', 'greenroom:nonsense')).stderr).toContain('truncated or altered')
+    expect((await greenroom('context', 'use', 'x')).stderr).toContain("no context is called 'x'")
     const many = Array.from({ length: MAX_CONTEXTS + 1 }, (_, i) => [`c${i}`, 'mesh'] as const)
     expect(() => saveContexts({ current: undefined, meshes: new Map(many) })).toThrow('256 contexts')
   })

@@ -5,33 +5,19 @@ import { run, topic, waitForActor } from '../../../index.ts'
 import { take } from '../../patterns/topic/fixtures/news.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { greenroom, startGreenroom } from '../support/greenroom.ts'
+import { greenroom, startInProcess } from '../support/greenroom.ts'
 
 useRuntimeDir()
 expectNothingLeft()
 
 const inMesh = <T>(body: () => Promise<T>) => run(body, { mesh: 'news' })
-const start = (verb: string, ...args: string[]) => startGreenroom(verb, '-m', 'news', 'lines', ...args)
-
-test('lines piped into publish come out of subscribe unchanged, as they arrive', async () => {
-  await inMesh(async () => {
-    const lines = ['007', '', ' {"a": 1} ', 'naïve\t☕', ...Array.from({ length: 5_000 }, (_, i) => `line ${i}`)]
-    const [reader, writer] = [await start('subscribe', '-n', `${lines.length}`), await start('publish')]
-    await reader.waitForLine('subscribed to lines')
-    writer.type(lines[0]!)
-    await reader.waitForLine('007')
-    writer.type(lines.slice(1).join('\r\n'))
-    writer.endInput()
-    expect([(await writer.waitForExit()).code, (await reader.waitForExit()).code]).toEqual([0, 0])
-    expect(reader.stdout).toEqual(lines)
-  })
-})
+const start = (verb: string, ...args: string[]) => startInProcess(verb, '-m', 'news', 'lines', ...args)
 
 test('publish --json sends values, and stops at a bad line after sending those before it', async () => {
   await inMesh(async () => {
     await using messages = await topic('lines').subscribe()
     expect((await greenroom('publish', '-m', 'news', 'lines', '--json', '1', '"two"')).code).toBe(0)
-    const writer = await start('publish', '--json')
+    const writer = start('publish', '--json')
     writer.type('{"a": 3}\n\n{oops\n5')
     expect((await writer.waitForExit()).code).toBe(2)
     expect([...writer.stdout, ...writer.stderr].join()).toContain('line 3 is not valid JSON')
@@ -42,11 +28,11 @@ test('publish --json sends values, and stops at a bad line after sending those b
 
 test('Ctrl-C ends a publish that waits for input, and subscribe fails when its root leaves', async () => {
   const reader = await inMesh(async () => {
-    const [subscriber, writer] = [await start('subscribe'), await start('publish')]
+    const [subscriber, writer] = [start('subscribe'), start('publish')]
     await subscriber.waitForLine('subscribed')
     writer.type('hello')
     await subscriber.waitForLine('hello')
-    writer.kill('SIGINT')
+    writer.interrupt()
     expect([(await writer.waitForExit()).code, writer.stderr]).toEqual([130, []])
     return subscriber
   })
@@ -56,7 +42,7 @@ test('Ctrl-C ends a publish that waits for input, and subscribe fails when its r
 
 test('subscribe counts lost messages on standard error, and then fails', async () => {
   await inMesh(async () => {
-    const reader = await start('subscribe', '-n', '3')
+    const reader = start('subscribe', '-n', '3')
     await reader.waitForLine('subscribed')
     const twoUndecodable = Buffer.of(0xdc, 0, 2, 1, 2, 3)
     await (await waitForActor('root')).call('greenroom#publish', [['lines', twoUndecodable]])

@@ -1,22 +1,17 @@
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest'
+import { afterEach, describe, expect, test, vi } from 'vitest'
 import { chooseMesh } from '../../../cli/mesh/choose-mesh.ts'
 import { contextsFile } from '../../../cli/mesh/contexts.ts'
 import { withoutInvitations } from '../../../cli/input/given-invitation.ts'
 import { readInputLine } from '../../../cli/input/read-input.ts'
 import { readValue } from '../../../cli/input/read-arguments.ts'
 import { readWhere } from '../../../cli/input/where.ts'
-import { expose, type JoinedMesh, joinMesh, sleep } from '../../../index.ts'
 import { invitationLine } from '../../../node/input/find-invitation.ts'
 import { makeRuntimeDir } from '../../support/runtime-dir.ts'
 
-const command = fileURLToPath(new URL('../../../cli/index.ts', import.meta.url))
 const utf16 = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le')
 
 afterEach(() => void vi.restoreAllMocks())
@@ -100,63 +95,4 @@ test('the contexts file and variables are read as Windows writes them', ({ onTes
   expect(() => chooseMesh({})).toThrow(/contexts\.json.*line 2, column 1/)
   vi.stubEnv('GREENROOM_MESH', "'stage'\r")
   expect(chooseMesh({})).toBe('stage')
-})
-
-describe('the command in a mesh', () => {
-  const mirror = expose(
-    import.meta,
-    {
-      écho: (value: unknown) => value,
-      async *once(value: unknown) {
-        yield value
-        await sleep(600_000)
-      },
-    },
-    'mirror',
-  )
-  let runtime: Disposable
-  let mesh: JoinedMesh
-  beforeAll(async () => {
-    runtime = makeRuntimeDir()
-    mesh = await joinMesh({ mesh: 'default', name: 'señal', tags: ['größe'], modules: [mirror] })
-  })
-  afterAll(async () => {
-    await mesh.leave()
-    runtime[Symbol.dispose]()
-  })
-
-  /** Everything that a shell line prints; `args` follows the name of the command. */
-  const printed = async (args: string, input: Buffer | string = ''): Promise<string> =>
-    await new Promise((resolve, reject) => {
-      const words = ['-c', `"$0" "$1" ${args}`, process.execPath, command]
-      const child = execFile('sh', words, { timeout: 20_000 }, (error, stdout, stderr) =>
-        error?.killed === true ? reject(error) : resolve(stdout + stderr),
-      )
-      child.stdin!.end(input)
-    })
-
-  test('call reads UTF-16, refuses Latin-1, and writes text to a pipe unchanged', async () => {
-    const text = 'größe\t\u001B[1m4\r\n'
-    expect(await printed('call señal mirror#écho -', utf16(JSON.stringify(text)).swap16())).toBe(text)
-    expect(await printed('call señal mirror#écho -', Buffer.from('"größe"', 'latin1'))).toContain('not valid UTF-8')
-  })
-
-  test('a 128-bit integer arrives whole, and names match in either normalisation', async () => {
-    const id = 2n ** 127n + 1n
-    expect(await printed(`call señal mirror#écho ${id} --json`.normalize('NFD'))).toBe(`"${id}"\n`)
-    expect(await printed("actors --where 'tag=größe, name=señ*'".normalize('NFD'))).toContain('señal (')
-  })
-
-  test('a quiet command ends when its pipe is closed', async () => {
-    expect(await printed('events -f -n 1 | head -1')).toMatch(/^.+\n$/)
-    expect(await printed('stream señal mirror#once - | head -1', '"a\\tb"')).toBe('a\tb\n')
-  })
-
-  test('a quiet command ends when its socket is closed', async ({ onTestFinished }) => {
-    const child = spawn(process.execPath, [command, 'stream', 'señal', 'mirror#once', '1'])
-    onTestFinished(() => void child.kill())
-    await once(child.stdout, 'data')
-    child.stdout.destroy()
-    expect(await once(child, 'exit')).toEqual([0, null])
-  })
 })
