@@ -1,7 +1,5 @@
-import { invite, type InviteOptions, type JoinedMesh, joinMesh, observeMesh } from '../../../index.ts'
+import { invite, type InviteOptions, type JoinedMesh, joinMesh } from '../../../index.ts'
 import { type Program, startProgram } from '../../support/program.ts'
-import { eventually } from '../../support/eventually.ts'
-import { running } from './fixtures/shop.ts'
 
 /** Starts fixtures/office.ts with one shop. Disposing stops it in order. */
 export async function startOffice(...gateway: string[]): Promise<Program> {
@@ -21,10 +19,4 @@ export async function startOffice(...gateway: string[]): Promise<Program> {
 export async function joinAsGuest(can: string, options?: InviteOptions): Promise<JoinedMesh & { invitation: string }> {
   const invitation = await invite('market', { can, ...options })
   return { ...(await joinMesh({ join: invitation, name: 'visitor' })), invitation }
-}
-
-export async function untilRunning(calls: number): Promise<void> {
-  await using member = await observeMesh({ mesh: 'market' })
-  const shop = member.portal((await member.members()).find(({ name }) => name === 'shop')!)
-  await eventually(`${calls} running calls`, async () => (await shop.run(running)) === calls)
 }
