@@ -50,7 +50,7 @@ test.each(['', '9464', ':', ':x', ':70000', 'a b:1', 'http://localhost:9464', ':
 )
 
 // Security: Read the metrics endpoint
-test('serves its text at /metrics and nothing else, to those who ask by a name of this machine', async () => {
+test('serves only /metrics, and only for a local Host header', async () => {
   endpoint = await serveText(LOCAL, async () => await Promise.resolve('a 1\n'))
   expect(endpoint.url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/metrics$/)
   expect(await ask('/metrics')).toEqual({ status: 200, text: 'a 1\n' })
@@ -63,7 +63,7 @@ test('serves its text at /metrics and nothing else, to those who ask by a name o
   expect(await ask('/metrics', 'GET', '127.0.0.1.evil.example')).toMatchObject({ status: 403 })
 })
 
-test('several who ask at a time are answered with one reading', async () => {
+test('concurrent scrapes share one reading', async () => {
   let readings = 0
   const go = Promise.withResolvers<void>()
   endpoint = await serveText(LOCAL, async () => {
@@ -82,7 +82,7 @@ test('several who ask at a time are answered with one reading', async () => {
   expect(readings).toBe(1)
 })
 
-test('a reading that fails is told as such, without what is nobody else’s business', async () => {
+test('a failed reading gives an error response without details', async () => {
   const undo = redirectLogs(() => {})
   try {
     endpoint = await serveText(LOCAL, async () => await Promise.reject(new Error('a secret')))
@@ -103,7 +103,7 @@ test('a port in use is refused, with what to do', async () => {
   })
 })
 
-test('it closes at once, whoever is still being answered', async () => {
+test('closes at once while a scrape is pending', async () => {
   endpoint = await serveText(LOCAL, async () => await new Promise(() => {}))
   const asked = failureOf(ask('/metrics'))
   await new Promise((resolve) => setTimeout(resolve, 50))

@@ -67,7 +67,7 @@ describe('the text for Prometheus', () => {
     expect(samples.get(`greenroom_server_call_duration_sum{${alice}}`)).toBeCloseTo(0.025)
   })
 
-  test('says what is counted elsewhere, in base units', () => {
+  test('has the stream, discovery and process figures, in base units', () => {
     const of = (name: string, labels = ''): number | undefined => samples.get(`greenroom_${name}{${alice}${labels}}`)
     expect(of('stream_credit_items')).toBe(30)
     expect(of('stream_queued')).toBe(3)
@@ -80,7 +80,7 @@ describe('the text for Prometheus', () => {
     expect(of('uptime')).toBe(10)
   })
 
-  test('tells no more functions apart than it may, and loses no call of the others', () => {
+  test('limits the number of function labels, and still counts every call', () => {
     const many = Object.fromEntries(Array.from({ length: 400 }, (_, i) => [`film#f${i}`, 1 + (i % 7)]))
     const actors = Array.from({ length: 5 }, (_, i) => readingOf(`actor${i}`, many))
     const lines = prometheusText(actors, 0)
@@ -94,7 +94,7 @@ describe('the text for Prometheus', () => {
   })
 
   // Security: Inject metrics through names
-  test('cannot be added to by what an actor says', () => {
+  test('cannot be given forged lines by an actor', () => {
     const evil = readingOf('evil"} 1\nforged_metric{x="', { 'film#"}\nforged 1': 1 })
     const lying = { ...evil, connections: { length: '1\nforged 2' } as unknown as unknown[] }
     expect(prometheusText([lying], 0)).not.toMatch(/^forged/m)

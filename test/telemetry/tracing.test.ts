@@ -63,7 +63,7 @@ async function only(kind: SpanKind, count: number): Promise<ReadableSpan> {
 }
 
 describe('a trace', () => {
-  test('goes on from actor to actor, and its ends know each other', async () => {
+  test('continues across actors, with each server span below its client span', async () => {
     start()
     const tracer = trace.getTracer('test')
     await tracer.startActiveSpan('the program', async (span) => {
@@ -92,7 +92,7 @@ describe('a trace', () => {
     })
   })
 
-  test('begins anew with each call of a program that is in none', async () => {
+  test('starts anew with each call made outside a trace', async () => {
     start()
     await a.portalTo(b).run(add, 1, 2)
     await a.portalTo(b).run(add, 1, 2)
@@ -123,7 +123,7 @@ describe('a trace', () => {
     ])
   })
 
-  test('that nobody samples is not sampled by those who are called either', async () => {
+  test('that is not sampled stays unsampled in the callee', async () => {
     start(new AlwaysOffSampler())
     const seen: unknown[] = []
     await a.portalTo(b).run(add, 1, 2)
@@ -143,7 +143,7 @@ describe('a trace', () => {
     expect(seen).toEqual([undefined, 0])
   })
 
-  test('keeps the state that others have put into it', async () => {
+  test('keeps its trace state', async () => {
     start()
     const text = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01 vendor=value,other=1'
     const span = tracing!.start('inner', { kind: 'internal', attributes: {}, from: text })
@@ -151,7 +151,7 @@ describe('a trace', () => {
     span.end('succeeded')
   })
 
-  test('does not go on in what outlives the work that opened it', async () => {
+  test('does not leak into resources that outlive the traced work', async () => {
     start()
     const outer = tracing!.start('outer', { kind: 'internal', attributes: {} })
     outer.run(() => {
@@ -162,8 +162,8 @@ describe('a trace', () => {
   })
 })
 
-describe('the span of a stream tells', () => {
-  test('at both ends how many items and bytes have gone over it', async () => {
+describe('the span of a stream records', () => {
+  test('its items and bytes at both ends', async () => {
     start()
     const items = await Array.fromAsync(a.portalTo(b).run(count, 1_000))
     expect(items).toHaveLength(1_000)
@@ -181,7 +181,7 @@ describe('the span of a stream tells', () => {
     expect(client!.attributes['greenroom.stream.bytes.received']).toBeGreaterThan(1_000)
   })
 
-  test('that it was left, which is no error', async () => {
+  test('an early exit, without an error status', async () => {
     start()
     for await (const _ of a.portalTo(b).run(flood)) break
     const spans = await sdk.spans(2)
@@ -191,7 +191,7 @@ describe('the span of a stream tells', () => {
     }
   })
 
-  test('what the producer raised', async () => {
+  test("the producer's error", async () => {
     start()
     await failureOf(Array.fromAsync(a.portalTo(b).run(countThenRaise, 3)))
     for (const { status, attributes } of await sdk.spans(2)) {
@@ -200,7 +200,7 @@ describe('the span of a stream tells', () => {
     }
   })
 
-  test('of streams of streams, and of contexts, both directions', async () => {
+  test('both directions of a duplex stream or context', async () => {
     start()
     await Array.fromAsync(a.portalTo(b).run(countAlong, ['c'], 5))
     expect(drawn(await sdk.spans(4), line)).toEqual([
@@ -246,7 +246,7 @@ describe('an error', () => {
     expect(client!).not.toHaveProperty('exception.stacktrace')
   })
 
-  test('of an actor of another tree has no stack in the spans of those whom it passes', async () => {
+  test("from another tree has no stack in the callers' spans", async () => {
     start()
     await failureOf(a.portalTo(b).run(raiseAlong, ['c'], 'range'))
     const spans = await sdk.spans(4)
@@ -255,7 +255,7 @@ describe('an error', () => {
     expect(spans.map(({ attributes }) => attributes['error.type'])).toEqual(Array(4).fill('RangeError'))
   })
 
-  test('that is larger than a span should be is cut, and one that has no words is told all the same', async () => {
+  test('is truncated when large, and recorded even if it is not an Error', async () => {
     start()
     await failureOf(a.portalTo(b).run(raise, 'huge'))
     await failureOf(a.portalTo(b).run(raise, 'value'))
@@ -276,8 +276,8 @@ describe('an error', () => {
   })
 })
 
-describe('what was cancelled', () => {
-  test('says by whom and why along the whole trace, and is no error', async () => {
+describe('a cancellation', () => {
+  test('records its source and reason in every span, without an error status', async () => {
     start()
     await cancelScope(async (scope) => {
       const reached = eventually('the call has reached c', () => events.includes('end began'))
@@ -311,14 +311,14 @@ describe('what was cancelled', () => {
     expect(client.attributes).toMatchObject({ 'greenroom.outcome': 'cancelled', 'error.type': 'DEADLINE_EXCEEDED' })
   })
 
-  test('and is not heard over there ends here in time all the same', async () => {
+  test("that the callee ignores still ends the caller's span in time", async () => {
     start()
     await failureOf(a.portalTo(b).with({ timeout: 30 }).run(deaf))
     expect((await sdk.spans(1)).map(line)).toEqual(['CLIENT a stage#deaf'])
   })
 })
 
-test('a broadcast is above the calls that it makes', async () => {
+test("a broadcast's span is the parent of its calls' spans", async () => {
   start()
   await using testing = await openTestMesh()
   for (const name of ['alto', 'bass']) await testing.startActor(name, { modules: [stage], groups: ['choir'] })

@@ -37,7 +37,7 @@ describe('a mesh in one process', () => {
     await eventually('nobody finds it', async () => (await mesh.act(() => findActor('donny'))) === undefined)
   })
 
-  test('has actors that find and call each other, and each knows who it is', async () => {
+  test('lets actors find and call each other, each with its own currentActor()', async () => {
     await using mesh = await openTestMesh()
     const donny = await mesh.startActor('donny', { modules: [film] })
     const gretchen = await mesh.startActor('gretchen', { modules: [film], tags: ['lead'] })
@@ -54,7 +54,7 @@ describe('a mesh in one process', () => {
     expect(() => currentActor()).toThrow('no actor is running in this process')
   })
 
-  test('streams, raises errors, tells its arbiter and broadcasts, as a mesh of processes does', async () => {
+  test('supports streams, remote errors, elections and broadcasts', async () => {
     await using mesh = await openTestMesh()
     const donny = await mesh.startActor('donny', { modules: [film] })
     expect(await Array.fromAsync(donny.portal.run(countDown, 3, 1))).toEqual([3, 2, 1])
@@ -67,7 +67,7 @@ describe('a mesh in one process', () => {
     expect(outcomes).toMatchObject([{ status: 'fulfilled', value: 'Hi my name is donny' }])
   })
 
-  test('knows at once of an actor that leaves, and of one that dies', async () => {
+  test('resolves die() and leave() only when the mesh has removed the actor', async () => {
     await using mesh = await openTestMesh()
     const [donny, gretchen] = [await mesh.startActor('donny', { modules: [film] }), await mesh.startActor('gretchen')]
     const resting = failureOf(donny.portal.run(rest, 60_000))
@@ -83,7 +83,7 @@ describe('a mesh in one process', () => {
     await expect(gretchen.act(hi)).rejects.toBeInstanceOf(Cancelled)
   })
 
-  test('hands a claim on when its holder dies', async () => {
+  test('gives a claim to the next waiter when its holder dies', async () => {
     await using mesh = await openTestMesh()
     const donny = await mesh.startActor('donny')
     const gretchen = await mesh.startActor('gretchen')
@@ -94,7 +94,7 @@ describe('a mesh in one process', () => {
     expect(compareFencingTokens(token, held.token)).toBeGreaterThan(0)
   })
 
-  test('is told apart from the actors of nurseries, which live in the process under the same supervision', async () => {
+  test('runs the actors of a nursery in this process, and stops them with it', async () => {
     await using mesh = await openTestMesh()
     const director = await mesh.startActor('director')
     await director.act(async () => {
@@ -126,7 +126,7 @@ describe('a mesh in one process', () => {
     expect(await mesh.act(async () => await findActor('donny'))).toBeUndefined()
   })
 
-  test('keeps the actor in scopes that stand beside their outer one', async () => {
+  test('keeps currentActor() in shields, supervised tasks and exit handlers', async () => {
     await using mesh = await openTestMesh()
     const donny = await mesh.startActor('donny')
     const names: string[] = []
@@ -160,7 +160,7 @@ describe('a mesh in one process', () => {
     }
   })
 
-  test('has MAX_TEST_ACTORS at most', async () => {
+  test('refuses more than MAX_TEST_ACTORS roots', async () => {
     await using mesh = await openTestMesh()
     const names = Array.from({ length: MAX_TEST_ACTORS + 1 }, (_, i) => `actor${i}`)
     const started = await Promise.allSettled(names.map(async (name) => await mesh.startActor(name)))
@@ -170,7 +170,7 @@ describe('a mesh in one process', () => {
     expect(mesh.actors).toHaveLength(MAX_TEST_ACTORS)
   })
 
-  test('says what cannot be used, and that it is closed', async () => {
+  test('rejects invalid arguments, and any use after disposal', async () => {
     const mesh = await openTestMesh()
     await expect(mesh.startActor('')).rejects.toThrow('name')
     await expect(mesh.startActor('donny', { statespace: { odd: () => {} } })).rejects.toThrow('statespace.odd')

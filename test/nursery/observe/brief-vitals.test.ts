@@ -44,7 +44,7 @@ test('brief vitals have counts and some streams, and neither functions, connecti
   })
 })
 
-test('brief counts take so many bytes at most, whatever was called however often and however long it took', () => {
+test('brief counters have a bounded size, for any number of functions and latencies', () => {
   const stats = new Stats()
   for (let f = 0; f < 600; f++) {
     const counter = stats.served(`module#function-${f}`, 'value')

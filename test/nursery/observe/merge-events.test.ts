@@ -15,7 +15,7 @@ function told(...news: DiscoveryHistory[]): string[] {
   )
 }
 
-test('what was in a mesh is told by its oldest root, and by the next one since that came when the oldest was called dead', () => {
+test('past events come from the oldest root, and from the next root after its join if the oldest was declared dead', () => {
   const late = newsOf('late', { up: 10, joined: 20, arbiter: 90, accused: 91 })
   const well = newsOf('well', { joined: 30, down: 50, arbiter: 51 })
   const young = newsOf('young', { joined: 60 })

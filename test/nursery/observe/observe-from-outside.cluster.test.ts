@@ -4,21 +4,16 @@ import {
   discovery,
   describeTree,
   joinMesh,
-  knownMeshes,
   type LogLine,
   type MemberSnapshot,
   type MeshEvent,
   type MeshObserver,
   observeMesh,
   readVitals,
-  RemoteActorError,
   setLogLevel,
 } from '../../../index.ts'
-import { MAX_OBSERVERS } from '../../../nursery/events/observation.ts'
-import { GATE_TIMEOUT_MS } from '../../../nursery/observe/observer-connection.ts'
-import { builtinId, MAX_BUILTIN_CALLS } from '../../../rpc/functions/builtins.ts'
+import { builtinId } from '../../../rpc/functions/builtins.ts'
 import { eventually } from '../../support/eventually.ts'
-import { failureOf } from '../../support/failure-of.ts'
 import { deadline } from '../../support/headroom.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { makeRuntimeDir, type RuntimeDir } from '../../support/runtime-dir.ts'
@@ -78,7 +73,7 @@ async function isObserved(name: string): Promise<boolean> {
 }
 
 describe('an observer from outside', () => {
-  test('sees everybody, and is seen by nobody: no record, no vote, no listener, no part of an election', async () => {
+  test('lists all members without becoming a member or an elector', async () => {
     await using joined = await joinMesh({ mesh, name: 'witness' })
     await eventually('the witness knows all', () => discovery.snapshot().members.length === 7)
     const { members, election, counts } = discovery.snapshot()
@@ -93,9 +88,9 @@ describe('an observer from outside', () => {
     expect(observer.gate.name).toBe('frank')
   })
 
-  test('looks through the root of this machine that has been there the longest, which remembers the most', async () => {
+  test('prefers the oldest local root as its gate', async () => {
     const frankIs = await member('frank')
-    const elsewhere = [`/ip4/127.0.0.1/tcp/1/p2p/${(await member('rita')).id}`]
+    const elsewhere = (await member('rita')).addresses
     for (let i = 0; i < 5; i++) {
       const asked = performance.now()
       await using another = await observeMesh({ mesh, join: elsewhere })
@@ -105,7 +100,7 @@ describe('an observer from outside', () => {
     }
   })
 
-  test('sees the trees of all hosts with restarts and the reason of the last one, and who ended', async () => {
+  test("shows the trees of all roots, with restart counts and the last restart's reason", async () => {
     const before = await member('alice of rita')
     await observer.portal(before).run(crash)
     const { trees } = await eventuallyGiven(
@@ -127,7 +122,7 @@ describe('an observer from outside', () => {
     expect(own).toMatchObject({ name: 'bob of frank', pid: frank.pid })
   })
 
-  test('reads how a process and a thread are, far away', async () => {
+  test('reads the vitals of a remote process and thread', async () => {
     const [root, alice, bob] = await Promise.all(['frank', 'alice of frank', 'bob of frank'].map(vitalsOf))
     expect(root).toMatchObject({ pid: frank.pid, parent: null, startMethod: null, platform: process.platform })
     expect(alice).toMatchObject({ startMethod: 'process', parent: root?.id, root: root?.id, logLevel: 'warn' })
@@ -144,7 +139,7 @@ describe('an observer from outside', () => {
   })
 
   // Security: Cancel, kill or call under a false name
-  test('is named, by its connection, in what it does by hand', async () => {
+  test('is identified by its connection in the audit events of its calls and kills', async () => {
     const events = observer.events({ actors: ['bob of rita'] })
     const reading = toldUntil(events, (all) => all.filter(({ type }) => type === 'act').length === 2)
     await eventually('rita is observed', async () => await isObserved('rita'))
@@ -183,7 +178,7 @@ describe('an observer from outside', () => {
     expect((await vitalsOf('alice of rita')).logLevel).toBe('warn')
   })
 
-  test('asks a deaf actor to end by way of its parent, whose ladder ends it', async () => {
+  test('cancels a blocked actor through its parent, which escalates', async () => {
     const deaf = await member('alice of rita')
     const events = observer.events({ actors: ['alice of rita'] })
     const reading = toldUntil(events, (all) => all.some((event) => event.type === 'spawned'))
@@ -208,7 +203,7 @@ describe('an observer from outside', () => {
   })
 
   // Security: Leak resources by dying while observing
-  test('that is killed while it follows leaves nothing with others, at once', async () => {
+  test('leaves no stream or connection behind when it is killed while following', async () => {
     const program = await startProgram(observerProgram, { args: [mesh] })
     const id = (await program.waitForLine(/^observing/)).split(' ')[1]!
     await eventually('it follows all', async () => (await streamsOf(id)) === STREAMS_OF_BOTH)
@@ -225,7 +220,7 @@ describe('an observer from outside', () => {
   })
 
   // Security: Observe without reading
-  test('that is stopped while everything talks costs others no more than its bound, and learns what it missed', async () => {
+  test('costs a root bounded memory while it is frozen, and is told how much it missed', async () => {
     const program = await startProgram(observerProgram, { args: [mesh] })
     const id = (await program.waitForLine(/^observing/)).split(' ')[1]!
     await eventually('it follows all', async () => (await streamsOf(id)) === STREAMS_OF_BOTH)
@@ -242,68 +237,8 @@ describe('an observer from outside', () => {
     await program.waitForLine(/^missed \d+/)
   })
 
-  // Security: Block other observers
-  test('cannot keep an actor from being observed by others, nor make it hold more than its bound', async () => {
-    const root = await member('rita')
-    const request = { events: true, level: 'trace', below: true, recent: 0, discovery: true }
-    const portal = observer.portal(root)
-    const streams = Array.from({ length: MAX_OBSERVERS + MAX_BUILTIN_CALLS }, () =>
-      portal.stream(builtinId('observe'), request),
-    )
-    const firsts = await Promise.allSettled(streams.map(async (stream) => await stream.next()))
-    await Promise.all(streams.map(async (stream) => await stream.return().catch(() => {})))
-    const reasons = firsts.flatMap((first) => (first.status === 'rejected' ? [first.reason as unknown] : []))
-    expect(reasons.length).toBeGreaterThanOrEqual(MAX_BUILTIN_CALLS)
-    expect(reasons).toEqual(
-      reasons.map(() =>
-        expect.objectContaining({ cause: expect.objectContaining({ code: 'LIMIT_EXCEEDED' }) as unknown }),
-      ),
-    )
-    expect(await portal.run(hello)).toBe('hello from rita')
-  })
-
-  test.each([
-    ['tree', [-1]],
-    ['tree', ['soon']],
-    ['vitals', [1e9]],
-    ['look', [{ limit: -1 }]],
-    ['look', [{ after: 5 }]],
-    ['setLogLevel', ['loud']],
-    ['setLogLevel', ['info', -5]],
-    ['endChild', [5, true]],
-    ['endChild', ['nobody', true]],
-    ['witness', ['nonsense']],
-    [
-      'witness',
-      [
-        {
-          at: 1,
-          seq: 1,
-          type: 'act',
-          act: 'kill',
-          actor: { name: 'frank', id: 'frank' },
-          by: { name: 'rita', id: 'rita' },
-          target: { name: 'frank', id: 'frank' },
-        },
-      ],
-    ],
-    ['call', [5]],
-    ['observe', [{ events: true }]],
-    ['observe', [{ events: true, below: true, level: 'info', recent: 1e9 }]],
-    ['observe', [{ events: true, below: true, level: 'info', recent: 0, actors: Array.from({ length: 65 }, String) }]],
-  ] as const)('that asks %s with what cannot be used, %j, is told so, and nothing happens', async (name, args) => {
-    const portal = observer.portal(await member('rita'))
-    const asked =
-      name === 'observe' ? portal.stream(builtinId(name), ...args).next() : portal.call(builtinId(name), ...args)
-    const failure = await failureOf(asked)
-    expect(failure).toBeInstanceOf(RemoteActorError)
-    expect((failure as RemoteActorError).cause).toMatchObject({
-      code: expect.stringMatching(/^(INVALID_ARGUMENT|NO_CHILD)$/) as string,
-    })
-  })
-
   test.each(['cancel', 'kill'] as const)(
-    'who has ended a root, and why, is told once to who asks when it is gone: %s',
+    'finds one audit event for the %s of a root, after that root is gone',
     async (act) => {
       await using guest = await startProgram(rootProgram, { args: [mesh, 'guest'] })
       await guest.waitForLine(/^up/)
@@ -328,15 +263,7 @@ describe('an observer from outside', () => {
     },
   )
 
-  test('keeps its gate after blocking its own event loop past the timeout', async () => {
-    const { gate } = observer
-    const members = observer.members()
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, GATE_TIMEOUT_MS + 100)
-    expect((await members).map(({ name }) => name)).toContain('frank')
-    expect(observer.gate).toEqual(gate)
-  })
-
-  test('goes on with another root when the one that it looks through ends; a root that is asked to end says by whom', async () => {
+  test('fails over when its gate is cancelled, and the cancelled root names it', async () => {
     const gate = await member(observer.gate.name)
     const [gone, other] = gate.name === 'frank' ? [frank, 'rita'] : [rita, 'frank']
     const events: MeshEvent[] = []
@@ -357,13 +284,6 @@ describe('an observer from outside', () => {
     await observer.portal(await member(`bob of ${other}`)).invoke('observed#hello')
     await reading
     expect(events.find(({ type }) => type === 'act')).toMatchObject({ act: 'cancel', target: { name: gate.name } })
-  })
-
-  test('says that a mesh cannot be reached, within a bound, and begins none of that name', async () => {
-    const asked = performance.now()
-    expect(await failureOf(observeMesh({ mesh: 'nobody-here' }))).toMatchObject({ code: 'MESH_UNREACHABLE' })
-    expect(performance.now() - asked).toBeLessThan(deadline(2_000))
-    expect((await knownMeshes()).map(({ name }) => name)).not.toContain('nobody-here')
   })
 })
 

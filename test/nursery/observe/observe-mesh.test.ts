@@ -89,7 +89,7 @@ describe('an observer in an actor', () => {
     await end()
   })
 
-  test('sees by way of a portal what one actor far away does, and how it is', async () => {
+  test('reads the tree and vitals of a remote actor through a portal', async () => {
     const end = await running(frank, 'usher')
     const portal = observer.portal(await member('usher'))
     const tree = await mesh.act(async () => await describeTree(portal))
@@ -98,7 +98,7 @@ describe('an observer in an actor', () => {
     await end()
   })
 
-  test('refuses what cannot be used, by name', async () => {
+  test('names the option that is invalid', async () => {
     expect(() => observer.events({ recent: 1_001 })).toThrow(InvalidArgument)
     expect(() => observer.logs({ level: 'loud' as never })).toThrow(InvalidArgument)
     expect(() => observer.logs({ actors: Array.from({ length: 65 }, String) })).toThrow(InvalidArgument)
@@ -112,8 +112,8 @@ describe('an observer in an actor', () => {
   })
 })
 
-describe('what happens in a mesh', () => {
-  test('is told with its causes: who came, what failed and is restarted, who was ended by whom and why', async () => {
+describe('mesh events', () => {
+  test('report spawns, restarts and operator actions with their causes', async () => {
     const events = observer.events()
     const all: MeshEvent[] = []
     const reading = toldUntil(events, (now) => {
@@ -150,7 +150,7 @@ describe('what happens in a mesh', () => {
     expect(of('ended').at(-1)).toMatchObject({ child: { name: 'usher' }, kind: 'actor', outcome: 'cancelled' })
   })
 
-  test('of roots that join later, and of those that leave, is told as well', async () => {
+  test('cover roots that join later and roots that leave', async () => {
     const events = observer.events()
     let followed = false
     const reading = toldUntil(events, (all) => {
@@ -178,14 +178,14 @@ describe('what happens in a mesh', () => {
     setOwnLevel('warn')
   })
 
-  test('before somebody looked is remembered, and asked for', async () => {
+  test('from before the subscription are replayed on request', async () => {
     const end = await running(rita, 'remembered')
     const [first] = await toldUntil(observer.events({ recent: 1, actors: ['remembered'] }), () => true)
     expect(first).toMatchObject({ type: 'spawned', child: { name: 'remembered' }, actor: { name: 'rita' } })
     await end()
   })
 
-  test('to the mesh before somebody looked is remembered too: which roots came and went', async () => {
+  test('from the past include the roots that joined and left', async () => {
     const past: MeshEvent[] = []
     for await (const event of observer.events({ recent: 1_000, follow: false })) past.push(event)
     const of = (type: MeshEvent['type']): MeshEvent[] => past.filter((event) => event.type === type)
@@ -198,7 +198,7 @@ describe('what happens in a mesh', () => {
     expect(new Set(ofBruce.flatMap((event) => ('actor' in event ? event.actor?.name : [])))).toEqual(new Set(['bruce']))
   })
 
-  test('before somebody looked is the same for who looks through a root that was not there yet', async () => {
+  test('from the past are the same through a root that joined later', async () => {
     const young = await mesh.startActor('young', { modules: [observed] })
     const past = async (from: MeshObserver): Promise<MeshEvent[]> => {
       const all: MeshEvent[] = []
@@ -211,14 +211,14 @@ describe('what happens in a mesh', () => {
     await young.leave()
   })
 
-  test('before somebody looked is told alone when nothing is to be followed', async () => {
+  test('end after the past ones with follow: false', async () => {
     const past: MeshEvent[] = []
     for await (const event of observer.events({ recent: 1_000, follow: false })) past.push(event)
     expect(past.map(({ type }) => type)).toContain('spawned')
     expect(past.map(({ at }) => at)).toEqual(past.map(({ at }) => at).toSorted((a, b) => a - b))
   })
 
-  test('nobody is heard any more when the last observer has left', async () => {
+  test('stop flowing when the last observer has left', async () => {
     const events = observer.events()
     const first = events.next()
     await eventually('frank is observed', async () => (await streamsOf(frank)).includes('greenroom#observe'))
@@ -227,7 +227,7 @@ describe('what happens in a mesh', () => {
     await eventually('nobody observes frank', async () => !(await streamsOf(frank)).includes('greenroom#observe'))
   })
 
-  test('a call by hand names who has made it', async () => {
+  test("name the caller of an operator's call", async () => {
     const reading = toldUntil(observer.events({ actors: ['rita'] }), (all) => all.some(({ type }) => type === 'act'))
     await eventually('rita is observed', async () => (await streamsOf(rita)).includes('greenroom#observe'))
     await mesh.act(async () => await rita.portal.invoke('observed#hello'))
@@ -240,8 +240,8 @@ describe('what happens in a mesh', () => {
   })
 })
 
-describe('what is logged in a mesh', () => {
-  test('is collected with who wrote it, and in which call, by level and by actor', async () => {
+describe('mesh logs', () => {
+  test('name the actor and call of each line, and are filtered by level and actor', async () => {
     setOwnLevel('info')
     await mesh.act(async () => {
       await frank.portal.run(say, 'info', 'the lights are on')
@@ -267,7 +267,7 @@ describe('what is logged in a mesh', () => {
     ])
   })
 
-  test('is followed as it is written, below every root', async () => {
+  test('are followed live in every tree', async () => {
     const end = await running(frank, 'usher')
     const portal = observer.portal(await member('usher'))
     const reading = toldUntil(observer.logs({ follow: true, recent: 0, actors: ['usher'] }), (all) => all.length === 2)
@@ -280,7 +280,7 @@ describe('what is logged in a mesh', () => {
     await end()
   })
 
-  test('a level that was changed for all is in force everywhere, and who did not answer is named', async () => {
+  test('change their level in every root with setLogLevel', async () => {
     const outcomes = await observer.setLogLevel('debug', { forMs: 60_000 })
     expect(outcomes.map(({ actor }) => actor.name).toSorted()).toEqual(['frank', 'rita', 'test'])
     expect(outcomes.filter(({ why }) => why !== undefined)).toEqual([])
@@ -288,8 +288,8 @@ describe('what is logged in a mesh', () => {
   })
 })
 
-describe('an end by hand', () => {
-  test('of an actor in a nursery that restarts nobody is no failure of that', async () => {
+describe("an operator's cancel or kill", () => {
+  test('does not fail an unsupervised nursery when it is a cancel', async () => {
     const done = mesh.act(
       async () =>
         await rita.act(async () => {
@@ -304,7 +304,7 @@ describe('an end by hand', () => {
     expect(await within('the end of the block', done)).toBe('the block has ended')
   })
 
-  test('by force is the failure of a nursery that restarts nobody, which says who and why', async () => {
+  test('fails an unsupervised nursery when it is a kill, naming the operator and the reason', async () => {
     const failing = failureOf(
       rita.act(
         async () =>
@@ -321,7 +321,7 @@ describe('an end by hand', () => {
     })
   })
 
-  test('by force of a root in a service that owns the process is refused, with where that is', async () => {
+  test("is refused when it would kill a service's process, and names that process", async () => {
     const failure = await failureOf(observer.kill(await member('rita')))
     expect(failure).toMatchObject({ code: 'NOT_KILLED', cause: { code: 'NOT_KILLED' } })
     expect(String(failure)).toContain(`process ${process.pid}`)

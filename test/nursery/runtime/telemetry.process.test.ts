@@ -37,7 +37,7 @@ async function scrape(): Promise<string> {
   return await (await fetch(currentActor().metricsUrl!)).text()
 }
 
-test('a root serves its metrics and those of the actors below it, as long as it is up', async () => {
+test('a root serves the metrics of its tree until it leaves', async () => {
   let url = ''
   {
     await using mesh = await joinMesh({ name: 'port', metrics: ':0' })
@@ -66,12 +66,12 @@ test('a root serves its metrics and those of the actors below it, as long as it 
   expect(await failureOf(fetch(url))).toBeInstanceOf(TypeError)
 })
 
-test('an address that is none is refused before anything starts', async () => {
+test('a malformed or unusable metrics address fails the start', async () => {
   expect(await failureOf(joinMesh({ metrics: 'everywhere' }))).toBeInstanceOf(InvalidArgument)
   expect(await failureOf(joinMesh({ metrics: '192.0.2.1:0' }))).toBeInstanceOf(GreenroomError)
 })
 
-test('what is preloaded has an SDK in every actor: spawns, joins and elections are spans, and metrics are read', async () => {
+test('a preloaded SDK records spawn, join and election spans and metrics in every actor', async () => {
   await using mesh = await joinMesh({ name: 'port', mesh: 'traced', preload: [sdk] })
   await failAfter(deadline(5_000), getArbiter)
   await openNursery(async (nursery) => {
@@ -123,7 +123,7 @@ test('what is preloaded has an SDK in every actor: spawns, joins and elections a
   })
 })
 
-test('a restart is one more spawn, and one that fails says why', async () => {
+test('each restart has a spawn span, and a failed spawn records its error type', async () => {
   await using _mesh = await joinMesh({ name: 'port', preload: [sdk] })
   await openNursery(
     async (nursery) => {
@@ -153,7 +153,7 @@ test('a restart is one more spawn, and one that fails says why', async () => {
   expect(last?.attributes).toMatchObject({ 'greenroom.outcome': 'failed', 'error.type': 'BOOT_FAILED' })
 })
 
-test('what cannot be preloaded is told at once: of no URL, too many, and one that throws', async () => {
+test('preload rejects a relative URL, too many modules, and a module that throws', async () => {
   expect(await failureOf(joinMesh({ preload: ['./otel.ts'] }))).toMatchObject({
     code: 'INVALID_ARGUMENT',
     message: expect.stringContaining("preload[0] must be an absolute URL, such as import.meta.resolve('./otel.ts')"),

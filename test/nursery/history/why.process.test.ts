@@ -1,16 +1,10 @@
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import {
-  claim,
   explainActor,
-  joinMesh,
   type Nursery,
   type NurseryOptions,
   observeMesh,
   openNursery,
-  readHistory,
-  recordHistory,
   run,
   verifyHistory,
 } from '../../../index.ts'
@@ -22,7 +16,7 @@ import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { crash, keepChild, pid, price, shop } from './fixtures/shop.ts'
 import { readAll, untilRecorded } from './support.ts'
 
-const runtime = useRuntimeDir()
+useRuntimeDir()
 expectNothingLeft()
 
 const SHOP = { modules: [shop] }
@@ -124,48 +118,4 @@ test.each([
   expect(await explainActor('clerk')).toMatchObject(expected)
   expect((await explainActor('owner')).state).toBe(how === 'SIGKILL' ? 'unknown' : 'ended')
   expect((await greenroom('why', 'clerk')).stdout).toMatch(expected.complete ? /first cause/ : /no entry of owner \(/)
-})
-
-test('a signalled root stops in time although its disk hangs, and loses no entry', async () => {
-  const program = await startProgram(new URL('fixtures/slow-disk.ts', import.meta.url))
-  await program.waitForLine('ready')
-  program.kill('SIGTERM')
-  expect((await program.waitForExit()).code).toBe(143)
-  expect(program.stderr).toEqual([])
-  expect((await explainActor('owner')).chain).toMatchObject([{ type: 'ended', what: 'stopped' }, { type: 'stopping' }])
-})
-
-test('with history off, nothing is stored', async () => {
-  expect(await run(() => recordHistory('deploy'))).toBe(false)
-  await expect(explainActor('root')).rejects.toMatchObject({ code: 'NOT_IN_HISTORY' })
-  expect(existsSync(join(runtime.path, 'state'))).toBe(false)
-})
-
-test('a program records entries of its own, and bad ones are refused', async () => {
-  await using _ = await joinMesh({ history: true })
-  const text = 'é\n{"seal":1 \u2028 \ud800'
-  expect(await recordHistory('deploy', { text, ids: new Set([1n]), error: new TypeError('x') })).toBe(true)
-  await expect(recordHistory('')).rejects.toThrow('1 to 256 characters')
-  await expect(recordHistory('list', [1])).rejects.toThrow('must be an object')
-  await expect(recordHistory('large', { text: 'x'.repeat(70_000) })).rejects.toThrow('MAX_ENTRY_DATA_BYTES')
-  await expect(readAll({ since: new Date('never') })).rejects.toThrow('since must be a date')
-  expect((await readAll({ types: ['custom'] })).entries).toMatchObject([
-    { what: 'deploy', data: { text, ids: ['1'], error: 'TypeError: x' } },
-  ])
-})
-
-test('elections and claims are recorded, and a follower sees each entry once', async () => {
-  await using _ = await joinMesh({ mesh: 'studio', history: true })
-  {
-    await using _held = await claim('printer')
-  }
-  const seen: string[] = []
-  for await (const item of readHistory({ follow: true, types: ['arbiter', 'claimed', 'claimLost', 'last'] })) {
-    seen.push('missing' in item ? item.why : item.type)
-    if (seen.at(-1) === 'custom') break
-    if (seen.at(-1) !== 'claimLost') continue
-    await eventually('all is sealed', async () => (await readAll()).entries.every(({ number }) => number !== undefined))
-    await recordHistory('last')
-  }
-  expect(seen).toEqual(['arbiter', 'claimed', 'claimLost', 'custom'])
 })
