@@ -10,7 +10,6 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
 import { makeRuntimeDir, useRuntimeDir } from '../../support/runtime-dir.ts'
-import { price } from './fixtures/shop.ts'
 import { startOffice } from './support.ts'
 
 const directory = useRuntimeDir()
