@@ -15,6 +15,7 @@ import {
 } from '../../index.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import { setLogLevel } from '../../node/actor/log.ts'
+import { AVOID_MS, MemberLoad } from '../../patterns/service/balancer.ts'
 import { fakeClock, MAX_FIRINGS } from '../../testing/fake-clock.ts'
 import { cutOff, openTestMesh } from '../../testing/index.ts'
 import { advanceUntil } from '../support/advance-until.ts'
@@ -200,6 +201,15 @@ describe('a fake clock with mesh: true', () => {
     partition[Symbol.dispose]()
     await advanceUntil(clock, 'the king is back', isKnown)
     await advanceUntil(clock, 'the king is fenced out', () => crown.signal.reason instanceof FencedOut)
+  })
+
+  test('ends the time for which a service avoids a member', async () => {
+    using clock = fakeClock({ mesh: true })
+    const member = new MemberLoad('peer')
+    member.avoid(false)
+    expect(member.isAvoided).toBe(true)
+    await clock.advance(AVOID_MS)
+    expect(member.isAvoided).toBe(false)
   })
 
   test('lets mesh time flow between advances', async () => {

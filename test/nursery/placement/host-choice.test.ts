@@ -30,18 +30,18 @@ function registryOf(...roots: [id: string, name: string, tags?: string[]][]): Re
 
 const ids = (records: readonly ActorRecord[]): string[] => records.map(({ peerId }) => peerId)
 
-describe('of several hosts', () => {
+describe('host choice', () => {
   const registry = registryOf(['c', 'gamma', ['gpu']], ['a', 'alpha'], ['b', 'beta', ['gpu', 'eu']])
   const load = { a: 2, b: 1, c: 1 } as Record<string, number>
   const rank = (on: Parameters<typeof hostSelection>[0], avoid?: string): string[] =>
     ids(rankHosts(registry, hostSelection(on), (id) => load[id] ?? 0, avoid))
 
-  test('the one with the fewest actors comes first, then the lowest peer id, and one that was lost comes last', () => {
+  test('ranks by fewest actors, then by lowest peer id, and puts a lost host last', () => {
     expect(rank({ where: {} })).toEqual(['b', 'c', 'a'])
     expect(rank({ where: {} }, 'b')).toEqual(['c', 'a', 'b'])
   })
 
-  test('those are meant that a name, a peer id, conditions or any of a list say', () => {
+  test('selects by name, peer id, condition or a list of those', () => {
     expect(rank('alpha')).toEqual(['a'])
     expect(rank({ id: 'c' })).toEqual(['c'])
     expect(rank({ where: { tags: ['gpu'] } })).toEqual(['b', 'c'])
@@ -51,7 +51,7 @@ describe('of several hosts', () => {
     expect(rank('nobody')).toEqual([])
   })
 
-  test('none is told in words, with who is there', () => {
+  test('lists the available hosts when none matches', () => {
     expect(noHost(registry, hostSelection('nobody'))).toMatch(
       /no host named 'nobody' among .*gamma \(c\) \[gpu\], alpha/,
     )
@@ -60,7 +60,7 @@ describe('of several hosts', () => {
     )
   })
 
-  test('what selects none is refused', () => {
+  test('rejects an empty, oversized or malformed selection', () => {
     for (const on of [[], Array(MAX_HOST_CHOICES + 1).fill('a'), 7, null, {}, ['']])
       expect(() => hostSelection(on as never)).toThrow(InvalidArgument)
   })
