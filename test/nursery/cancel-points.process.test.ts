@@ -27,7 +27,7 @@ beforeEach(async () => {
 })
 afterEach(async () => await mesh.leave())
 
-describe('every wait is a cancel point, and hands on the very reason of its scope', () => {
+describe('every wait is a cancel point that throws the reason of its scope', () => {
   const waits: [string, (portal: Portal<unknown>) => Promise<unknown>][] = [
     ['sleep', async () => await sleep(600_000)],
     ['waitForActor', async () => await waitForActor('gretchen')],
@@ -65,7 +65,7 @@ describe('every wait is a cancel point, and hands on the very reason of its scop
     })
   })
 
-  test.each(waits)('and a loop that swallows it lets others run: %s', async (_, wait) => {
+  test.each(waits)('a loop that swallows the cancel still yields to the event loop: %s', async (_, wait) => {
     await openNursery(async (nursery) => {
       const portal = await nursery.startActor('actor', { modules: [actors] })
       await cancelScope(async (scope) => {
@@ -80,7 +80,7 @@ describe('every wait is a cancel point, and hands on the very reason of its scop
   })
 })
 
-test('a cancel that `await using` hears twice is absorbed where it was made: by a scope, a stream, a nursery', async () => {
+test('a cancel that `await using` throws twice is absorbed by its scope, stream or nursery', async () => {
   await openNursery(async (nursery) => {
     const portal = await nursery.startActor('actor', { modules: [actors] })
     const holds = async (): Promise<boolean> => (await portal.run(countHeld)) === 1
@@ -103,7 +103,7 @@ test('a cancel that `await using` hears twice is absorbed where it was made: by 
 })
 
 test.each(['one-cancels-all', 'one-for-one'] as const)(
-  'an actor that is started in a cancelled scope does not stay: %s',
+  'an actor started in a cancelled scope is cancelled: %s',
   async (strategy) => {
     await openNursery(
       async (nursery) => {
@@ -150,7 +150,7 @@ describe('the result of', () => {
     }, options)
   })
 
-  test.each(children)('%s that has ended is there for clean-up in a cancelled scope', async (_, options, start) => {
+  test.each(children)('%s that has ended can be read in a cancelled scope', async (_, options, start) => {
     await openNursery(async (nursery) => {
       const child = await start(nursery, whoAmI)
       const value = await child.result()
@@ -164,7 +164,7 @@ describe('the result of', () => {
     }, options)
   })
 
-  test.each(children)('%s that fails is one error, each time and after the end', async (_, options, start) => {
+  test.each(children)('%s that fails is always the same error object', async (_, options, start) => {
     let child: LocalTask<unknown> | undefined
     let heard: unknown
     const error = await failureOf(
@@ -183,22 +183,25 @@ describe('the result of', () => {
   })
 })
 
-test.each(['sold out', 404, undefined])('tasks that throw equal values are as many failures: %s', async (value) => {
-  const sellOut = async (): Promise<never> => {
-    await Promise.resolve()
-    throw value
-  }
-  const of = async (body: (nursery: Nursery) => unknown): Promise<unknown> =>
-    await openNursery(body).then(
-      () => 'it has not failed',
-      (error: unknown) => error,
-    )
-  const both = await of((nursery) => [nursery.start(sellOut), nursery.start(sellOut)])
-  expect(both).toBeInstanceOf(AggregateError)
-  expect((both as AggregateError).errors).toEqual([value, value])
-  // who waits for one passes on the same failure
-  expect(await of(async (nursery) => await nursery.start(sellOut).result())).toBe(value)
-})
+test.each(['sold out', 404, undefined])(
+  'tasks that throw equal values count as separate failures: %s',
+  async (value) => {
+    const sellOut = async (): Promise<never> => {
+      await Promise.resolve()
+      throw value
+    }
+    const of = async (body: (nursery: Nursery) => unknown): Promise<unknown> =>
+      await openNursery(body).then(
+        () => 'it has not failed',
+        (error: unknown) => error,
+      )
+    const both = await of((nursery) => [nursery.start(sellOut), nursery.start(sellOut)])
+    expect(both).toBeInstanceOf(AggregateError)
+    expect((both as AggregateError).errors).toEqual([value, value])
+    // who waits for one passes on the same failure
+    expect(await of(async (nursery) => await nursery.start(sellOut).result())).toBe(value)
+  },
+)
 
 test('local tasks and actors in one nursery end together, whichever fails first', async () => {
   for (const failing of ['task', 'actor'] as const) {

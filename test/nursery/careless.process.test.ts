@@ -34,7 +34,7 @@ beforeEach(async () => {
 })
 afterEach(async () => await mesh.leave())
 
-describe('what nobody catches', () => {
+describe('an uncaught error', () => {
   test.each([
     ['null', 'null'],
     ['undefined', 'undefined'],
@@ -63,7 +63,7 @@ describe('what nobody catches', () => {
     expect((error as ActorDied).cause).toBeInstanceOf(TypeError)
   })
 
-  test('in an actor whose exit takes for ever is ended by force', async () => {
+  test('in an actor that hangs on exit gets the actor killed', async () => {
     const error = await failureOf(
       openNursery(
         async (nursery) => {
@@ -76,7 +76,7 @@ describe('what nobody catches', () => {
     expect((error as ActorDied).cause).toBeInstanceOf(TypeError)
   })
 
-  test('is no failure when it is the echo of a cancelled call', async () => {
+  test('is ignored when it is the cancellation of a call', async () => {
     await openNursery(async (nursery) => {
       const portal = await nursery.startActor('careless', { modules: [careless] })
       const { cancelled } = await moveOnAfter(100, async () => await portal.run(dangle))
@@ -87,7 +87,7 @@ describe('what nobody catches', () => {
     })
   })
 
-  test('in a local task fails the nursery, also when it has no words', async () => {
+  test('in a local task fails the nursery, even if it cannot be printed', async () => {
     const thrown: unknown = Object.create(null)
     const failure = await failureOf(
       openNursery(async (nursery) => {
@@ -114,7 +114,7 @@ test('leaving the stream of a one-shot early ends the one-shot, and is no failur
   expect(seen).toBe(3)
 })
 
-test('the channel to the parent is private: what a library says to a process manager is not heard', async () => {
+test('the IPC channel to the parent is hidden from libraries that talk to a process manager', async () => {
   await openNursery(async (nursery) => {
     const portal = await nursery.startActor('careless', { modules: [careless] })
     expect(await portal.run(reportReady)).toBe(false)
@@ -127,7 +127,7 @@ test('the channel to the parent is private: what a library says to a process man
   })
 })
 
-test('an actor that somebody else asked to end is ended by force when it does not', async () => {
+test('an actor that ignores cancelActor() is killed', async () => {
   await within(
     'the block',
     openNursery(
@@ -155,7 +155,7 @@ test('a statespace that cannot be sent is named, and no process is left', async 
   })
 })
 
-test('a child that is cancelled while it boots is gone when that is told', async () => {
+test('a child cancelled during boot has exited when its start rejects', async () => {
   const processes = watchProcesses()
   await openNursery(async (nursery) => {
     const starting = nursery.startActor('careless')

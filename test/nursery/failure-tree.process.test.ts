@@ -14,7 +14,7 @@ const tree = (...errors: unknown[]): string =>
   )
 
 describe('the text of several failures', () => {
-  test('is a tree with the names of the actors and the ways that the errors came', () => {
+  test('is a tree with the actor and path of each error', () => {
     const below = new AggregateError(
       [],
       failureTree('middle', [
@@ -40,7 +40,7 @@ describe('the text of several failures', () => {
     )
   })
 
-  test('shows both errors of a resource whose end failed after its block', () => {
+  test('shows both errors of a SuppressedError', () => {
     expect(tree(new SuppressedError(new TypeError('closing'), new RangeError('block'), 'both'), 1)).toBe(
       [
         '2 failures in a nursery of root:',
@@ -52,7 +52,7 @@ describe('the text of several failures', () => {
     )
   })
 
-  test('is bounded in lines and in causes, and shows what has no words', () => {
+  test('limits lines and causes, and copes with unprintable values', () => {
     const many = tree(...Array.from({ length: 5_000 }, (_, i) => new Error(`number ${i}`)))
     expect(many.split('\n').length).toBe(MAX_TREE_LINES)
     expect(many).toContain(`└─ … and ${5_000 - MAX_TREE_LINES + 2} more of 5000`)

@@ -50,7 +50,7 @@ test('children cannot be started after the block has ended', async () => {
   expect(() => nursery.start(() => {})).toThrow(InvalidArgument)
 })
 
-test('a block or a task that is no function is refused by name', async () => {
+test('a body or task that is not a function is refused by name', async () => {
   await expect(openNursery({ strategy: 'one-for-one' } as never)).rejects.toThrow(
     "openNursery takes a function as its body, got { strategy: 'one-for-one' }",
   )
@@ -59,7 +59,7 @@ test('a block or a task that is no function is refused by name', async () => {
   })
 })
 
-test('a module that is given without its list is refused as such', async () => {
+test('a module outside an array is refused', async () => {
   await openNursery(async (nursery) => {
     await expect(nursery.startActor('one', { modules: actors as never })).rejects.toThrow(
       'modules must be an array of expose(import.meta, …) results, got {',
@@ -67,7 +67,7 @@ test('a module that is given without its list is refused as such', async () => {
   })
 })
 
-test('options that are none and a reason that is no text are refused by name', async () => {
+test('null options and a non-string reason are refused by name', async () => {
   await openNursery(async (nursery) => {
     await expect(nursery.startActor('one', null as never)).rejects.toThrow(
       'the options of startActor must be an object, got null',

@@ -76,7 +76,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       })
     })
 
-    test('lets a one-shot stay for a sibling that is about to call it', async () => {
+    test('keeps a finished one-shot up for a sibling that is about to call it', async () => {
       const greetings = await openNursery(async (nursery) => {
         const donny = await nursery.runInActor('donny', callByName, 'gretchen')
         const gretchen = await nursery.runInActor('gretchen', callByName, 'donny')
@@ -85,7 +85,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       expect(greetings).toEqual(['donny', 'gretchen'])
     })
 
-    test('waits for a daemon until somebody cancels it', async () => {
+    test('keeps a daemon running until it is cancelled', async () => {
       await openNursery(async (nursery) => {
         const frank = await nursery.startActor('frank', { modules: [actors] })
         expect((await frank.run(whoAmI)).name).toBe('frank')
@@ -94,7 +94,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       })
     })
 
-    test('knows that an actor has ended: a later call says so, and that it will not come back', async () => {
+    test('rejects a call to an ended actor as not sent', async () => {
       await openNursery(async (nursery) => {
         const ended = await nursery.startActor('ended', { modules: [actors] })
         await ended.cancelActor()
@@ -110,7 +110,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       })
     })
 
-    test('ends normally when its own body has cancelled a one-shot, whose result says so', async () => {
+    test('ends normally when its body cancels a one-shot, whose result rejects', async () => {
       const portal = await openNursery(async (nursery) => {
         const sleeper = await nursery.runInActor('sleeper', sleepLong)
         await sleeper.cancelActor()
@@ -143,7 +143,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       expect(seen).toEqual(['task', 'value 1'])
     })
 
-    test('drains the stream of a one-shot that nobody asked for', async () => {
+    test('drains the unread stream of a one-shot', async () => {
       await openNursery(async (nursery) => {
         await nursery.runInActor('streamer', countTo, 5_000)
       })
@@ -227,7 +227,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       expect(error).toBe(failure)
     })
 
-    test('two failures come as an AggregateError of both, echoes of the cancel left out', async () => {
+    test('two failures form an AggregateError without the cancellations', async () => {
       const error = await failureOf(
         openNursery(async (nursery) => {
           nursery.start(async () => await sleep(600_000))
@@ -253,7 +253,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       expect((error as RemoteActorError).cause).toMatchObject({ seats: 3, message: 'no seats left' })
     })
 
-    test('an error through two levels keeps its origin and its way', async () => {
+    test('an error through two levels keeps its origin and path', async () => {
       const error = await failureOf(
         openNursery(async (nursery) => await (await nursery.runInActor('middle', relayFailure, 'deep')).result()),
       )
@@ -264,7 +264,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       expect(cause).toBeInstanceOf(RangeError)
     })
 
-    test('the failure of one leaf of a tree arrives with its way, and ends all the others', async () => {
+    test('a failing leaf cancels the whole tree, and its error has its path', async () => {
       const error = await failureOf(
         openNursery(async (nursery) => void (await nursery.runInActor('tree', growTree, 2, 2, 'failing'))),
         20_000,
@@ -276,7 +276,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       })
     })
 
-    test('a daemon whose process ends by itself is a failure that says how', async () => {
+    test('a daemon that exits fails the nursery with its exit code', async () => {
       const error = await failureOf(
         openNursery(async (nursery) => {
           const portal = await nursery.startActor('fragile', { modules: [actors] })
@@ -289,7 +289,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
 
     // A thread has no process of its own to kill.
     test.each(startMethod === 'thread' ? [] : ['SIGKILL'])(
-      'an actor that is killed rejects the call in flight with an error that says so, once',
+      'a killed actor fails its pending call and the nursery with the same ActorDied',
       async () => {
         let heard: unknown
         const error = await failureOf(
@@ -308,7 +308,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       },
     )
 
-    test('an error that nobody catches in an actor reaches the nursery', async () => {
+    test('an uncaught error in an actor fails the nursery', async () => {
       const error = await failureOf(
         openNursery(async (nursery) => {
           const portal = await nursery.startActor('careless', { modules: [actors] })
@@ -375,7 +375,7 @@ describe.each(['process', 'warm', 'thread'] as const)('actors started by %s', (s
       }
     })
 
-    test('a deaf child is ended by force and delays nobody', async () => {
+    test('a blocked child is killed without delaying its siblings', async () => {
       const grace = deadline(2_000)
       await openNursery(
         async (nursery) => {

@@ -94,7 +94,7 @@ describe.each(['process', 'warm', 'thread'] as const)(
       )
     }
 
-    test.each(sources)('of the %s alone comes bare', async (first) => {
+    test.each(sources)('a failure of the %s alone is thrown unwrapped', async (first) => {
       const error = await play(first, [])
       expect(error).not.toBeInstanceOf(AggregateError)
       expect(wordsOf(error)).toBe(first)
@@ -102,11 +102,11 @@ describe.each(['process', 'warm', 'thread'] as const)(
 
     test.each(
       sources.flatMap((first) => sources.filter((other) => other !== first).map((other) => [first, other] as const)),
-    )('of the %s, then of the %s in answer to the cancel: both arrive, the first one first', async (first, second) => {
+    )('a failure of the %s and one of the %s during cancellation are thrown in order', async (first, second) => {
       expect(errorsOf(await play(first, [second]))).toEqual([first, second])
     })
 
-    test.each(sources)('of the %s, then of all the others: all four arrive', async (first) => {
+    test.each(sources)('a failure of the %s and three during cancellation are all thrown', async (first) => {
       const [earliest, ...others] = errorsOf(await play(first, sources))
       expect(earliest).toBe(first)
       expect(others.toSorted()).toEqual(sources.filter((source) => source !== first).toSorted())
@@ -155,12 +155,12 @@ describe('25 actors', () => {
     expect(errors).toEqual(names.toSorted())
   })
 
-  test('of which one fails and the others fail in answer to the cancel: all 25 errors arrive', async () => {
+  test('of which one fails and the rest fail during cancellation: all 25 errors arrive', async () => {
     const { errors } = await together((portal, i) => portal.run(failInAnswer, names[i]!, 300 + i * 1_000))
     expect(errors).toEqual(names.toSorted())
   })
 
-  test('that would fail one after the other: the first one cancels those that have not', async () => {
+  test('that would fail in turn: the first failure cancels the rest', async () => {
     const apart = deadline(5_000)
     const { errors, took, report } = await together((portal, i) => portal.run(failLater, 300 + i * apart, names[i]!))
     expect(errors).toEqual(['actor 0'])
@@ -172,7 +172,7 @@ describe('25 actors', () => {
 })
 
 describe('failures at odd moments', () => {
-  test('a boot that fails beside a failure: both arrive when the block passes on what it got', async () => {
+  test('a boot failure that the body rethrows is aggregated with a failure of a task', async () => {
     const missing = { url: new URL('./fixtures/not-there.ts', import.meta.url).href, namespace: 'nothing' }
     const error = await failureOf(
       openNursery(async (nursery) => {
@@ -204,7 +204,7 @@ describe('failures at odd moments', () => {
     expect(errorsOf(error)).toEqual(['meanwhile'])
   })
 
-  test('a failure in the root ends a grandchild that is stuck in a synchronous block, within the ladder', async () => {
+  test('a failure in the root kills a blocked grandchild within two grace periods', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'greenroom-stuck-'))
     const file = join(folder, 'stuck')
     let failedAt = 0
@@ -235,7 +235,7 @@ describe('failures at odd moments', () => {
     expect(errorsOf(error)).toEqual(['the clean-up'])
   })
 
-  test('what calls a sibling that has been cancelled meanwhile, even behind a shield, hears an echo only', async () => {
+  test('a call to a cancelled sibling adds no failure, even behind a shield', async () => {
     const error = await failureOf(
       openNursery(async (nursery) => {
         const daemon = await nursery.startActor('daemon', { modules })
@@ -266,7 +266,7 @@ describe('failures at odd moments', () => {
 })
 
 describe('the report', () => {
-  test('tells of each child what became of it, while the nursery runs and after it has failed', async () => {
+  test('lists the outcome of each child, while the nursery runs and after it has failed', async () => {
     let open: Nursery | undefined
     const before = Date.now()
     const error = await failureOf(

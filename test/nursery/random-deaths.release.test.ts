@@ -61,54 +61,51 @@ function killIfThere(pid: number): void {
   }
 }
 
-test.each(games)(
-  'whoever is killed in a random tree, at whatever moment, nothing of it is left in the end: seed %i, %s processes',
-  async (seed, size) => {
-    const random = seeded(seed)
-    const processes = watchProcesses()
-    await using _mesh = await joinMesh({ mesh: 'random', name: 'observer' })
-    const sockets = new Set<string>()
-    const changes = watchActors()
-    const watching = (async () => {
-      for await (const { actor } of changes)
-        for (const address of actor.addresses) if (actor.name !== 'observer') sockets.add(address)
-    })().catch(() => {})
-    const shape = randomShape(random, 'tree', 3, size === '40' ? () => 3 : () => 1 + Math.floor(random() * 2))
-    // the root itself runs the first level
-    const names = namesIn(shape).slice(1)
-    const root = await startProgram(new URL('./fixtures/random-tree.ts', import.meta.url), {
-      args: ['random', JSON.stringify(shape)],
-    })
-    // every second one while the tree still grows
-    const enough = seed % 2 === 0 ? 1 : names.length
-    await eventually(
-      `${enough} of ${names.join()} are up`,
-      () => names.filter((name) => findActors(name).length > 0).length >= enough,
-      40_000,
-    )
-    const end = performance.now() + KILLING_MS * random()
-    while (performance.now() < end) {
-      const alive = processes.list().filter(({ pid }) => pid !== root.pid)
-      const victim = alive[Math.floor(random() * alive.length)]
-      if (victim === undefined) break
-      killIfThere(victim.pid)
-      await delay(random() * 400)
-    }
-    root.kill('SIGKILL')
-    await root.waitForExit()
-    await processes.expectNoneLeft(GONE_MS)
-    const all = ['tree root', ...names]
-    await eventually('the registry knows none of them', () => all.every((name) => findActors(name).length === 0))
-    const folder = join(runtimeDir.path, `greenroom-${process.getuid?.()}`, 'random', 'roots')
-    await eventually('only the observer is in the rendezvous', () => readdirSync(folder).length === 1)
-    const paths = [...sockets].filter((address) => address.startsWith('/unix/'))
-    const left = openSockets()
-    for (const path of paths)
-      expect(left).not.toContain(decodeURIComponent(path.slice('/unix/'.length)).replaceAll('\0', ''))
-    await changes.return(undefined as never)
-    await watching
-  },
-)
+test.each(games)('random kills in a random tree leave no process behind: seed %i, %s processes', async (seed, size) => {
+  const random = seeded(seed)
+  const processes = watchProcesses()
+  await using _mesh = await joinMesh({ mesh: 'random', name: 'observer' })
+  const sockets = new Set<string>()
+  const changes = watchActors()
+  const watching = (async () => {
+    for await (const { actor } of changes)
+      for (const address of actor.addresses) if (actor.name !== 'observer') sockets.add(address)
+  })().catch(() => {})
+  const shape = randomShape(random, 'tree', 3, size === '40' ? () => 3 : () => 1 + Math.floor(random() * 2))
+  // the root itself runs the first level
+  const names = namesIn(shape).slice(1)
+  const root = await startProgram(new URL('./fixtures/random-tree.ts', import.meta.url), {
+    args: ['random', JSON.stringify(shape)],
+  })
+  // every second one while the tree still grows
+  const enough = seed % 2 === 0 ? 1 : names.length
+  await eventually(
+    `${enough} of ${names.join()} are up`,
+    () => names.filter((name) => findActors(name).length > 0).length >= enough,
+    40_000,
+  )
+  const end = performance.now() + KILLING_MS * random()
+  while (performance.now() < end) {
+    const alive = processes.list().filter(({ pid }) => pid !== root.pid)
+    const victim = alive[Math.floor(random() * alive.length)]
+    if (victim === undefined) break
+    killIfThere(victim.pid)
+    await delay(random() * 400)
+  }
+  root.kill('SIGKILL')
+  await root.waitForExit()
+  await processes.expectNoneLeft(GONE_MS)
+  const all = ['tree root', ...names]
+  await eventually('the registry knows none of them', () => all.every((name) => findActors(name).length === 0))
+  const folder = join(runtimeDir.path, `greenroom-${process.getuid?.()}`, 'random', 'roots')
+  await eventually('only the observer is in the rendezvous', () => readdirSync(folder).length === 1)
+  const paths = [...sockets].filter((address) => address.startsWith('/unix/'))
+  const left = openSockets()
+  for (const path of paths)
+    expect(left).not.toContain(decodeURIComponent(path.slice('/unix/'.length)).replaceAll('\0', ''))
+  await changes.return(undefined as never)
+  await watching
+})
 
 test.each([
   ['breadth 2, depth 3', 2, 3, 14],

@@ -90,7 +90,7 @@ function leavesOf(error: unknown): unknown[] {
   return error instanceof AggregateError ? error.errors.flatMap(leavesOf) : [error]
 }
 
-test('in any tree of nurseries each failure arrives, once and alone, and nobody is on stage any more: 400 seeds', async () => {
+test('a random tree of nurseries throws each failure exactly once and leaves no task running: 400 seeds', async () => {
   await using _mesh = await joinMesh({ name: 'theatre' })
   let failures = 0
   const seeds = Array.from({ length: 400 }, (_, i) => i + 1)

@@ -22,7 +22,7 @@ const released = (): string[] => readFileSync(join(folder, 'log'), 'utf8').trim(
 const ends: End[] = ['value', 'error', 'uncaught', 'unhandled', 'cancel', 'nursery']
 
 test.each((['process', 'warm', 'thread'] as const).flatMap((method) => ends.map((end) => [method, end] as const)))(
-  'a one-shot started by %s releases what it holds, in reverse order, also when it ends by %s',
+  'a one-shot started by %s runs its onExit handlers in reverse order when it ends by %s',
   async (startMethod, end) => {
     await using _mesh = await joinMesh({ name: 'root', logLevel: 'error', startMethod })
     if (startMethod === 'warm') await warmedUp()
@@ -36,7 +36,7 @@ test.each((['process', 'warm', 'thread'] as const).flatMap((method) => ends.map(
   },
 )
 
-test('a one-shot that ends by itself releases what it holds, also where those that are cancelled have no grace', async () => {
+test('a one-shot that returns runs its onExit handlers, even with graceMs 0', async () => {
   await using _mesh = await joinMesh({ startMethod: 'thread' })
   await openNursery(
     async (nursery) => void (await nursery.runInActor('holder', holdAndEnd, join(folder, 'log'), 'value')),
@@ -47,7 +47,7 @@ test('a one-shot that ends by itself releases what it holds, also where those th
   expect(released()).toHaveLength(4)
 })
 
-test('a daemon calls others while it releases', async () => {
+test('an onExit handler can call other actors', async () => {
   await using _mesh = await joinMesh({ name: 'root', modules: [holding] })
   await openNursery(async (nursery) => {
     const portal = await nursery.startActor('holder', { modules: [holding] })
@@ -57,7 +57,7 @@ test('a daemon calls others while it releases', async () => {
   expect(released()).toContain('root was told')
 })
 
-test('a release that never ends does not keep an actor from ending', async () => {
+test('a hanging onExit handler does not keep an actor from ending', async () => {
   await using _mesh = await joinMesh({ name: 'root', logLevel: 'silent' })
   const started = performance.now()
   await openNursery(
@@ -71,7 +71,7 @@ test('a release that never ends does not keep an actor from ending', async () =>
   expect(performance.now() - started).toBeLessThan(deadline(4_000))
 })
 
-test('a root releases what it holds when run() ends, after its tasks and its children', async () => {
+test('a root runs its onExit handlers after its tasks and its main function', async () => {
   const log: string[] = []
   await run(async () => {
     currentActor().onExit(() => log.push('released'))
@@ -86,7 +86,7 @@ test('a root releases what it holds when run() ends, after its tasks and its chi
   expect(log).toEqual(['task', 'main', 'released'])
 })
 
-test('clean-up of a cancelled actor starts others, behind a shield and in onExit, and finds them behind a shield', async () => {
+test('a cancelled actor can start actors in onExit, and start and find them behind a shield', async () => {
   let helped = 0
   const callAnother = async (): Promise<void> =>
     await openNursery(async (nursery) => {

@@ -31,7 +31,7 @@ async function remoteError(call: Promise<unknown>): Promise<RemoteActorError> {
   return error as RemoteActorError
 }
 
-test('errors of every kind come through three processes as themselves, with origin, path and stack', async () => {
+test('errors of every kind keep their class, origin, path and stack across three processes', async () => {
   await using mesh = await joinMesh({ name: 'root' })
   expect(mesh.actor.name).toBe('root')
   await openNursery(async (nursery) => {
@@ -97,7 +97,7 @@ describe('with another tree of the mesh', () => {
   })
 })
 
-describe('a child that is crashed by an error that nobody catches', () => {
+describe('a child with an uncaught error', () => {
   const stackAfterCrash = async (options: MeshOptions): Promise<string | undefined> => {
     await using mesh = await joinMesh(options)
     expect(mesh.actor.name).toBe('root')
@@ -110,11 +110,11 @@ describe('a child that is crashed by an error that nobody catches', () => {
     return ((error as ActorDied).cause as Error).stack
   }
 
-  test('tells its parent where', async () => {
+  test('sends the stack to its parent', async () => {
     expect(await stackAfterCrash({})).toContain('fixtures/actors.ts')
   })
 
-  test("does not with stacks: 'none', which children inherit", async () => {
+  test("sends no stack under an inherited stacks: 'none'", async () => {
     const stack = await stackAfterCrash({ stacks: 'none' })
     expect(stack).toMatch(/^TypeError: nobody catches this\n {4}at actor careless/)
     expect(stack).not.toContain('fixtures/actors.ts')

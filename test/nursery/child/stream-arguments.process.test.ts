@@ -24,7 +24,7 @@ async function* numbers(left: () => void): AsyncGenerator<number> {
   }
 }
 
-test('arguments stream to the main task of another process, and what it streams comes back', async () => {
+test('a one-shot takes a stream argument and streams its result', async () => {
   const shouted: string[] = []
   await openNursery(async (nursery) => {
     const portal = await nursery.runInActor('upper', upper, words('hi', 'ho'))
@@ -34,7 +34,7 @@ test('arguments stream to the main task of another process, and what it streams 
   expect(shouted).toEqual(['HI', 'HO'])
 })
 
-test('what a main task streams is over for everybody when a reader in a shorter scope was cancelled, and so is its actor', async () => {
+test('cancelling the reader of a one-shot ends the stream and the actor', async () => {
   const open = openNursery(async (nursery) => {
     const portal = await nursery.runInActor('endless', remainingAlong, [])
     let read = 0
@@ -47,7 +47,7 @@ test('what a main task streams is over for everybody when a reader in a shorter 
   await within('the nursery', open)
 })
 
-test('arguments stream to a daemon, and leaving them ends their source here', async () => {
+test('a daemon that stops reading a stream argument closes its source', async () => {
   let left = 0
   await openNursery(async (nursery) => {
     const portal = await nursery.startActor('listener', { modules: [listeners] })
@@ -66,7 +66,7 @@ test('arguments stream to a daemon, and leaving them ends their source here', as
   expect(left).toBe(1)
 })
 
-test('arguments of a main task whose process does not become an actor are left', async () => {
+test('the stream arguments of a one-shot are closed when its boot fails', async () => {
   let left = 0
   const source: AsyncIterable<number> = {
     [Symbol.asyncIterator]: () => ({

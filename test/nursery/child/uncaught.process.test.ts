@@ -40,7 +40,7 @@ const written = (): string[] => {
   }
 }
 
-describe.each(['process', 'warm', 'thread'] as const)('an error that nobody catches, in a %s', (startMethod) => {
+describe.each(['process', 'warm', 'thread'] as const)('an uncaught error in an actor started by %s', (startMethod) => {
   test('cancels the actor first: the finally blocks of its calls run, then what it registered with onExit', async () => {
     await using _mesh = await joinMesh({ name: 'root', startMethod })
     const error = await failureOf(
@@ -60,7 +60,7 @@ describe.each(['process', 'warm', 'thread'] as const)('an error that nobody catc
 })
 
 test.each(['call', 'block'] as const)(
-  'a %s that nobody awaits and that fails ends its actor, which says who raised it',
+  'an unawaited %s that fails ends its actor, with the origin of the error',
   async (what) => {
     await using _mesh = await joinMesh({ name: 'root', modules })
     const error = await failureOf(
@@ -78,7 +78,7 @@ test.each(['call', 'block'] as const)(
   },
 )
 
-test('an actor below ends in order as well when the one above crashes', async () => {
+test('the child of a crashed actor stops gracefully', async () => {
   await using _mesh = await joinMesh({ name: 'root' })
   const error = await failureOf(
     openNursery(async (nursery) => {
@@ -93,7 +93,7 @@ test('an actor below ends in order as well when the one above crashes', async ()
   expect(written()).toEqual(['below is up', 'finally of below'])
 })
 
-test('its callers hear of the death, and what its tasks answer to the cancel is told', async () => {
+test('calls to a crashed actor get ActorDied, or the outcome of their cancelled task', async () => {
   await using _mesh = await joinMesh({ name: 'root', logLevel: 'error' })
   await openNursery(
     async (nursery) => {
@@ -116,7 +116,7 @@ test('its callers hear of the death, and what its tasks answer to the cancel is 
   )
 })
 
-test('its siblings are cancelled at once, not after its clean-up', async () => {
+test('the siblings of a crashed actor are cancelled before its clean-up ends', async () => {
   await using _mesh = await joinMesh({ name: 'root' })
   await failureOf(
     openNursery(
@@ -152,7 +152,7 @@ test('the main task of a one-shot that crashes counts once', async () => {
   expect(error).toBeInstanceOf(ActorDied)
 })
 
-test('a second error that nobody catches does not hide the first one', async () => {
+test('a second uncaught error does not hide the first', async () => {
   await using _mesh = await joinMesh({ name: 'root', logLevel: 'silent' })
   const error = await failureOf(
     openNursery(async (nursery) => {
@@ -186,26 +186,23 @@ describe('in a root of run()', () => {
   test.each([
     ['error', 'nobody catches this'],
     ['rejection', 'nobody awaits this'],
-  ])(
-    'an %s that nobody waits for ends the process as Node does, and its actors by their lifelines',
-    async (what, words) => {
-      const root = await startProgram(program, { args: [what, file] })
-      expect(await root.waitForExit(20_000)).toEqual({ code: 1, signal: null })
-      expect(root.stderr.join('\n')).toContain(`RangeError: ${words}`)
-      expect(root.stdout).toEqual(['up'])
-      await eventually('the orphan has cleaned up', () => written().length === 2)
-      expect(written()).toEqual(['finally of actor', 'onExit of actor'])
-    },
-  )
+  ])('an unhandled %s ends the process as in plain Node, and the orphans clean up', async (what, words) => {
+    const root = await startProgram(program, { args: [what, file] })
+    expect(await root.waitForExit(20_000)).toEqual({ code: 1, signal: null })
+    expect(root.stderr.join('\n')).toContain(`RangeError: ${words}`)
+    expect(root.stdout).toEqual(['up'])
+    await eventually('the orphan has cleaned up', () => written().length === 2)
+    expect(written()).toEqual(['finally of actor', 'onExit of actor'])
+  })
 
-  test('the echoes of a cancel that nobody awaits are no failure', async () => {
+  test('unhandled cancellations are ignored', async () => {
     const root = await startProgram(program, { args: ['echo', file] })
     expect(await root.waitForExit(20_000)).toEqual({ code: 0, signal: null })
     expect(root.stdout).toEqual(['up', 'run has ended'])
     expect(root.stderr).toEqual([])
   })
 
-  test('a program that listens for rejections itself has the word', async () => {
+  test('a program with its own unhandledRejection listener keeps running', async () => {
     const root = await startProgram(program, { args: ['listens', file] })
     expect(await root.waitForExit(20_000)).toEqual({ code: 0, signal: null })
     expect(root.stdout).toEqual(['up', 'heard RangeError: nobody awaits this', 'run has ended'])

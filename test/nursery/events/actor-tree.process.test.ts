@@ -53,7 +53,7 @@ async function deafen(actor: Portal): Promise<void> {
 }
 
 describe.each(['process', 'warm', 'thread'] as const)('the tree of actors of the kind %s', (startMethod) => {
-  test('tells of actors, nurseries, tasks, calls and waits at every level, and since when', async () => {
+  test('lists actors, nurseries, tasks, calls and waits at every level, with start times', async () => {
     const before = Date.now()
     await using _mesh = await joinMesh({ name: 'opera', startMethod })
     await openNursery(async (nursery) => {
@@ -104,7 +104,7 @@ describe.each(['process', 'warm', 'thread'] as const)('the tree of actors of the
     })
   })
 
-  test('shows a deaf actor as silent, in time, and what its siblings tell', async () => {
+  test('marks a blocked actor as silent after the timeout, and still describes its siblings', async () => {
     await using _mesh = await joinMesh({ name: 'opera', startMethod })
     await openNursery(
       async (nursery) => {
@@ -128,7 +128,7 @@ describe.each(['process', 'warm', 'thread'] as const)('the tree of actors of the
   })
 })
 
-test('an actor that never answers is not asked without end', async () => {
+test('pending requests to a blocked actor are limited', async () => {
   await using _mesh = await joinMesh({ name: 'opera' })
   await openNursery(
     async (nursery) => {
@@ -146,7 +146,7 @@ test('an actor that never answers is not asked without end', async () => {
   )
 })
 
-test('an actor below tells in time of its own child that does not', async () => {
+test('a child reports its own blocked child before the timeout', async () => {
   await using _mesh = await joinMesh({ name: 'opera' })
   await openNursery(
     async (nursery) => {
@@ -163,7 +163,7 @@ test('an actor below tells in time of its own child that does not', async () => 
   )
 })
 
-test('an actor that is restarted says so, and who waits for it too', async () => {
+test('shows a restarting actor and the call that waits for it', async () => {
   await using _mesh = await joinMesh({ name: 'opera', logLevel: 'error' })
   await openNursery(
     async (nursery) => {
@@ -186,7 +186,7 @@ test('an actor that is restarted says so, and who waits for it too', async () =>
   )
 })
 
-test('what is too much is counted: waits, texts and children are told up to their bounds', async () => {
+test('limits waits, texts and children, and counts what it leaves out', async () => {
   await using _mesh = await joinMesh({ name: 'opera' })
   await openNursery(async (nursery) => {
     for (let i = 0; i < 60; i++) nursery.start(async () => await sleep(600_000))
@@ -214,14 +214,14 @@ test('what is too much is counted: waits, texts and children are told up to thei
   })
 })
 
-test('what is told is given back when it is over: no wait stays in the books', async () => {
+test('a finished wait leaves the tree', async () => {
   await using _mesh = await joinMesh({ name: 'opera' })
   await sleep(1)
   await expect(waitForActor('opera')).resolves.toBeDefined()
   expect((await describeTree()).waits).toEqual([])
 })
 
-test('what cannot be described or shown is refused by name', async () => {
+test('describeTree and showTree refuse invalid arguments', async () => {
   await expect(describeTree()).rejects.toMatchObject({ code: 'NO_ACTOR' })
   expect(await failureOf(describeTree({ timeoutMs: 0 }))).toBeInstanceOf(InvalidArgument)
   expect(await failureOf(describeTree({ timeoutMs: Number.NaN }))).toBeInstanceOf(InvalidArgument)

@@ -89,7 +89,7 @@ describe('with an invitation', () => {
     await end(root)
   })
 
-  test('a program that owns its process joins by it for as long as it runs', async () => {
+  test('run() joins the mesh', async () => {
     const root = await startInviter()
     const line = await inviteTo(root.addresses)
     await onMachine('guest', async () => {
@@ -100,7 +100,7 @@ describe('with an invitation', () => {
   })
 
   // Security: Read an invitation from a child's environment
-  test('what is kept of it is for this user alone, and no child gets to see it', async () => {
+  test('the stored membership is private to the user, and no child sees the invitation', async () => {
     const root = await startInviter()
     const line = await inviteTo(root.addresses)
     await onMachine('guest', async () => {
@@ -122,7 +122,7 @@ describe('with an invitation', () => {
     await end(root)
   })
 
-  test('that is used up or has expired, or whose mesh does not answer, nobody joins, and hears why', async () => {
+  test('joining fails with the reason when it is used up, has expired or its mesh is unreachable', async () => {
     const root = await startInviter()
     const line = await inviteTo(root.addresses, { uses: 1 })
     await onMachine('guest', async () => await (await joinMesh({ join: line })).leave())
@@ -147,7 +147,7 @@ describe('with an invitation', () => {
     })
   })
 
-  test('members find each other again after a restart of all machines, also when whoever has invited them is gone', async () => {
+  test('members find each other again after a restart of all machines, even without the inviter', async () => {
     const root = await startInviter()
     const line = await inviteTo(root.addresses)
     const port = await freePort()
@@ -187,7 +187,7 @@ describe('with an invitation', () => {
     await end(root)
   })
 
-  test('a machine on which a mesh of that name began joins when it has left that one, and has used nothing before', async () => {
+  test('a machine must leave its own mesh of the same name first, and refusals do not use it up', async () => {
     const root = await startInviter()
     const line = await inviteTo(root.addresses, { uses: 1 })
     await onMachine('guest', async () => {
@@ -208,7 +208,7 @@ describe('with an invitation', () => {
     await end(root)
   })
 
-  test('a machine leaves whatever it has of a mesh, also when that does not fit together', async () => {
+  test('leaveMesh removes inconsistent mesh files', async () => {
     await onMachine('torn', async () => {
       const mesh = await joinMesh({ mesh: 'studio' })
       await mesh.leave()
@@ -220,7 +220,7 @@ describe('with an invitation', () => {
   })
 })
 
-test('nobody is invited to a mesh that is not there, and none begins by that', async () => {
+test('invite refuses an unknown mesh and does not create it', async () => {
   await onMachine('inviter', async () => {
     await expect(invite('typo')).rejects.toMatchObject({ code: 'NO_OPEN_ROOT' })
     await expect(invite('no name at all')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })

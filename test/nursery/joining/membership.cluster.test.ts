@@ -76,7 +76,7 @@ async function sees(member: Member, name: string): Promise<boolean> {
 
 describe('rotateSecret', () => {
   // Security: Return after missing a rotation
-  test('changes the secret of a live mesh: calls go on, actors of all ages dial by the new one, who was away comes back', async () => {
+  test('keeps calls running, reaches old and new actors, and lets a frozen member catch up', async () => {
     const { paths, secret } = machines(3)
     const [here = '', there = '', elsewhere = ''] = paths
     await operate(here, async () => {
@@ -126,7 +126,7 @@ describe('rotateSecret', () => {
     })
   })
 
-  test('finds a machine that was off meanwhile, which is told of nobody when it starts again', async () => {
+  test('reaches a machine that was off and restarts without seeds', async () => {
     const { paths } = machines(2)
     const [here = '', there = ''] = paths
     await operate(here, async () => {
@@ -153,7 +153,7 @@ describe('rotateSecret', () => {
     })
   })
 
-  test('reaches actors of every kind, on every host, processes that wait, and who observes', async () => {
+  test('reaches actors of every start method, placed actors, warm pools and observers', async () => {
     const { paths, secret } = machines(3)
     const [here = '', there = '', elsewhere = ''] = paths
     await operate(here, async () => {
@@ -256,7 +256,7 @@ describe('banMember', () => {
   }, 180_000)
 
   // Security: Return under a new identity
-  test('with a change of the secret, who is banned does not get the new one', async () => {
+  test('keeps the next secret from the banned member', async () => {
     const { paths, secret } = machines(2)
     const [here = '', elsewhere = ''] = paths
     await operate(here, async () => {
@@ -290,7 +290,7 @@ describe('banMember', () => {
 })
 
 // Security: Stay after joining during the overlap
-test('who comes with the former secret during the overlap is there for that time, hears that it needs an invitation, and is not told the next one until it has one', async () => {
+test('a member that joins with the old secret during the overlap is dropped after it, and needs a new invitation', async () => {
   const { paths, secret } = machines(2)
   const [here = '', elsewhere = ''] = paths
   await operate(here, async () => {
@@ -330,7 +330,7 @@ test('who comes with the former secret during the overlap is there for that time
   })
 }, 240_000)
 
-test('a machine that was away for more changes of the secret than are remembered joins again by a new invitation', async () => {
+test('a machine that missed more rotations than are remembered rejoins with a new invitation', async () => {
   const { paths } = machines(1)
   const [here = ''] = paths
   const elsewhere = join(runtime.path, 'joined')
@@ -352,7 +352,7 @@ test('a machine that was away for more changes of the secret than are remembered
   })
 })
 
-test('roots are met at a name, whoever they are, and again when others answer there', async () => {
+test('a seed without a peer id works by DNS name or address, also after another root takes its port', async () => {
   const { paths } = machines(3)
   const [here = '', there = '', elsewhere = ''] = paths
   await operate(here, async () => {

@@ -139,7 +139,7 @@ describe('programs of one mesh name', () => {
 })
 
 describe('looking up', () => {
-  test('a name that nobody has is undefined, and waiting for it ends with its deadline', async () => {
+  test('an unknown name gives undefined, and waiting for it times out', async () => {
     await using _mesh = await joinMesh()
     expect(await findActor('nobody')).toBeUndefined()
     expect(findActors('nobody')).toEqual([])
@@ -148,7 +148,7 @@ describe('looking up', () => {
     await expect(waiting).rejects.toThrow("not done within 100 ms, while waiting for an actor named 'nobody'")
   })
 
-  test('what is no name is refused', async () => {
+  test('an invalid name is refused', async () => {
     await using _mesh = await joinMesh()
     for (const name of [undefined, '', 7, {}] as string[]) {
       await expect(findActor(name)).rejects.toBeInstanceOf(InvalidArgument)
@@ -182,7 +182,7 @@ describe('looking up', () => {
     await eventually('the entry of the killed root is removed', () => rootFiles().length === 1)
   })
 
-  test('and calling wait for an actor that is frozen until it is called dead, and reach it again when it is back', async () => {
+  test('waits for a frozen actor until it is declared dead, and finds it again when it resumes', async () => {
     const [frozen, next] = [await startRoot('twin'), await startRoot('twin')]
     await using mesh = await joinMesh({ mesh: 'test', name: 'watcher' })
     await eventually('both are known', () => findActors('twin').length === 2)
@@ -245,7 +245,7 @@ describe('looking up', () => {
     expect(findActors('twin')).toEqual([])
   })
 
-  test('a watcher sees who is up, then who comes and goes', async () => {
+  test('watchActors yields the running actors, then starts and stops', async () => {
     await using mesh = await joinMesh({ name: 'watcher' })
     const seen: string[] = []
     await moveOnAfter(deadline(10_000), async () => {
@@ -264,7 +264,7 @@ describe('looking up', () => {
     expect(mesh.actor.name).toBe('watcher')
   })
 
-  test('the arbiter is known everywhere, on itself and in its children', async () => {
+  test('a lone root is the arbiter of term 1', async () => {
     await using mesh = await joinMesh({ modules: [actors] })
     const { portal, term } = await getArbiter()
     expect(portal.id).toBe(mesh.actor.id)

@@ -82,7 +82,7 @@ test('a module that does not expose what it should is named', async () => {
   expect(error.message).toContain("'broken'")
 })
 
-test('a child that exits before it is ready is told apart by its exit code', async () => {
+test('a child that exits during boot is reported with its exit code', async () => {
   const error = await bootFailure(fixture('exits-on-import.ts'))
   expect(error.message).toContain('exited with code 3')
 })
@@ -93,7 +93,7 @@ test('a child that never gets ready is ended after the boot timeout', async () =
 })
 
 test.each(['one-cancels-all', 'one-for-one'] as const)(
-  'a start that is given up says what it waited for, and leaves no process and no failure: %s',
+  'a start that times out names the actor, and leaves no process and no failure: %s',
   async (strategy) => {
     await openNursery(
       async (nursery) => {
@@ -121,7 +121,7 @@ test.each(['one-cancels-all', 'one-for-one'] as const)(
 test.each([
   ['there is no such program', 'ENOENT', () => (process.execPath = '/nowhere/node')],
   ['the environment is too large', 'E2BIG', () => (process.env['GREENROOM_TEST_BALLAST'] = 'x'.repeat(2 ** 21))],
-])('a process that the system does not start is told with the reason: %s', async (_, code, spoil) => {
+])('a failed spawn is reported with the system error: %s', async (_, code, spoil) => {
   const { execPath } = process
   try {
     await openNursery(async (nursery) => {

@@ -13,7 +13,7 @@ const SCRIPT = `(() => {
   return { ${Array.from({ length: 50 }, (_, i) => `f${i}`).join(', ')} }
 })`
 
-describe('the cache of the script that children boot from', () => {
+describe('the compile cache of the boot script', () => {
   let folder: string
   let cache: string
   let home: string
@@ -81,7 +81,7 @@ describe('the cache of the script that children boot from', () => {
     expect(third.at(-1)).toBe(3)
   })
 
-  test('holds what a process runs at its end, however late that comes, beside what others had before', async () => {
+  test('gains the code that a process runs at its exit, and keeps earlier code', async () => {
     const env = { ...process.env, XDG_CACHE_HOME: home, NODE_COMPILE_CACHE: undefined }
     const staying = spawn(process.execPath, [join(folder, 'boot.mjs'), 'f0', 'hash', 'stay', ALL], { env })
     const ended = once(staying, 'exit')
@@ -109,7 +109,7 @@ describe('the cache of the script that children boot from', () => {
     expect(filesIn(cache)).toHaveLength(2)
   })
 
-  test('is begun by a process that fails, when there is none, and the three that add to it are others', async () => {
+  test('is created by a failing process, which does not count among the three that extend it', async () => {
     await expect(boot('f0', 'hash', 'fail')).rejects.toThrow('Command failed')
     const begun = kept()
     expect(begun.at(-1)).toBe(0)
@@ -120,7 +120,7 @@ describe('the cache of the script that children boot from', () => {
     expect(kept().at(-1)).toBe(1)
   })
 
-  test("is this user's own where the package cannot be written, and not needed where nothing can", async () => {
+  test('is kept per user when the package is read-only, and skipped when nothing is writable', async () => {
     writeFileSync(cache, 'a file where the folder should be')
     expect(await boot('f0')).toBe('3')
     expect(readFileSync(cache, 'utf8')).toBe('a file where the folder should be')
@@ -141,7 +141,7 @@ describe('the cache of the script that children boot from', () => {
     expect(kept().length).toBeGreaterThanOrEqual(second.length)
   })
 
-  test('of a program is another one than that of its threads, which are children', async () => {
+  test('is separate for a program and its thread actors', async () => {
     copyFileSync(join(folder, 'boot.mjs'), join(folder, 'play.mjs'))
     const env = { ...process.env, XDG_CACHE_HOME: home, NODE_COMPILE_CACHE: undefined }
     const play = async (): Promise<unknown> =>

@@ -120,7 +120,7 @@ describe('the bundle of a copy of the sources', () => {
     expect(names.filter(([exported, name]) => exported !== name)).toEqual([])
   })
 
-  test('makes a child of no other process that loads the library from it, as the command does', async () => {
+  test('installs no child handlers in a process that merely imports it', async () => {
     const index = pathToFileURL(join(dirname(await entry()), 'index.mjs')).href
     const script = `
       await import(${JSON.stringify(index)})
@@ -166,7 +166,7 @@ describe('the bundle of a copy of the sources', () => {
     expect(readdirSync(cache).toSorted()).toEqual([before, after, ...old.slice(2)].toSorted())
   })
 
-  test('that cannot be made is done without', async () => {
+  test('is skipped when it cannot be built', async () => {
     writeFileSync(join(copy, 'scripts', 'boot-bundle.ts'), 'throw new Error("no bundler here")\n')
     expect(await entry()).toBe(join(copy, 'nursery', 'child', 'child.ts'))
   })

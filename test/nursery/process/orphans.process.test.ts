@@ -64,7 +64,7 @@ test('SIGINT that comes twice for one key press, as under npm, ends a root in or
   expect(root.stdout).toContain('the root has cleaned up')
 })
 
-test('a main that reacts to no cancel does not keep a root from ending on SIGINT', async () => {
+test('a main that ignores its cancel does not keep a root from ending on SIGINT', async () => {
   const root = await startProgram(program, { args: ['stuck'] })
   await root.waitForLine('up')
   root.kill('SIGINT')
@@ -88,7 +88,7 @@ test('SIGKILL of a root takes every descendant with it, a busy grandchild includ
   await processes.expectNoneLeft(2_000)
 })
 
-test('SIGKILL of a root takes the processes with it that wait for their names', async () => {
+test('SIGKILL of a root ends its warm pool', async () => {
   const processes = watchProcesses()
   const root = await startProgram(program, { args: ['warm'] })
   await root.waitForLine('up', 20_000)
@@ -109,7 +109,7 @@ test('SIGKILL of an actor in the middle is a failure above it and the end of eve
   await processes.expectNoneLeft(2_000)
 })
 
-test('a process that is stopped is ended by force when its nursery is cancelled, and delays nobody', async () => {
+test('a child under SIGSTOP is killed on cancel without delaying its siblings', async () => {
   await using _mesh = await joinMesh({ name: 'root', logLevel: 'error' })
   await openNursery(
     async (nursery) => {
@@ -129,7 +129,7 @@ test('a process that is stopped is ended by force when its nursery is cancelled,
   )
 })
 
-test('an orphan that is stopped ends as soon as it goes on, and keeps no other one from ending', async () => {
+test('an orphan under SIGSTOP exits on SIGCONT, and does not delay other orphans', async () => {
   const processes = watchProcesses()
   const root = await startProgram(program)
   await root.waitForLine('up')

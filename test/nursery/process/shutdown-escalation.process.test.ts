@@ -56,7 +56,7 @@ test('the time between SIGTERM and SIGKILL counts from when SIGTERM was sent, ho
   expect(steps[2]!.at - steps[1]!.at).toBeGreaterThanOrEqual(graceMs / 4 - 1)
 })
 
-test('a parent that was starved past its whole ladder uses no force against a process that has ended', async () => {
+test('a parent that stalled past the grace period sends no signal to a child that has exited', async () => {
   const mesh: JoinedMesh = await joinMesh({ name: 'root' })
   const graceMs = deadline(500)
   let nursery: Nursery | undefined

@@ -103,7 +103,7 @@ test.each(['process', 'warm', 'thread'] as const)(
 )
 
 test.each(['process', 'warm', 'thread'] as const)(
-  'an actor whose start is given up when others know it already is gone for them: %s',
+  'an actor whose start is cancelled after it registered leaves the registry: %s',
   async (startMethod) => {
     await using _mesh = await joinMesh({ startMethod, warmActors: 1 })
     for (let round = 0; round < 5; round++) {
@@ -120,7 +120,7 @@ test.each(['process', 'warm', 'thread'] as const)(
 )
 
 test.each(['process', 'warm', 'thread'] as const)(
-  'the way of calls to an actor is open before the first one: %s',
+  'the lane to a new actor opens before the first call: %s',
   async (startMethod) => {
     await using _mesh = await joinMesh({ startMethod })
     if (startMethod === 'warm') await warmedUp()
@@ -138,7 +138,7 @@ test.each(['process', 'warm', 'thread'] as const)(
 )
 
 describe('a warm actor', () => {
-  test('runs in a process that was there before it had a name', async () => {
+  test('runs in a process from the pool', async () => {
     const watcher = watchProcesses()
     await using _mesh = await warmMesh()
     const before = watcher.list().map(({ pid }) => pid)
@@ -184,7 +184,7 @@ describe('a warm actor', () => {
     expect(pids.size).toBe(3)
   })
 
-  test('has its first calls to itself: the next process is booted after them', async () => {
+  test('serves its first calls before the pool is refilled', async () => {
     const watcher = watchProcesses()
     await using _mesh = await warmMesh({ warmActors: 1 })
     const before = watcher.list().map(({ pid }) => pid)
@@ -203,7 +203,7 @@ describe('a warm actor', () => {
     })
   })
 
-  test('is started with others at once before the next ones are booted', async () => {
+  test('can start together with others before the pool is refilled', async () => {
     const watcher = watchProcesses()
     await using _mesh = await warmMesh({ warmActors: 5 })
     await openNursery(async (nursery) => {
@@ -220,7 +220,7 @@ describe('a warm actor', () => {
     })
   })
 
-  test('knows at once who is there, and is known', async () => {
+  test('knows the registry and is registered when its start returns', async () => {
     await using _mesh = await warmMesh({ warmActors: 4 })
     await openNursery(async (nursery) => {
       const names = ['root']
@@ -234,7 +234,7 @@ describe('a warm actor', () => {
     })
   })
 
-  test('asks its parent nothing to be an actor', async () => {
+  test('starts without pulling the registry from its parent', async () => {
     await using _mesh = await warmMesh({ warmActors: 1 })
     await openNursery(async (nursery) => {
       // on a machine that is so busy that what it was told is out of date it asks after all
@@ -249,7 +249,7 @@ describe('a warm actor', () => {
     })
   })
 
-  test('is known to its parent when the parent has heard of it, and not before', async () => {
+  test('is in the registry of its parent when whenRegistered resolves, and not before its start', async () => {
     await using _mesh = await joinMesh({ startMethod: 'warm', warmActors: 1 })
     const { host, discovery } = currentRuntime()
     const peers: string[] = []
@@ -266,7 +266,7 @@ describe('a warm actor', () => {
     })
   })
 
-  test('whose start is given up before its parent has heard of it does not stay', async () => {
+  test('is stopped when its start is cancelled before it registered', async () => {
     await using _mesh = await joinMesh({ startMethod: 'warm', warmActors: 1 })
     const { discovery } = currentRuntime()
     const starts: [Strategy, (nursery: Nursery) => Promise<unknown>][] = [
@@ -291,7 +291,7 @@ describe('a warm actor', () => {
       )
   })
 
-  test('that was started beside others hears of them', async () => {
+  test('learns of siblings that started at the same time', async () => {
     await using _mesh = await warmMesh({ warmActors: 4 })
     await openNursery(async (nursery) => {
       const names = ['a', 'b', 'c', 'd']
@@ -302,12 +302,12 @@ describe('a warm actor', () => {
     })
   })
 
-  test('is unseen until it has its name', async () => {
+  test('is not in the registry while it is in the pool', async () => {
     await using _mesh = await warmMesh()
     expect([...currentRuntime().discovery.state.registry.actors()].map(({ name }) => name)).toEqual(['root'])
   })
 
-  test('is booted as any other when none waits', async () => {
+  test('falls back to a new process when the pool is empty', async () => {
     await using _mesh = await warmMesh({ warmActors: 1 })
     await openNursery(async (nursery) => {
       const portals = await Promise.all(['a', 'b', 'c'].map((name) => nursery.startActor(name, { modules })))
@@ -390,7 +390,7 @@ describe('an actor that is a thread', () => {
     expect((error as Error).message).toContain("'below' cannot be a process, because its parent is a thread")
   })
 
-  test('is ended by force when it is deaf, and so are the threads that it started', async () => {
+  test('is terminated when it is blocked, together with its own threads', async () => {
     await using _mesh = await joinMesh({ startMethod: 'thread' })
     let below: Whereabouts | undefined
     await openNursery(
@@ -466,7 +466,7 @@ describe('limits', () => {
     expect((error as Error).message).toMatch(/busy .* it exceeded its limit of 1 s of CPU time/)
   })
 
-  test('a limit of memory is none of the actors below', async () => {
+  test('a memory limit is not inherited by children', async () => {
     await using _mesh = await joinMesh()
     await openNursery(async (nursery) => {
       const portal = await nursery.runInActor({ name: 'limited', limits: { memoryMb: 200 } }, heapLimits)
@@ -485,8 +485,8 @@ describe('limits', () => {
   })
 })
 
-describe('what an actor writes', () => {
-  test.each(['process', 'thread'])('goes with its name before each line when a %s has stdio prefix', async (method) => {
+describe('the output of an actor', () => {
+  test.each(['process', 'thread'])('has its name before each line when a %s has stdio prefix', async (method) => {
     await using program = await startProgram(new URL('../fixtures/start-methods.ts', import.meta.url), {
       args: [method, 'prefix'],
     })
@@ -507,20 +507,17 @@ describe('what an actor writes', () => {
     )
   })
 
-  test.each(['process', 'thread'])(
-    'comes whole and before the end of its nursery, however much it is: %s',
-    async (method) => {
-      await using program = await startProgram(new URL('../fixtures/start-methods.ts', import.meta.url), {
-        args: [method, 'prefix', '100', '20000'],
-      })
-      expect((await program.waitForExit(20_000)).code).toBe(0)
-      const said = program.stdout.filter((line) => line === `[speaker] ${'x'.repeat(100)}`)
-      expect(said).toHaveLength(20_001)
-      expect(program.stdout.at(-1)).toBe('the nursery has ended')
-    },
-  )
+  test.each(['process', 'thread'])('arrives in full before its nursery ends: %s', async (method) => {
+    await using program = await startProgram(new URL('../fixtures/start-methods.ts', import.meta.url), {
+      args: [method, 'prefix', '100', '20000'],
+    })
+    expect((await program.waitForExit(20_000)).code).toBe(0)
+    const said = program.stdout.filter((line) => line === `[speaker] ${'x'.repeat(100)}`)
+    expect(said).toHaveLength(20_001)
+    expect(program.stdout.at(-1)).toBe('the nursery has ended')
+  })
 
-  test.each(['inherit', 'prefix'])('comes whole, however long its reader takes, with stdio %s', async (stdio) => {
+  test.each(['inherit', 'prefix'])('arrives in full at a slow reader, with stdio %s', async (stdio) => {
     const goOn = join(runtime.path, 'go on')
     const reader = `{ while [ ! -e '${goOn}' ]; do sleep 0.05; done; cat; }`
     await using program = await startProgram(new URL('../fixtures/start-methods.ts', import.meta.url), {
@@ -539,7 +536,7 @@ describe('what an actor writes', () => {
     expect(program.stdout.at(-1)).toMatch(/the nursery has ended$/)
   })
 
-  test('keeps nobody waiting for a process that it has left behind, which holds its pipes', async () => {
+  test('does not delay the nursery when a detached process holds the pipes', async () => {
     await using _mesh = await joinMesh()
     const pipes = (): number => process.getActiveResourcesInfo().filter((kind) => kind === 'PipeWrap').length
     const before = pipes()
@@ -585,7 +582,7 @@ describe('misuse is refused by name', () => {
     ['too little memory', { limits: { memoryMb: MIN_MEMORY_MB - 1 } }, /memoryMb must be at least 64/],
     ['no memory', { limits: { memoryMb: Number.NaN } }, /memoryMb must be at least 64/],
     ['no time', { limits: { cpuSeconds: 0 } }, /cpuSeconds must be above 0/],
-    ['a priority that there is not', { limits: { nice: 20 } }, /nice must be a whole number from -20 to 19/],
+    ['a priority out of range', { limits: { nice: 20 } }, /nice must be a whole number from -20 to 19/],
   ]
   test.each(refused)('%s', async (_, options, words) => {
     await using _mesh = await joinMesh()

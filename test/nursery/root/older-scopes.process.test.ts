@@ -39,7 +39,7 @@ test('a scope around run cancels it, and absorbs its own cancel', async () => {
   expect(inner).toBeInstanceOf(Cancelled)
 })
 
-test('leaving ends what runs and waits in a scope that is older than the actor', async () => {
+test('leaving the mesh cancels nurseries and waits in a scope that is older than the actor', async () => {
   await cancelScope(async () => {
     const mesh = await joinMesh()
     const block = openNursery(async (nursery) => {
@@ -59,14 +59,14 @@ test('leaving ends what runs and waits in a scope that is older than the actor',
   })
 })
 
-test('a refused second run takes nothing from the first one', async () => {
+test('a refused second run leaves the first one working', async () => {
   await run(async () => {
     await expect(run(() => 1)).rejects.toMatchObject({ code: 'ALREADY_RUNNING' })
     expect(await openNursery(() => 'a block')).toBe('a block')
   })
 })
 
-test('a program that is given as text has actors as well, processes and threads', async () => {
+test('a program run by node -e can start process and thread actors', async () => {
   const index = new URL('../../../index.ts', import.meta.url).href
   const program = `import { openNursery, run } from '${index}'
     await run(() => openNursery(async (nursery) => {

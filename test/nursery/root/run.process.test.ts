@@ -140,7 +140,7 @@ test.each([
   [{ name: '' }, "an actor's name must be a string"],
   [{ signal: 5 }, 'signal must be an AbortSignal, got 5'],
   [{ mesh: '..' }, "mesh '..' cannot be used as a mesh name"],
-])('options that cannot be used, as in %j, are refused by name', async (options, message) => {
+])('invalid options %j are refused by name', async (options, message) => {
   await expect(run(() => 1, options as never)).rejects.toThrow(message)
   await expect(run(undefined as never)).rejects.toThrow('run takes the function to run')
 })

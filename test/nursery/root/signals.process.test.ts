@@ -32,7 +32,7 @@ test('SIGHUP takes the tree down in order, as SIGTERM does, and exits with 129',
   expect(root.stdout).toContain('the root has cleaned up')
 })
 
-test('a terminal that goes away tells the whole group, and the tree still ends in order', async () => {
+test('SIGHUP to the whole process group still stops the tree gracefully', async () => {
   const { root, pids } = await startOpera()
   for (const pid of pids) process.kill(pid, 'SIGHUP')
   root.kill('SIGHUP')
@@ -41,7 +41,7 @@ test('a terminal that goes away tells the whole group, and the tree still ends i
   expect(root.stdout).toContain('the root has cleaned up')
 })
 
-test('a reader of its output that has gone does not change the exit code', async () => {
+test('a closed stdout does not change the exit code', async () => {
   const root = spawn(process.execPath, [...(await bundled()), fileURLToPath(quiet)], { stdio: 'pipe' })
   onTestFinished(() => void root.kill('SIGKILL'))
   await once(root.stdout, 'data')
@@ -50,7 +50,7 @@ test('a reader of its output that has gone does not change the exit code', async
   expect(await once(root, 'close')).toEqual([143, null])
 })
 
-test('the first signal that asks for the end says the exit code', async () => {
+test('the first stop signal decides the exit code', async () => {
   const { root } = await startOpera()
   root.kill('SIGHUP')
   // The system does not keep the order of signals that nobody has taken yet.
@@ -69,7 +69,7 @@ test('SIGQUIT ends a root at once, as the system does, and its descendants with 
 })
 
 test.each(['process', 'warm', 'thread'])(
-  'SIGUSR2 prints the live tree of actors of the kind %s, as often as it comes, and ends nobody',
+  'SIGUSR2 prints the live tree of actors of the kind %s, each time, and stops nothing',
   async (method) => {
     const { root } = await startOpera(method)
     const print = async (): Promise<string> => {
@@ -129,7 +129,7 @@ test('the error that ended a program is shown although a signal came before ever
   expect(root.stderr.join('\n')).toContain('RangeError: what ended the program')
 })
 
-test('a signal that comes while a root takes the last things down ends the program', async () => {
+test('a signal during the final teardown of a root ends the program', async () => {
   const root = await startProgram(signalled, { args: ['isLeaving'] })
   expect(await root.waitForExit()).toEqual({ code: 143, signal: null })
   expect(root.stdout).not.toContain('the program went on')

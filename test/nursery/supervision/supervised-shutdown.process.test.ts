@@ -41,7 +41,7 @@ test('ends supervised actors in the reverse order of their starts, each before t
 test.each([
   ['brutal', 0, ['SIGKILL']],
   ['timeout', 400, ['cancel', 'SIGTERM']],
-] as const)('a deaf actor is ended as its own shutdown time says: %s', async (_, shutdownMs, steps) => {
+] as const)('a blocked actor is killed according to its own shutdownMs: %s', async (_, shutdownMs, steps) => {
   let nursery: Nursery | undefined
   await openNursery(
     async (opened) => {
@@ -59,7 +59,7 @@ test.each([
   expect(nursery?.report.children[0]?.steps.map(({ step }) => step).slice(0, 2)).toEqual(steps)
 })
 
-test('an actor that does not hear its cancel is ended by the ladder of who started it, whoever has asked', async () => {
+test('a blocked actor is killed by its parent, whoever called cancelActor()', async () => {
   const late = { code: 'ACTOR_TOO_SLOW' }
   const restarted = openNursery(
     async (nursery) => {
@@ -109,7 +109,7 @@ test('an infinite shutdown time waits for a slow clean-up', async () => {
   expect(readFileSync(join(folder, 'log'), 'utf8')).toBe('slow\n')
 })
 
-test('what a one-shot raises after a long clean-up arrives when the grace is long enough', async () => {
+test('an error from a slow clean-up arrives if the grace period is long enough', async () => {
   const error = await failureOf(
     openNursery(
       async (nursery) => {

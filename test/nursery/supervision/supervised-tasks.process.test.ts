@@ -123,7 +123,7 @@ describe('strategies', () => {
   )
 
   test.each(['one-for-all', 'rest-for-one'] as const)(
-    '%s: one that fails at its restart is restarted with those that its strategy says',
+    '%s: a child that fails during its restart triggers the strategy again',
     async (strategy) => {
       const log: string[] = []
       await openNursery(
@@ -207,7 +207,7 @@ describe('intensity', () => {
     expect(error).toBeInstanceOf(TooManyRestarts)
   })
 
-  test('a child that ends too often by itself, without an error, is no cause', async () => {
+  test('TooManyRestarts has no cause when the child returned normally', async () => {
     const error = await failureOf(
       openNursery((nursery) => void nursery.start(function idle() {}, { restart: 'permanent' }), {
         ...swift,
@@ -220,7 +220,7 @@ describe('intensity', () => {
     expect((error as Error).message).toBe("'idle' is not restarted: more than 1 restart within 5000 ms would be needed")
   })
 
-  test('restarts that are further apart than the window go on', async () => {
+  test('restarts further apart than the window never reach the limit', async () => {
     await stage(
       { strategy: 'one-for-one', maxRestarts: 1, withinMs: 40 },
       { a: 'permanent' },
@@ -256,13 +256,13 @@ test.each<[NurseryOptions, string]>([
   [{ withinMs: Number.POSITIVE_INFINITY }, 'withinMs must be 1 to'],
   [{ backoff: { firstMs: -1 } }, 'backoff.firstMs must be 0 to'],
   [{ backoff: { firstMs: 100, maxMs: 50 } }, 'backoff.maxMs must be 100 to'],
-])('options that cannot be used, as in %j, are refused by name', async (options, message) => {
+])('invalid options %j are refused by name', async (options, message) => {
   const error = await failureOf(openNursery(() => {}, options))
   expect(error).toBeInstanceOf(InvalidArgument)
   expect((error as Error).message).toContain(message)
 })
 
-test('what a child is to be restarted for is checked before it starts', async () => {
+test('the restart options of a child are checked before it starts', async () => {
   await openNursery(async (nursery) => {
     expect(() => nursery.start(() => {}, { restart: 'permanent' })).toThrow('needs a nursery that restarts')
     await expect(nursery.startActor('a', { restart: 'permanent' })).rejects.toThrow('needs a nursery that restarts')
@@ -276,7 +276,7 @@ test('what a child is to be restarted for is checked before it starts', async ()
   )
 })
 
-test('the death that a supervisor gives up for is one failure, also for a block that waits for the child', async () => {
+test('TooManyRestarts is thrown once, even if the body awaits the child', async () => {
   const failing = (nursery: Nursery): LocalTask<never> =>
     nursery.start(
       () => {

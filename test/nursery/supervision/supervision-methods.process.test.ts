@@ -46,7 +46,7 @@ describe.each(['process', 'warm', 'thread'] as const)('supervised actors started
     ['permanent', 'cancel'],
     ['permanent', 'uncaught'],
     ['transient', 'exit 3'],
-  ])('a %s one that ends by %s is restarted, and its portal leads to the new one', async (restart, how) => {
+  ])('a %s actor that ends by %s is restarted behind the same portal', async (restart, how) => {
     await openNursery(
       async (nursery) => {
         const portal = await nursery.startActor('phoenix', { modules, restart, statespace: { seats: 3 } })
@@ -67,7 +67,7 @@ describe.each(['process', 'warm', 'thread'] as const)('supervised actors started
   test.each<[Restart, Parameters<typeof endBy>[0]]>([
     ['transient', 'exit 0'],
     ['temporary', 'exit 3'],
-  ])('a %s one that ends by %s is not restarted, and its portal says so', async (restart, how) => {
+  ])('a %s actor that ends by %s is not restarted, and its portal rejects calls', async (restart, how) => {
     await openNursery(
       async (nursery) => {
         const portal = await nursery.startActor('mayfly', { modules, restart })
@@ -122,7 +122,7 @@ describe.each(['process', 'warm', 'thread'] as const)('supervised actors started
     expect(error).toBeInstanceOf(TooManyRestarts)
   })
 
-  test('they end in the reverse order of their starts', async () => {
+  test('actors stop in reverse start order', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'greenroom-order-'))
     const file = join(folder, 'log')
     try {

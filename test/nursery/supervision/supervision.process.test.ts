@@ -74,7 +74,7 @@ describe('the portal of a restarted actor', () => {
     )
   })
 
-  test('rejects what is in flight with ActorDied, calls and streams, and takes streams again', async () => {
+  test('rejects calls and streams in flight with ActorDied, and accepts new streams', async () => {
     await openNursery(
       async (nursery) => {
         const portal = await nursery.startActor('phoenix', { modules })
@@ -97,7 +97,7 @@ describe('the portal of a restarted actor', () => {
     )
   })
 
-  test('takes streams and contexts that have not begun to the next process, however short a time ago the last one died', async () => {
+  test('sends unsent streams and contexts to the next process, even just after a death', async () => {
     await openNursery(
       async (nursery) => {
         const portal = await nursery.startActor('phoenix', { modules })
@@ -136,7 +136,7 @@ describe('the portal of a restarted actor', () => {
     )
   })
 
-  test('says so when the actor is not restarted any more, to those who wait as well', async () => {
+  test('rejects new and waiting calls once the supervisor gives up', async () => {
     let portal: Portal<never> | undefined
     let waiting: Promise<unknown> | undefined
     const folder = mkdtempSync(join(tmpdir(), 'greenroom-once-'))
@@ -221,7 +221,7 @@ describe('permanent, transient, temporary', () => {
     expect(why?.includes('nobody catches this') ?? false).toBe(how === 'uncaught')
   })
 
-  test('an actor that does not start is told to its starter alone, and is not tried again', async () => {
+  test('a failed first start rejects startActor only, and is not retried', async () => {
     await openNursery(
       async (nursery) => {
         const missing = { url: new URL('./fixtures/not-there.ts', import.meta.url).href, namespace: 'nothing' }
@@ -278,7 +278,7 @@ test('a nursery that is cancelled while a child is down ends at once', async () 
 })
 
 test.each(['call', 'stream'] as const)(
-  'an actor whose supervisor is killed dies with it, to whoever has a %s under way there',
+  'a %s to an actor whose supervisor is killed fails with ActorDied',
   async (kind) => {
     await openNursery(
       async (nursery) => {
@@ -319,7 +319,7 @@ test('a call that follows the cancel of an actor waits for the next process', as
   )
 })
 
-test('a transient actor that waits for its restart is given up at once when it is asked to end', async () => {
+test('cancelling a transient actor during its backoff ends it at once', async () => {
   await openNursery(
     async (nursery) => {
       const portal = await nursery.startActor('late', { modules, restart: 'transient' })
@@ -335,7 +335,7 @@ test('a transient actor that waits for its restart is given up at once when it i
   )
 })
 
-test('supervisors nest over processes: a failed one is its parent’s failure, and is restarted with a task around it', async () => {
+test('a supervisor that fails in a child process is restarted by the supervised task around it', async () => {
   await openNursery(
     async (nursery) => {
       let lives = 0

@@ -24,7 +24,7 @@ beforeEach(async () => {
 afterEach(async () => await mesh.leave())
 
 describe('supervisors nest', () => {
-  test('a failed one is its parent’s failed child, and starts anew with its first children', async () => {
+  test('a failed supervisor is restarted by its parent, with its initial children', async () => {
     let inner = 0
     let leaf = 0
     await openNursery(
@@ -58,7 +58,7 @@ describe('supervisors nest', () => {
     )
   })
 
-  test('without a parent that restarts, a failed one is a failure', async () => {
+  test('a failed supervisor fails a parent that does not restart', async () => {
     const error = await failureOf(
       openNursery((outer) => {
         outer.start(() =>
@@ -149,7 +149,7 @@ describe('the end of a supervisor', () => {
     ['permanent', true],
     ['transient', true],
     ['temporary', false],
-  ])('what a %s child raises in answer is a failure of the nursery: %s', async (restart, counts) => {
+  ])('an error of a %s child during cancellation fails the nursery: %s', async (restart, counts) => {
     const error = await openNursery(
       async (nursery) => {
         nursery.start(
@@ -167,7 +167,7 @@ describe('the end of a supervisor', () => {
     expect(error instanceof RangeError).toBe(counts)
   })
 
-  test.each([1, 2])('waits for a task that brings it about before it first waits, in run %i', async (last) => {
+  test.each([1, 2])('waits for a task that cancels the nursery before its first await, in run %i', async (last) => {
     let runs = 0
     let hasEnded = false
     const error = await openNursery(
@@ -189,7 +189,7 @@ describe('the end of a supervisor', () => {
     expect(error).toBe('sold out')
   })
 
-  test('can be that of one child: who waits for it cancels the others, the one that was started last first', async () => {
+  test('can follow the end of one child, and stops the others in reverse start order', async () => {
     const log = await stage(
       { strategy: 'one-for-one' },
       { a: 'permanent', significant: 'transient', b: 'permanent' },
