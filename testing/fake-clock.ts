@@ -42,10 +42,10 @@ export interface FakeClock extends Disposable {
 }
 
 /**
- * Replaces the clock of `sleep`, `failAfter`, `moveOnAfter`, `shield`, call timeouts, and supervisors' backoffs and
- * windows in this process. Connections, elections and failure detection keep real time unless `mesh` is set. Either way,
- * skipping an hour declares no healthy test actor dead. `Date` and other timers are unchanged: fake them with your
- * test runner.
+ * Replaces the clock of `sleep`, `failAfter`, `moveOnAfter`, `shield`, call timeouts, supervisors' backoffs and
+ * windows, and a warm pool's refill in this process. Connections, elections and failure detection keep real time unless
+ * `mesh` is set. Either way, skipping an hour declares no healthy test actor dead. `Date` and other timers are
+ * unchanged: fake them with your test runner.
  *
  * Modelled on Trio's `MockClock`.
  *

@@ -1,6 +1,7 @@
 import * as option from '../../node/input/option-types.ts'
 import type { OptionType } from '../../node/input/read-options.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import type { ParentMessage, PrepareMessage } from './boot-message.ts'
 import type { Carrier, CarrierEvents } from './carrier.ts'
 import { startProcess } from './process-carrier.ts'
@@ -33,7 +34,7 @@ export class WarmPool {
   readonly #waiting: { readonly carrier: Carrier; readonly since: ProcessEnvironment }[] = []
   readonly #all = new Map<Carrier, Promise<void>>()
   #booting = 0
-  #refill: NodeJS.Timeout | undefined
+  #refill: NodeJS.Timeout | ClockTimer | undefined
   #refillBy = 0
   #closed = false
 
@@ -70,20 +71,20 @@ export class WarmPool {
   /** Schedules a fill, debounced by {@link REFILL_MS}. */
   refill(): void {
     if (this.#closed) return
-    const now = performance.now()
-    if (this.#refill === undefined) this.#refillBy = now + MAX_REFILL_MS
-    clearTimeout(this.#refill)
+    const at = now()
+    if (this.#refill === undefined) this.#refillBy = at + MAX_REFILL_MS
+    stopTimer(this.#refill)
     const fill = (): void => {
       this.#refill = undefined
       this.fill()
     }
-    this.#refill = setTimeout(fill, Math.min(REFILL_MS, Math.max(0, this.#refillBy - now)))
+    this.#refill = startTimer(Math.min(REFILL_MS, Math.max(0, this.#refillBy - at)), fill)
   }
 
   /** Kills the unused processes, which have nothing to clean up, and waits for them to exit. */
   async close(): Promise<void> {
     this.#closed = true
-    clearTimeout(this.#refill)
+    stopTimer(this.#refill)
     for (const carrier of this.#all.keys()) carrier.kill('SIGKILL')
     await Promise.all(this.#all.values())
   }
