@@ -6,7 +6,7 @@ const SCENARIOS = 93
 
 const page = readFileSync(new URL('otp-scenarios.md', import.meta.url), 'utf8')
 const folder = new URL('../nursery/', import.meta.url)
-const sources = globSync('**/*.test.ts', { cwd: folder })
+const sources = globSync(['**/*.test.ts', '**/*-suites.ts'], { cwd: folder })
   .map((file) => readFileSync(new URL(file, folder), 'utf8'))
   .join('\n')
 const covered = [...page.matchAll(/^\| (.+) \| holds.* \| `(.+)` \|$/gm)].map(([, scenario, title]) => ({

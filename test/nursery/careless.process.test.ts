@@ -25,6 +25,7 @@ import {
   wait,
   waitDeaf,
 } from './fixtures/careless.ts'
+import { openPatientNursery } from './support/patient-nursery.ts'
 
 expectNothingLeft()
 
@@ -42,7 +43,7 @@ describe('an uncaught error', () => {
     ['error', 'TypeError: nobody catches this'],
   ] as const)('in an actor fails the nursery, whatever was thrown: %s', async (what, words) => {
     const error = await failureOf(
-      openNursery(async (nursery) => {
+      openPatientNursery(async (nursery) => {
         const portal = await nursery.startActor('careless', { modules: [careless] })
         await portal.run(throwLater, what)
       }),
@@ -53,7 +54,7 @@ describe('an uncaught error', () => {
 
   test('in a one-shot that has done its task and stays for a sibling fails the nursery as well', async () => {
     const error = await failureOf(
-      openNursery(async (nursery) => {
+      openPatientNursery(async (nursery) => {
         await nursery.runInActor('sibling', wait)
         const portal = await nursery.runInActor('careless', throwLater, 'error', 100)
         expect(await portal.result()).toBe('done')
@@ -77,7 +78,7 @@ describe('an uncaught error', () => {
   })
 
   test('is ignored when it is the cancellation of a call', async () => {
-    await openNursery(async (nursery) => {
+    await openPatientNursery(async (nursery) => {
       const portal = await nursery.startActor('careless', { modules: [careless] })
       const { cancelled } = await moveOnAfter(100, async () => await portal.run(dangle))
       expect(cancelled).toBe(true)
@@ -90,7 +91,7 @@ describe('an uncaught error', () => {
   test('in a local task fails the nursery, even if it cannot be printed', async () => {
     const thrown: unknown = Object.create(null)
     const failure = await failureOf(
-      openNursery(async (nursery) => {
+      openPatientNursery(async (nursery) => {
         nursery.start(() => {
           throw thrown
         })
@@ -104,7 +105,7 @@ describe('an uncaught error', () => {
 test('leaving the stream of a one-shot early ends the one-shot, and is no failure', async () => {
   const seen = await within(
     'the block',
-    openNursery(async (nursery) => {
+    openPatientNursery(async (nursery) => {
       const portal = await nursery.runInActor('careless', everyMoment)
       for await (const moment of portal.result()) if (moment === 3) return moment
       return undefined
@@ -115,7 +116,7 @@ test('leaving the stream of a one-shot early ends the one-shot, and is no failur
 })
 
 test('the IPC channel to the parent is hidden from libraries that talk to a process manager', async () => {
-  await openNursery(async (nursery) => {
+  await openPatientNursery(async (nursery) => {
     const portal = await nursery.startActor('careless', { modules: [careless] })
     expect(await portal.run(reportReady)).toBe(false)
     const call = portal.run(cleanUpAloud)
@@ -145,7 +146,7 @@ test('an actor that ignores cancelActor() is killed', async () => {
 
 test('a statespace that cannot be sent is named, and no process is left', async () => {
   const processes = watchProcesses()
-  await openNursery(async (nursery) => {
+  await openPatientNursery(async (nursery) => {
     const gone = new ArrayBuffer(8)
     structuredClone(gone, { transfer: [gone] })
     const error = await failureOf(nursery.startActor('careless', { statespace: { gone } }))
@@ -157,7 +158,7 @@ test('a statespace that cannot be sent is named, and no process is left', async 
 
 test('a child cancelled during boot has exited when its start rejects', async () => {
   const processes = watchProcesses()
-  await openNursery(async (nursery) => {
+  await openPatientNursery(async (nursery) => {
     const starting = nursery.startActor('careless')
     setImmediate(() => nursery.cancel())
     const error = await failureOf(starting)

@@ -5,11 +5,15 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import { currentActor, findActor, joinMesh, openNursery, run, shield, sleep, waitForActor } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
-import { warmedUp } from '../../support/warmed-up.ts'
 import { within } from '../../support/within.ts'
-import { holdAndEnd, holdForEver, holding, isHolding, tellAtTheEnd, type End } from '../fixtures/holding.ts'
+import { holdAndEnd, holdForEver, holding, isHolding, tellAtTheEnd } from '../fixtures/holding.ts'
+import { openPatientNursery } from '../support/patient-nursery.ts'
+import { describeForCi } from '../support/start-methods.ts'
+import { onExitSuites } from './support/on-exit-suites.ts'
 
 expectNothingLeft()
+
+describeForCi(onExitSuites)
 
 let folder: string
 beforeEach(() => {
@@ -18,23 +22,6 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true }))
 
 const released = (): string[] => readFileSync(join(folder, 'log'), 'utf8').trim().split('\n')
-
-const ends: End[] = ['value', 'error', 'uncaught', 'unhandled', 'cancel', 'nursery']
-
-test.each((['process', 'warm', 'thread'] as const).flatMap((method) => ends.map((end) => [method, end] as const)))(
-  'a one-shot started by %s runs its onExit handlers in reverse order when it ends by %s',
-  async (startMethod, end) => {
-    await using _mesh = await joinMesh({ name: 'root', logLevel: 'error', startMethod })
-    if (startMethod === 'warm') await warmedUp()
-    await openNursery(async (nursery) => {
-      const portal = await nursery.runInActor('holder', holdAndEnd, join(folder, 'log'), end)
-      await portal.call('holding#isHolding')
-      if (end === 'cancel') await portal.cancelActor()
-      if (end === 'nursery') nursery.cancel()
-    }).catch(() => {})
-    expect(released()).toEqual(['stack 2', 'stack 1', 'slow handler', 'first handler'])
-  },
-)
 
 test('a one-shot that returns runs its onExit handlers, even with graceMs 0', async () => {
   await using _mesh = await joinMesh({ startMethod: 'thread' })
@@ -49,7 +36,7 @@ test('a one-shot that returns runs its onExit handlers, even with graceMs 0', as
 
 test('an onExit handler can call other actors', async () => {
   await using _mesh = await joinMesh({ name: 'root', modules: [holding] })
-  await openNursery(async (nursery) => {
+  await openPatientNursery(async (nursery) => {
     const portal = await nursery.startActor('holder', { modules: [holding] })
     await portal.run(tellAtTheEnd, join(folder, 'log'), 'root')
     nursery.cancel()
@@ -75,7 +62,7 @@ test('a root runs its onExit handlers after its tasks and its main function', as
   const log: string[] = []
   await run(async () => {
     currentActor().onExit(() => log.push('released'))
-    await openNursery(async (nursery) => {
+    await openPatientNursery(async (nursery) => {
       nursery.start(async () => {
         await sleep(20)
         log.push('task')
@@ -89,14 +76,14 @@ test('a root runs its onExit handlers after its tasks and its main function', as
 test('a cancelled actor can start actors in onExit, and start and find them behind a shield', async () => {
   let helped = 0
   const callAnother = async (): Promise<void> =>
-    await openNursery(async (nursery) => {
+    await openPatientNursery(async (nursery) => {
       const helper = await nursery.startActor('helper', { modules: [holding], startMethod: 'thread' })
       await helper.run(isHolding)
       helped += 1
       nursery.cancel()
     })
   const findAnother = async (): Promise<void> =>
-    await openNursery(async (nursery) => {
+    await openPatientNursery(async (nursery) => {
       await nursery.startActor('another', { modules: [holding], startMethod: 'thread' })
       await (await findActor('another'))!.run(isHolding)
       await (await waitForActor('another')).run(isHolding)
@@ -125,7 +112,7 @@ test('a nursery that onExit leaves open ends with the actor', async () => {
   const mesh = await joinMesh({ startMethod: 'thread' })
   let block: Promise<unknown> | undefined
   currentActor().onExit(() => {
-    block = openNursery(async (nursery) => void (await nursery.startActor('forgotten'))).catch((error) => error)
+    block = openPatientNursery(async (nursery) => void (await nursery.startActor('forgotten'))).catch((error) => error)
   })
   await mesh.leave()
   expect(await within('the block', block!)).toMatchObject({ why: 'the service left the mesh' })

@@ -6,30 +6,19 @@ import {
   joinMesh,
   type MeshOptions,
   openNursery,
-  RemoteActorError,
+  type RemoteActorError,
   type StackPolicy,
-  waitForActor,
 } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
-import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { within } from '../../support/within.ts'
 import { actors, crashLater, whoAmI } from '../fixtures/actors.ts'
-import { failing, OutOfTune, passOn, raise } from '../fixtures/failing.ts'
+import { failing, OutOfTune, passOn } from '../fixtures/failing.ts'
+import { RAISED_THERE, remoteError } from './support/remote-error.ts'
 
 useRuntimeDir()
 expectNothingLeft()
-
-const RAISED_THERE = 'fixtures/failing.ts'
-const program = new URL('../fixtures/failing.ts', import.meta.url)
-
-async function remoteError(call: Promise<unknown>): Promise<RemoteActorError> {
-  const error = await failureOf(within('the call', call))
-  expect(error).toBeInstanceOf(RemoteActorError)
-  return error as RemoteActorError
-}
 
 test('errors of every kind keep their class, origin, path and stack across three processes', async () => {
   await using mesh = await joinMesh({ name: 'root' })
@@ -68,32 +57,6 @@ test('errors of every kind keep their class, origin, path and stack across three
 
     expect((await caught('value')).cause).toEqual({ reason: 'no error' })
     nursery.cancel()
-  })
-})
-
-describe('with another tree of the mesh', () => {
-  test.each<[StackPolicy, boolean]>([
-    ['tree', false],
-    ['mesh', true],
-    ['none', false],
-  ])("stacks: '%s' of a root and its child are seen by others: %s", async (stacks, seen) => {
-    await using other = await startProgram(program, { args: ['test', 'other', stacks] })
-    await other.waitForLine(/^up/)
-    await using mesh = await joinMesh({ mesh: 'test', name: 'root' })
-    expect(mesh.actor.name).toBe('root')
-    for (const name of ['other', 'other.child']) {
-      await using portal = await waitForActor(name)
-      const error = await remoteError(portal.run(raise, 'registered'))
-      expect(error.remoteStack.includes(RAISED_THERE)).toBe(seen)
-      const { cause } = error as { cause: OutOfTune }
-      expect(cause).toMatchObject({ cents: 30 })
-      expect(error.remoteStack === '').toBe(!seen)
-      expect(cause.stack).toContain(
-        seen ? RAISED_THERE : `OutOfTune: 30 cents off\n    at actor ${name} (${portal.id.slice(-8)})`,
-      )
-    }
-    other.kill('SIGTERM')
-    expect((await other.waitForExit()).code).toBe(143)
   })
 })
 

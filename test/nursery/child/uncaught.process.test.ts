@@ -20,6 +20,7 @@ import {
   wait,
 } from '../fixtures/careless.ts'
 import { cleanUpSecond, patient } from './fixtures/patient.ts'
+import { openPatientNursery } from '../support/patient-nursery.ts'
 
 /** The rules of docs/lifetimes.md for what nobody catches. */
 expectNothingLeft()
@@ -44,7 +45,7 @@ describe.each(['process', 'warm', 'thread'] as const)('an uncaught error in an a
   test('cancels the actor first: the finally blocks of its calls run, then what it registered with onExit', async () => {
     await using _mesh = await joinMesh({ name: 'root', startMethod })
     const error = await failureOf(
-      openNursery(async (nursery) => {
+      openPatientNursery(async (nursery) => {
         const portal = await nursery.startActor('actor', { modules })
         await portal.run(releaseInto, file)
         nursery.start(async () => await portal.run(holdOn, file, 'cancel'))
@@ -64,7 +65,7 @@ test.each(['call', 'block'] as const)(
   async (what) => {
     await using _mesh = await joinMesh({ name: 'root', modules })
     const error = await failureOf(
-      openNursery(async (nursery) => {
+      openPatientNursery(async (nursery) => {
         const portal = await nursery.startActor('actor', { modules })
         await portal.run(forget, what, 'root')
         await sleep(600_000)
@@ -81,7 +82,7 @@ test.each(['call', 'block'] as const)(
 test('the child of a crashed actor stops gracefully', async () => {
   await using _mesh = await joinMesh({ name: 'root' })
   const error = await failureOf(
-    openNursery(async (nursery) => {
+    openPatientNursery(async (nursery) => {
       const portal = await nursery.startActor('above', { modules })
       nursery.start(async () => await portal.run(holdOnBelow, file))
       await eventually('the actor below is up', () => written().includes('below is up'), 10_000)
@@ -95,7 +96,7 @@ test('the child of a crashed actor stops gracefully', async () => {
 
 test('calls to a crashed actor get ActorDied, or the outcome of their cancelled task', async () => {
   await using _mesh = await joinMesh({ name: 'root', logLevel: 'error' })
-  await openNursery(
+  await openPatientNursery(
     async (nursery) => {
       const portal = await nursery.startActor('actor', { modules, restart: 'temporary' })
       const calls = (['cancel', 'value', 'error'] as const).map(
@@ -143,7 +144,7 @@ test('the siblings of a crashed actor are cancelled before its clean-up ends', a
 test('the main task of a one-shot that crashes counts once', async () => {
   await using _mesh = await joinMesh({ name: 'root' })
   const error = await failureOf(
-    openNursery(async (nursery) => {
+    openPatientNursery(async (nursery) => {
       const portal = await nursery.runInActor('one-shot', wait)
       await portal.call('careless#throwLater', 'error')
       await portal.result()
@@ -155,7 +156,7 @@ test('the main task of a one-shot that crashes counts once', async () => {
 test('a second uncaught error does not hide the first', async () => {
   await using _mesh = await joinMesh({ name: 'root', logLevel: 'silent' })
   const error = await failureOf(
-    openNursery(async (nursery) => {
+    openPatientNursery(async (nursery) => {
       const portal = await nursery.startActor('actor', { modules })
       await portal.run(throwTwice, file)
     }),
@@ -166,7 +167,7 @@ test('a second uncaught error does not hide the first', async () => {
 
 test('an actor that crashed is restarted after its clean-up', async () => {
   await using _mesh = await joinMesh({ name: 'root', logLevel: 'silent' })
-  await openNursery(
+  await openPatientNursery(
     async (nursery) => {
       const portal = await nursery.startActor('actor', { modules })
       await portal.run(releaseInto, file)

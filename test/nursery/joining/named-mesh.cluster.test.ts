@@ -1,49 +1,18 @@
-import { existsSync, readdirSync, writeFileSync } from 'node:fs'
+import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import {
-  ActorDied,
-  DeadlineExceeded,
-  failAfter,
-  findActor,
-  findActors,
-  getArbiter,
-  InvalidArgument,
-  joinMesh,
-  type MeshEvent,
-  moveOnAfter,
-  observeMesh,
-  openNursery,
-  sleep,
-  waitForActor,
-  watchActors,
-} from '../../../index.ts'
+import { failAfter, findActor, findActors, getArbiter, joinMesh, observeMesh, waitForActor } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
-import { type Program, startProgram } from '../../support/program.ts'
+import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { within } from '../../support/within.ts'
-import { actors, whoAmI } from '../fixtures/actors.ts'
-import { loaded, slow } from '../fixtures/loads-slowly.ts'
-import { hello } from '../fixtures/mesh-program.ts'
+import { startRoot, endInOrder, lastArbiter } from './support/roots.ts'
 
 const runtimeDir = useRuntimeDir()
 expectNothingLeft()
 
-const program = new URL('../fixtures/mesh-program.ts', import.meta.url)
 const serviceProgram = new URL('../fixtures/service-program.ts', import.meta.url)
-
-async function startRoot(name: string, actor = '', mesh = 'test'): Promise<Program & { id: string }> {
-  const root = await startProgram(program, { args: [mesh, name, actor] })
-  const [, id = ''] = /^joined (\S+)/.exec(await root.waitForLine(/^joined/)) ?? []
-  return Object.assign(root, { id })
-}
-
-async function endInOrder(...roots: Program[]): Promise<void> {
-  for (const root of roots) root.kill('SIGTERM')
-  for (const root of roots) expect(await root.waitForExit()).toEqual({ code: 143, signal: null })
-}
 
 const rootFiles = (): string[] => readdirSync(join(runtimeDir.path, `greenroom-${process.getuid?.()}`, 'test', 'roots'))
 
@@ -120,56 +89,9 @@ describe('programs of one mesh name', () => {
     expect(other.stdout.some((line) => line.startsWith('up b'))).toBe(false)
     await endInOrder(other)
   })
-
-  test('keep their identity over restarts when asked to', async () => {
-    const ids: string[] = []
-    for (let i = 0; i < 2; i++) {
-      await using mesh = await joinMesh({ mesh: 'test', name: 'keeper', identity: 'kept' })
-      ids.push(mesh.actor.id)
-    }
-    expect(ids[0]).toBe(ids[1])
-    await using other = await joinMesh({ mesh: 'test', name: 'other', identity: 'kept' })
-    expect(other.actor.id).not.toBe(ids[0])
-  })
-
-  test('a mesh without a name leaves nothing on disk', async () => {
-    await using _mesh = await joinMesh()
-    expect(existsSync(join(runtimeDir.path, `greenroom-${process.getuid?.()}`))).toBe(false)
-  })
 })
 
 describe('looking up', () => {
-  test('an unknown name gives undefined, and waiting for it times out', async () => {
-    await using _mesh = await joinMesh()
-    expect(await findActor('nobody')).toBeUndefined()
-    expect(findActors('nobody')).toEqual([])
-    const waiting = failAfter(100, () => waitForActor('nobody'))
-    await expect(waiting).rejects.toBeInstanceOf(DeadlineExceeded)
-    await expect(waiting).rejects.toThrow("not done within 100 ms, while waiting for an actor named 'nobody'")
-  })
-
-  test('an invalid name is refused', async () => {
-    await using _mesh = await joinMesh()
-    for (const name of [undefined, '', 7, {}] as string[]) {
-      await expect(findActor(name)).rejects.toBeInstanceOf(InvalidArgument)
-      await expect(waitForActor(name)).rejects.toBeInstanceOf(InvalidArgument)
-    }
-    for (const name of ['', 7, {}] as string[]) expect(() => findActors(name)).toThrow(InvalidArgument)
-  })
-
-  test('a killed actor leaves the registry: look-ups give undefined', async () => {
-    await using _mesh = await joinMesh()
-    const death = openNursery(async (nursery) => {
-      const victim = await nursery.startActor('victim', { modules: [actors] })
-      expect((await findActor('victim'))?.id).toBe(victim.id)
-      const { pid } = await victim.run(whoAmI)
-      process.kill(pid, 'SIGKILL')
-      await sleep(600_000)
-    })
-    await expect(death).rejects.toBeInstanceOf(ActorDied)
-    expect(await findActor('victim')).toBeUndefined()
-  })
-
   test('an actor of another program that was killed with its root is not found', async () => {
     const root = await startRoot('root', 'child')
     await using _mesh = await joinMesh({ mesh: 'test', name: 'watcher' })
@@ -181,100 +103,4 @@ describe('looking up', () => {
     await eventually('they are known no longer', () => findActors('root').length + findActors('child').length === 0)
     await eventually('the entry of the killed root is removed', () => rootFiles().length === 1)
   })
-
-  test('waits for a frozen actor until it is declared dead, and finds it again when it resumes', async () => {
-    const [frozen, next] = [await startRoot('twin'), await startRoot('twin')]
-    await using mesh = await joinMesh({ mesh: 'test', name: 'watcher' })
-    await eventually('both are known', () => findActors('twin').length === 2)
-    const [portal] = findActors('twin')
-    frozen.kill('SIGSTOP')
-    const found = findActor('twin')
-    await eventually('it is called dead', () => findActors('twin').length === 1, 10_000)
-    expect((await within('the look-up', found, 1_000))?.id).toBe(next.id)
-    await expect(within('a call', portal!.run(hello), 3_000)).rejects.toBeInstanceOf(ActorDied)
-    // The election has timers of its own, and may end after the verdict.
-    await eventually('another one rules', () => [next.id, mesh.actor.id].includes(lastArbiter(next)))
-    const thawed = Date.now()
-    frozen.kill('SIGCONT')
-    await eventually('it is found again', async () => (await findActor('twin'))?.id === frozen.id)
-    expect(await portal!.run(hello)).toBe('hello from twin')
-    // who was frozen has learnt late what happened meanwhile: others tell it
-    const past: MeshEvent[] = []
-    await using observer = await observeMesh()
-    for await (const event of observer.events({ recent: 1_000, follow: false })) past.push(event)
-    const meanwhile = past.filter(({ at }) => at <= thawed)
-    expect(meanwhile).toContainEqual(expect.objectContaining({ type: 'down', why: 'dead' }))
-    const rulers = meanwhile.flatMap((event) => (event.type === 'arbiter' ? (event.actor?.id ?? []) : []))
-    expect([next.id, mesh.actor.id]).toContain(rulers.at(-1))
-    await endInOrder(frozen, next)
-  })
-
-  test('an actor whose module takes its time to load is found when it can be called', async () => {
-    await using _mesh = await joinMesh()
-    await openNursery(async (nursery) => {
-      const starting = nursery.startActor('slow', { modules: [slow] })
-      const portal = await failAfter(deadline(5_000), () => waitForActor('slow'))
-      expect(await portal.run(loaded)).toBe(true)
-      await starting
-      nursery.cancel()
-    })
-  })
-
-  test('of several actors with one name the oldest is first, and all are given', async () => {
-    await using _mesh = await joinMesh()
-    await openNursery(async (nursery) => {
-      const first = await nursery.startActor('twin', { modules: [actors] })
-      const second = await nursery.startActor('twin', { modules: [actors] })
-      expect((await findActor('twin'))?.id).toBe(first.id)
-      expect((await waitForActor('twin')).id).toBe(first.id)
-      expect(findActors('twin').map((portal) => portal.id)).toEqual([first.id, second.id])
-      await first.cancelActor()
-      await eventually('the other twin is found', async () => (await findActor('twin'))?.id === second.id)
-      expect(await findActor(second.id)).toBeUndefined()
-      nursery.cancel()
-    })
-  })
-
-  test.each([2, 4, 8])('%i actors of one name are found, end together, and are no longer found', async (count) => {
-    await using _mesh = await joinMesh()
-    await openNursery(async (nursery) => {
-      await Promise.all(Array.from({ length: count }, () => nursery.startActor('twin', { modules: [actors] })))
-      expect(findActors('twin')).toHaveLength(count)
-      nursery.cancel()
-    })
-    expect(findActors('twin')).toEqual([])
-  })
-
-  test('watchActors yields the running actors, then starts and stops', async () => {
-    await using mesh = await joinMesh({ name: 'watcher' })
-    const seen: string[] = []
-    await moveOnAfter(deadline(10_000), async () => {
-      for await (const { type, actor } of watchActors()) {
-        seen.push(`${type} ${actor.name}`)
-        if (seen.length === 1) {
-          void openNursery(async (nursery) => {
-            await nursery.startActor('guest', { modules: [actors] })
-            nursery.cancel()
-          })
-        }
-        if (type === 'down') break
-      }
-    })
-    expect(seen).toEqual(['up watcher', 'up guest', 'down guest'])
-    expect(mesh.actor.name).toBe('watcher')
-  })
-
-  test('a lone root is the arbiter of term 1', async () => {
-    await using mesh = await joinMesh({ modules: [actors] })
-    const { portal, term } = await getArbiter()
-    expect(portal.id).toBe(mesh.actor.id)
-    expect(term).toBe(1)
-    expect((await portal.run(whoAmI)).pid).toBe(process.pid)
-  })
 })
-
-/** The peer id that a program has last named as the arbiter. */
-function lastArbiter(root: Program): string {
-  const line = root.stdout.findLast((said) => said.includes(' rules')) ?? ''
-  return line.split(' ')[0] ?? ''
-}

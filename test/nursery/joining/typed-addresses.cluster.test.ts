@@ -1,6 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { acceptInvitation, invite, joinMesh, observeMesh, waitForActor } from '../../../index.ts'
-import { readAddresses } from '../../../node/network/read-addresses.ts'
 import { startGreenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -9,17 +8,6 @@ import { makeRuntimeDir, useRuntimeDir } from '../../support/runtime-dir.ts'
 useRuntimeDir()
 expectNothingLeft()
 afterEach(() => void vi.unstubAllEnvs())
-
-test.each([
-  [':4001', 'listen', '/ip4/0.0.0.0/tcp/4001'],
-  [':4001', 'dial', '/ip4/127.0.0.1/tcp/4001'],
-  ['localhost:0', 'listen', '/ip4/127.0.0.1/tcp/0'],
-  [' "[::1]:4001"\r', 'dial', '/ip6/::1/tcp/4001'],
-  ['tcp://greenroom:4001/p2p/id', 'announce', '/dns/greenroom/tcp/4001/p2p/id'],
-  ['/ip6/::1/tcp/1 ', 'dial', '/ip6/::1/tcp/1'],
-] as const)('%j to %s is %s', (text, use, multiaddr) => {
-  expect(readAddresses(text, 'it', use)).toEqual([multiaddr])
-})
 
 test('host:port works to listen, announce, invite, join, observe and choose a relay', async () => {
   const hub = await startGreenroom('up', '--mesh', 'studio', '--name', 'hub', '--listen', ':0', '--relay', 'offer')
@@ -46,10 +34,4 @@ test('host:port works to listen, announce, invite, join, observe and choose a re
   expect(mesh.actor.addresses.filter((address) => address.includes('/tcp/'))).toEqual([
     `/ip4/127.0.0.2/tcp/${port}/p2p/${mesh.actor.id}`,
   ])
-})
-
-test('an elector whose name only looks like one of the quorum is told how they differ', async () => {
-  await expect(joinMesh({ mesh: 'studio', name: 'a\u0308', arbiter: { quorum: ['\u00E4'] } })).rejects.toThrow(
-    "'a\\u0308' and '\\u00e4' differ only in Unicode normalisation",
-  )
 })

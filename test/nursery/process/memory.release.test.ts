@@ -54,7 +54,7 @@ test('a gibibyte from another process keeps the memory of both within a bound, a
   })
 }, 180_000)
 
-test('a gibibyte as an argument does so as well', async () => {
+test('a gibibyte as an argument keeps the memory of both processes within a bound', async () => {
   await withActor(async (portal, idle) => {
     const water = new HighWater()
     async function* source(): AsyncGenerator<Uint8Array> {
@@ -70,7 +70,7 @@ test('a gibibyte as an argument does so as well', async () => {
   })
 }, 180_000)
 
-test('a million chunks of one byte do so as well', async () => {
+test('a million chunks of one byte keep memory within a bound', async () => {
   await withActor(async (portal, idle) => {
     const water = new HighWater()
     await portal.run(highWater)

@@ -1,11 +1,9 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test, vi } from 'vitest'
 import {
   ActorDied,
-  type ActorOptions,
   cancelScope,
   findActor,
   findActors,
@@ -19,12 +17,11 @@ import {
   sleep,
   type Strategy,
   waitForActor,
-  watchActors,
 } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { MAX_OUTPUT_LINE } from '../../../nursery/process/actor-output.ts'
 import { MIN_MEMORY_MB } from '../../../nursery/process/limits.ts'
-import { MAX_WARM_ACTORS, REFILL_MS } from '../../../nursery/process/warm-pool.ts'
+import { REFILL_MS } from '../../../nursery/process/warm-pool.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -34,7 +31,6 @@ import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { warmedUp } from '../../support/warmed-up.ts'
 import {
   callNative,
-  GRACE_MS,
   heapLimits,
   hoard,
   hoardBuffers,
@@ -51,6 +47,8 @@ import {
   whoIsThere,
   type Whereabouts,
 } from '../fixtures/start-methods.ts'
+import { fakeClock } from '../../../testing/index.ts'
+import { deadline } from '../../support/headroom.ts'
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
@@ -62,19 +60,6 @@ async function warmMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
   const mesh = await joinMesh({ startMethod: 'warm', ...options })
   await warmedUp(options.warmActors)
   return mesh
-}
-
-/** Tells whether a refill of the pool has been due. Its delay begins anew when an actor is ready, before its start returns. */
-function watchRefill(): () => boolean {
-  const { carriers } = currentRuntime()
-  const refill = carriers.refill.bind(carriers)
-  const asked: number[] = []
-  vi.spyOn(carriers, 'refill').mockImplementation(() => {
-    asked.push(performance.now())
-    refill()
-  })
-  // A timer can fire a little early.
-  return () => asked.some((at, i) => (asked[i + 1] ?? performance.now()) - at >= REFILL_MS - 2)
 }
 
 test.each(['process', 'warm', 'thread'] as const)(
@@ -96,26 +81,9 @@ test.each(['process', 'warm', 'thread'] as const)(
         nursery.cancel()
         read = () => nursery.report
       },
-      { graceMs: 5_000 },
+      { graceMs: deadline(5_000) },
     )
     expect(read!().children.map(({ steps }) => steps.map(({ step }) => step))).toEqual([['cancel']])
-  },
-)
-
-test.each(['process', 'warm', 'thread'] as const)(
-  'an actor whose start is cancelled after it registered leaves the registry: %s',
-  async (startMethod) => {
-    await using _mesh = await joinMesh({ startMethod, warmActors: 1 })
-    for (let round = 0; round < 5; round++) {
-      await openNursery(async (nursery) => {
-        nursery.start(async () => {
-          for await (const { type } of watchActors('known')) if (type === 'up') nursery.cancel()
-        })
-        await nursery.startActor('known')
-      })
-      expect(findActors('known')).toEqual([])
-      if (startMethod === 'warm') await warmedUp(1)
-    }
   },
 )
 
@@ -184,38 +152,21 @@ describe('a warm actor', () => {
     expect(pids.size).toBe(3)
   })
 
-  test('serves its first calls before the pool is refilled', async () => {
+  test.each([1, 5])('serves its first calls before the pool is refilled, with %i started at once', async (count) => {
     const watcher = watchProcesses()
-    await using _mesh = await warmMesh({ warmActors: 1 })
-    const before = watcher.list().map(({ pid }) => pid)
+    const pids = (): Set<number> => new Set(watcher.list().map(({ pid }) => pid))
+    await using _mesh = await warmMesh({ warmActors: count })
+    const pool = pids()
     await openNursery(async (nursery) => {
-      const wasRefillDue = watchRefill()
-      const portal = await nursery.startActor('first', { modules })
-      await portal.run(where)
-      const wasDue = wasRefillDue()
-      const meanwhile = watcher.list().map(({ pid }) => pid)
-      // on a machine that is busier than that the next one may be there already
-      const early = wasDue ? 0 : meanwhile.length - before.length
-      expect(early).toBe(0)
-      await warmedUp(1)
-      expect(watcher.list()).toHaveLength(2)
-      nursery.cancel()
-    })
-  })
-
-  test('can start together with others before the pool is refilled', async () => {
-    const watcher = watchProcesses()
-    await using _mesh = await warmMesh({ warmActors: 5 })
-    await openNursery(async (nursery) => {
-      const names = ['a', 'b', 'c', 'd', 'e']
-      const wasRefillDue = watchRefill()
-      const portals = await Promise.all(names.map((name) => nursery.startActor(name, { modules })))
-      await Promise.all(portals.map((portal) => portal.run(where)))
-      const wasDue = wasRefillDue()
-      const meanwhile = watcher.list().length
-      // on a machine that is busier than that the next ones may be there already
-      expect(wasDue ? names.length : meanwhile).toBe(names.length)
-      await warmedUp(5)
+      using clock = fakeClock()
+      const portals = await Promise.all(Array.from({ length: count }, () => nursery.startActor('new', { modules })))
+      const actors = await Promise.all(portals.map((portal) => portal.run(where)))
+      expect(new Set(actors.map(({ pid }) => pid))).toEqual(pool)
+      await clock.advance(REFILL_MS - 1)
+      expect(pids()).toEqual(pool)
+      await clock.advance(1)
+      await warmedUp(count)
+      expect(pids().size).toBe(2 * count)
       nursery.cancel()
     })
   })
@@ -454,18 +405,6 @@ describe('limits', () => {
     },
   )
 
-  test('a process that is over its processor time dies with an error that says so, also when it is busy', async () => {
-    await using _mesh = await joinMesh()
-    const error = await failureOf(
-      openNursery(async (nursery) => {
-        const portal = await nursery.startActor('busy', { modules, limits: { cpuSeconds: 1 } })
-        await portal.run(spin)
-      }),
-    )
-    expect(error).toBeInstanceOf(ActorDied)
-    expect((error as Error).message).toMatch(/busy .* it exceeded its limit of 1 s of CPU time/)
-  })
-
   test('a memory limit is not inherited by children', async () => {
     await using _mesh = await joinMesh()
     await openNursery(async (nursery) => {
@@ -507,35 +446,6 @@ describe('the output of an actor', () => {
     )
   })
 
-  test.each(['process', 'thread'])('arrives in full before its nursery ends: %s', async (method) => {
-    await using program = await startProgram(new URL('../fixtures/start-methods.ts', import.meta.url), {
-      args: [method, 'prefix', '100', '20000'],
-    })
-    expect((await program.waitForExit(20_000)).code).toBe(0)
-    const said = program.stdout.filter((line) => line === `[speaker] ${'x'.repeat(100)}`)
-    expect(said).toHaveLength(20_001)
-    expect(program.stdout.at(-1)).toBe('the nursery has ended')
-  })
-
-  test.each(['inherit', 'prefix'])('arrives in full at a slow reader, with stdio %s', async (stdio) => {
-    const goOn = join(runtime.path, 'go on')
-    const reader = `{ while [ ! -e '${goOn}' ]; do sleep 0.05; done; cat; }`
-    await using program = await startProgram(new URL('../fixtures/start-methods.ts', import.meta.url), {
-      args: ['process', stdio, '100', '20000'],
-      command: ['sh', '-c', `"$@" | ${reader}`, 'sh'],
-    })
-    await program.waitForLine('to stderr')
-    // time enough for force
-    await delay(2 * GRACE_MS)
-    expect(program.stdout).toEqual([])
-    writeFileSync(goOn, '')
-    expect((await program.waitForExit(20_000)).code).toBe(0)
-    expect(program.stdout.filter((line) => line.endsWith('x'.repeat(100)))).toHaveLength(
-      20_001 - Number(stdio === 'inherit'),
-    )
-    expect(program.stdout.at(-1)).toMatch(/the nursery has ended$/)
-  })
-
   test('does not delay the nursery when a detached process holds the pipes', async () => {
     await using _mesh = await joinMesh()
     const pipes = (): number => process.getActiveResourcesInfo().filter((kind) => kind === 'PipeWrap').length
@@ -569,29 +479,5 @@ describe('the output of an actor', () => {
       expect(stdout.trim()).toBe('greenroom: in the limelight')
       nursery.cancel()
     })
-  })
-})
-
-describe('misuse is refused by name', () => {
-  const refused: [string, ActorOptions, RegExp][] = [
-    ['an unknown method', { startMethod: 'fiber' as never }, /startMethod 'fiber'.*process, warm, thread/],
-    ['an unknown stdio', { stdio: 'pipe' as never }, /stdio 'pipe'.*inherit, prefix, log/],
-    ['stdio of a warm process', { startMethod: 'warm', stdio: 'log' }, /cannot be applied to a warm process/],
-    ['limits of a warm process', { startMethod: 'warm', limits: { nice: 1 } }, /cannot be applied to a warm process/],
-    ['processor time of a thread', { startMethod: 'thread', limits: { cpuSeconds: 1 } }, /thread has no cpuSeconds/],
-    ['too little memory', { limits: { memoryMb: MIN_MEMORY_MB - 1 } }, /memoryMb must be at least 64/],
-    ['no memory', { limits: { memoryMb: Number.NaN } }, /memoryMb must be at least 64/],
-    ['no time', { limits: { cpuSeconds: 0 } }, /cpuSeconds must be above 0/],
-    ['a priority out of range', { limits: { nice: 20 } }, /nice must be a whole number from -20 to 19/],
-  ]
-  test.each(refused)('%s', async (_, options, words) => {
-    await using _mesh = await joinMesh()
-    const error = await failureOf(openNursery(async (nursery) => await nursery.startActor('a', options)))
-    expect(error).toBeInstanceOf(InvalidArgument)
-    expect((error as Error).message).toMatch(words)
-  })
-
-  test.each([0, 1.5, MAX_WARM_ACTORS + 1])('a pool of %s', async (warmActors) => {
-    await expect(joinMesh({ warmActors })).rejects.toThrow(/warmActors must be a whole number from 1 to 64/)
   })
 })

@@ -1,22 +1,11 @@
-import { randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { SAME_SIGNAL_MS } from '../../../nursery/process/stop-signal.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { type Program, startProgram } from '../../support/program.ts'
+import { TERMINATED, start, pidOf } from './support/stopping-root.ts'
 
 expectNothingLeft()
-
-const file = new URL('../fixtures/stopping-program.ts', import.meta.url)
-const TERMINATED = { code: 143, signal: null }
-
-async function start(scenario: string, graceMs = 0, cleanUpMs = 0, mesh?: string): Promise<Program> {
-  return await startProgram(file, { args: [scenario, `${graceMs}`, `${cleanUpMs}`], env: { GREENROOM_MESH: mesh } })
-}
-
-async function pidOf(root: Program, name: string): Promise<number> {
-  return Number((await root.waitForLine(`${name} works in`, 20_000)).split(' ').at(-1))
-}
 
 /** Sends SIGTERM to the named actors and then to the root. */
 async function signalAll(root: Program, ...names: string[]): Promise<void> {
@@ -114,39 +103,6 @@ test('a second SIGTERM to one child kills it', async () => {
   process.kill(pid, 'SIGTERM')
   expect(await root.waitForExit()).toEqual({ code: 1, signal: null })
   expect(root.stdout).not.toContain('worker cleaned up')
-})
-
-describe('an actor on a host peer', () => {
-  async function startHost(): Promise<{ host: Program; mesh: string }> {
-    const mesh = randomUUID()
-    const host = await start('host', 0, 0, mesh)
-    await pidOf(host, 'host')
-    return { host, mesh }
-  }
-
-  test('keeps its grace period when the host gets SIGTERM', async () => {
-    const { host, mesh } = await startHost()
-    const owner = await start('placed', 30_000, 2_400, mesh)
-    process.kill(await pidOf(owner, 'worker'), 'SIGTERM')
-    host.kill('SIGTERM')
-    expect(await host.waitForExit()).toEqual(TERMINATED)
-    expect(await owner.waitForExit()).toEqual({ code: 1, signal: null })
-    expect(owner.stdout.slice(-2)).toEqual(['worker cleaned up', 'worker released'])
-  })
-
-  test('with graceMs 0 runs onExit at its normal end, and is killed at once when cancelled', async () => {
-    const { host, mesh } = await startHost()
-    const done = await start('placedDone', 0, 0, mesh)
-    expect(await done.waitForExit(20_000)).toEqual({ code: 0, signal: null })
-    expect(done.stdout).toContain('worker released')
-    const cancelled = await start('placed', 0, 0, mesh)
-    await pidOf(cancelled, 'worker')
-    cancelled.kill('SIGTERM')
-    expect(await cancelled.waitForExit()).toEqual(TERMINATED)
-    expect(cancelled.stdout).not.toContain('worker released')
-    host.kill('SIGTERM')
-    await host.waitForExit()
-  })
 })
 
 test('code that ignores its cancel is named in one warning, and is still waited for', async () => {

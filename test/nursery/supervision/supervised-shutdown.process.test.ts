@@ -9,6 +9,7 @@ import { failureOf } from '../../support/failure-of.ts'
 import { isAlive } from '../../support/process-watcher.ts'
 import { within } from '../../support/within.ts'
 import { cleanUpSlowly, deaf, deafen, deafenAndCancel, identity, signOut, supervised } from '../fixtures/supervised.ts'
+import { openPatientNursery } from '../support/patient-nursery.ts'
 
 expectNothingLeft()
 
@@ -27,7 +28,7 @@ const modules = [supervised]
 
 test('ends supervised actors in the reverse order of their starts, each before the next one', async () => {
   const file = join(folder, 'log')
-  await openNursery(
+  await openPatientNursery(
     async (nursery) => {
       for (const [i, name] of ['a', 'b', 'c'].entries())
         await (await nursery.startActor(name, { modules })).run(signOut, file, i * 40)

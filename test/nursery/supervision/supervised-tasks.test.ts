@@ -1,8 +1,6 @@
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import {
   InvalidArgument,
-  joinMesh,
-  type JoinedMesh,
   type LocalTask,
   type Nursery,
   type NurseryOptions,
@@ -13,17 +11,12 @@ import {
   TooManyRestarts,
 } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
-import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { Puppet, stage, swift } from '../fixtures/puppets.ts'
+import { useTestMesh } from '../support/test-mesh.ts'
+import { fakeClock } from '../../../testing/index.ts'
 
-expectNothingLeft()
-
-let mesh: JoinedMesh
-beforeEach(async () => {
-  mesh = await joinMesh({ name: 'root', logLevel: 'error' })
-})
-afterEach(async () => await mesh.leave())
+useTestMesh()
 
 describe('permanent, transient, temporary', () => {
   test.each<[Restart, 'return' | 'fail', boolean]>([
@@ -34,14 +27,12 @@ describe('permanent, transient, temporary', () => {
     ['temporary', 'return', false],
     ['temporary', 'fail', false],
   ])('a %s child that ends by "%s" is started again: %s', async (restart, how, again) => {
+    using clock = fakeClock()
     await stage({ strategy: 'one-for-one' }, { a: restart }, async ({ puppets, results, nursery }) => {
       const a = puppets['a']!
       a.end(how)
-      if (again) await eventually('it runs again', () => a.runs === 2)
-      else {
-        await results['a']!.result().catch(() => {})
-        await sleep(50)
-      }
+      await clock.advance(60_000)
+      if (!again) await results['a']!.result().catch(() => {})
       expect(a.runs).toBe(again ? 2 : 1)
       expect(nursery.cancelled).toBe(false)
       expect(nursery.report.children[0]).toMatchObject({
@@ -90,12 +81,12 @@ describe('strategies', () => {
     ['rest-for-one', 'c', '-c +c'],
     ['rest-for-one', 'a', '-a -c -b +a +b +c'],
   ])('%s: %s fails, then %s', async (strategy, failing, expected) => {
+    using clock = fakeClock()
     const log = await stage({ strategy }, all, async ({ log, puppets }) => {
       await eventually('all run', () => log.length === 3)
       log.splice(0)
       puppets[failing]!.end('fail')
-      await eventually('all have been restarted', () => log.join(' ').length >= expected.length)
-      await sleep(20)
+      await clock.advance(60_000)
       expect(log.join(' ')).toBe(expected)
       log.splice(0)
     })
@@ -106,14 +97,15 @@ describe('strategies', () => {
   test.each(['one-for-all', 'rest-for-one'] as const)(
     '%s: a temporary bystander ends with the others and does not come back',
     async (strategy) => {
+      using clock = fakeClock()
       await stage(
         { strategy, maxRestarts: 1 },
         { a: 'permanent', b: 'temporary' },
         async ({ log, puppets, nursery }) => {
           await eventually('all run', () => log.length === 2)
           puppets['a']!.end('fail')
-          await eventually('the first one is back', () => puppets['a']!.runs === 2)
-          await sleep(50)
+          await clock.advance(60_000)
+          expect(puppets['a']!.runs).toBe(2)
           expect(puppets['b']!.runs).toBe(1)
           expect(nursery.cancelled).toBe(false)
           expect(nursery.report.children[1]).toMatchObject({ name: 'task', outcome: 'cancelled' })
@@ -143,19 +135,19 @@ describe('strategies', () => {
   )
 
   test('children that are independent do not wait for each other’s backoff', async () => {
+    using clock = fakeClock()
     await stage(
       { strategy: 'one-for-one', backoff: { firstMs: 600, maxMs: 600_000 } },
       { a: 'permanent', b: 'permanent' },
       async ({ puppets, log, nursery }) => {
         await eventually('both run', () => log.length === 2)
-        const failed = performance.now()
         puppets['a']!.end('fail')
         puppets['b']!.end('fail')
-        // This timer is due before either backoff, however late it fires. Both are counting by then.
-        await sleep(1)
+        // Jitter puts each backoff between 300 and 600 ms.
+        await clock.advance(299)
         expect(nursery.report.children.map(({ outcome }) => outcome)).toEqual(['restarting', 'restarting'])
-        await eventually('both run again', () => puppets['a']!.runs === 2 && puppets['b']!.runs === 2)
-        expect(performance.now() - failed).toBeGreaterThanOrEqual(300)
+        await clock.advance(301)
+        expect([puppets['a']!.runs, puppets['b']!.runs]).toEqual([2, 2])
       },
     )
   })
@@ -221,16 +213,17 @@ describe('intensity', () => {
   })
 
   test('restarts further apart than the window never reach the limit', async () => {
+    using clock = fakeClock()
     await stage(
-      { strategy: 'one-for-one', maxRestarts: 1, withinMs: 40 },
+      { strategy: 'one-for-one', maxRestarts: 1, withinMs: 60_000 },
       { a: 'permanent' },
       async ({ puppets, nursery }) => {
-        for (let run = 1; run <= 4; run++) {
-          await eventually('it runs', () => puppets['a']!.runs === run)
-          await sleep(60)
+        await eventually('it runs', () => puppets['a']!.runs === 1)
+        for (let run = 2; run <= 5; run++) {
           puppets['a']!.end('fail')
+          await clock.advance(60_001)
+          expect(puppets['a']!.runs).toBe(run)
         }
-        await eventually('it runs', () => puppets['a']!.runs === 5)
         expect(nursery.cancelled).toBe(false)
       },
     )

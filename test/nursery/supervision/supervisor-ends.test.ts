@@ -1,7 +1,5 @@
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import {
-  joinMesh,
-  type JoinedMesh,
   type Nursery,
   type NurseryReport,
   openNursery,
@@ -11,17 +9,11 @@ import {
   TooManyRestarts,
 } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
-import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { Puppet, stage, swift } from '../fixtures/puppets.ts'
+import { useTestMesh } from '../support/test-mesh.ts'
 
-expectNothingLeft()
-
-let mesh: JoinedMesh
-beforeEach(async () => {
-  mesh = await joinMesh({ name: 'root', logLevel: 'error' })
-})
-afterEach(async () => await mesh.leave())
+useTestMesh()
 
 describe('supervisors nest', () => {
   test('a failed supervisor is restarted by its parent, with its initial children', async () => {

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { joinMesh, moveOnAfter, openNursery, shield, sleep } from '../../index.ts'
+import { moveOnAfter, openNursery, shield, sleep } from '../../index.ts'
 import { pick, type Rng, seeded, wholeBetween } from '../simulator/rng.ts'
-import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { within } from '../support/within.ts'
+import { useTestMesh } from './support/test-mesh.ts'
 
-expectNothingLeft()
+useTestMesh()
 
 const forever = 600_000
 const endings = ['return', 'fail', 'never'] as const
@@ -91,7 +91,6 @@ function leavesOf(error: unknown): unknown[] {
 }
 
 test('a random tree of nurseries throws each failure exactly once and leaves no task running: 400 seeds', async () => {
-  await using _mesh = await joinMesh({ name: 'theatre' })
   let failures = 0
   const seeds = Array.from({ length: 400 }, (_, i) => i + 1)
   await Promise.all(

@@ -1,16 +1,10 @@
-import { afterEach, beforeEach, expect, test } from 'vitest'
-import { cancelScope, joinMesh, type JoinedMesh, openNursery, type RemoteStream } from '../../../index.ts'
-import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { expect, test } from 'vitest'
+import { cancelScope, openNursery, type RemoteStream } from '../../../index.ts'
 import { within } from '../../support/within.ts'
 import { listeners, remainingAlong, sum, take, upper } from '../../rpc/fixtures/listeners.ts'
+import { useTestMesh } from '../support/test-mesh.ts'
 
-expectNothingLeft()
-
-let mesh: JoinedMesh
-beforeEach(async () => {
-  mesh = await joinMesh()
-})
-afterEach(async () => await mesh.leave())
+useTestMesh()
 
 async function* words(...list: string[]): AsyncGenerator<string> {
   for (const word of list) yield await Promise.resolve(word)

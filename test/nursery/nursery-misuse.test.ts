@@ -1,17 +1,11 @@
-import { afterEach, beforeEach, expect, test } from 'vitest'
-import { claim, InvalidArgument, joinMesh, type JoinedMesh, NotExposed, openNursery } from '../../index.ts'
+import { expect, test } from 'vitest'
+import { claim, InvalidArgument, NotExposed, openNursery } from '../../index.ts'
 import { MAX_NAME_BYTES } from '../../node/input/actor-name.ts'
-import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { failureOf } from '../support/failure-of.ts'
 import { actors, fail } from './fixtures/actors.ts'
+import { useTestMesh } from './support/test-mesh.ts'
 
-expectNothingLeft()
-
-let mesh: JoinedMesh
-beforeEach(async () => {
-  mesh = await joinMesh({ name: 'root' })
-})
-afterEach(async () => await mesh.leave())
+useTestMesh()
 
 test('a function that was not exposed is named before a process is started', async () => {
   const stranger = async (): Promise<number> => 1
