@@ -7,16 +7,19 @@ const IDLE_LOOP_MS = 50
 /** Maximum factor applied to deadlines. A slower machine cannot run these tests. */
 const MAX_HEADROOM = 10
 
-let measured: number | undefined
+/** A test's processes share the cores with each other, and with one other test file. */
+const SHARING = 2
+/** Passes the measurement from the test runner to its workers and their programs. */
+const VARIABLE = 'TEST_HEADROOM'
 
 /**
- * How many times slower than an idle machine this one is now: 1 when it is idle, at most {@link MAX_HEADROOM}.
+ * The factor for deadlines on this machine, from {@link SHARING} to {@link MAX_HEADROOM}.
  *
- * Measured once a worker by what the tests spend their time with: starting processes and running JavaScript.
+ * Measured once a run by what the tests spend their time with: starting processes and running JavaScript. A measurement
+ * in each file would depend on what its neighbour did in that instant.
  */
 function headroom(): number {
-  measured ??= measure()
-  return measured
+  return Number((process.env[VARIABLE] ??= String(measure())))
 }
 
 /** A deadline, or a bound for a measured time, in milliseconds on an idle machine, scaled to this one. */
@@ -27,7 +30,7 @@ export function deadline(ms: number): number {
 function measure(): number {
   const spawns = median([spawn(), spawn(), spawn()]) / IDLE_SPAWN_MS
   const loops = median([timed(cpuLoop), timed(cpuLoop), timed(cpuLoop)]) / IDLE_LOOP_MS
-  return Math.min(MAX_HEADROOM, Math.max(1, spawns, loops))
+  return Math.min(MAX_HEADROOM, SHARING * Math.max(1, spawns, loops))
 }
 
 function spawn(): number {
