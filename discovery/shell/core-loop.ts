@@ -17,7 +17,7 @@ export class CoreLoop {
   readonly #perform: (effect: OutwardEffect) => void
   readonly #onTimer: ((lateMs: number) => void) | undefined
   readonly #clock = new ShellClock()
-  readonly #timers = new Map<TimerName, MeshTimer>()
+  readonly #timers = new Map<TimerName, { readonly timer: MeshTimer; readonly due: number }>()
   readonly #inputs: Input[] = []
   #started = false
   #busy = false
@@ -39,6 +39,12 @@ export class CoreLoop {
     return this.#clock.now()
   }
 
+  /** Milliseconds by which the earliest pending timer is overdue, or 0. */
+  overdueMs(): number {
+    const now = this.now()
+    return Math.max(0, ...this.#timers.values().map(({ due }) => now - due))
+  }
+
   /** Feeds the `start` input ahead of any inputs from peers that connected early. */
   begin(input: Input): void {
     this.#started = true
@@ -54,7 +60,7 @@ export class CoreLoop {
 
   close(): void {
     this.#closed = true
-    for (const timer of this.#timers.values()) stopTimer(timer)
+    for (const name of this.#timers.keys()) this.#clearTimer(name)
   }
 
   #drain(): void {
@@ -63,7 +69,7 @@ export class CoreLoop {
       for (let input = this.#inputs.shift(); input !== undefined && !this.#closed; input = this.#inputs.shift())
         for (const effect of step(this.#state, this.now(), Math.random, input)) {
           if (effect.type === 'setTimer') this.#setTimer(effect.name, effect.at)
-          else if (effect.type === 'clearTimer') stopTimer(this.#timers.get(effect.name))
+          else if (effect.type === 'clearTimer') this.#clearTimer(effect.name)
           else this.#perform(effect)
         }
     } finally {
@@ -72,13 +78,19 @@ export class CoreLoop {
   }
 
   #setTimer(name: TimerName, at: number): void {
-    stopTimer(this.#timers.get(name))
+    this.#clearTimer(name)
     const now = this.now()
     const due = Math.max(at, now)
     const timer = startMeshTimer(due - now, () => {
+      this.#timers.delete(name)
       this.#onTimer?.(this.now() - due)
       this.feed({ type: 'timer', name })
     })
-    this.#timers.set(name, timer)
+    this.#timers.set(name, { timer, due })
+  }
+
+  #clearTimer(name: TimerName): void {
+    stopTimer(this.#timers.get(name)?.timer)
+    this.#timers.delete(name)
   }
 }

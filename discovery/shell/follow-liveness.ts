@@ -4,9 +4,14 @@ import type { Discovery } from './discovery.ts'
 /**
  * Makes the registry the source of an actor's {@link Liveness}.
  *
+ * @param overdueMs the lateness of the core's timers that have not fired yet
  * @returns a listener for the lateness of the core's timers, which shows when this root was blocked
  */
-export function followLiveness(liveness: Liveness, discovery: Discovery): (lateMs: number) => void {
+export function followLiveness(
+  liveness: Liveness,
+  discovery: Discovery,
+  overdueMs: () => number,
+): (lateMs: number) => void {
   const { state } = discovery
   const { registry, profile } = state
   const limitMs = profile.suspicion.min
@@ -17,17 +22,21 @@ export function followLiveness(liveness: Liveness, discovery: Discovery): (lateM
     const tombstone = registry.tombstone(event.record.peerId)
     if (tombstone !== undefined) rootTombstones.add(tombstone)
   })
+  const noteLateness = (lateMs: number): void => {
+    const isProbed = state.own?.record.parent === undefined && state.liveness.rings.others > 0
+    // The block may have begun a whole probe interval before a timer was due.
+    if (lateMs > limitMs - profile.probe.interval && isProbed) liveness.noteBlocked(lateMs, limitMs)
+  }
   liveness.follow({
     isAlive: (peer) => registry.get(peer) !== undefined,
     explainLoss: (peer) => {
+      // After a block, a closed socket may be read before the overdue timers fire.
+      noteLateness(overdueMs())
       const root = registry.stored(peer)?.record.root ?? peer
       const tombstone = registry.tombstone(root)
       if (tombstone === undefined || !rootTombstones.has(tombstone)) return undefined
       return `${root === peer ? 'this' : 'its'} root was declared dead: it has crashed, is cut off, or has blocked its event loop for more than ${limitMs} ms; in that case ${ROOT_BLOCK_ADVICE}`
     },
   })
-  return (lateMs) => {
-    const isProbed = state.own?.record.parent === undefined && state.liveness.rings.others > 0
-    if (lateMs > limitMs && isProbed) liveness.noteBlocked(lateMs, limitMs)
-  }
+  return noteLateness
 }

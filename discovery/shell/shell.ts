@@ -92,7 +92,7 @@ class Shell implements Discovery {
     const { profile, quorum } = options
     this.state = createCore({ profile, quorum: quorum === undefined ? undefined : declareQuorum(quorum) })
     this.directory = this.state.registry
-    const onTimer = followLiveness(options.host.liveness, this)
+    const onTimer = followLiveness(options.host.liveness, this, () => this.#core.overdueMs())
     this.#core = new CoreLoop(this.state, (effect) => this.#perform(effect), onTimer)
     this.#handlers = new EventHandlers(this.state, options)
     this.metadata = options.metadata

@@ -35,7 +35,7 @@ export class Liveness {
     return this.#watched.has(peer) || this.#view?.isAlive(peer) === true
   }
 
-  /** Records that this root was blocked for longer than other roots wait. */
+  /** Records that this root was blocked for about as long as other roots wait, or longer. */
   noteBlocked(ms: number, limitMs: number): void {
     this.#block = {
       text: `the event loop of this root was blocked for ${Math.round(ms)} ms, and other roots may declare it dead after ${limitMs} ms: ${ROOT_BLOCK_ADVICE}`,
@@ -45,8 +45,10 @@ export class Liveness {
 
   /** A suffix for the message of a lost call when a blocked root is the likely cause, otherwise empty. */
   explainLoss(peer: string): string {
+    // The view goes first, because it may note a block.
+    const ofPeer = this.#view?.explainLoss?.(peer)
     const block = this.#block
-    const why = block !== undefined && performance.now() < block.until ? block.text : this.#view?.explainLoss?.(peer)
+    const why = block !== undefined && performance.now() < block.until ? block.text : ofPeer
     return why === undefined ? '' : ` (${why})`
   }
 }
