@@ -1,8 +1,8 @@
 // Runs the project's checks in order. vitest.config.ts defines the tiers of tests.
 //
 //   npm test                          the static checks and the quick tier
-//   npm test -- --ci                  those, then the process and cluster tiers
-//   npm run test:release              the static checks and every tier
+//   npm test -- --ci                  those, the build, the package, and the process and cluster tiers
+//   npm run test:release              every check and every tier
 //   npm test -- --only=types,lint     only these checks
 //   npm test -- test/rpc              the test files of any tier whose path contains this
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
@@ -53,9 +53,7 @@ const checks: Record<string, () => Promise<CommandResult>> = {
   tests: runTests,
 }
 
-/** A test run of chosen files needs no other check, unless it is asked for. */
-const defaultSelection = positionals.length > 0 ? ['tests'] : Object.keys(checks)
-const selection = values.only?.split(',') ?? defaultSelection
+const selection = values.only?.split(',') ?? defaultChecks()
 const unknown = selection.filter((name) => checks[name] === undefined)
 if (unknown.length > 0) {
   console.error(`There is no check named ${unknown.join(', ')}: choose from ${Object.keys(checks).join(', ')}.`)
@@ -99,6 +97,12 @@ for (const failure of counts.failures) console.log(failure)
 if (failed.length > 0) console.log(`failed: ${failed.join(', ')}`)
 if (selection.includes('tests')) console.log(`${counts.passed} passed, ${counts.failed} failed`)
 process.exitCode = interrupted ? 130 : failed.length > 0 ? 1 : 0
+
+function defaultChecks(): string[] {
+  if (positionals.length > 0) return ['tests']
+  if (values.ci === true || values.release === true) return Object.keys(checks)
+  return ['types', 'lint', 'format', 'unused', 'tests']
+}
 
 /** The dashboard's page is a project of its own, with the browser's types instead of Node's. */
 async function checkTypes(): Promise<CommandResult> {
