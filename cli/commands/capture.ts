@@ -1,5 +1,6 @@
 import { open, rm, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
+import { isDiskFull } from '../../discovery/rendezvous/private-files.ts'
 import { CommandError } from '../command-error.ts'
 import { withAgent } from '../debug/with-agent.ts'
 import { EXIT } from '../exit-code.ts'
@@ -48,7 +49,8 @@ export async function capture(kind: keyof typeof EXTENSIONS, given: string, opti
       })
     } catch (error) {
       await rm(file, { force: true })
-      throw error
+      if (!isDiskFull(error)) throw error
+      throw new CommandError('NOT_WRITTEN', EXIT.failed, `the disk of ${file} is full: give --output a file on another`)
     }
     if (output.json) await output.document({ name, id, file })
     else await output.line(visible(file))

@@ -5,7 +5,14 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
 import { type Grant, isGenuine, MAX_INVITATION_MS, MAX_INVITATION_USES, newGrant } from './invitation-format.ts'
-import { codeOf, isDenied, namesIn, openPrivateDirectory, syncDirectory } from '../rendezvous/private-files.ts'
+import {
+  codeOf,
+  isDenied,
+  namesIn,
+  notWritten,
+  openPrivateDirectory,
+  syncDirectory,
+} from '../rendezvous/private-files.ts'
 
 /** Maximum open invitations with a use limit, per mesh and machine. */
 export const MAX_COUNTED_INVITATIONS = 256
@@ -144,9 +151,16 @@ function hasExpired(name: string): boolean {
   return expires > 0 && expires <= Date.now()
 }
 
-/** Creates a file in each directory in turn. Returns false as soon as one has it already. */
+/** Creates a file in each directory that has room, and in at least one. Returns false as soon as one has it already. */
 async function createInAll(directories: readonly string[], name: string): Promise<boolean> {
-  for (const directory of directories) if (!(await createNew(join(directory, name)))) return false
+  let failures = 0
+  for (const directory of directories) {
+    try {
+      if (!(await createNew(join(directory, name)))) return false
+    } catch (error) {
+      if (!isDenied(error) || ++failures === directories.length) throw error
+    }
+  }
   return true
 }
 
@@ -158,6 +172,6 @@ async function createNew(file: string): Promise<boolean> {
     return true
   } catch (error) {
     if (codeOf(error) === 'EEXIST') return false
-    throw error
+    throw notWritten(file, error)
   }
 }

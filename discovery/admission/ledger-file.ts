@@ -1,6 +1,7 @@
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { decodeText } from '../../node/input/decode-text.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { shortageOf } from '../../node/system/shortage.ts'
 import { type SignedBan, openBan } from '../records/ban.ts'
 import { type FormerSecret, Ledger, type LedgerContent, MAX_FORMER_SECRETS, type Sighting } from './ledger.ts'
 import { readPrivateFile, replacePrivateFile } from '../rendezvous/private-files.ts'
@@ -27,6 +28,8 @@ export async function readLedger(path: string, mesh: string): Promise<Ledger | u
 /** Merges changes saved by other local programs, then saves the ledger. Returns whether there were any. */
 export async function saveLedger(path: string, ledger: Ledger): Promise<boolean> {
   const there = await readLedger(path, ledger.mesh).catch((error: unknown) => {
+    // The file is sound, and may hold bans that this process lacks.
+    if (shortageOf(error) !== undefined) throw error
     areaLog('discovery').warn(`overwriting an unreadable ledger: ${describeError(error)}`)
     return undefined
   })

@@ -20,6 +20,7 @@ import {
 import { type MeshPaths, meshPaths } from '../rendezvous/mesh-paths.ts'
 import {
   clearTemporaryFiles,
+  howToWrite,
   isDenied,
   readOrCreate,
   namesIn,
@@ -82,7 +83,7 @@ export async function openMesh(mesh: string): Promise<MeshFiles> {
     return await openTransient(
       paths,
       first,
-      `${paths.state} is not writable. Set XDG_STATE_HOME to a directory that is`,
+      `${paths.state} is not writable, or its disk is full. Set XDG_STATE_HOME to a writable directory`,
     )
   if (!hasConflict) return await openDurable(paths, { ...stored, membership, ledger })
   if (!isFounder(membership)) throw nameInUse(mesh)
@@ -120,21 +121,21 @@ async function openDurable(
     } catch (error) {
       if (!isDenied(error)) throw error
       warnOnce(
-        `changes to mesh '${mesh}' are stored only in ${runtime} and may not survive a reboot: make ${paths.state} writable`,
+        `changes to mesh '${mesh}' are stored only in ${runtime} and may not survive a reboot: ${howToWrite(paths.state, error)}`,
       )
       await createRuntimeSecret(runtime, ledger.newest)
       return await fallback()
     }
   }
-  await openPrivateDirectory(kept)
   try {
+    await openPrivateDirectory(kept)
     for (const folder of copies) await migrate(folder, kept)
     if (hasUnsaved) await keep()
     await invitations.synchronize()
     await openRendezvousFolder(paths.running)
     await removeLeftovers(paths)
   } catch (error) {
-    // A sandboxed service may only be allowed to read the state directory.
+    // A sandboxed service may only be allowed to read the state directory, or its disk is full.
     if (!isDenied(error)) throw error
   }
   await copySecret()

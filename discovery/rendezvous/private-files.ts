@@ -1,15 +1,18 @@
 import { randomBytes } from 'node:crypto'
 import { constants, type Stats } from 'node:fs'
-import { link, lstat, mkdir, open, readdir, rename, rm, unlink } from 'node:fs/promises'
+import { link, lstat, mkdir, open, readdir, rename, rm, unlink, writeFile } from 'node:fs/promises'
+import { constants as system } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { GreenroomError, describeError } from '../../node/errors/errors.ts'
 import { isOwn, isRunning, isSharingViolation, othersMay, ownStartTime } from '../../node/system/platform.ts'
+import { shortageOf } from '../../node/system/shortage.ts'
 import { isError } from '../../node/errors/is-error.ts'
 
 /** How often a rename is tried while its target is open on Windows, and the pause in milliseconds. */
 const RENAME_ATTEMPTS = 100
 const RENAME_PAUSE_MS = 20
+const FREE_SPACE = 'free some space on its disk, or raise the quota'
 
 /**
  * Creates a directory that only this user can access, or checks an existing one. Returns its path.
@@ -24,7 +27,7 @@ export async function openPrivateDirectory(path: string): Promise<string> {
       throw unusable(
         `${path} cannot be created`,
         error,
-        `make ${dirname(path)} writable, or set XDG_RUNTIME_DIR and XDG_STATE_HOME to directories that are`,
+        `${howToWrite(dirname(path), error)}, or set XDG_RUNTIME_DIR and XDG_STATE_HOME to writable directories`,
       )
     }
   }
@@ -104,7 +107,7 @@ export async function readOrCreate(path: string, make: () => Uint8Array, mostByt
     // Unlike a rename, a link never replaces another process's file.
     await link(temporary, path)
   } catch (error) {
-    if (codeOf(error) !== 'EEXIST') throw error
+    if (codeOf(error) !== 'EEXIST') throw notWritten(path, error)
   } finally {
     await unlink(temporary)
   }
@@ -121,7 +124,7 @@ export async function replacePrivateFile(path: string, data: string | Uint8Array
     await renameOver(temporary, path)
   } catch (error) {
     await rm(temporary, { force: true })
-    throw error
+    throw notWritten(path, error)
   }
   await syncDirectory(dirname(path))
 }
@@ -138,20 +141,36 @@ export async function renameOver(from: string, to: string): Promise<void> {
   }
 }
 
-/** Writes a temporary file next to `path`, flushes it to disk and returns its path. */
-async function writeBeside(path: string, data: string | Uint8Array): Promise<string> {
+/** Writes a temporary file next to `path` and returns its path. By default, the file is flushed to disk. */
+export async function writeBeside(
+  path: string,
+  data: string | Uint8Array,
+  { flush = true }: { flush?: boolean } = {},
+): Promise<string> {
   const temporary = join(dirname(path), temporaryName())
-  const handle = await open(temporary, 'wx', 0o600)
   try {
-    await handle.writeFile(data)
-    await handle.sync()
+    await writeFile(temporary, data, { flag: 'wx', mode: 0o600, flush })
     return temporary
   } catch (error) {
-    await rm(temporary, { force: true })
-    throw error
-  } finally {
-    await handle.close()
+    // On a full disk the write fails after it has created the file.
+    await unlink(temporary).catch(() => {})
+    throw notWritten(path, error)
   }
+}
+
+/** Throws as a write of that file would. Only a write shows that a disk is full. */
+export async function checkWritable(path: string): Promise<void> {
+  await unlink(await writeBeside(path, '\n', { flush: false }))
+}
+
+/** Adds the path and the cure to the error of a full disk, which names neither. Returns other errors as they are. */
+export function notWritten(path: string, error: unknown): unknown {
+  return isDiskFull(error) ? unusable(`${path} cannot be written`, error, FREE_SPACE) : error
+}
+
+/** How to cure an error of {@link isDenied} in a folder. */
+export function howToWrite(folder: string, error: unknown): string {
+  return isDiskFull(error) ? `free some space on the disk of ${folder}` : `make ${folder} writable`
 }
 
 /** A file's new name survives a power cut only once its directory is flushed. */
@@ -168,7 +187,7 @@ export async function syncDirectory(path: string): Promise<void> {
 }
 
 /** A temporary file name that identifies this process, so that leftovers of dead processes can be removed. */
-export function temporaryName(): string {
+function temporaryName(): string {
   return `.${process.pid}-${ownStartTime() ?? ''}-${randomBytes(6).toString('hex')}`
 }
 
@@ -188,10 +207,22 @@ export function codeOf(error: unknown): string | undefined {
   return isError(error) ? (error as NodeJS.ErrnoException).code : undefined
 }
 
-/** Whether an error, or its cause, says that a path is read-only, forbidden or missing. */
+/** Whether an error, or its cause, says that a path is read-only, forbidden, missing or on a full disk. */
 export function isDenied(error: unknown): boolean {
-  const code = codeOf(error instanceof GreenroomError ? error.cause : error)
-  return ['EACCES', 'EPERM', 'EROFS', 'ENOENT'].includes(code ?? '')
+  return isDiskFull(error) || ['EACCES', 'EPERM', 'EROFS', 'ENOENT'].includes(codeOf(systemErrorIn(error)) ?? '')
+}
+
+/** Whether an error, or its cause, says that a disk or the user's quota is full. */
+export function isDiskFull(error: unknown): boolean {
+  const cause = systemErrorIn(error)
+  if (!isError(cause)) return false
+  const { code, errno } = cause as NodeJS.ErrnoException
+  // Older versions of libuv have no name for EDQUOT.
+  return code === 'ENOSPC' || code === 'EDQUOT' || errno === -system.errno.EDQUOT
+}
+
+function systemErrorIn(error: unknown): unknown {
+  return error instanceof GreenroomError ? error.cause : error
 }
 
 function checkOwner(path: string, stat: Stats): void {
@@ -212,5 +243,5 @@ function unsafe(what: string, todo: string): GreenroomError {
 
 function unusable(what: string, cause: unknown, todo: string): GreenroomError {
   const why = cause === undefined ? '' : ` (${describeError(cause)})`
-  return new GreenroomError('RENDEZVOUS_UNUSABLE', `${what}${why}; ${todo}`, { cause })
+  return new GreenroomError('RENDEZVOUS_UNUSABLE', `${what}${why}; ${shortageOf(cause) ?? todo}`, { cause })
 }

@@ -1,7 +1,7 @@
-import { link, stat, unlink, writeFile } from 'node:fs/promises'
+import { link, stat, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { isSameProcess, ownStartTime } from '../../node/system/platform.ts'
-import { codeOf, readPrivateFile, temporaryName } from './private-files.ts'
+import { codeOf, notWritten, readPrivateFile, writeBeside } from './private-files.ts'
 
 const MAX_LOCK_BYTES = 256
 /** Attempts to take over a stale lock before assuming that another process is competing for it. */
@@ -23,10 +23,8 @@ const held = new Set<string>()
  */
 export async function lockForProcess(path: string): Promise<ProcessLock | number> {
   const text = JSON.stringify({ pid: process.pid, startedAt: ownStartTime() })
-  const temporary = join(dirname(path), temporaryName())
+  const temporary = await writeBeside(path, text, { flush: false })
   try {
-    // On a full disk this fails after it has created the file.
-    await writeFile(temporary, text, { flag: 'wx', mode: 0o600 })
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       try {
         // Unlike a rename, a link never replaces another process's file.
@@ -34,7 +32,7 @@ export async function lockForProcess(path: string): Promise<ProcessLock | number
         held.add(path)
         return { isHeld: async () => (await read(path)) === text, release: async () => await release(path, text) }
       } catch (error) {
-        if (codeOf(error) !== 'EEXIST') throw error
+        if (codeOf(error) !== 'EEXIST') throw notWritten(path, error)
       }
       const state = await stateOf(path)
       const holder = state === 'stale' ? await removeStale(path) : state

@@ -1,15 +1,17 @@
 import { constants } from 'node:fs'
-import { link, open, readdir, unlink, writeFile } from 'node:fs/promises'
+import { link, open, readdir, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { isRunning, ownStartTime } from '../../node/system/platform.ts'
+import { shortageOf } from '../../node/system/shortage.ts'
 import {
   clearTemporaryFiles,
   codeOf,
   namesIn,
+  notWritten,
   openPrivateDirectory,
   renameOver,
-  temporaryName,
+  writeBeside,
 } from './private-files.ts'
 import { readEntry, rendezvousLimits, type Announcement, type Entry } from './rendezvous-entry.ts'
 
@@ -121,8 +123,7 @@ export class RendezvousDirectory {
 
   /** Writes an entry atomically. */
   async #write(peerId: string, text: string, replace: boolean): Promise<void> {
-    const temporary = join(this.roots, temporaryName())
-    await writeFile(temporary, text, { flag: 'wx', mode: 0o600 })
+    const temporary = await writeBeside(this.#file(peerId), text, { flush: false })
     try {
       if (replace) await renameOver(temporary, this.#file(peerId))
       else await this.#place(temporary, peerId)
@@ -138,7 +139,7 @@ export class RendezvousDirectory {
         await link(temporary, this.#file(peerId))
         return
       } catch (error) {
-        if (codeOf(error) !== 'EEXIST') throw error
+        if (codeOf(error) !== 'EEXIST') throw notWritten(this.#file(peerId), error)
       }
       const text = await this.#read(peerId)
       if (text === undefined) continue
@@ -165,13 +166,16 @@ export class RendezvousDirectory {
         await handle.close()
       }
     } catch (error) {
+      // That says nothing about the entry, which would be removed as invalid.
+      if (shortageOf(error) !== undefined) throw error
       return codeOf(error) === 'ENOENT' ? undefined : ''
     }
   }
 
   /** Removes an entry unless it changed since it was read. */
   async #remove(peerId: string, text: string): Promise<void> {
-    if ((await this.#read(peerId)) !== text) return
+    // If it cannot be read now, a later scan removes it.
+    if ((await this.#read(peerId).catch(ignore)) !== text) return
     // A directory of that name is left alone.
     await unlink(this.#file(peerId)).catch(ignore)
     this.#seen.delete(peerId)

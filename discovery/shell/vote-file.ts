@@ -7,6 +7,7 @@ import { stateDirectory, userDirectory } from '../../node/system/platform.ts'
 import { MAX_ELECTORS, type PersistedVotes } from '../core/state/quorum.ts'
 import {
   clearTemporaryFiles,
+  isDiskFull,
   openPrivateDirectory,
   readPrivateFile,
   replacePrivateFile,
@@ -41,7 +42,7 @@ export interface VoteFile {
  * directories of mode 0700.
  *
  * @throws GreenroomError `VOTES_IN_USE` when another process has the lock, `VOTES_CORRUPT` when the file is damaged,
- *   `VOTES_UNUSABLE` when it cannot be read or locked
+ *   `VOTES_UNUSABLE` when it cannot be read or locked, as on a read-only or full disk
  */
 export async function openVoteFile({ mesh, name, stateDir = stateDirectory() }: VoteFileOptions): Promise<VoteFile> {
   const hash = createHash('sha256').update(name).digest('hex')
@@ -67,9 +68,10 @@ export async function openVoteFile({ mesh, name, stateDir = stateDirectory() }: 
     }
   } catch (error) {
     if (error instanceof GreenroomError && error.code.startsWith('VOTES_')) throw error
+    const cure = isDiskFull(error) ? 'a disk with free space' : 'a directory that this user owns'
     throw new GreenroomError(
       'VOTES_UNUSABLE',
-      `the votes of elector '${name}' cannot be kept in ${stateDir}: ${describeError(error)}; set arbiter.stateDir or XDG_STATE_HOME to a directory that this user owns`,
+      `the votes of elector '${name}' cannot be kept in ${stateDir}: ${describeError(error)}; set arbiter.stateDir or XDG_STATE_HOME to ${cure}`,
       { cause: error },
     )
   }

@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import {
+  howToWrite,
   isDenied,
   namesIn,
   openPrivateDirectory,
@@ -149,7 +150,7 @@ export class GrantStore {
       await write(await openPrivateDirectory(kept!))
     } catch (error) {
       if (fallback === undefined || !isDenied(error)) throw error
-      areaLog('nursery').warn(`grants and revocations may not survive a reboot: make ${kept} writable`)
+      areaLog('nursery').warn(`grants and revocations may not survive a reboot: ${howToWrite(kept!, error)}`)
       await write(await openPrivateDirectory(fallback))
     }
   }

@@ -1,12 +1,12 @@
-import { access, constants } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
-import { isDenied } from '../../discovery/rendezvous/private-files.ts'
+import { checkWritable, isDenied } from '../../discovery/rendezvous/private-files.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { asCause } from '../../node/history/causes.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
+import { SPOOL_FILE } from '../../node/history/spool.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { Extension } from '../runtime/extension.ts'
 import { historyServers } from './history-builtins.ts'
@@ -31,12 +31,12 @@ export async function history(mesh: string | undefined, files: MeshFiles | undef
   }
 }
 
-/** Like a mesh's other files, the history moves to the runtime directory if the state directory is read-only. */
+/** Like a mesh's other files, the history moves to the runtime directory if the state directory is read-only or full. */
 async function openDirectory(mesh: string | undefined, files: MeshFiles | undefined): Promise<string> {
   const directory = files === undefined ? historyDirectory(undefined) : historyIn(dirname(files.addresses))
   try {
     await makeDirectory(directory)
-    await access(directory, constants.W_OK)
+    await checkWritable(join(directory, SPOOL_FILE))
     return directory
   } catch (error) {
     // The first entry warns if its folder cannot be written.
