@@ -2,6 +2,7 @@ import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { ipOf, localInterfaces } from '../../node/network/connections/local-interfaces.ts'
 import { isRelayed, isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
+import { selectAddresses } from '../../node/network/connections/select-addresses.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import type { Observation } from '../shell/observation.ts'
 import { recordLimits } from '../records/record.ts'
@@ -113,7 +114,7 @@ export function followRelays(
     const [, end = ''] = address.split('/p2p-circuit')
     return now === undefined || now.length === 0 ? [address] : now.map((one) => `${one}/p2p-circuit${end}`)
   })
-  return [...new Set(all)].slice(0, recordLimits.addrs)
+  return selectAddresses([...new Set(all)], localInterfaces())
 }
 
 /** Returns a test for the remote addresses of connections that a peer's change of addresses has broken. */

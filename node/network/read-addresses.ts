@@ -1,8 +1,8 @@
-import { isIP } from 'node:net'
+import { isIP, isIPv6 } from 'node:net'
 import { resolve } from 'node:path'
 import { isMultiaddr } from '@multiformats/multiaddr'
 import { InvalidArgument } from '../errors/errors.ts'
-import { isOwn, localInterfaces } from './connections/local-interfaces.ts'
+import { outwardIps } from './connections/local-interfaces.ts'
 import { showGiven } from '../input/read-options.ts'
 import { unquote } from '../input/unquote.ts'
 import { SP_SUFFIX } from './transports/transport-addresses.ts'
@@ -18,14 +18,12 @@ const SCHEMES = new Map<string, { readonly suffix: string; readonly httpPort?: n
   ['sp+tcp', { suffix: SP_SUFFIX }],
 ])
 
+/** IPv6 is used only on a machine without IPv4. */
 const DEFAULT_HOSTS: Readonly<Record<AddressUse, () => readonly string[]>> = {
-  listen: () => ['0.0.0.0'],
+  listen: () => (outwardIps().some(isIPv6) ? ['0.0.0.0', '::'] : ['0.0.0.0']),
   dial: () => ['127.0.0.1'],
   announce: () => {
-    const interfaces = localInterfaces()
-    const outward = [...interfaces.keys()].filter(
-      (ip) => isIP(ip) === 4 && !ip.startsWith('127.') && isOwn(ip, interfaces),
-    )
+    const outward = outwardIps()
     return outward.length > 0 ? outward : ['127.0.0.1']
   },
 }

@@ -2,6 +2,7 @@ import type { Libp2p } from '@libp2p/interface'
 import type { Libp2pComponents } from './dialling.ts'
 import { inDialOrder, localInterfaces } from './local-interfaces.ts'
 import { isRelayed, isExternalAddress } from './multiaddrs.ts'
+import { selectAddresses } from './select-addresses.ts'
 
 /**
  * The addresses to advertise, in the order in which peers should dial them.
@@ -18,7 +19,9 @@ export function announcedAddresses(
   const announced = [...new Set([...own, ...found])].filter(
     (address) => !isRelayed(address) || isExternalAddress(address),
   )
-  return announced.length < 2 ? announced : inDialOrder(announced, localInterfaces())
+  if (announced.length < 2) return announced
+  const interfaces = localInterfaces()
+  return selectAddresses(inDialOrder(announced, interfaces), interfaces)
 }
 
 /** The addresses for processes on this machine, including listen addresses that `announce` hides from others. */
