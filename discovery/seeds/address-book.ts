@@ -2,20 +2,23 @@ import { describeError } from '../../node/errors/errors.ts'
 import { decodeText } from '../../node/input/decode-text.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { ipOf } from '../../node/network/connections/local-interfaces.ts'
+import { isExternalAddress, isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import type { Observation } from '../shell/observation.ts'
 import { readPrivateFile, replacePrivateFile } from '../rendezvous/private-files.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 
 /** Maximum remote roots whose addresses are saved. */
-export const MAX_KEPT_ROOTS = 16
+export const MAX_KEPT_ROOTS = 64
 /** Maximum size of the file that holds them. */
 export const MAX_ADDRESS_BOOK_BYTES = 128 * 1024
+/** How many of them are seeds at the start. Dials of more dead roots would delay the links to live ones. */
+export const MAX_KEPT_SEEDS = 16
 /** Changes are batched for this long before they are saved. */
 const KEEP_ADDRESSES_MS = 1_000
 
 /** A root's last known addresses. */
-interface KeptRoot {
+export interface KeptRoot {
   readonly peerId: string
   readonly addrs: readonly string[]
 }
@@ -35,6 +38,7 @@ export class AddressBook {
   readonly #options: AddressBookOptions
   readonly #unlisten: () => void
   #kept: readonly KeptRoot[] = []
+  #saved = ''
   #saveTimer: NodeJS.Timeout | undefined
   #written: Promise<void> = Promise.resolve()
 
@@ -46,9 +50,15 @@ export class AddressBook {
   static async open(options: AddressBookOptions): Promise<AddressBook> {
     const book = new AddressBook(options)
     book.#kept = await readRoots(options.path)
-    options.discovery.hint(book.#kept.map((root) => ({ ...root, eager: true })))
+    book.#saved = JSON.stringify(book.#kept)
+    options.discovery.hint(book.#kept.slice(0, MAX_KEPT_SEEDS).map((root) => ({ ...root, eager: true })))
     book.#saveSoon()
     return book
+  }
+
+  /** The remote roots that this machine has known, the most useful first. */
+  get roots(): readonly KeptRoot[] {
+    return this.#kept
   }
 
   async close(): Promise<void> {
@@ -58,7 +68,8 @@ export class AddressBook {
   }
 
   #onEvent(event: Observation): void {
-    if ((event.type === 'up' || event.type === 'updated') && event.record.parent === undefined) this.#saveSoon()
+    if (event.type !== 'up' && event.type !== 'updated' && event.type !== 'down') return
+    if (event.record.parent === undefined) this.#saveSoon()
   }
 
   #saveSoon(): void {
@@ -77,24 +88,40 @@ export class AddressBook {
     })
   }
 
-  /** Saves, in order of priority: each machine's oldest root, other live roots, previously saved roots. */
+  /** Saves one root of each machine, then the others. Live roots come before saved ones, and old ones before young. */
   async #write(): Promise<void> {
     const { path, discovery, rendezvous } = this.#options
     const here = new Set([discovery.self.id, ...(await rendezvous.entries()).map(({ peerId }) => peerId)])
     const present = [...discovery.state.registry.roots()]
-      .filter(({ peerId, addrs }) => !here.has(peerId) && addrs.length > 0)
+      .filter(({ peerId, addrs }) => !here.has(peerId) && hasOwnPort(addrs))
       .sort((a, b) => a.inc - b.inc)
     if (present.length === 0) return
-    const machines = Map.groupBy(present, ({ peerId, addrs }) => ipOf(addrs[0]!) ?? peerId)
-    const first = [...machines.values()].map(([oldest]) => oldest!)
-    const all = new Map<string, readonly string[]>()
-    for (const { peerId, addrs } of [...first, ...present, ...(await readRoots(path))])
-      if (all.size < MAX_KEPT_ROOTS && !all.has(peerId) && !discovery.state.banned.has(peerId)) all.set(peerId, addrs)
-    const kept = [...all].map(([peerId, addrs]) => ({ peerId, addrs }))
-    if (JSON.stringify(kept) === JSON.stringify(this.#kept)) return
-    await replacePrivateFile(path, JSON.stringify(kept))
+    // The file has what other programs of this machine saw, and the memory has what could not be saved.
+    const known = [...present, ...(await readRoots(path)), ...this.#kept].filter(
+      ({ peerId }) => !discovery.state.banned.has(peerId),
+    )
+    const roots = firstOfEach(known, ({ peerId }) => peerId)
+    const machines = firstOfEach(roots, ({ peerId, addrs }) => ipOf(addrs[0] ?? '') ?? peerId)
+    const kept = [...new Set([...machines, ...roots])]
+      .slice(0, MAX_KEPT_ROOTS)
+      .map(({ peerId, addrs }) => ({ peerId, addrs }))
+    while (Buffer.byteLength(JSON.stringify(kept)) > MAX_ADDRESS_BOOK_BYTES) kept.pop()
     this.#kept = kept
+    const text = JSON.stringify(kept)
+    if (text === this.#saved) return
+    await replacePrivateFile(path, text)
+    this.#saved = text
   }
+}
+
+/** A root that other machines reach only through a relay is no way into the mesh. Its relay is. */
+function hasOwnPort(addrs: readonly string[]): boolean {
+  const external = addrs.filter(isExternalAddress)
+  return external.length > 0 ? !external.every(isRelayed) : addrs.length > 0
+}
+
+function firstOfEach(roots: readonly KeptRoot[], keyOf: (root: KeptRoot) => string): KeptRoot[] {
+  return [...Map.groupBy(roots, keyOf).values()].map(([first]) => first!)
 }
 
 /** The file is only a cache, so an unreadable one counts as empty. */

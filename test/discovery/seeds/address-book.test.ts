@@ -1,7 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { AddressBook, MAX_ADDRESS_BOOK_BYTES, MAX_KEPT_ROOTS } from '../../../discovery/seeds/address-book.ts'
+import {
+  AddressBook,
+  MAX_ADDRESS_BOOK_BYTES,
+  MAX_KEPT_ROOTS,
+  MAX_KEPT_SEEDS,
+} from '../../../discovery/seeds/address-book.ts'
 import type { PeerHint } from '../../../discovery/core/state/input.ts'
 import type { Observation } from '../../../discovery/shell/observation.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
@@ -55,15 +60,24 @@ test(`keeps ${MAX_KEPT_ROOTS} roots, each machine’s oldest first, and no local
   expect(idsIn(first.path)).toEqual([old, ...others, young].map(({ peerId }) => peerId))
   const late = rootAt('203.0.113.1', 99)
   const second = await open([late])
-  // all that were there before are looked for
   expect(second.hinted.map(({ peerId, addrs }) => [peerId, addrs])).toEqual(
-    [old, ...others, young].map(({ peerId, addrs }) => [peerId, addrs]),
+    [old, ...others].slice(0, MAX_KEPT_SEEDS).map(({ peerId, addrs }) => [peerId, addrs]),
   )
   await second.book.close()
   expect(idsIn(second.path)).toEqual([late, old, ...others].map(({ peerId }) => peerId))
   const alone = await open([])
   await alone.book.close()
   expect(idsIn(alone.path)).toHaveLength(MAX_KEPT_ROOTS)
+})
+
+test('programs that come and go on one machine do not displace the root of another', async () => {
+  const server = rootAt('192.0.2.1', 1)
+  await (await open([server])).book.close()
+  const crowd = Array.from({ length: MAX_KEPT_ROOTS }, (_, i) => rootAt('192.0.2.2', 10 + i))
+  const relayed = { peerId: 'relayed', inc: 0, addrs: ['/ip4/192.0.2.1/tcp/4711/p2p/A/p2p-circuit', '/unix/x'] }
+  const { book, path } = await open([relayed, ...crowd])
+  await book.close()
+  expect(idsIn(path).slice(0, 3)).toEqual([crowd[0], server, crowd[1]].map((root) => root?.peerId))
 })
 
 test('an unreadable address book is rewritten', async () => {

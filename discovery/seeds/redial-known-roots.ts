@@ -1,0 +1,86 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { describeError } from '../../node/errors/errors.ts'
+import { isError } from '../../node/errors/is-error.ts'
+import { isExternalAddress, isRelayed } from '../../node/network/connections/multiaddrs.ts'
+import type { Host } from '../../node/network/host.ts'
+import { isWrongPeer } from '../../node/network/security/wrong-peer.ts'
+import { stopTimer } from '../../node/scopes/clock.ts'
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { startMeshInterval } from '../../node/scopes/mesh-clock.ts'
+import { isSecretRefused } from '../shell/dial-outcome.ts'
+import type { Discovery } from '../shell/discovery.ts'
+import type { AddressBook, KeptRoot } from './address-book.ts'
+
+/** Roots redialled per round by a root that sees none of those it has known. Any other root redials one. */
+export const MAX_REDIALS = 16
+
+export interface RedialOptions {
+  readonly host: Pick<Host, 'connect' | 'dialAddress'>
+  readonly discovery: Pick<Discovery, 'hint' | 'report' | 'state'>
+  readonly book: Pick<AddressBook, 'roots'>
+}
+
+/**
+ * Dials the absent roots of the address book in turn, for as long as the actor runs. Returns a stop function.
+ *
+ * The failure detector forgets a root that has left, refuses dials or stays away for a day. If that root comes back and
+ * cannot dial this one, only this brings the two together.
+ */
+export function redialKnownRoots(options: RedialOptions): () => void {
+  const { discovery, book } = options
+  const closing = new AbortController()
+  let next = 0
+  const timer = startMeshInterval(discovery.state.profile.lostRetry, () => {
+    const { registry, banned } = discovery.state
+    const taken = new Set([...registry.roots()].flatMap(({ addrs }) => endpointsOf(addrs).slice(0, 1)))
+    // A root that restarts with a new identity leaves its old ones in the book.
+    const isPresent = ({ peerId, addrs }: KeptRoot): boolean =>
+      registry.get(peerId) !== undefined || taken.has(endpointsOf(addrs)[0] ?? '')
+    const absent = book.roots.filter((root) => !isPresent(root) && !banned.has(root.peerId) && mayReturn(root))
+    const count = Math.min(absent.length, book.roots.some(isPresent) ? 1 : MAX_REDIALS)
+    for (let i = 0; i < count; i++) void redial(options, absent[next++ % absent.length]!, closing.signal)
+  })
+  return () => {
+    stopTimer(timer)
+    closing.abort(new Error('the actor is shutting down'))
+  }
+}
+
+/** Only an answer is passed on as a seed, because each failed seed causes several dials and an event. */
+async function redial({ host, discovery }: RedialOptions, root: KeptRoot, closing: AbortSignal): Promise<void> {
+  const { peerId, addrs } = root
+  const timeout = (): AbortSignal => AbortSignal.any([LoopTimer.signal(discovery.state.profile.dialTimeout), closing])
+  try {
+    await host.connect(peerId, addrs, timeout())
+    discovery.hint([{ peerId, addrs, eager: true }])
+  } catch (error) {
+    if (closing.aborted) return
+    areaLog('discovery').debug(`redial of ${peerId.slice(-8)} failed: ${describeError(error)}`)
+    // The secret may have been rotated meanwhile.
+    if (isSecretRefused(error)) discovery.report({ type: 'strange', peerId, addrs })
+    if (!isOtherMember(error)) return
+    for (const address of endpointsOf(addrs)) {
+      const other = await host.dialAddress(address, timeout()).catch(() => undefined)
+      if (closing.aborted) return
+      if (other !== undefined) return discovery.hint([{ peerId: other, addrs: [address], eager: true }])
+    }
+  }
+}
+
+/** A root without `listen` has a unix socket and a loopback port, and both are new at each start. */
+function mayReturn({ addrs }: KeptRoot): boolean {
+  return endpointsOf(addrs).length > 0 || !addrs.some((address) => address.startsWith('/unix/'))
+}
+
+/** The addresses at which another machine accepts connections, without the peer id. */
+function endpointsOf(addrs: readonly string[]): string[] {
+  return addrs
+    .filter((address) => isExternalAddress(address) && !isRelayed(address))
+    .map((address) => address.replace(/\/p2p\/[^/]+$/, ''))
+}
+
+/** Whether a dial reached a peer that has the mesh secret and another identity. */
+function isOtherMember(error: unknown): boolean {
+  if (error instanceof AggregateError) return error.errors.some(isOtherMember)
+  return isError(error) && (isWrongPeer(error) || isOtherMember(error.cause))
+}

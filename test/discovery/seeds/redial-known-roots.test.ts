@@ -1,0 +1,71 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import type { PeerHint } from '../../../discovery/core/state/input.ts'
+import { profiles } from '../../../discovery/records/profile.ts'
+import { MAX_REDIALS, redialKnownRoots, type RedialOptions } from '../../../discovery/seeds/redial-known-roots.ts'
+import type { Observation } from '../../../discovery/shell/observation.ts'
+import { startHost } from '../../../node/network/host.ts'
+import { openIdentity } from '../../../node/network/security/identity.ts'
+import { eventually } from '../../support/eventually.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+
+expectNothingLeft()
+
+const ROUND_MS = 20
+const LOOPBACK = ['/ip4/127.0.0.1/tcp/0']
+
+function follow(host: RedialOptions['host'], roots: PeerHint[], present: PeerHint[] = [], banned: string[] = []) {
+  const hinted: PeerHint[] = []
+  const reported: Observation[] = []
+  const registry = { roots: () => present, get: (id: string) => present.find(({ peerId }) => peerId === id) }
+  const discovery = {
+    hint: (peers: PeerHint[]) => hinted.push(...peers),
+    report: (event: Observation) => reported.push(event),
+    state: { profile: { ...profiles.lan, lostRetry: ROUND_MS }, registry, banned: new Set(banned) },
+  }
+  const stop = redialKnownRoots({ host, discovery: discovery as never, book: { roots } })
+  return { hinted, reported, [Symbol.dispose]: stop }
+}
+
+async function hostWith(secretByte: number, listen = LOOPBACK, identity = openIdentity()) {
+  const host = await startHost({ identity: await identity, secret: new Uint8Array(32).fill(secretByte), listen })
+  return { host, root: { peerId: host.peerId, addrs: host.addresses() }, [Symbol.asyncDispose]: () => host.stop() }
+}
+
+test('a known root that refuses dials becomes a seed once it is back', async () => {
+  await using here = await hostWith(1)
+  const identity = openIdentity()
+  const { host, root } = await hostWith(1, LOOPBACK, identity)
+  await host.stop()
+  const connect = vi.fn<typeof host.connect>((...to) => here.host.connect(...to))
+  using redials = follow({ ...here.host, connect }, [root])
+  await eventually('it has refused often', () => connect.mock.settledResults.length > 5)
+  expect(redials.hinted).toEqual([])
+  await using _ = await hostWith(1, [root.addrs[0]!.split('/p2p/')[0]!], identity)
+  expect(await eventually('it is a seed', () => redials.hinted[0])).toMatchObject(root)
+})
+
+test('a known root with another secret is reported, so that the newest secret is fetched', async () => {
+  await using here = await hostWith(1)
+  await using there = await hostWith(2)
+  using redials = follow(here.host, [there.root])
+  expect(await eventually('it is reported', () => redials.reported[0])).toEqual({ type: 'strange', ...there.root })
+  expect(redials.hinted).toEqual([])
+})
+
+test('redials take turns, are few unless the root is alone, and skip roots that are present, banned or had no port', () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const at = (peerId: string, n: number): PeerHint => ({ peerId, addrs: [`/ip4/192.0.2.${n}/tcp/1/p2p/${peerId}`] })
+  const absent = Array.from({ length: 2 * MAX_REDIALS }, (_, n) => at(`absent${n}`, n))
+  const portless = { peerId: 'portless', addrs: ['/ip4/127.0.0.1/tcp/40000', '/unix/x'] }
+  const dialled = (rounds: number, book: PeerHint[], present: PeerHint[]): string[] => {
+    const connect = vi.fn<RedialOptions['host']['connect']>(() => new Promise(() => {}))
+    using _ = follow({ connect } as never, [at('banned', 99), portless, ...book], present, ['banned'])
+    vi.advanceTimersByTime(rounds * ROUND_MS)
+    return connect.mock.calls.map(([peerId]) => peerId)
+  }
+  const ids = absent.map(({ peerId }) => peerId)
+  expect(dialled(2, absent, [])).toEqual(ids)
+  expect(dialled(3, [at('live', 100), at('replaced', 100), ...absent], [at('live', 100)])).toEqual(ids.slice(0, 3))
+  vi.useRealTimers()
+})
