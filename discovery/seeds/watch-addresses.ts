@@ -7,11 +7,13 @@ import type { Discovery } from '../shell/discovery.ts'
  * stop function.
  *
  * @param told the addresses that are currently published
+ * @param isOpen whether it listens for other machines, although this one may have no address yet
  */
 export function watchAddresses(
   host: Host,
   discovery: Discovery,
   told: readonly string[],
+  isOpen: boolean,
   onChange: (addresses: readonly string[]) => void,
 ): () => void {
   let changes: AddressChanges | undefined
@@ -21,7 +23,7 @@ export function watchAddresses(
     if (!over) changes = new loaded.AddressChanges({ host, discovery, onChange }, told)
   }
   let unlink: (() => void) | undefined
-  if (host.ends.leadOutside()) void begin()
+  if (isOpen || host.ends.leadOutside()) void begin()
   else unlink = host.ends.onceOutside(() => void begin())
   return () => {
     over = true

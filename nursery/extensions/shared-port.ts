@@ -2,6 +2,7 @@ import type { Entry, Rendezvous } from '../../discovery/rendezvous/rendezvous.ts
 import type { HostPeerOffer } from '../../discovery/rendezvous/rendezvous-entry.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
+import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
 import { CurrentRelay } from '../../node/network/nat/current-relay.ts'
 import type { RootConfig } from '../root/root-config.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
@@ -11,7 +12,10 @@ import type { Extension } from '../runtime/extension.ts'
 export function sharePort(rendezvous: Rendezvous): Extension {
   let runtime: ActorRuntime | undefined
   const publish = async (): Promise<void> => {
-    if (runtime !== undefined) await rendezvous.offer({ profile: runtime.options.profile, relay: runtime.relay })
+    if (runtime === undefined) return
+    // A reservation that is made before the machine has an address would hold none.
+    const relay = runtime.self.addresses.some(isExternalAddress) ? runtime.relay : undefined
+    await rendezvous.offer({ profile: runtime.options.profile, relay })
   }
   return {
     async beforeJoin(started) {

@@ -236,7 +236,7 @@ export function activateRuntime({ options, teardown }: Boot, runtime: ActorRunti
 }
 
 /** Publishes the actor's addresses whenever they change. */
-export function followAddresses({ extensions, teardown }: Boot, runtime: ActorRuntime): void {
+export function followAddresses({ options, extensions, teardown }: Boot, runtime: ActorRuntime): void {
   const { host, discovery, self } = runtime
   const onChange = (addresses: readonly string[]): void => {
     runtime.publishAddresses(addresses).catch((error: unknown) => {
@@ -244,5 +244,6 @@ export function followAddresses({ extensions, teardown }: Boot, runtime: ActorRu
     })
     for (const extension of extensions) extension.onAddressChange?.()
   }
-  teardown.add(watchAddresses(host, discovery, self.addresses, onChange))
+  const isOpen = Boolean(options.network?.relays)
+  teardown.add(watchAddresses(host, discovery, self.addresses, isOpen, onChange))
 }
