@@ -11,6 +11,7 @@ import {
   type ProfileName,
   runHostPeer,
 } from '../../index.ts'
+import { inheritIdentity, recordAddress } from '../../discovery/admission/inherit-identity.ts'
 import { isSp } from '../../node/network/transports/transport-addresses.ts'
 import { benchService } from '../mesh/bench-service.ts'
 import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
@@ -102,9 +103,15 @@ async function joinFirst(invitation: string, options: MeshChoice): Promise<strin
 }
 
 async function upHere(mesh: string, founded: boolean, options: UpOptions): Promise<void> {
+  // libp2p skips the IPv6 address on a system without IPv6.
+  const { listen = [`/ip4/0.0.0.0/tcp/${options.port}`, `/ip6/::/tcp/${options.port}`] } = options
+  const peer = { mesh, name: options.name ?? hostname(), listen, announce: options.announce }
+  const isNamedAfterHost = options.name === undefined
+  if (isNamedAfterHost && !founded) await inheritIdentity(peer)
   await using dashboard = await openDashboard(mesh, options)
   const main = async (): Promise<void> => {
     const { name, id, addresses, signal, metricsUrl, gatewayAddresses: gateway } = currentActor()
+    await recordAddress(peer, isNamedAfterHost)
     const open = addresses.filter((one) => !one.startsWith('/unix/') || isSp(one))
     const metrics = metricsUrl === undefined ? {} : { metrics: metricsUrl }
     const report: UpReport = {
@@ -133,8 +140,8 @@ async function upHere(mesh: string, founded: boolean, options: UpOptions): Promi
   }
   await runHostPeer(main, {
     mesh,
-    name: options.name ?? hostname(),
-    listen: options.listen ?? [`/ip4/0.0.0.0/tcp/${options.port}`],
+    name: peer.name,
+    listen,
     ...(options.announce === undefined ? {} : { announce: options.announce }),
     ...(options.relay === undefined ? {} : { relay: options.relay }),
     ...(options.portMapping === undefined ? {} : { portMapping: options.portMapping }),

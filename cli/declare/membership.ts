@@ -16,7 +16,7 @@ export function declareMembership(declaration: Declaration): void {
       'greenroom up --gateway :4002',
       'greenroom up --allow-spawn --max-actors 8 --tag gpu',
     ])
-    .option('--port <number>', 'TCP port to listen on, on all interfaces', readPort, 4001)
+    .option('--port <number>', 'TCP port to listen on, on all interfaces, IPv4 and IPv6', readPort, 4001)
     .option(
       '--listen <address...>',
       'host:port, :port, ws:// or sp+tcp:// URLs or multiaddrs to listen on, instead of --port',

@@ -27,13 +27,14 @@ export interface KeyStore {
  */
 export async function openIdentity(keys?: KeyStore): Promise<Identity> {
   const kept = await keys?.load()
-  if (kept !== undefined) return { ...decode(kept, keys?.path), resumed: true }
+  if (kept !== undefined) return { ...decodeIdentity(kept, keys?.path), resumed: true }
   const privateKey = await generateKeyPair('Ed25519')
-  if (keys !== undefined) return decode(await keys.store(privateKeyToProtobuf(privateKey)), keys.path)
+  if (keys !== undefined) return decodeIdentity(await keys.store(privateKeyToProtobuf(privateKey)), keys.path)
   return { privateKey, peerId: peerIdFromPrivateKey(privateKey).toString(), resumed: false }
 }
 
-function decode(bytes: Uint8Array, path = 'its file'): Identity {
+/** @throws InvalidArgument when the bytes are not an Ed25519 key */
+export function decodeIdentity(bytes: Uint8Array, path = 'its file'): Identity {
   const advice = `restore ${path} from a backup, or move it aside to get a new identity`
   try {
     const privateKey = privateKeyFromProtobuf(bytes)
