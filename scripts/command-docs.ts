@@ -52,6 +52,7 @@ const EXAMPLES = [
   'describe tenor',
   'ping tenor --json',
   'rtt clown --json',
+  'health',
   'doctor',
   'call tenor troupe#add 1 2',
   'stream lion troupe#count 2',

@@ -151,6 +151,12 @@ export function declareInspect(declaration: Declaration): void {
     .option('-n, --count <number>', 'number of pings per actor; default 5', readCount)
     .option(...TIMEOUT)
     .action(act(async (actors: string[], options) => await (await import('../commands/ping.ts')).rtt(actors, options)))
+  look('health', "exits with 0 if this machine's host peer answers or, without one, all its programs of the mesh do", [
+    'greenroom health',
+    'greenroom health --mesh studio --timeout 2s',
+  ])
+    .option(...TIMEOUT)
+    .action(act(async (options) => await (await import('../commands/health.ts')).health(options)))
   look('doctor', 'checks this machine and the mesh for problems, and suggests fixes', [
     'greenroom doctor',
     'greenroom doctor --verbose --port 4001',

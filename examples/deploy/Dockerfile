@@ -11,4 +11,5 @@ RUN install -d -m 0700 -o node -g node /var/lib/greenroom
 VOLUME /var/lib/greenroom
 USER node
 EXPOSE 4001
+HEALTHCHECK --interval=30s --timeout=15s --start-period=30s CMD ["greenroom", "health", "--mesh", "studio"]
 CMD ["greenroom", "up", "--mesh", "studio"]

@@ -55,6 +55,13 @@ spec:
               value: /var/lib/greenroom/run/state
           ports:
             - containerPort: 4001
+          # asks only this container, so an outage of other pods restarts nothing
+          livenessProbe:
+            exec:
+              command: [greenroom, health, --mesh, studio]
+            initialDelaySeconds: 30
+            periodSeconds: 30
+            timeoutSeconds: 15
           volumeMounts:
             - name: kept
               mountPath: /var/lib/greenroom
@@ -96,3 +103,9 @@ spec:
                   key: line
           ports:
             - containerPort: 4001
+          livenessProbe:
+            exec:
+              command: [greenroom, health, --mesh, studio]
+            initialDelaySeconds: 30
+            periodSeconds: 30
+            timeoutSeconds: 15

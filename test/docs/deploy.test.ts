@@ -20,7 +20,7 @@ interface Use {
 
 /** Each use of the command, as a line of a shell or as a list of words. */
 function usesIn(text: string): Use[] {
-  const words = [...text.matchAll(/\bgreenroom,? (up|invite|join|leave|members|run)\b([^\n`|)&]*)/g)]
+  const words = [...text.matchAll(/\bgreenroom,? (up|health|invite|join|leave|members|run)\b([^\n`|)&]*)/g)]
   return words.map(([, subcommand = '', rest = '']) => ({
     subcommand,
     options: [...rest.matchAll(/(?<=[\s,])--[a-z]+/g)].map(([option]) => option),
@@ -37,7 +37,7 @@ describe('the recipes for real machines', () => {
 
   test('are full of commands', () => {
     expect(uses.length).toBeGreaterThan(15)
-    expect([...used.keys()].toSorted()).toEqual(['invite', 'join', 'leave', 'members', 'run', 'up'])
+    expect([...used.keys()].toSorted()).toEqual(['health', 'invite', 'join', 'leave', 'members', 'run', 'up'])
     expect(uses.flatMap(({ options }) => options)).toContain('--announce')
   })
 

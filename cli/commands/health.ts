@@ -1,0 +1,70 @@
+import { openMesh } from '../../discovery/admission/mesh-files.ts'
+import type { Entry } from '../../discovery/rendezvous/rendezvous.ts'
+import { hostPeerOf } from '../../index.ts'
+import { localInterfaces } from '../../node/network/connections/local-interfaces.ts'
+import { isOfThisMachine } from '../../node/network/connections/multiaddrs.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import { CommandError } from '../command-error.ts'
+import { EXIT } from '../exit-code.ts'
+import { askAll } from '../mesh/ask-all.ts'
+import { type MeshCommandOptions, withMeshName } from '../mesh/with-mesh.ts'
+import { withOwnConnection } from '../mesh/with-own-connection.ts'
+import { showMs, visible } from '../output/text.ts'
+
+/** Default timeout of the health check, in milliseconds. */
+export const HEALTH_MS = 5_000
+
+/** A program that answered, as `health --json` prints it. */
+export interface HealthReport {
+  readonly name: string
+  readonly id: string
+  readonly pid: number
+  readonly rttMs: number
+}
+
+/**
+ * Pings this machine's host peer or, if it has none, all its programs of the mesh. Other machines are never asked, so
+ * an outage elsewhere restarts no container.
+ *
+ * @throws CommandError `UNHEALTHY` when none runs or one does not answer
+ */
+export async function health(options: MeshCommandOptions): Promise<number> {
+  return await withMeshName(options, async (mesh, output) => {
+    const reports = await pingLocalRoots(mesh, options.timeout ?? HEALTH_MS)
+    if (output.json) return await output.document(reports)
+    for (const { name, pid, rttMs } of reports)
+      await output.line(`${visible(name)} (process ${pid}) answers in ${showMs(rttMs)}`)
+  })
+}
+
+async function pingLocalRoots(mesh: string, timeoutMs: number): Promise<HealthReport[]> {
+  const { pid: hostPeer, hasSecret } = await hostPeerOf(mesh)
+  const nobody = `no program of mesh '${mesh}' is up on this machine: start one, such as 'greenroom up --mesh ${mesh}'`
+  // Opening an unknown mesh would found it.
+  if (hasSecret !== true) throw unhealthy(nobody)
+  const files = await openMesh(mesh)
+  const entries = await files.rendezvous.entries()
+  await files.rendezvous.close()
+  const roots = entries.filter(({ pid }) => hostPeer === undefined || pid === hostPeer)
+  if (roots.length === 0) throw unhealthy(nobody)
+  const ping = async (root: Entry): Promise<number> =>
+    await withOwnConnection(files, localTarget(root), async (portal) => await portal.ping())
+  const answers = await askAll(roots, ping, timeoutMs)
+  return roots.map(({ name, peerId, pid }, i) => {
+    const { value, silent } = answers[i]!
+    if (value !== undefined) return { name, id: peerId, pid, rttMs: value }
+    throw unhealthy(`${visible(name)} (process ${pid}) is frozen, overloaded or stopping: ${silent}`)
+  })
+}
+
+/** An announced address may lead through a load balancer or a relay, so it is the last resort. */
+function localTarget({ name, peerId, addrs }: Entry): Target {
+  const interfaces = localInterfaces()
+  const local = addrs.filter((address) => isOfThisMachine(address, interfaces))
+  return { name, id: peerId, addresses: local.length > 0 ? local : addrs }
+}
+
+/** Docker's health checks know only the exit codes 0 and 1. */
+function unhealthy(message: string): CommandError {
+  return new CommandError('UNHEALTHY', EXIT.failed, message)
+}
