@@ -1,6 +1,7 @@
 import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
 import { describeFailure, exitCodeOf } from '../command-error.ts'
 import { judgeBoot } from '../doctor/boot.ts'
+import { judgeIdentity, readIdentities, readRestarts } from '../doctor/clones.ts'
 import { type Finding, ok, problem, SEVERITIES, type Severity } from '../doctor/finding.ts'
 import { judgeMachine, readMachine } from '../doctor/machine.ts'
 import { judgeMesh } from '../doctor/mesh.ts'
@@ -43,9 +44,11 @@ export async function doctor(options: DoctorOptions): Promise<number> {
       code = await withMesh(options, async (meshView) => {
         // A guest cannot dial the roots.
         if (machine.mesh?.guest === true) return void findings.push(ok('gateway', 'the gateway admits this guest'))
-        const facts = await readMesh(meshView, options.timeout ?? EXAMINE_MS)
+        const { timeout = EXAMINE_MS } = options
+        const [facts, restarts] = await Promise.all([readMesh(meshView, timeout), readRestarts(meshView, timeout)])
         const { joined = false, programs = 0 } = machine.mesh ?? {}
         findings.push(...judgeMesh({ ...facts, joined, programs }))
+        findings.push(...(await readIdentities(mesh, facts.roots, restarts, timeout)).flatMap(judgeIdentity))
       })
     } catch (error) {
       findings.push(problem('mesh', `mesh '${mesh}' cannot be looked into`, describeFailure(error)))
