@@ -23,22 +23,27 @@ export function noteBuffer(bytes: number): void {
   collectYoung()
 }
 
-/** V8 exposes `gc` to contexts created while the flag is set. If that fails, early collection is off. */
 function findCollector(): () => void {
+  const collect = obtainGc()
+  return collect === undefined ? () => {} : () => collect({ type: 'minor', execution: 'sync' })
+}
+
+/**
+ * V8 gives `gc` only to contexts that are created while `--expose-gc` is set. Unless the user has set it, it is set for
+ * one context and then cleared again.
+ */
+function obtainGc(): Collector | undefined {
   // Loaded here because most actors never need them.
   const { setFlagsFromString } = process.getBuiltinModule('node:v8')
   const { runInNewContext } = process.getBuiltinModule('node:vm')
+  // The standard globals are not enumerable, so this copies only what V8's flags have added.
+  const exposed = (): { gc?: Collector } => runInNewContext('({ ...globalThis })') as { gc?: Collector }
+  const byUser = exposed()
+  // Another name may be that of --expose-gc-as, which clearing the flag would turn off.
+  if (Object.keys(byUser).length > 0) return byUser.gc
+  setFlagsFromString('--expose-gc')
   try {
-    setFlagsFromString('--expose-gc')
-    const collector = runInNewContext('gc') as Collector
-    return () => {
-      // Waking V8's helper threads would take longer than the collection.
-      setFlagsFromString('--no-parallel-scavenge')
-      collector({ type: 'minor', execution: 'sync' })
-      setFlagsFromString('--parallel-scavenge')
-    }
-  } catch {
-    return () => {}
+    return exposed().gc
   } finally {
     setFlagsFromString('--no-expose-gc')
   }

@@ -1,4 +1,6 @@
+import { execFile } from 'node:child_process'
 import { constants, PerformanceObserver } from 'node:perf_hooks'
+import { promisify } from 'node:util'
 import { beforeEach, expect, test } from 'vitest'
 import { ownProcess } from '../../../node/system/process-tuning.ts'
 import { BYTES_PER_COLLECTION, noteBuffer } from '../../../node/system/early-gc.ts'
@@ -40,7 +42,23 @@ test('unused buffers are collected every BYTES_PER_COLLECTION, without a collect
   expect(most).toBeLessThan(4 * every)
 })
 
-test('early collection does not expose a global gc', () => {
-  noteBuffer(BYTES_PER_COLLECTION)
-  expect(globalThis).not.toHaveProperty('gc')
-})
+test.each(['--no-expose-gc', '--expose-gc', '--expose-gc-as=sweep', '--no-parallel-scavenge'])(
+  "early collection leaves V8's flags as they were under %s",
+  async (flag) => {
+    const program = `
+      import { cachedDataVersionTag } from 'node:v8'
+      import { runInNewContext } from 'node:vm'
+      import { BYTES_PER_COLLECTION, noteBuffer } from '${import.meta.resolve('../../../node/system/early-gc.ts')}'
+      // The tag is a hash of V8's flags.
+      const show = () => console.log(cachedDataVersionTag(), typeof gc, runInNewContext('typeof gc + typeof sweep'))
+      show()
+      noteBuffer(BYTES_PER_COLLECTION)
+      show()`
+    const env = { ...process.env, GREENROOM_EARLY_GC: 'on' }
+    const { stdout } = await promisify(execFile)(process.execPath, [flag, '--input-type=module', '-e', program], {
+      env,
+    })
+    const [before, after] = stdout.split('\n')
+    expect(after).toBe(before)
+  },
+)
