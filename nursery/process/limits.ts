@@ -13,8 +13,8 @@ export const MIN_MEMORY_MB = 64
 /** Resource limits for an actor. */
 export interface ActorLimits {
   /**
-   * Memory limit in MiB, at least 64: resident memory for a process, checked every 50 ms, or JavaScript heap for a
-   * thread. An actor that exceeds it dies with an error that names the limit.
+   * Memory limit in MiB, at least 64: resident memory for a process, or live JavaScript heap for a thread. It is checked
+   * every 50 ms. An actor that exceeds it dies with an error that names the limit.
    */
   readonly memoryMb?: number
   /** Total CPU time in seconds, above 0. An actor that exceeds it dies. Processes only. */

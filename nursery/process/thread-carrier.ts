@@ -1,13 +1,19 @@
+import { closeSync, openSync } from 'node:fs'
+import { devNull } from 'node:os'
 import { pathToFileURL } from 'node:url'
-import { Worker } from 'node:worker_threads'
+import { type ResourceLimits, Worker } from 'node:worker_threads'
 import { passOutput } from './actor-output.ts'
 import type { ChildMessage } from './boot-message.ts'
 import type { Carrier, CarrierEvents } from './carrier.ts'
 import { childEntry } from './child-entry.ts'
-import { LIMIT_SIGNALS, overLimit } from './limits.ts'
+import { watchHeap } from './heap-watch.ts'
+import { type ActorLimits, LIMIT_SIGNALS, overLimit } from './limits.ts'
 import { hasInputType, startupAdvice } from './node-options.ts'
 import type { CarrierOptions } from './process-carrier.ts'
 import { isError } from '../../node/errors/is-error.ts'
+
+/** File descriptors that a thread needs to start: for its event loop, its listener and both ends of a connection. */
+const THREAD_DESCRIPTORS = 10
 
 /** The `workerData` that marks an actor's thread. */
 export interface ThreadData {
@@ -15,33 +21,72 @@ export interface ThreadData {
 }
 
 /** Starts the thread of an actor; it waits for its first message. */
-export function startThread({ name, stdio, limits }: CarrierOptions, first: CarrierEvents): Carrier {
-  let events = first
-  let gone = false
+export function startThread(options: CarrierOptions, events: CarrierEvents): Carrier {
+  let worker: Worker
+  try {
+    checkDescriptors()
+    worker = newWorker(options)
+  } catch (error) {
+    queueMicrotask(() => {
+      events.onError(explain(error))
+      events.onExit('it was not started', null)
+    })
+    return { pid: undefined, noun: 'thread', gone: true, send: () => {}, kill: () => false, listen: () => {} }
+  }
+  return carrierOf(worker, options, events)
+}
+
+/** A thread that lacks only its last descriptors would dial its parent in vain until the boot timeout. */
+function checkDescriptors(): void {
+  const opened: number[] = []
+  try {
+    while (opened.length < THREAD_DESCRIPTORS) opened.push(openSync(devNull, 'r'))
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException
+    if (code === 'EMFILE' || code === 'ENFILE')
+      throw Object.assign(new Error(`${code}: fewer than ${THREAD_DESCRIPTORS} file descriptors are free`, { cause }), {
+        code,
+      })
+  } finally {
+    for (const descriptor of opened) closeSync(descriptor)
+  }
+}
+
+function newWorker({ name, stdio, limits }: CarrierOptions): Worker {
   const piped = stdio !== 'inherit'
   const workerData: ThreadData = { greenroomThread: true }
   const asText = hasInputType()
-  const worker = new Worker(asText ? importing(childEntry()) : childEntry(), {
+  return new Worker(asText ? importing(childEntry()) : childEntry(), {
     name,
     eval: asText,
     workerData,
     stdout: piped,
     stderr: piped,
-    resourceLimits: limits.memoryMb === undefined ? {} : { maxOldGenerationSizeMb: Math.ceil(limits.memoryMb) },
+    resourceLimits: roomFor(limits),
   })
+}
+
+function carrierOf(worker: Worker, { name, stdio, limits }: CarrierOptions, first: CarrierEvents): Carrier {
+  let events = first
+  let gone = false
   let passed = Promise.resolve()
   if (typeof stdio === 'function') stdio(worker.stdout, worker.stderr)
   else if (stdio !== 'inherit') passed = passOutput(name, stdio, worker.stdout, worker.stderr)
   worker.on('message', (message) => events.onMessage(message as ChildMessage))
-  let overMemory = false
+  /** Set if the thread ended for lack of memory. */
+  let outOfMemory: string | undefined
+  if (limits.memoryMb !== undefined)
+    watchHeap(worker, limits.memoryMb * 2 ** 20, () => {
+      outOfMemory = overLimit(limits, LIMIT_SIGNALS.memoryMb)
+      void worker.terminate()
+    })
   worker.on('error', (error: unknown) => {
-    overMemory = (error as { code?: unknown }).code === 'ERR_WORKER_OUT_OF_MEMORY'
-    if (!overMemory) events.onError(explain(error))
+    if ((error as { code?: unknown } | null)?.code !== 'ERR_WORKER_OUT_OF_MEMORY') events.onError(explain(error))
+    else outOfMemory ??= "its thread reached Node's heap limit: use less memory, or raise --max-old-space-size"
   })
   worker.once('exit', (code) => {
     gone = true
-    const over = overMemory ? overLimit(limits, LIMIT_SIGNALS.memoryMb) : undefined
-    void passed.then(() => events.onExit(over ?? `its thread exited with code ${code}`, code))
+    void passed.then(() => events.onExit(outOfMemory ?? `its thread exited with code ${code}`, code))
   })
   return {
     pid: process.pid,
@@ -62,13 +107,24 @@ export function startThread({ name, stdio, limits }: CarrierOptions, first: Carr
   }
 }
 
-/** Adds the cure to errors that come from the working directory, which a thread shares with its process. */
+/** Raises Node's heap limit for a thread whose `memoryMb` is near or above it. */
+function roomFor({ memoryMb }: ActorLimits): ResourceLimits {
+  if (memoryMb === undefined) return {}
+  const roomMb = Math.ceil(2 * memoryMb)
+  const { heap_size_limit: usualBytes } = process.getBuiltinModule('node:v8').getHeapStatistics()
+  return roomMb * 2 ** 20 > usualBytes ? { maxOldGenerationSizeMb: roomMb } : {}
+}
+
+/** Adds the cure to errors that come from what a thread shares with its process. */
 function explain(cause: unknown): Error {
   const { code, syscall, message } = cause as NodeJS.ErrnoException
   if (syscall === 'uv_cwd')
     return new Error("the working directory was removed: call process.chdir() first, or use startMethod 'process'", {
       cause,
     })
+  // Node puts the system's code, such as EMFILE, only into the message.
+  if (code === 'ERR_WORKER_INIT_FAILED')
+    return Object.assign(new Error(message, { cause }), { code: /\bE[A-Z]+$/.exec(message)?.[0] ?? code })
   if (String(code).endsWith('MODULE_NOT_FOUND')) return new Error(`${message}${startupAdvice()}`, { cause })
   return isError(cause) ? cause : new Error(String(cause))
 }
