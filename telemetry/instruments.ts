@@ -1,7 +1,7 @@
 import { type BatchObservableResult, type Meter, metrics, type Observable } from '@opentelemetry/api'
 import { describeError } from '../node/errors/errors.ts'
 import { areaLog } from '../node/actor/log.ts'
-import { bucketsOf, LATENCIES, LATENCY_BOUNDS, MAX_MEASURED_FUNCTIONS, METRICS } from './metrics.ts'
+import { bucketsOf, LATENCIES, LATENCY_BOUNDS, METRICS } from './metrics.ts'
 import type { ActorReading } from './reading.ts'
 
 /**
@@ -32,8 +32,7 @@ export function observeActor(
     }
     const actor = { 'greenroom.actor.name': reading.name, 'greenroom.actor.id': reading.id }
     for (const { metric, instrument } of plain)
-      for (const [value, labels] of metric.read(reading, MAX_MEASURED_FUNCTIONS))
-        result.observe(instrument, value, { ...actor, ...labels })
+      for (const [value, labels] of metric.read(reading)) result.observe(instrument, value, { ...actor, ...labels })
     for (const { of, bucket, sum } of latencies) {
       const { counts, sum: seconds } = bucketsOf(of(reading))
       let below = 0

@@ -1,6 +1,6 @@
 import type { CallStats } from '../node/actor/actor-stats.ts'
 import type { PatternFigures } from './pattern-figures.ts'
-import type { ActorReading } from './reading.ts'
+import { type ActorReading, type ActorTotals, creditTotals } from './reading.ts'
 
 /** The labels of a series, apart from those that identify the actor. */
 type MetricLabels = Readonly<Record<string, string>>
@@ -14,11 +14,10 @@ export interface Metric {
   readonly description: string
   /** A counter never decreases during an actor's life. */
   readonly kind: 'counter' | 'gauge'
-  /** @param functions how many of the most called functions get their own series. The rest are summed as `*`. */
-  readonly read: (reading: ActorReading, functions: number) => Series
+  readonly read: (reading: ActorReading) => Series
 }
 
-/** Functions of one actor that get their own series. */
+/** Functions of one actor that get their own series, in the order of their first calls. The rest are summed as `*`. */
 export const MAX_MEASURED_FUNCTIONS = 500
 
 const OUTCOMES = ['succeeded', 'failed', 'cancelled'] as const
@@ -55,16 +54,12 @@ export const METRICS: readonly Metric[] = [
     [streams.itemsReceived, { direction: 'received' }],
     [streams.itemsSent, { direction: 'sent' }],
   ]),
-  gauge('greenroom.stream.credit.items', '{item}', 'Items that open streams may still send', ({ streams }) => [
-    [sum(streams, ({ credit }) => credit.items)],
+  gauge('greenroom.stream.credit.items', '{item}', 'Items that open streams may still send', total('creditItems')),
+  gauge('greenroom.stream.credit.bytes', 'By', 'Bytes that open streams may still send', total('creditBytes')),
+  gauge('greenroom.stream.queued', '{item}', 'Items that wait here for their consumer', ({ stats, streams }) => [
+    [stats.streams.queued ?? sum(streams, ({ queued }) => queued)],
   ]),
-  gauge('greenroom.stream.credit.bytes', 'By', 'Bytes that open streams may still send', ({ streams }) => [
-    [sum(streams, ({ credit }) => credit.bytes)],
-  ]),
-  gauge('greenroom.stream.queued', '{item}', 'Items that wait here for their consumer', ({ streams }) => [
-    [sum(streams, ({ queued }) => queued)],
-  ]),
-  gauge('greenroom.connections', '{connection}', 'Open connections', ({ connections }) => [[connections.length]]),
+  gauge('greenroom.connections', '{connection}', 'Open connections', total('connections')),
   counter('greenroom.discovery.messages', '{message}', 'Discovery messages', ({ discovery: { counters } }) =>
     trafficOf(counters, ''),
   ),
@@ -201,15 +196,24 @@ function gauge(name: string, unit: string, description: string, read: Metric['re
   return { name, unit, description, kind: 'gauge', read }
 }
 
+/** Older builds send no totals, so their lists are added up instead. */
+function totalsOf({ totals, connections, streams, patterns = [] }: ActorReading): ActorTotals {
+  return totals ?? { connections: connections.length, ...creditTotals(streams), patterns }
+}
+
+function total(field: Exclude<keyof ActorTotals, 'patterns'>): Metric['read'] {
+  return (reading) => [[totalsOf(reading)[field]]]
+}
+
 /** Reads figures of each pool, service or topic. `label` tells several figures of one metric apart. */
 function figures<Kind extends PatternFigures['kind']>(
   kind: Kind,
   fields: readonly (keyof Extract<PatternFigures, { kind: Kind }> & string)[],
   label?: string,
 ): Metric['read'] {
-  return ({ patterns = [] }) =>
-    patterns
-      .filter((one): one is Extract<PatternFigures, { kind: Kind }> => one.kind === kind)
+  return (reading) =>
+    totalsOf(reading)
+      .patterns.filter((one): one is Extract<PatternFigures, { kind: Kind }> => one.kind === kind)
       .flatMap((one) =>
         fields.map((field) => {
           const labels = { [kind]: one.name, ...(label === undefined ? {} : { [label]: field }) }
@@ -219,9 +223,9 @@ function figures<Kind extends PatternFigures['kind']>(
 }
 
 /** Calls by function and outcome. Together with `*`, the series add up to all calls. */
-function callsByFunction({ stats: { served, functions } }: ActorReading, maxFunctions: number): Series {
-  const byCalls = functions.filter(({ id }) => id !== '*').toSorted((a, b) => b.started - a.started)
-  const shown = byCalls.slice(0, maxFunctions)
+function callsByFunction({ stats: { served, functions } }: ActorReading): Series {
+  // The list only grows at its end. So no function moves into or out of `*`, which would make a counter fall.
+  const shown = functions.filter(({ id }) => id !== '*').slice(0, MAX_MEASURED_FUNCTIONS)
   const rest = (outcome: (typeof OUTCOMES)[number]): number => served[outcome] - sum(shown, (one) => one[outcome])
   return [
     ...shown.flatMap(({ id, ...calls }) =>
@@ -274,5 +278,7 @@ export function bucketsOf({ latency }: CallStats): { counts: number[]; sum: numb
     const at = LATENCY_BOUNDS.findIndex((bound) => fromUs <= bound * 1e6)
     counts[at < 0 ? LATENCY_BOUNDS.length : at]! += count
   }
-  return { counts, sum: (latency.meanUs * latency.count) / 1e6, count: latency.count, max: latency.maxUs / 1e6 }
+  // The true sum is whole microseconds. A rounding error could make it fall.
+  const sumUs = Math.round(latency.meanUs * latency.count)
+  return { counts, sum: sumUs / 1e6, count: latency.count, max: latency.maxUs / 1e6 }
 }

@@ -49,26 +49,69 @@ export interface TopicFigures {
 /** The figures of a pool, service or topic, as listed in an actor's vitals. */
 export type PatternFigures = PoolFigures | ServiceFigures | TopicFigures
 
+/** Names of pools, services and topics that get their own totals in one actor. Later names share `*`. */
+export const MAX_MEASURED_PATTERNS = 500
+
+/** The figures that count events. The others describe the present, and are 0 once an entry is removed. */
+const COUNTERS = new Set(['succeeded', 'failed', 'retried', 'replaced', 'published', 'delivered', 'lost'])
+
+interface Entry {
+  readonly read: () => PatternFigures
+  /** The key of the total that it adds to. */
+  readonly total: string
+}
+
 /** The pools, services and topics of one actor. Their figures are computed only when somebody reads them. */
 export class PatternRegistry {
-  readonly #readers = new Map<string, () => PatternFigures>()
+  readonly #open = new Map<string, Entry>()
+  /** The counts of removed entries. Keys are never deleted, so that no total falls when a name is used again. */
+  readonly #removed = new Map<string, PatternFigures>()
 
   /** Calls `read` once at once, for the kind and name. Returns a function that removes the entry. */
   add(read: () => PatternFigures): () => void {
-    const { kind, name: wanted } = read()
+    const first = read()
+    const { kind, name: wanted } = first
     // Two metric series must not have the same labels.
     let name = wanted
-    for (let n = 2; this.#readers.has(`${kind} ${name}`); n++) name = `${wanted}#${n}`
+    for (let n = 2; this.#open.has(`${kind} ${name}`); n++) name = `${wanted}#${n}`
     const key = `${kind} ${name}`
-    const reader = (): PatternFigures => ({ ...read(), name })
-    this.#readers.set(key, reader)
+    const totalName = this.#removed.has(key) || this.#removed.size < MAX_MEASURED_PATTERNS ? name : '*'
+    const total = `${kind} ${totalName}`
+    if (!this.#removed.has(total))
+      this.#removed.set(
+        total,
+        mapFigures({ ...first, name: totalName }, () => 0),
+      )
+    const entry: Entry = { read: () => ({ ...read(), name }), total }
+    this.#open.set(key, entry)
     return () => {
-      if (this.#readers.get(key) === reader) this.#readers.delete(key)
+      if (this.#open.get(key) !== entry) return
+      this.#open.delete(key)
+      const counts = mapFigures(read(), (value, field) => (COUNTERS.has(field) ? value : 0))
+      this.#removed.set(total, addFigures(this.#removed.get(total)!, counts))
     }
   }
 
   /** Reads the oldest `limit` entries. */
   read(limit: number): PatternFigures[] {
-    return Array.from(this.#readers.values().take(limit), (read) => read())
+    return Array.from(this.#open.values().take(limit), ({ read }) => read())
   }
+
+  /** Sums the present and the removed entries by kind and name. */
+  totals(): PatternFigures[] {
+    const totals = new Map(this.#removed)
+    for (const { read, total } of this.#open.values()) totals.set(total, addFigures(totals.get(total)!, read()))
+    return [...totals.values()]
+  }
+}
+
+function addFigures(sum: PatternFigures, more: PatternFigures): PatternFigures {
+  return mapFigures(sum, (value, field) => value + (Reflect.get(more, field) as number))
+}
+
+function mapFigures(figures: PatternFigures, change: (value: number, field: string) => number): PatternFigures {
+  const changed = { ...figures }
+  for (const [field, value] of Object.entries(figures))
+    if (typeof value === 'number') Reflect.set(changed, field, change(value, field))
+  return changed
 }

@@ -1,93 +1,73 @@
-import { type HrTime, ValueType } from '@opentelemetry/api'
-import { PrometheusSerializer } from '@opentelemetry/exporter-prometheus'
-import {
-  AggregationTemporality,
-  type DataPoint,
-  DataPointType,
-  type MetricData,
-  type ResourceMetrics,
-} from '@opentelemetry/sdk-metrics'
-import { bucketsOf, LATENCIES, LATENCY_BOUNDS, MAX_MEASURED_FUNCTIONS, METRICS, type Metric } from './metrics.ts'
+import { bucketsOf, LATENCIES, LATENCY_BOUNDS, METRICS, type Metric } from './metrics.ts'
 import type { ActorReading } from './reading.ts'
 
-// The text is built from readings, not instruments: an SDK keeps the series of stopped actors, and allows only 2,000
-// series for each metric.
-
-/**
- * Formats readings for Prometheus with OpenTelemetry's serialiser.
- *
- * @param silent the number of actors that did not answer
- */
-export function prometheusText(readings: readonly ActorReading[], silent: number): string {
-  const functions = Math.max(1, Math.floor(MAX_MEASURED_FUNCTIONS / Math.max(1, readings.length)))
-  const metrics = [
-    ...METRICS.map((metric) => plainOf(metric, readings, functions)),
-    ...LATENCIES.map((latency) => histogramOf(latency, readings)),
-    plainOf(SILENT, [], 0, [pointOf(silent, {}, 0, Date.now())]),
-  ].filter(({ dataPoints }) => dataPoints.length > 0)
-  // Omit the scope and resource labels, which would be the same on every line.
-  return new PrometheusSerializer(undefined, false, undefined, true, true).serialize({
-    resource: NO_RESOURCE,
-    scopeMetrics: [{ scope: { name: 'greenroom' }, metrics }],
-  })
-}
-
-const NO_RESOURCE = { attributes: {} } as ResourceMetrics['resource']
-const SILENT: Metric = {
+const SILENT = {
   name: 'greenroom.scrape.silent',
   unit: '{actor}',
   description: 'Actors of the tree that did not answer in time, or exceeded the limit of one scrape',
   kind: 'gauge',
-  read: () => [],
-}
+} as const
 
-function plainOf(
-  { name, unit, description, kind, read }: Metric,
-  readings: readonly ActorReading[],
-  functions: number,
-  dataPoints: DataPoint<number>[] = readings.flatMap((reading) =>
-    read(reading, functions).map(([value, labels]) =>
-      // The value comes from another actor. Coercing it prevents injection into the text.
-      pointOf(Number(value), { ...actorOf(reading), ...labels }, reading.startedAt, reading.at),
+/**
+ * Formats readings in Prometheus's text format 0.0.4.
+ *
+ * @param silent the number of actors that did not answer
+ */
+export function prometheusText(readings: readonly ActorReading[], silent: number): string {
+  const actors = readings.map((reading) => ({
+    reading,
+    actor: labelsOf({ actor: reading.name, actor_id: reading.id.slice(-8) }),
+  }))
+  const plain = METRICS.map((metric) =>
+    family(metric, (name) =>
+      actors.flatMap(({ reading, actor }) =>
+        metric.read(reading).map(([value, labels = {}]) => sample(name, [...actor, ...labelsOf(labels)], value)),
+      ),
     ),
-  ),
-): MetricData {
-  const descriptor = { name, unit: '', description: `${description}${inUnit(unit)}`, valueType: ValueType.DOUBLE }
-  const common = { descriptor, aggregationTemporality: AggregationTemporality.CUMULATIVE, dataPoints }
-  return kind === 'counter'
-    ? { ...common, dataPointType: DataPointType.SUM, isMonotonic: true }
-    : { ...common, dataPointType: DataPointType.GAUGE }
+  )
+  const histograms = LATENCIES.map((latency) =>
+    family({ ...latency, unit: 's', kind: 'histogram' }, (name) =>
+      actors.flatMap(({ reading, actor }) => histogram(name, actor, bucketsOf(latency.of(reading)))),
+    ),
+  )
+  return [...plain, ...histograms, family(SILENT, (name) => [sample(name, [], silent)])].join('')
 }
 
-function histogramOf(
-  { name, description, of }: (typeof LATENCIES)[number],
-  readings: readonly ActorReading[],
-): MetricData {
-  return {
-    descriptor: { name, unit: '', description: `${description}${inUnit('s')}`, valueType: ValueType.DOUBLE },
-    aggregationTemporality: AggregationTemporality.CUMULATIVE,
-    dataPointType: DataPointType.HISTOGRAM,
-    dataPoints: readings.map((reading) => {
-      const { counts, sum, count, max } = bucketsOf(of(reading))
-      const value = { buckets: { boundaries: [...LATENCY_BOUNDS], counts }, sum, count, max }
-      return pointOf(value, actorOf(reading), reading.startedAt, reading.at)
-    }),
-  }
+/** One metric with its header. A metric without samples is left out. */
+function family(
+  { name, unit, description, kind }: Omit<Metric, 'kind' | 'read'> & { readonly kind: Metric['kind'] | 'histogram' },
+  samplesOf: (name: string) => string[],
+): string {
+  const flat = `${name.replaceAll('.', '_')}${kind === 'counter' ? '_total' : ''}`
+  const samples = samplesOf(flat)
+  if (samples.length === 0) return ''
+  return `# HELP ${flat} ${description}${inUnit(unit)}\n# TYPE ${flat} ${kind}\n${samples.join('')}`
 }
 
-function actorOf({ name, id }: ActorReading): Record<string, string> {
-  return { actor: name, actor_id: id.slice(-8) }
+function histogram(name: string, labels: string[], { counts, sum, count }: ReturnType<typeof bucketsOf>): string[] {
+  let below = 0
+  const buckets = counts.map((inBucket, i) =>
+    sample(`${name}_bucket`, [...labels, `le="${LATENCY_BOUNDS[i] ?? '+Inf'}"`], (below += inBucket)),
+  )
+  return [sample(`${name}_count`, labels, count), sample(`${name}_sum`, labels, sum), ...buckets]
+}
+
+/** Values and labels come from other actors. Coercing them prevents injection into the text. */
+function sample(name: string, labels: readonly string[], value: unknown): string {
+  const number = String(Number(value))
+    .replace(/^Infinity/, '+Inf')
+    .replace('Infinity', 'Inf')
+  return `${name}${labels.length === 0 ? '' : `{${labels.join(',')}}`} ${number}\n`
+}
+
+function labelsOf(labels: Readonly<Record<string, unknown>>): string[] {
+  return Object.entries(labels).map(([name, value]) => {
+    const escaped = String(value).replaceAll(/["\\]/g, '\\$&').replaceAll('\n', '\\n')
+    return `${name}="${escaped}"`
+  })
 }
 
 /** Units go in the description, because OpenMetrics requires a declared unit to be part of the metric's name. */
 function inUnit(unit: string): string {
   return unit === 's' ? ', in seconds' : unit === 'By' ? ', in bytes' : ''
-}
-
-function pointOf<T>(value: T, attributes: Record<string, string>, startedAt: number, at: number): DataPoint<T> {
-  return { value, attributes, startTime: timeOf(startedAt), endTime: timeOf(at) }
-}
-
-function timeOf(ms: number): HrTime {
-  return [Math.floor(ms / 1_000), (ms % 1_000) * 1e6]
 }

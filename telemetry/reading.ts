@@ -27,6 +27,8 @@ export interface ActorReading extends ActorRef, ProcessReading {
   }[]
   /** The actor's pools, services and topics: at most 256, the oldest first. Older builds omit the field. */
   readonly patterns?: readonly PatternFigures[]
+  /** Sums that the limits of the lists above do not affect. Brief vitals and older builds omit the field. */
+  readonly totals?: ActorTotals
   readonly discovery: {
     /** Neighbours whose discovery stream is up. */
     readonly links: number
@@ -45,5 +47,22 @@ export interface ActorReading extends ActorRef, ProcessReading {
     readonly running: number
     readonly restarting: number
     readonly restarts: number
+  }
+}
+
+/** Sums over all of an actor's connections, streams, pools, services and topics. */
+export interface ActorTotals {
+  readonly connections: number
+  /** How much the open streams may still send. */
+  readonly creditItems: number
+  readonly creditBytes: number
+  /** One entry for each name used since the actor started, closed ones included. Names after 500 are summed as `*`. */
+  readonly patterns: readonly PatternFigures[]
+}
+
+export function creditTotals(streams: ActorReading['streams']): Pick<ActorTotals, 'creditItems' | 'creditBytes'> {
+  return {
+    creditItems: streams.reduce((sum, { credit }) => sum + credit.items, 0),
+    creditBytes: streams.reduce((sum, { credit }) => sum + credit.bytes, 0),
   }
 }

@@ -11,16 +11,20 @@ import type { Teardown } from '../runtime/teardown.ts'
  */
 export async function metrics(address: EndpointAddress, rollback: Teardown): Promise<Extension> {
   // Static imports would pull these packages into the bundle that every child loads.
-  const [{ serveText }, { libp2pMetrics }, { prometheusText }] = await Promise.all([
+  const [{ serveText }, { libp2pMetrics }, { prometheusText }, { FunctionBudget }] = await Promise.all([
     import('../../telemetry/endpoint.ts'),
     import('../../telemetry/libp2p-metrics.ts'),
     import('../../telemetry/prometheus-text.ts'),
+    import('../../telemetry/function-budget.ts'),
   ])
   const up = Promise.withResolvers<ActorRuntime>()
   const libp2p = libp2pMetrics()
+  const functions = new FunctionBudget()
   const endpoint = await serveText(address, async () => {
-    const { readings, silent } = await readTreeOf(await up.promise)
-    return `${prometheusText(readings, silent)}\n${await libp2p.read()}`
+    const runtime = await up.promise
+    const { readings, silent } = await readTreeOf(runtime)
+    const bounded = functions.apply(readings, (id) => runtime.discovery.state.registry.get(id) !== undefined)
+    return `${prometheusText(bounded, silent)}${await libp2p.read()}`
   })
 
   rollback.add(() => endpoint.close())

@@ -9,6 +9,7 @@ import { GREENROOM_VERSION } from '../../node/system/version.ts'
 import { takeSnapshot } from '../../discovery/lookup/inspect.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
+import { creditTotals } from '../../telemetry/reading.ts'
 import { type ActorRuntime, currentRuntime } from '../runtime/actor-runtime.ts'
 import type { RuntimeOptions } from '../runtime/runtime-options.ts'
 import { MAX_TREE_TIMEOUT_MS } from '../events/actor-tree.ts'
@@ -114,6 +115,9 @@ export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, b
     leftOut: Math.max(0, connections.length - MAX_VITAL_ENTRIES) + Math.max(0, streams.length - mostStreams),
     traffic: treeTraffic(runtime),
     patterns: runtime.patterns.read(MAX_VITAL_ENTRIES),
+    ...(!brief && {
+      totals: { connections: connections.length, ...creditTotals(streams), patterns: runtime.patterns.totals() },
+    }),
     discovery: discoveryOf(runtime, brief),
     children: childrenOf(runtime),
   }

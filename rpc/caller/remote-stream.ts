@@ -159,6 +159,8 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
       if (error !== reason && !(error instanceof ActorDied)) throw error
     } finally {
       opened.channel.abort(reason)
+      // Nobody can read the queued items any more.
+      opened.channel.close()
     }
   }
 

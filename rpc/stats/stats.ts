@@ -5,6 +5,9 @@ import { LatencyHistogram } from './latency-histogram.ts'
 /** Per-function counters. Further functions share the counter `*`. */
 export const MAX_COUNTED_FUNCTIONS = 512
 
+/** Fewer closed streams than this are not worth pruning. */
+const MIN_PRUNED = 64
+
 export type CallOutcome = 'succeeded' | 'failed' | 'cancelled'
 
 /** Call counts by outcome, and their latencies. */
@@ -98,6 +101,9 @@ export class Stats {
   readonly #functions = new Map<string, CountedFunction>()
   /** Open streams. Their counts are summed on read, and added to the totals on close. */
   readonly #streams = new Set<CountedStream>()
+  /** Closed streams whose consumers have items left to read. They are held weakly, because a consumer may never return. */
+  #unread: WeakRef<CountedStream>[] = []
+  #pruneAt = MIN_PRUNED
   #itemsReceived = 0
   #itemsSent = 0
   #moment: BatchTime | undefined
@@ -152,6 +158,7 @@ export class Stats {
     if (!this.#streams.delete(stream)) return
     this.#itemsReceived += stream.itemsReceived
     this.#itemsSent += stream.itemsSent
+    if (stream.queued > 0 && this.#unread.push(new WeakRef(stream)) >= this.#pruneAt) this.#pruneUnread()
   }
 
   /** Returns a function's counter. Pass only ids that exist, so that peers cannot fill the table. */
@@ -195,11 +202,18 @@ export class Stats {
 
   #readStreams(): ActorStats['streams'] {
     let [itemsReceived, itemsSent] = [this.#itemsReceived, this.#itemsSent]
+    let queued = this.#unread.reduce((sum, stream) => sum + (stream.deref()?.queued ?? 0), 0)
     for (const stream of this.#streams) {
+      queued += stream.queued
       itemsReceived += stream.itemsReceived
       itemsSent += stream.itemsSent
     }
-    return { open: this.#streams.size, itemsReceived, itemsSent }
+    return { open: this.#streams.size, itemsReceived, itemsSent, queued }
+  }
+
+  #pruneUnread(): void {
+    this.#unread = this.#unread.filter((stream) => (stream.deref()?.queued ?? 0) > 0)
+    this.#pruneAt = Math.max(MIN_PRUNED, 2 * this.#unread.length)
   }
 
   #count(id: string, kind: FunctionStats['kind']): CountedFunction {

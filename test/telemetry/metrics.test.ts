@@ -9,6 +9,7 @@ import { observeActor } from '../../telemetry/instruments.ts'
 import { libp2pMetrics } from '../../telemetry/libp2p-metrics.ts'
 import { bucketsOf, LATENCIES, LATENCY_BOUNDS, MAX_MEASURED_FUNCTIONS, METRICS } from '../../telemetry/metrics.ts'
 import { prometheusText } from '../../telemetry/prometheus-text.ts'
+import type { ActorReading } from '../../telemetry/reading.ts'
 import { readingOf } from './support/reading.ts'
 
 /** The samples of a text: each line as its name with labels, and its value. */
@@ -80,17 +81,20 @@ describe('the text for Prometheus', () => {
     expect(of('uptime')).toBe(10)
   })
 
-  test('limits the number of function labels, and still counts every call', () => {
-    const many = Object.fromEntries(Array.from({ length: 400 }, (_, i) => [`film#f${i}`, 1 + (i % 7)]))
-    const actors = Array.from({ length: 5 }, (_, i) => readingOf(`actor${i}`, many))
-    const lines = prometheusText(actors, 0)
-      .split('\n')
-      .filter((line) => line.startsWith('greenroom_server_calls_total{'))
-    expect(new Set(lines.map((line) => /actor="(\w+)".*function="([^"]+)"/.exec(line)?.slice(1).join())).size).toBe(
-      5 * (MAX_MEASURED_FUNCTIONS / 5 + 1),
-    )
-    const sum = lines.reduce((all, line) => all + Number(line.split(' ').at(-1)), 0)
-    expect(sum).toBe(5 * Object.values(many).reduce((a, b) => a + b))
+  test('no counter falls when another actor ends or a function in `*` becomes the busiest', () => {
+    const many = Object.fromEntries(Array.from({ length: MAX_MEASURED_FUNCTIONS + 5 }, (_, i) => [`film#f${i}`, 2]))
+    const calls = (...readings: ActorReading[]): Map<string, number> =>
+      new Map(
+        samplesOf(prometheusText(readings, 0))
+          .entries()
+          .filter(([series]) => series.startsWith(`greenroom_server_calls_total{${alice}`)),
+      )
+    const before = calls(readingOf('alice', many), readingOf('bob', many))
+    const after = calls(readingOf('alice', { ...many, [`film#f${MAX_MEASURED_FUNCTIONS + 1}`]: 9 }))
+    expect([...after.keys()]).toEqual([...before.keys()])
+    expect([...before].filter(([series, was]) => after.get(series)! < was)).toEqual([])
+    expect(after.size).toBe(3 * (MAX_MEASURED_FUNCTIONS + 1))
+    expect(after.values().reduce((a, b) => a + b)).toBe(2 * (MAX_MEASURED_FUNCTIONS + 5) + 7)
   })
 
   // Security: Inject metrics through names
@@ -111,6 +115,15 @@ test('a latency is in the bucket of its bound, and above the last one in one mor
   expect(counts.at(-1)).toBe(1)
   expect(count).toBe(5)
   expect(max).toBe(60)
+})
+
+test('the sum of latencies does not fall when calls take no time', () => {
+  const counter = new CallCounter()
+  counter.latency.record(1_000_003)
+  for (let i = 0; i < 100; i++) {
+    counter.latency.record(0)
+    expect(bucketsOf(counter.read()).sum).toBe(1.000003)
+  }
 })
 
 test('a metrics SDK reads the same numbers when it collects, and no more once it was ended', async () => {
