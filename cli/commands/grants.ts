@@ -8,8 +8,10 @@ import { readInput, readInputLine } from '../input/read-input.ts'
 import { openMeshView } from '../mesh/mesh-view.ts'
 import { type MeshCommandOptions, withMeshName } from '../mesh/with-mesh.ts'
 import type { Output } from '../output/output.ts'
+import { showActor } from '../output/show-entry.ts'
+import { noteUnconfirmed } from '../output/unconfirmed.ts'
 import type { Column } from '../output/table.ts'
-import { shortId, showRef, visible } from '../output/text.ts'
+import { shortId, visible } from '../output/text.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import { checkInvitation } from '../../nursery/guest/gateway-link.ts'
 import { guestInvitationOf, readJoinTarget } from '../../nursery/joining/find-seeds.ts'
@@ -64,9 +66,13 @@ export async function grant(
 export async function revoke(given: string, options: MeshCommandOptions & { readonly why?: string }): Promise<number> {
   return await withMeshName(options, async (mesh, output) => {
     const outcome = await revokeGrant(given, { mesh, why: options.why ?? '' })
-    if (output.json) return await output.document(outcome)
-    for (const info of outcome.revoked) await output.line(`revoked ${describe(info)}`)
-    if (outcome.untold.length > 0) output.note(`not confirmed yet by ${outcome.untold.map(showRef).join(', ')}`)
+    const { revoked, told, untold } = outcome
+    if (output.json) await output.document(outcome)
+    else {
+      for (const info of revoked) await output.line(`revoked ${describe(info)}`)
+      noteUnconfirmed(output, told.length, untold.map(showActor))
+    }
+    return told.length === 0 && untold.length > 0 ? EXIT.unreachable : EXIT.done
   })
 }
 

@@ -65,7 +65,8 @@ export async function setLevel(
             ? `${showRef({ name, id })} and what is below it write from ${level} on`
             : `${showRef({ name, id })} did not answer: ${visible(silent)}`,
         )
-    return reports.every(({ silent }) => silent === null) ? 0 : 1
+    if (reports.length === 0) output.note('no level was set, because no such actor is visible')
+    return reports.length > 0 && reports.every(({ silent }) => silent === null) ? EXIT.done : EXIT.failed
   })
 }
 

@@ -1,5 +1,5 @@
 import type { MemberSnapshot } from '../../index.ts'
-import { type Answer, askAll } from '../mesh/ask-all.ts'
+import { type Answer, askAll } from '../../nursery/observe/ask-all.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { roundTrip } from '../mesh/measure.ts'
@@ -46,7 +46,12 @@ export async function readMembers(meshView: MeshView, timeoutMs?: number): Promi
   return roots.map((root, i) => report(root, answers[i]!, root.id === arbiter, count.get(root.id) ?? 1))
 }
 
-function report(root: MemberSnapshot, answer: Answer<number>, arbiter: boolean, actors: number): MemberReport {
+function report(
+  root: MemberSnapshot,
+  answer: Answer<MemberSnapshot, number>,
+  arbiter: boolean,
+  actors: number,
+): MemberReport {
   const { name, id, status, version, tags, groups, incarnation, addresses } = root
   return {
     name,

@@ -1,6 +1,5 @@
-import { failAfter, sleep } from '../../index.ts'
-import { ANSWER_MS, askAll } from '../mesh/ask-all.ts'
-import { describeFailure } from '../command-error.ts'
+import { sleep } from '../../index.ts'
+import { ANSWER_MS, askAll } from '../../nursery/observe/ask-all.ts'
 import { EXIT } from '../exit-code.ts'
 import { findEach } from '../mesh/find-one.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
@@ -44,15 +43,11 @@ export async function ping(given: string, options: PingOptions): Promise<number>
     let silent: string | undefined
     for (let i = 0; i < count; i++) {
       if (i > 0) await sleep(interval)
-      try {
-        const ms = await failAfter(timeout, async () => await roundTrip(portal))
-        times.push(ms)
-        if (!output.json) await output.line(`${showRef({ name, id })} answered in ${showMs(ms)}`)
-      } catch (error) {
-        if (output.unread.aborted) throw error
-        silent = describeFailure(error)
-        if (!output.json) await output.line(`${showRef({ name, id })} did not answer: ${silent}`)
-      }
+      const answer = (await askAll([portal], roundTrip, timeout))[0]!
+      if (answer.silent === undefined) times.push(answer.value)
+      else silent = answer.silent
+      const outcome = answer.silent === undefined ? `answered in ${showMs(answer.value)}` : `did not answer: ${silent}`
+      if (!output.json) await output.line(`${showRef({ name, id })} ${outcome}`)
     }
     const summary = summarize({ name, id }, count, times, silent)
     if (output.json) await output.document(summary)

@@ -42,7 +42,7 @@ async function printRotation(output: Output, report: RotateReport): Promise<void
 export function drawRotation({ mesh, epoch, told, untold, until }: RotateReport): string[] {
   const lines = [
     `mesh '${mesh}' has a new secret (change ${epoch}); the former one opens connections until ${until}`,
-    `told: ${told.map(visible).join(', ') || 'nobody else is here'}`,
+    `told: ${told.map(visible).join(', ') || 'no root, so it is only stored on this machine'}`,
   ]
   if (untold.length > 0) lines.push(`not yet: ${untold.map(visible).join(', ')}`)
   lines.push('invitations that were made before are worth nothing now')

@@ -1,7 +1,7 @@
-import { type FunctionDescription, type MeshEvent, type MeshObserver, sleep } from '../../index.ts'
+import { type FunctionDescription, type MeshObserver, sleep } from '../../index.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../command-error.ts'
-import { askAll } from '../mesh/ask-all.ts'
+import { askAll } from '../../nursery/observe/ask-all.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { type ActorView, MAX_MODEL_EVENTS, MeshModel } from '../model/mesh-model.ts'
 import { MAX_ASKED_A_ROUND, MeshReader } from '../model/mesh-reader.ts'
@@ -17,10 +17,6 @@ const RECONNECT_MS = 2_000
 const MIN_PAUSE_MS = 200
 /** One round in this many polls the actors that no page shows. Visible ones would use up their host's budget. */
 const UNSEEN_ROUND = 4
-/** Milliseconds within which two roots' reports count as the same event. */
-const SAME_EVENT_MS = 2_000
-/** Milliseconds of events that are read again after a change of gate. */
-const RECOVERED_MS = 10_000
 
 /** An open page. */
 export interface Viewer {
@@ -39,7 +35,6 @@ export class MeshFeed {
   readonly #viewers: ReadonlyMap<string, Viewer>
   readonly #intervalMs: number
   readonly #nextRound = new Wakeup()
-  readonly #newGate = new Wakeup()
   readonly #scope = new CancelScope()
   readonly #stopped: Promise<void>
 
@@ -76,8 +71,7 @@ export class MeshFeed {
         this.#setStatus({ state: 'live' }, meshView.observer)
         await raceTasks(
           async () => await this.#poll(meshView, reader),
-          async () => await this.#takeEvents(meshView.observer.events({ recent: MAX_MODEL_EVENTS }), reader),
-          async () => await this.#recoverEvents(meshView.observer, reader),
+          async () => await this.#followEvents(meshView.observer, reader),
         )
       } catch (error) {
         currentScope().throwIfCancelled()
@@ -88,7 +82,6 @@ export class MeshFeed {
   }
 
   async #poll(meshView: MeshView, reader: MeshReader): Promise<never> {
-    let gate = meshView.observer.gate.id
     for (let round = 1; ; round++) {
       const started = performance.now()
       const focuses = Array.from(this.#viewers.values(), ({ focus }) => focus)
@@ -105,8 +98,6 @@ export class MeshFeed {
       const isSurvey = actors.length <= MAX_ASKED_A_ROUND || round % UNSEEN_ROUND === 0
       await reader.read(isSurvey ? { detailId } : { detailId, seen })
       if (detailId !== undefined) await this.#readDetail(meshView, detailId)
-      if (gate !== meshView.observer.gate.id) this.#newGate.set()
-      gate = meshView.observer.gate.id
       this.#notify()
       await sleep(MIN_PAUSE_MS)
       await this.#nextRound.wait(Math.max(1, this.#intervalMs - (performance.now() - started)))
@@ -124,34 +115,13 @@ export class MeshFeed {
     this.details.set(id, actorDetail(actor, actor.vitals, this.#functions.get(id) ?? []))
   }
 
-  /** The gate is often the arbiter. When it dies, the election may be over before the observer has another gate. */
-  async #recoverEvents(observer: MeshObserver, reader: MeshReader): Promise<never> {
-    for (;;) {
-      await this.#newGate.wait()
-      const since = Date.now() - this.#intervalMs - RECOVERED_MS
-      const isMissed = (event: MeshEvent): boolean => event.at > since && membershipKey(event) !== undefined
-      await this.#takeEvents(observer.events({ recent: MAX_MODEL_EVENTS, follow: false }), reader, isMissed)
-    }
-  }
-
-  async #takeEvents(
-    events: AsyncIterable<MeshEvent>,
-    reader: MeshReader,
-    isWanted: (event: MeshEvent) => boolean = () => true,
-  ): Promise<void> {
-    for await (const event of events) {
+  async #followEvents(observer: MeshObserver, reader: MeshReader): Promise<void> {
+    for await (const event of observer.events({ recent: MAX_MODEL_EVENTS })) {
       if ('seenBy' in event || event.type === 'silent') reader.expectChange()
-      if (!isWanted(event) || this.#isKnown(event)) continue
       this.model.takeEvent(event)
       if (event.type === 'arbiter' || event.type === 'silent') this.pollSoon()
       this.#notify()
     }
-  }
-
-  #isKnown(event: MeshEvent): boolean {
-    const key = membershipKey(event)
-    if (key === undefined) return false
-    return this.model.events.some((one) => Math.abs(one.at - event.at) < SAME_EVENT_MS && membershipKey(one) === key)
   }
 
   #setStatus(status: MeshStatus, observer: MeshObserver | undefined): void {
@@ -168,10 +138,4 @@ export class MeshFeed {
 /** Roots are always on the map, and an actor that was polled once needs a second poll for its rates. */
 function isUrgent({ member, vitals, rates, silent }: ActorView): boolean {
   return member.parent === null || (vitals !== undefined && rates === undefined && silent === undefined)
-}
-
-/** Identifies an election or a departure, which every root reports. */
-function membershipKey(event: MeshEvent): string | undefined {
-  if (event.type === 'arbiter') return `${event.term} ${event.actor?.id} ${event.provisional}`
-  return event.type === 'down' ? event.actor.id : undefined
 }

@@ -6,8 +6,6 @@ import {
   observeMesh,
   type Portal,
 } from '../../index.ts'
-import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
-import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { guestInvitationOf, readJoinTarget } from '../../nursery/joining/find-seeds.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
@@ -80,13 +78,9 @@ export async function openMeshView(mesh: string): Promise<MeshView> {
 }
 
 async function connect(mesh: string): Promise<MeshObserver> {
-  const connecting = observeMesh({ mesh })
   try {
-    return await untilCancelled(currentScope(), connecting)
+    return await observeMesh({ mesh })
   } catch (error) {
-    // observeMesh is not cancellable, so an abandoned attempt may still succeed.
-    connecting.then(async (late) => await late.leave()).catch(() => {})
-    noteInterrupted(error, `connecting to mesh '${mesh}'`)
     if (!(error instanceof Error) || (error as { code?: unknown }).code !== 'MESH_UNREACHABLE') throw error
     if ((await guestInvitationOf(readJoinTarget(mesh))) !== undefined)
       throw new CommandError('NOBODY_THERE', EXIT.unreachable, error.message, { mesh })

@@ -1,5 +1,5 @@
 import { type MemberSnapshot, readVitals } from '../../index.ts'
-import { askAll } from '../mesh/ask-all.ts'
+import { askAll, unanswered } from '../../nursery/observe/ask-all.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { MeshModel } from './mesh-model.ts'
 
@@ -61,10 +61,8 @@ export class MeshReader {
     const ask = async (member: MemberSnapshot): Promise<void> =>
       await this.#ask(member, member.id === options.detailId, timeoutMs)
     const answers = await askAll(chosen, ask, timeoutMs)
-    for (const [i, { id }] of chosen.entries()) {
-      const answer = answers[i]!
-      if (answer.silent !== undefined) model.takeSilence(id, answer.silent, Date.now(), answer.isRefused)
-    }
+    for (const { actor, silent, isRefused } of unanswered(answers))
+      model.takeSilence(actor.id, silent, Date.now(), isRefused)
   }
 
   async #refresh(): Promise<void> {

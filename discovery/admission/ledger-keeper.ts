@@ -50,9 +50,12 @@ export interface Access {
 
 /** The neighbours that a change was sent to. They pass it on to the other roots. */
 export interface Telling {
-  /** Names of the connected roots that confirmed the change. */
+  /** Names of the connected roots that confirmed the change. If there are none, it is only stored on this machine. */
   readonly told: readonly string[]
-  /** Names of the connected roots that did not answer in time. */
+  /**
+   * Names of the roots that did not answer in time or are out of reach, so that they may not have the change. A root
+   * whose name is unknown is listed by its peer id.
+   */
   readonly untold: readonly string[]
 }
 
@@ -125,7 +128,7 @@ export class LedgerKeeper {
     this.#apply()
     await this.#save()
     discovery.report({ type: 'rotated', epoch: rotation.epoch, by })
-    return { ...(await this.#syncNeighbours()), epoch: rotation.epoch, until: now + overlapMs }
+    return { ...(await this.#announce()), epoch: rotation.epoch, until: now + overlapMs }
   }
 
   /** Bans or unbans a member. */
@@ -136,7 +139,7 @@ export class LedgerKeeper {
     this.#apply()
     await this.#save()
     this.#reportBan(entry)
-    return { ...(await this.#syncNeighbours()), ban: entry.ban }
+    return { ...(await this.#announce()), ban: entry.ban }
   }
 
   async close(): Promise<void> {
@@ -246,20 +249,38 @@ export class LedgerKeeper {
     onChange({ secrets: this.ledger.secrets, banned })
   }
 
-  async #syncNeighbours(): Promise<Telling> {
-    const { registry } = this.#options.discovery.state
+  /** Sends this root's own change, and reports which roots may lack it. */
+  async #announce(): Promise<Telling> {
+    const { discovery, files, self } = this.#options
+    const { told, untold } = await this.#syncNeighbours()
+    const { registry, dials, lost } = discovery.state
+    // A frozen root of this machine still runs when the mesh has declared it dead.
+    const entries = await files.rendezvous.entries()
+    const away = entries.map(({ peerId }) => peerId).filter((peer) => !registry.hasRoot(peer))
+    // Without a neighbour to pass the change on, no other root has it.
+    if (told.length === 0)
+      away.push(...Array.from(registry.roots(), ({ peerId }) => peerId), ...dials.keys(), ...lost.keys())
+    const others = away.filter((peer) => peer !== self.id && this.ledger.banOf(peer) === undefined)
+    const names = new Map([
+      ...this.ledger.seen.map(({ id, name }) => [id, name] as const),
+      ...entries.map(({ peerId, name }) => [peerId, name] as const),
+    ])
+    const namesOf = (peers: readonly string[]): string[] =>
+      [...new Set(peers)].map((peer) => registry.get(peer)?.name ?? (names.get(peer) || peer)).sort()
+    return { told: namesOf(told), untold: namesOf([...untold, ...others]) }
+  }
+
+  /** Returns the peer ids of the neighbours that have confirmed, and of those that have not. */
+  async #syncNeighbours(): Promise<{ readonly told: string[]; readonly untold: string[] }> {
     const told: string[] = []
     const untold: string[] = []
     const peers = this.#neighbours()
     const tell = async (): Promise<void> => {
-      for (let peer = peers.pop(); peer !== undefined; peer = peers.pop()) {
-        const name = registry.get(peer)?.name ?? peer
-        if (await this.#exchange.compareWith(peer)) told.push(name)
-        else untold.push(name)
-      }
+      for (let peer = peers.pop(); peer !== undefined; peer = peers.pop())
+        ((await this.#exchange.compareWith(peer)) ? told : untold).push(peer)
     }
     await Promise.all(Array.from({ length: MAX_TELLING }, tell))
-    return { told: told.sort(), untold: untold.sort() }
+    return { told, untold }
   }
 
   /** Anti-entropy: periodic exchanges repair missed updates. */

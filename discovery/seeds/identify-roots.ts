@@ -2,7 +2,7 @@ import { describeError } from '../../node/errors/errors.ts'
 import { startCallingHost } from '../../node/network/host.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { PeerHint } from '../core/state/input.ts'
 
@@ -10,14 +10,19 @@ import type { PeerHint } from '../core/state/input.ts'
 const IDENTIFY_TIMEOUT_MS = 5_000
 
 /** Learns the peer ids of the roots at addresses that lack them. An address where no member answers is logged and left out. */
-export async function identifyRoots(addresses: readonly string[], secret: MeshSecrets): Promise<PeerHint[]> {
+export async function identifyRoots(
+  addresses: readonly string[],
+  secret: MeshSecrets,
+  signal?: AbortSignal,
+): Promise<PeerHint[]> {
   if (addresses.length === 0) return []
   const host = await startCallingHost({ identity: await openIdentity(), secret })
   const identify = async (address: string): Promise<PeerHint[]> => {
     try {
-      const peerId = await host.dialAddress(address, LoopTimer.signal(IDENTIFY_TIMEOUT_MS))
+      const peerId = await withLoopTimeout(IDENTIFY_TIMEOUT_MS, (limit) => host.dialAddress(address, limit), { signal })
       return [{ peerId, addrs: [`${address}/p2p/${peerId}`], eager: true }]
     } catch (error) {
+      signal?.throwIfAborted()
       areaLog('discovery').warn(`no root of the mesh answers at ${address}: ${describeError(error)}`)
       return []
     }

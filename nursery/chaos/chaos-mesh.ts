@@ -1,11 +1,10 @@
 import type { DiscoverySnapshot, MemberSnapshot } from '../../discovery/lookup/snapshot.ts'
-import { GreenroomError, NotGranted, RemoteActorError } from '../../node/errors/errors.ts'
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
+import { GreenroomError, NotGranted, RemoteActorError, showActor } from '../../node/errors/errors.ts'
 import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
-import { ACT_TIMEOUT_MS, MAX_ASKED_AT_ONCE } from '../observe/connected-observer.ts'
-import { mapConcurrently } from '../observe/map-concurrently.ts'
+import { allValues, type Answer, askAll, unanswered } from '../observe/ask-all.ts'
+import { ACT_TIMEOUT_MS } from '../observe/connected-observer.ts'
 import type { MeshObserver } from '../observe/mesh-observer.ts'
+import { listWork } from '../runtime/unfinished-work.ts'
 import type { Fault, FaultKind } from './fault.ts'
 
 type Members = readonly MemberSnapshot[]
@@ -46,16 +45,18 @@ export class ChaosMesh {
     const survey = await this.survey()
     if (survey.roots.length > 0) return survey
     if (this.#refusal !== undefined) throw this.#refusal
+    const silent = survey.members.filter((member) => member.parent === null && !this.#allows.has(lifeOf(member)))
     throw new GreenroomError(
       'CHAOS_NOT_ALLOWED',
-      "no root that answers allows chaos: start one with 'greenroom up --allow-chaos', or a program with allowChaos: true",
+      "no root that answers allows chaos: start one with 'greenroom up --allow-chaos', or a program with allowChaos: true" +
+        (silent.length === 0 ? '' : `. No answer came from ${listWork(silent.map(showActor))}`),
     )
   }
 
   async survey(): Promise<MeshSurvey> {
     const members = await this.#observer.members()
     const unknown = members.filter((member) => member.parent === null && !this.#allows.has(lifeOf(member)))
-    await mapConcurrently(unknown, MAX_ASKED_AT_ONCE, async (root) => await this.#askIfAllowed(root))
+    for (const answer of await this.#ask(unknown, 'chaosStatus')) this.#noteIfAllowed(answer)
     const roots = members.filter((member) => this.#allows.get(lifeOf(member)) === true)
     const allowed = members.filter(({ root }) => roots.some(({ id }) => id === root))
     // The run must outlive its faults, so it spares its own actor and that actor's ancestors.
@@ -78,29 +79,29 @@ export class ChaosMesh {
     const { kind, forMs, delayMs = 0 } = fault
     const { self } = this.#observer
     const parent = kind === 'kill' ? members.find(({ id }) => id === target.parent) : undefined
-    if ((await this.#ask(parent ?? target, 'chaosFault', kind, target.id, forMs, why, self.name)) !== true) return
+    const [needsRule] = allValues(
+      await this.#ask([parent ?? target], 'chaosFault', kind, target.id, forMs, why, self.name),
+    )
+    if (needsRule !== true) return
     const rule = [kind, target.id, roots.map(({ id }) => id), delayMs, forMs]
     const ownRoot = members.find(({ id }) => id === self.id)?.root
     // This actor's own tree goes last, because its part may hold back the others' answers.
+    const answers: Answer<MemberSnapshot, unknown>[] = []
     for (const group of [roots.filter(({ id }) => id !== ownRoot), roots.filter(({ id }) => id === ownRoot)])
-      await mapConcurrently(group, MAX_ASKED_AT_ONCE, async (root) => {
-        // The fault is under way elsewhere. A root that does not answer shows in the recovery check.
-        await this.#ask(root, 'chaosLinks', ...rule).catch(() => currentScope().throwIfCancelled())
-      })
+      answers.push(...(await this.#ask(group, 'chaosLinks', ...rule)))
+    // One root is enough for the fault to be under way. A silent one shows in the recovery check.
+    if (unanswered(answers).length === answers.length) allValues(answers)
   }
 
   /** Waits until these actors have booted and answer. */
   async reach(actors: Members): Promise<void> {
-    await mapConcurrently(actors, MAX_ASKED_AT_ONCE, async (actor) => await this.#ask(actor, 'chaosStatus'))
+    allValues(await this.#ask(actors, 'chaosStatus'))
   }
 
   /** Says how the roots that allow chaos have not settled yet; undefined if they have. */
   async whyUnsettled({ roots }: MeshSurvey): Promise<string | undefined> {
-    const views = await mapConcurrently(
-      roots,
-      MAX_ASKED_AT_ONCE,
-      async (root) => (await this.#ask(root, 'look', { limit: 0 })) as DiscoverySnapshot,
-    )
+    if (roots.length === 0) return 'no root that allows chaos answers'
+    const views = allValues(await this.#ask(roots, 'look', { limit: 0 })) as DiscoverySnapshot[]
     const [suspicion] = views.flatMap(({ suspicions }) => suspicions)
     if (suspicion !== undefined) return `${suspicion.accused.name} is still suspected`
     if (new Set(views.map(({ counts }) => counts.roots)).size > 1) return 'the roots disagree on who is in the mesh'
@@ -108,21 +109,17 @@ export class ChaosMesh {
     return views[0]?.arbiter === null ? 'there is no arbiter' : undefined
   }
 
-  async #askIfAllowed(root: MemberSnapshot): Promise<void> {
-    try {
-      this.#allows.set(lifeOf(root), (await this.#ask(root, 'chaosStatus')) === true)
-    } catch (error) {
-      currentScope().throwIfCancelled()
-      // An older release lacks the function. A silent root is asked again in the next survey.
-      const cause = error instanceof RemoteActorError ? error.cause : error
-      if (cause instanceof GreenroomError && cause.code === 'NOT_EXPOSED') this.#allows.set(lifeOf(root), false)
-      if (cause instanceof NotGranted) this.#refusal = cause
-    }
+  #noteIfAllowed(answer: Answer<MemberSnapshot, unknown>): void {
+    const life = lifeOf(answer.actor)
+    if (answer.silent === undefined) return void this.#allows.set(life, answer.value === true)
+    // An older release lacks the function. A silent root is asked again in the next survey.
+    const cause = answer.error instanceof RemoteActorError ? answer.error.cause : answer.error
+    if (cause instanceof GreenroomError && cause.code === 'NOT_EXPOSED') this.#allows.set(life, false)
+    if (cause instanceof NotGranted) this.#refusal = cause
   }
 
-  async #ask(actor: MemberSnapshot, name: BuiltinName, ...args: unknown[]): Promise<unknown> {
-    const portal = this.#observer.portal(actor)
-    return await failAfterLoopTime(ACT_TIMEOUT_MS, async () => await portal.call(builtinId(name), ...args))
+  async #ask(actors: Members, name: BuiltinName, ...args: unknown[]): Promise<Answer<MemberSnapshot, unknown>[]> {
+    return await askAll(actors, (actor) => this.#observer.portal(actor).call(builtinId(name), ...args), ACT_TIMEOUT_MS)
   }
 }
 

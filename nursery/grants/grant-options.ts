@@ -32,6 +32,11 @@ export interface IssuedGrant extends GrantInfo {
 /** The result of `revokeGrant`. */
 export interface RevokedGrants {
   readonly revoked: readonly GrantInfo[]
-  /** Running roots that did not confirm. They fetch the revocation later. */
+  /** The roots that confirmed. If there are none, the revocation is only stored on this machine. */
+  readonly told: readonly ActorRef[]
+  /**
+   * The roots that refused or did not answer; if the mesh cannot be reached, all that are known here. They fetch a
+   * grant's revocation later. A gateway does not: revoke its guest again. A root known only by address has no `id`.
+   */
   readonly untold: readonly ActorRef[]
 }

@@ -1,19 +1,18 @@
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { openMesh } from '../../discovery/admission/mesh-files.ts'
+import { type MeshFiles, openMesh } from '../../discovery/admission/mesh-files.ts'
 import { onlyAGuest, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
-import { type ActorRef, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { type ActorRef, InvalidArgument } from '../../node/errors/errors.ts'
 import { HistoryWriter } from '../../node/history/history-writer.ts'
 import { readEnv } from '../../node/input/environment.ts'
-import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
-import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
-import { type Outcome, settled } from '../../rpc/callee/broadcast-relay.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import type { Target } from '../../rpc/caller/target.ts'
 import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
 import { historyIn } from '../history/store/history-files.ts'
 import { guestInvitationOf, readJoinTarget } from '../joining/find-seeds.ts'
-import { mapConcurrently } from '../observe/map-concurrently.ts'
-import type { MeshObserver } from '../observe/mesh-observer.ts'
+import { type Answer, askAll, reasonOf, unanswered } from '../observe/ask-all.ts'
+import { rootsTriedIn } from '../observe/no-root-answers.ts'
 import { observeMesh, runtimeHere } from '../observe/observe-mesh.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { Signer } from './format/signed.ts'
@@ -21,11 +20,11 @@ import { GrantStore } from './grant-store.ts'
 
 /** Milliseconds that a root has to confirm a grant or revocation. */
 export const GRANT_TELL_MS = 5_000
-const ROOTS_AT_ONCE = 16
 
 /** What a program or command needs to manage the grants of one mesh. */
 export interface GrantSession {
   readonly store: GrantStore
+  readonly files: MeshFiles
   readonly keys: readonly Signer[]
   /** The current actor, if it is in that mesh. */
   readonly runtime: ActorRuntime | undefined
@@ -58,34 +57,41 @@ export async function openSession(named: string | undefined): Promise<GrantSessi
   const folder = historyIn(dirname(files.addresses))
   const history =
     runtime?.history ?? (existsSync(folder) ? new HistoryWriter(folder, by, new CancelScope()) : undefined)
-  return { store, keys, runtime, by, history }
+  return { store, files, keys, runtime, by, history }
 }
 
-export type Answer = Outcome & { readonly actor: ActorRef }
+export type RootAnswer = Answer<ActorRef, unknown>
 
-/** Calls a built-in in every running root, and in the actor `also`. A mesh that is not running gives no answers. */
+/**
+ * Calls a built-in in every root, and in the actor `also`, once for each list of arguments. Returns each one's last
+ * answer, or its first failure. If the mesh cannot be reached, every root that is known here has failed.
+ */
 export async function askRoots(
-  { store, runtime }: GrantSession,
+  { store, files, runtime }: GrantSession,
   name: BuiltinName,
-  args: readonly unknown[],
+  calls: readonly (readonly unknown[])[],
   also?: string,
-): Promise<Answer[]> {
-  let opened: MeshObserver | undefined
+): Promise<RootAnswer[]> {
   try {
-    const observer = (opened = await observeMesh(runtime === undefined ? { mesh: store.mesh } : {}))
-    const asked = (await observer.members()).filter(({ id, parent }) => parent === null || id === also)
-    const answers = await mapConcurrently(asked, ROOTS_AT_ONCE, async (member) => ({
-      actor: { name: member.name, id: member.id },
-      ...(await settled(
-        failAfterLoopTime(GRANT_TELL_MS, () => observer.portal(member).call(builtinId(name), ...args)),
-      )),
-    }))
-    currentScope().throwIfCancelled()
-    return answers
+    await using observer = await observeMesh(runtime === undefined ? { mesh: store.mesh } : {})
+    const members = (await observer.members()).filter(({ id, parent }) => parent === null || id === also)
+    // A frozen root of this machine still runs when the mesh has declared it dead.
+    const unlisted = (await files.rendezvous.entries())
+      .filter(({ peerId }) => !members.some(({ id }) => id === peerId) && files.ledger.banOf(peerId) === undefined)
+      .map((entry) => ({ name: entry.name, id: entry.peerId, addresses: entry.addrs }))
+    let asked: Target[] = [...members, ...unlisted]
+    let answered: Answer<Target, unknown>[] = []
+    const failed: RootAnswer[] = []
+    for (const args of calls) {
+      const answers = await askAll(asked, (root) => observer.portal(root).call(builtinId(name), ...args), GRANT_TELL_MS)
+      failed.push(...unanswered(answers))
+      answered = answers.filter(({ silent }) => silent === undefined)
+      asked = answered.map(({ actor }) => actor)
+    }
+    return [...answered, ...failed]
   } catch (error) {
-    if (error instanceof GreenroomError && ['MESH_UNREACHABLE', 'SECRET_CHANGED'].includes(error.code)) return []
-    throw error
-  } finally {
-    await opened?.leave()
+    const tried = rootsTriedIn(error)
+    if (tried === undefined) throw error
+    return tried.map((actor) => ({ actor, silent: reasonOf(error), error, isRefused: false }))
   }
 }

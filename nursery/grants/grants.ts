@@ -36,7 +36,8 @@ export async function acceptGrant(text: string): Promise<GrantInfo> {
  *
  * @param grant a grant's id or text, or a holder's peer id for all its grants
  * @param options `why`: up to 256 characters, shown to the holder
- * @throws GreenroomError `UNKNOWN_GRANT`
+ * @returns what was revoked, and which roots have confirmed it and which have not
+ * @throws GreenroomError `UNKNOWN_GRANT`, also if a guest's gateway does not answer
  * @example
  * ```ts
  * await revokeGrant(id, { why: 'the contract has ended' })
@@ -51,7 +52,7 @@ export async function revokeGrant(
 
 /**
  * Lists the grants that this machine holds or has signed, and the grants and guests of the roots that it may `see`.
- * Grants that other holders have passed on are not known.
+ * Grants that other holders have passed on are not known. It logs a warning if a root does not answer.
  *
  * @example
  * ```ts

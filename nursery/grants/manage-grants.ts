@@ -1,18 +1,29 @@
 import { isPeerId } from '../../discovery/records/signing.ts'
-import { type ActorRef, GreenroomError, InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import {
+  type ActorRef,
+  GreenroomError,
+  InvalidArgument,
+  NotExposed,
+  RemoteActorError,
+  showActor,
+} from '../../node/errors/errors.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { isRights, isSubset, parseRights } from '../../rpc/access/rights.ts'
 import { isGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
+import { refOf } from '../events/observed.ts'
+import { unanswered, type Unanswered } from '../observe/ask-all.ts'
+import { listWork } from '../runtime/unfinished-work.ts'
 import { type Chain, LATEST_EXPIRY, readChain, signLink, type Terms } from './format/chain.ts'
 import { GRANT_PREFIX, grantText, readGrantText } from './format/grant-text.ts'
 import { MAX_REVOKE_REASON, readRevocation, signRevocation } from './format/revocation.ts'
 import { badGrant } from './format/signed.ts'
 import type { GrantInfo } from './grant-info.ts'
 import type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokedGrants } from './grant-options.ts'
-import { type Answer, askRoots, type GrantSession, openSession } from './grant-session.ts'
+import { askRoots, type GrantSession, openSession, type RootAnswer } from './grant-session.ts'
 import { recordGrant } from './record-access.ts'
 
 /** The default and the longest lifetime of a grant, in milliseconds. */
@@ -83,25 +94,29 @@ export async function revoke(
     await store.addRevocation(revocation)
     recordGrant(session.history, 'revoked', store.infoOf(revocation.chain), by, why)
   }
-  const answers: Answer[] = []
-  for (const { bytes } of revocations) answers.push(...(await askRoots(session, 'grantOffer', ['revocation', bytes])))
-  const guests = chains.length > 0 ? [] : await askRoots(session, 'grantRevokeGuest', [wanted, why, by.name])
-  const revoked = [...revocations.map(({ chain }) => store.infoOf(chain)), ...infosIn(guests)]
+  const offers = revocations.map(({ bytes }) => ['revocation', bytes])
+  let answers: RootAnswer[] = []
+  if (chains.length === 0) answers = await askRoots(session, 'grantRevokeGuest', [[wanted, why, by.name]])
+  else if (offers.length > 0) answers = await askRoots(session, 'grantOffer', offers)
+  const revoked = [...revocations.map(({ chain }) => store.infoOf(chain)), ...infosIn(answers)]
+  const failed = failuresIn(answers)
   if (revoked.length === 0)
     throw unknownGrant(
-      `nothing that can be revoked from here matches ${showGiven(wanted)}: give a whole id. ` +
+      (failed.length === 0 ? '' : `nothing was revoked, and ${showFailed(failed)}; `) +
+        `nothing that can be revoked from here matches ${showGiven(wanted)}: give a whole id. ` +
         "Revoke a grant on a machine that signed it, and a guest's invitation on its gateway's machine, while the gateway runs",
     )
-  return { revoked, untold: untoldIn(answers) }
+  const told = answers.flatMap(({ actor, silent }) => (silent === undefined ? [refOf(actor)] : []))
+  return { revoked, told, untold: failed.map(({ actor }) => refOf(actor)) }
 }
 
 export async function list(options: GrantMeshOptions): Promise<GrantInfo[]> {
   const session = await openSession(readOptions('listGrants', options, { mesh: text }).mesh)
   const { store } = session
-  const all = [
-    ...store.grants.values().map((chain) => store.infoOf(chain)),
-    ...infosIn(await askRoots(session, 'grantList', [])),
-  ]
+  const answers = await askRoots(session, 'grantList', [[]])
+  const silent = failuresIn(answers).filter(({ isRefused }) => !isRefused)
+  if (silent.length > 0) areaLog('nursery').warn(`the list of grants may be incomplete: ${showFailed(silent)}`)
+  const all = [...store.grants.values().map((chain) => store.infoOf(chain)), ...infosIn(answers)]
   return [...Map.groupBy(all, ({ id, to }) => `${id} ${to}`).values()]
     .map((copies) => ({ ...copies[0]!, revoked: copies.some(({ revoked }) => revoked) }))
     .sort((a, b) => a.expires - b.expires)
@@ -138,22 +153,23 @@ function checkLive({ store }: GrantSession, chain: Chain): void {
 }
 
 async function deliver(session: GrantSession, { bytes, to }: Chain): Promise<boolean> {
-  const answers = await askRoots(session, 'grantOffer', ['grant', bytes, to], to)
-  return answers.some((answer) => answer.status === 'fulfilled' && answer.value === true)
+  const answers = await askRoots(session, 'grantOffer', [['grant', bytes, to]], to)
+  return answers.some(({ value }) => value === true)
 }
 
-/** A build without grants has nothing to revoke. */
-function untoldIn(answers: readonly Answer[]): ActorRef[] {
-  const failed = answers.filter(
-    (answer) => answer.status === 'rejected' && !((answer.reason as Error).cause instanceof NotExposed),
+/** A build without grants has nothing to revoke or list. */
+function failuresIn(answers: readonly RootAnswer[]): Unanswered<ActorRef>[] {
+  return unanswered(answers).filter(
+    ({ error }) => !(error instanceof RemoteActorError && error.cause instanceof NotExposed),
   )
-  return [...new Map(failed.map(({ actor }) => [actor.id, actor])).values()]
 }
 
-function infosIn(answers: readonly Answer[]): GrantInfo[] {
-  return answers.flatMap((answer) =>
-    answer.status === 'fulfilled' && Array.isArray(answer.value) ? answer.value.filter(isInfo) : [],
-  )
+function showFailed(failed: readonly Unanswered<ActorRef>[]): string {
+  return `${listWork(failed.map(({ actor }) => showActor(actor)))} could not be asked (${failed[0]?.silent})`
+}
+
+function infosIn(answers: readonly RootAnswer[]): GrantInfo[] {
+  return answers.flatMap(({ value }) => (Array.isArray(value) ? value.filter(isInfo) : []))
 }
 
 function isInfo(value: unknown): value is GrantInfo {

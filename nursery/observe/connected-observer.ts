@@ -7,13 +7,12 @@ import {
   SNAPSHOT_OPTIONS,
   type SnapshotOptions,
 } from '../../discovery/lookup/snapshot.ts'
-import { type ActorRef, describeError, GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
+import { type ActorRef, GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { checkLogLevel, LOG_LEVELS, type LogLevel } from '../../node/actor/log.ts'
 import type { LogLine } from '../../node/actor/log-buffer.ts'
-import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
-import { failAfter } from '../../node/scopes/timeouts.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import { DRAIN_OPTIONS, type DrainOptions, type DrainOutcome } from '../../rpc/caller/drain-options.ts'
 import type { Target } from '../../rpc/caller/target.ts'
@@ -25,11 +24,11 @@ import { followMesh, type FollowRequest, RECALLED_MS } from './follow-mesh.ts'
 import type { ActOutcome, EventOptions, Gap, LogOptions, MeshEvent, MeshObserver, MeshTrees } from './mesh-observer.ts'
 import { MAX_NAMED_ACTORS, MAX_RECALLED_ITEMS, refOf } from '../events/observed.ts'
 import { LOG_LEVEL_OPTIONS } from './set-log-level.ts'
-import { mapConcurrently } from './map-concurrently.ts'
-import { isSilence, type ObserverConnection } from './observer-connection.ts'
+import { askAll, askWithin, isSilence, OBSERVER_ACK_MS, unanswered } from './ask-all.ts'
+import type { ObserverConnection } from './observer-connection.ts'
 
-/** Maximum actors that one observer queries concurrently. */
-export const MAX_ASKED_AT_ONCE = 64
+export { MAX_ASKED_AT_ONCE } from './ask-all.ts'
+
 /** Timeout for an administrative request, such as a kill or a log level change. */
 export const ACT_TIMEOUT_MS = 5_000
 /** Default number of past log lines. */
@@ -73,11 +72,11 @@ export class ConnectedObserver implements MeshObserver {
   }
 
   async bans(): Promise<BannedMember[]> {
-    const roots = (await this.#connection.members()).filter(({ parent }) => parent === null)
+    const roots = await this.#connection.roots()
     const { gate } = this.#connection
     // Only roots store bans.
     const root = roots.find(({ id }) => id === gate.id) ?? roots[0] ?? gate
-    return (await failAfterLoopTime(ACT_TIMEOUT_MS, async () => await this.#ask(root, 'bans'))) as BannedMember[]
+    return (await askWithin(ACT_TIMEOUT_MS, async () => await this.#ask(root, 'bans'))) as BannedMember[]
   }
 
   portal(member: Target): Portal {
@@ -86,23 +85,14 @@ export class ConnectedObserver implements MeshObserver {
 
   async trees(options: TreeOptions = {}): Promise<MeshTrees> {
     const { timeoutMs = TREE_TIMEOUT_MS } = readOptions('trees', options, TREE_OPTIONS)
-    const roots = (await this.#connection.members()).filter(({ parent }) => parent === null)
-    const trees: ActorTree[] = []
-    const silent: { actor: ActorRef; why: string }[] = []
-    const ask = async (root: MemberSnapshot): Promise<ActorTree> =>
-      // Descendants must time out first, so that their root can still answer.
-      (await failAfter(timeoutMs, async () => await this.#ask(root, 'tree', timeoutMs * 0.9))) as ActorTree
-    const outcomes = await mapConcurrently(roots, MAX_ASKED_AT_ONCE, async (root) => {
-      try {
-        return await ask(root)
-      } catch (error) {
-        return { actor: refOf(root), why: describeError(error) }
-      }
-    })
-    for (const outcome of outcomes)
-      if ('why' in outcome) silent.push(outcome)
-      else trees.push(outcome)
-    return { trees, silent }
+    // Descendants must time out first, so that their root can still answer.
+    const ask = async (root: Target): Promise<ActorTree> =>
+      (await this.#ask(root, 'tree', timeoutMs * 0.9)) as ActorTree
+    const answers = await askAll(await this.#connection.roots(), ask, timeoutMs)
+    return {
+      trees: answers.flatMap(({ value }) => value ?? []),
+      silent: unanswered(answers).map(({ actor, silent }) => ({ actor: refOf(actor), why: silent })),
+    }
   }
 
   events(options: EventOptions = {}): AsyncGenerator<MeshEvent, void> {
@@ -148,14 +138,9 @@ export class ConnectedObserver implements MeshObserver {
     const members = await this.#connection.members()
     const chosen =
       where === undefined ? members.filter(({ parent }) => parent === null) : selectMembers(members, { where })
-    return await mapConcurrently(chosen, MAX_ASKED_AT_ONCE, async (member): Promise<ActOutcome> => {
-      try {
-        await failAfterLoopTime(ACT_TIMEOUT_MS, async () => await this.#act(member, 'setLogLevel', level, forMs))
-        return { actor: refOf(member) }
-      } catch (error) {
-        return { actor: refOf(member), why: describeError(error) }
-      }
-    })
+    const ask = async (member: Target): Promise<unknown> => await this.#act(member, 'setLogLevel', level, forMs)
+    const answers = await askAll(chosen, ask, ACT_TIMEOUT_MS)
+    return answers.map(({ actor, silent }) => ({ actor: refOf(actor), ...(silent !== undefined && { why: silent }) }))
   }
 
   async cancel(member: MemberSnapshot, options: { readonly reason?: string } = {}): Promise<void> {
@@ -171,19 +156,19 @@ export class ConnectedObserver implements MeshObserver {
   async drain(member: MemberSnapshot, options: DrainOptions = {}): Promise<DrainOutcome> {
     const checked = readOptions('drain', options, { ...DRAIN_OPTIONS, ...END_OPTIONS })
     try {
-      await failAfterLoopTime(ACT_TIMEOUT_MS, async () => await this.#ask(member, 'ping'))
+      await this.#ping(member)
     } catch (cause) {
       if (!isSilence(cause)) throw cause
       throw new GreenroomError('NOT_ENDED', `${member.name} does not answer, so it cannot drain: cancel it`, { cause })
     }
-    return await this.#connection.portal(member).drainActor(checked)
+    return await promptly(async () => await this.#connection.portal(member).drainActor(checked))
   }
 
   async kill(member: MemberSnapshot, options: { readonly reason?: string } = {}): Promise<void> {
     const { reason } = readOptions('kill', options, END_OPTIONS)
     if (member.parent !== null) return await this.#endByParent(member, true, reason)
     try {
-      await failAfterLoopTime(ACT_TIMEOUT_MS, async () => await this.#act(member, 'kill', reason))
+      await askWithin(ACT_TIMEOUT_MS, async () => await this.#act(member, 'kill', reason))
     } catch (error) {
       if (!isSilence(error)) throw refusalIn(error)
       throw new GreenroomError(
@@ -207,12 +192,18 @@ export class ConnectedObserver implements MeshObserver {
     if (parent === undefined)
       throw new GreenroomError('NOT_ENDED', `cannot stop ${member.name}: its parent has left the mesh`)
     try {
-      await this.#act(parent, 'endChild', member.id, force, reason)
+      // The request itself has no timeout, because it lasts for the child's grace period.
+      await this.#ping(parent)
+      await promptly(async () => await this.#act(parent, 'endChild', member.id, force, reason))
     } catch (error) {
       if (!isSilence(error)) throw refusalIn(error)
       const message = `cannot stop ${member.name}: its parent ${parent.name} does not answer`
       throw new GreenroomError('NOT_ENDED', message, { cause: error })
     }
+  }
+
+  async #ping(target: Target): Promise<void> {
+    await askWithin(ACT_TIMEOUT_MS, async () => await this.#connection.ping(target))
   }
 
   async #act(target: Target, what: 'setLogLevel' | 'endChild' | 'kill', ...args: unknown[]): Promise<unknown> {
@@ -222,6 +213,13 @@ export class ConnectedObserver implements MeshObserver {
   async #ask(target: Target, what: Parameters<typeof builtinId>[0], ...args: unknown[]): Promise<unknown> {
     return await this.#connection.portal(target).call(builtinId(what), ...args)
   }
+}
+
+/** Makes a request without a timeout, which a cancel still ends promptly. */
+async function promptly<T>(ask: () => Promise<T>): Promise<T> {
+  const scope = new CancelScope(currentScope())
+  scope.ackMs = OBSERVER_ACK_MS
+  return await scope.run(ask).finally(() => scope.close())
 }
 
 /** Unwraps a remote refusal, so that the caller sees its code instead of a RemoteActorError. */

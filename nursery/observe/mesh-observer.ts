@@ -11,7 +11,7 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import type { ActorTree } from '../events/actor-tree.ts'
 import type { TreeOptions } from './describe-tree.ts'
 
-/** Inspects, follows and controls a whole mesh. Returned by `observeMesh`. */
+/** Inspects, follows and controls a whole mesh. Returned by `observeMesh`. Every request is a cancel point. */
 export interface MeshObserver extends AsyncDisposable {
   readonly mesh: string
   /** The identity used for requests: this actor, or an outside observer that members cannot look up. */
@@ -39,7 +39,7 @@ export interface MeshObserver extends AsyncDisposable {
   trees(options?: TreeOptions): Promise<MeshTrees>
   /**
    * Yields the gate's discovery events and the lifecycle events of all actors, with their causes. Leave the loop to
-   * stop. A cancel point.
+   * stop. If the gate fails or freezes, the events continue from another root, and a {@link Gap} marks any loss.
    *
    * @throws GreenroomError `MESH_UNREACHABLE` if no root answers
    */
@@ -109,7 +109,10 @@ export type Gap = {
   /** Items were dropped because the consumer, or an actor that forwards them, was too slow. */
   (
     | { readonly type: 'lagged'; readonly missed: number; readonly actor: ActorRef | undefined }
-    /** An actor and its descendants cannot be observed. The observer retries while the actor is a member. */
+    /**
+     * Items of an actor and its descendants may be missing, because it cannot be observed. The observer retries while
+     * the actor is a member, and then yields the items that are still kept.
+     */
     | ({
         readonly type: 'silent'
         /** True if the actor refused, because the observer lacks a right. */

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto'
-import { setTimeout as delay } from 'node:timers/promises'
 import { isSecretRefused } from '../../discovery/shell/dial-outcome.ts'
 import { newInvitationAdvice } from '../../discovery/admission/join-requests.ts'
 import { identifyRoots } from '../../discovery/seeds/identify-roots.ts'
 import { type MeshFiles, openMesh } from '../../discovery/admission/mesh-files.ts'
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
-import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
-import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { CancelScope, currentScope, currentSignal, outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
+import { type ActorRef, type GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { type CallingHost, startCallingHost } from '../../node/network/host.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import * as option from '../../node/input/option-types.ts'
@@ -22,14 +22,13 @@ import { followGrants } from '../grants/follow-grants.ts'
 import { findSeeds, guestInvitationOf, JOIN_OPTIONS, readJoinTarget } from '../joining/find-seeds.ts'
 import type { MeshObserver } from './mesh-observer.ts'
 import { ObserverConnection } from './observer-connection.ts'
+import { firstToAnswer } from './first-to-answer.ts'
+import { noRootAnswers } from './no-root-answers.ts'
 import { ConnectedObserver } from './connected-observer.ts'
 import type { GatewayLink } from '../guest/gateway-link.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 
-/** Maximum roots that an observer dials concurrently. The first to answer becomes its gate. */
-export const MAX_GATES_TRIED = 3
-/** Delay between those dials. */
-const HEAD_START_MS = 250
+export { MAX_GATES_TRIED } from './first-to-answer.ts'
 
 /** Options for `observeMesh`. */
 export interface ObserveOptions {
@@ -45,7 +44,7 @@ const OBSERVE_OPTIONS: OptionTypes<ObserveOptions> = { name: option.checkedBy(ch
 
 /**
  * Opens an observer of a whole mesh. In an actor, it uses that actor's view and connections. Otherwise it connects to
- * one root without joining: it opens no port, is not listed as a member, and leaves no state behind.
+ * one root without joining: it opens no port, is not listed as a member, and leaves no state behind. A cancel point.
  *
  * @throws GreenroomError `MESH_UNREACHABLE` if no root answers, `SECRET_CHANGED` if this machine missed a rotation of
  *   the mesh secret
@@ -63,7 +62,23 @@ export async function observeMesh(options: ObserveOptions = {}): Promise<MeshObs
   const runtime = options.mesh === undefined && options.join === undefined ? runtimeHere() : undefined
   if (runtime?.gatewayLink !== undefined) return guestObserver(runtime.gatewayLink, async () => {})
   if (runtime !== undefined) return new ConnectedObserver(new ObserverConnection(connectionOptionsOf(runtime)))
-  return await outsideScopes(async () => await observeFromOutside(options, name))
+  const caller = currentScope()
+  await caller.checkpoint()
+  // The connections outlive the caller's scope, so only the attempt is cancelled with it.
+  return await outsideScopes(async () => {
+    const attempt = CancelScope.beside(currentScope())
+    const unlink = caller.onCancel((reason) => {
+      noteInterrupted(reason, `connecting to ${options.mesh === undefined ? 'the mesh' : `mesh '${options.mesh}'`}`)
+      attempt.cancel(reason)
+    })
+    try {
+      return await attempt.run(async () => await observeFromOutside(options, name))
+    } catch (error) {
+      throw attempt.reason ?? error
+    } finally {
+      unlink()
+    }
+  })
 }
 
 export function runtimeHere(): ActorRuntime | undefined {
@@ -96,7 +111,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   if (mesh === undefined)
     throw new InvalidArgument("no mesh to observe: pass 'mesh' to observeMesh(), or set GREENROOM_MESH")
   // Opening an unknown mesh would create it, and this machine could then not join the real one.
-  if (hints.length === 0 && (await secretHere(mesh)) === undefined) throw unreachable(mesh, 0)
+  if (hints.length === 0 && (await secretHere(mesh)) === undefined) throw unreachable(mesh, [])
   const files = await openMesh(mesh)
   const { rendezvous, ledger } = files
   let entries: Target[]
@@ -110,8 +125,12 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   }
   const secrets = new MeshSecrets(ledger.secrets)
   // Addresses without peer ids cost a handshake each, so they are the last resort.
-  const remote = entries.length + hints.length > 0 ? hints : await identifyRoots(places, secrets)
-  if (entries.length + remote.length === 0) throw unreachable(mesh, places.length)
+  const remote = entries.length + hints.length > 0 ? hints : await identifyRoots(places, secrets, currentSignal())
+  if (entries.length + remote.length === 0)
+    throw unreachable(
+      mesh,
+      places.map((place) => ({ name: place, id: '' })),
+    )
   const elsewhere = remote
     .filter(({ peerId }) => ledger.banOf(peerId) === undefined)
     .map(({ peerId, addrs }) => ({ name: 'a root', id: peerId, addresses: addrs }))
@@ -138,7 +157,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   try {
     await followGrants(mesh, files, rpc, self.id, scope)
     const others = [...entries, ...elsewhere]
-    const gate = await firstToAnswer(rpc, others, mesh)
+    const gate = await findGate(rpc, others, mesh)
     const connection = new ObserverConnection({
       mesh,
       self,
@@ -199,34 +218,19 @@ function withSecretRenewal(host: CallingHost, secrets: MeshSecrets, files: MeshF
 }
 
 /** Prefers roots earlier in the list. @throws GreenroomError `MESH_UNREACHABLE`, `SECRET_CHANGED` */
-async function firstToAnswer(rpc: Rpc, roots: readonly Target[], mesh: string): Promise<Target> {
-  const failures: unknown[] = []
-  const found = new AbortController()
-  for (let at = 0; at < roots.length; at += MAX_GATES_TRIED) {
-    const tried = roots.slice(at, at + MAX_GATES_TRIED)
-    try {
-      return await Promise.any(
-        tried.map(async (root, rank) => {
-          await delay(rank * HEAD_START_MS, undefined, { signal: found.signal })
-          await rpc.reach(root)
-          found.abort()
-          return root
-        }),
-      )
-    } catch (error) {
-      failures.push(...(error as AggregateError).errors)
-    }
-  }
-  if (failures.some(isSecretRefused))
-    throw new GreenroomError(
-      'SECRET_CHANGED',
-      `mesh '${mesh}' cannot be reached from here: the mesh secret has changed and this machine has an old one: ${newInvitationAdvice(mesh)}`,
-      { cause: failures.find(isSecretRefused) },
-    )
-  throw unreachable(mesh, roots.length, failures[0])
+async function findGate(rpc: Rpc, roots: readonly Target[], mesh: string): Promise<Target> {
+  const { root, failures } = await firstToAnswer(roots, async (tried) => await rpc.reach(tried))
+  if (root !== undefined) return root
+  if (!failures.some(isSecretRefused)) throw unreachable(mesh, roots, failures[0])
+  throw noRootAnswers(
+    `mesh '${mesh}' cannot be reached from here: the mesh secret has changed and this machine has an old one: ${newInvitationAdvice(mesh)}`,
+    roots,
+    failures.find(isSecretRefused),
+    'SECRET_CHANGED',
+  )
 }
 
-function unreachable(mesh: string, roots: number, cause?: unknown): GreenroomError {
-  const what = roots === 0 ? 'this machine knows of no running member' : `none of ${roots} roots answers`
-  return new GreenroomError('MESH_UNREACHABLE', `mesh '${mesh}' cannot be reached from here: ${what}`, { cause })
+function unreachable(mesh: string, roots: readonly ActorRef[], cause?: unknown): GreenroomError {
+  const what = roots.length === 0 ? 'this machine knows of no running member' : `none of ${roots.length} roots answers`
+  return noRootAnswers(`mesh '${mesh}' cannot be reached from here: ${what}`, roots, cause)
 }

@@ -1,10 +1,15 @@
-import { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { ActorDied, type ActorRef, Cancelled, GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
+import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
 import type { DiscoverySnapshot, MemberSnapshot, SnapshotOptions } from '../../discovery/lookup/snapshot.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
-import type { Target } from '../../rpc/caller/target.ts'
+import { type ActorRef, Cancelled, GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import { builtinId } from '../../rpc/functions/builtins.ts'
+import { type Observed, type ObserveRequest, readObserved } from '../events/observed.ts'
+import { askWithin, isSilence } from './ask-all.ts'
+import type { GateView } from './event-cursor.ts'
+import { firstToAnswer } from './first-to-answer.ts'
+import { noRootAnswers } from './no-root-answers.ts'
 
 /** How long to wait for the gate before switching to another root. */
 export const GATE_TIMEOUT_MS = 5_000
@@ -57,33 +62,53 @@ export class ObserverConnection {
 
   /** @throws GreenroomError `MESH_UNREACHABLE` if no known root answers */
   async snapshot(options: SnapshotOptions): Promise<DiscoverySnapshot> {
-    for (;;) {
-      const gate = this.#gate
-      try {
-        const answer = failAfterLoopTime(
-          GATE_TIMEOUT_MS,
-          async () => await this.portal(gate).call(builtinId('look'), options),
-        )
-        return (await answer) as DiscoverySnapshot
-      } catch (error) {
-        if (!(isSilence(error) || isEnding(error)) || gate.id === this.self.id) throw error
-        if (this.#gate === gate) this.#failOver(error)
-      }
-    }
+    return await this.#atGate(async (gate) => await this.#look(gate, options))
   }
 
-  /** All live actors, the oldest first. */
+  /** All live actors, the oldest first. @throws as {@link snapshot} */
   async members(): Promise<MemberSnapshot[]> {
-    const members: MemberSnapshot[] = []
-    for (let after: string | undefined; ;) {
-      const page = await this.snapshot(after === undefined ? {} : { after })
+    return [...(await this.#atGate(async (gate) => await this.viewOf(gate))).members]
+  }
+
+  /** All live roots, the oldest first. @throws as {@link snapshot} */
+  async roots(): Promise<MemberSnapshot[]> {
+    return (await this.members()).filter(({ parent }) => parent === null)
+  }
+
+  /** Reads one gate's whole view, without failover. */
+  async viewOf(gate: Target): Promise<GateView> {
+    let page = await this.#look(gate, {})
+    const members = [...page.members]
+    while (page.next !== null) {
+      page = await this.#look(gate, { after: page.next })
       members.push(...page.members)
-      if (page.next === null) break
-      after = page.next
     }
     this.#remember(members.filter(({ parent }) => parent === null))
     this.#children = new Set(members.filter(({ parent }) => parent !== null).map(({ id }) => id))
-    return members
+    return { at: page.at, startedAt: page.self.incarnation, members, ended: page.ended }
+  }
+
+  /** A root's wall clock minus this process's monotonic clock. It errs low, by at most a round trip. */
+  async clockOffsetOf(root: Target): Promise<number> {
+    const { at } = await this.#look(root, { limit: 0 })
+    return at - performance.now()
+  }
+
+  async ping(target: Target): Promise<void> {
+    await this.portal(target).call(builtinId('ping'))
+  }
+
+  /** Yields an actor's past items as the first batch, and then its live ones. */
+  async *observe(target: Target, request: ObserveRequest): AsyncGenerator<readonly Observed[]> {
+    for await (const batch of this.portal(target).stream(builtinId('observe'), request))
+      yield Array.isArray(batch) ? batch.flatMap((item) => readObserved(item) ?? []) : []
+  }
+
+  /** Keeps the fallback roots current while nobody lists the members. */
+  noteEvent(event: DiscoveryEvent): void {
+    if (event.type === 'down') this.#others.delete(event.actor.id)
+    if ((event.type === 'up' || event.type === 'updated') && event.actor.parent === undefined)
+      this.#remember([...this.#others.values(), event.actor])
   }
 
   /** Whether a silent child was alive in the last member list. Refreshes the list in the background. */
@@ -98,9 +123,28 @@ export class ObserverConnection {
     return true
   }
 
-  /** Switches from an unresponsive gate to another root. @throws GreenroomError `MESH_UNREACHABLE` */
-  leaveGate(gate: Target, cause: unknown): void {
-    if (this.#gate === gate) this.#failOver(cause)
+  /**
+   * Replaces a gate that has failed with the first root that answers. After silence, that may be the same one.
+   *
+   * @throws GreenroomError `MESH_UNREACHABLE`
+   */
+  async failOver(gate: Target, cause: unknown, passedOver: ReadonlySet<string> = new Set()): Promise<void> {
+    if (this.#gate.id !== gate.id) return
+    if (this.#options.isGuest === true) {
+      if (!isSilence(cause) && !isEnding(cause)) throw cause
+      throw new GreenroomError('MESH_UNREACHABLE', `the gateway of mesh '${this.mesh}' does not answer`, { cause })
+    }
+    const candidates = [...this.#others.values(), ...(isSilence(cause) ? [gate] : [])]
+    const { root } = await firstToAnswer(
+      candidates.filter(({ id }) => !passedOver.has(id)),
+      async (tried) => await askWithin(GATE_TIMEOUT_MS, async () => await this.ping(tried)),
+    )
+    // Another request may have found a gate meanwhile.
+    if (this.#gate.id !== gate.id) return
+    if (root === undefined)
+      throw noRootAnswers(`no root of mesh '${this.mesh}' answers any more`, [gate, ...this.#others.values()], cause)
+    this.#gate = root
+    this.#remember([...this.#others.values(), gate])
   }
 
   async close(): Promise<void> {
@@ -109,16 +153,22 @@ export class ObserverConnection {
     this.scope.close()
   }
 
-  #failOver(cause: unknown): void {
-    if (this.#options.isGuest === true) {
-      if (!isSilence(cause) && !isEnding(cause)) throw cause
-      throw new GreenroomError('MESH_UNREACHABLE', `the gateway of mesh '${this.mesh}' does not answer`, { cause })
+  async #atGate<T>(ask: (gate: Target) => Promise<T>): Promise<T> {
+    const failed = new Set<string>()
+    for (;;) {
+      const gate = this.#gate
+      try {
+        return await ask(gate)
+      } catch (error) {
+        if (!(isSilence(error) || isEnding(error)) || gate.id === this.self.id) throw error
+        await this.failOver(gate, error, failed.add(gate.id))
+      }
     }
-    const [next] = this.#others.values()
-    if (next === undefined)
-      throw new GreenroomError('MESH_UNREACHABLE', `no root of mesh '${this.mesh}' answers any more`, { cause })
-    this.#others.delete(next.id)
-    this.#gate = next
+  }
+
+  async #look(target: Target, options: SnapshotOptions): Promise<DiscoverySnapshot> {
+    const look = async (): Promise<unknown> => await this.portal(target).call(builtinId('look'), options)
+    return (await askWithin(GATE_TIMEOUT_MS, look)) as DiscoverySnapshot
   }
 
   #remember(roots: readonly Target[]): void {
@@ -128,12 +178,6 @@ export class ObserverConnection {
       if (id !== this.#gate.id) this.#others.set(id, { name, id, addresses })
     }
   }
-}
-
-/** Whether a call got no answer, as opposed to an error in reply. */
-export function isSilence(error: unknown): boolean {
-  if (error instanceof ActorDied) return true
-  return error instanceof GreenroomError && (error.code === 'DEADLINE_EXCEEDED' || error.code === 'ACTOR_TOO_SLOW')
 }
 
 /** Whether the callee is shutting down, and so rejects every call. */

@@ -5,8 +5,7 @@ import { readEnv } from '../../../node/input/environment.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { failAfter } from '../../../node/scopes/timeouts.ts'
 import { isNotGranted } from '../../../rpc/access/decide.ts'
-import { MAX_ASKED_AT_ONCE } from '../../observe/connected-observer.ts'
-import { mapConcurrently } from '../../observe/map-concurrently.ts'
+import { askAll } from '../../observe/ask-all.ts'
 import type { MeshObserver } from '../../observe/mesh-observer.ts'
 import { observeMesh, runtimeHere } from '../../observe/observe-mesh.ts'
 import { listWork } from '../../runtime/unfinished-work.ts'
@@ -59,25 +58,27 @@ export class MeshStores {
   async survey(filter: EntryFilter): Promise<Survey> {
     const gaps: HistoryGap[] = []
     const off: string[] = []
-    const list = async (source: HistorySource, host: string): Promise<Store[]> => {
-      try {
-        return [{ source, listing: await source.list(filter) }]
-      } catch (error) {
-        currentScope().throwIfCancelled()
-        if (keepsNoHistory(error)) off.push(host)
-        else gaps.push(unreadable(host, error))
-        return []
-      }
-    }
     const members = await this.#members(gaps)
-    const local = await Promise.all(this.#local.map((source) => list(source, 'this machine')))
-    const roots = members.filter(({ parent }) => parent === null)
-    const remote = await mapConcurrently(roots, MAX_ASKED_AT_ONCE, (root) =>
-      list(remoteSource(this.#observer!.portal(root), this.#timeoutMs), showActor(root)),
-    )
+    const hosts = [
+      ...this.#local.map((source) => ({ source, host: 'this machine' })),
+      ...members
+        .filter(({ parent }) => parent === null)
+        .map((root) => ({
+          source: remoteSource(this.#observer!.portal(root), this.#timeoutMs),
+          host: showActor(root),
+        })),
+    ]
+    const stores: Store[] = []
+    // A remote source has its own timeout, and local files need none.
+    for (const answer of await askAll(hosts, async ({ source }) => await source.list(filter), Infinity)) {
+      const { source, host } = answer.actor
+      if (answer.silent === undefined) stores.push({ source, listing: answer.value })
+      else if (keepsNoHistory(answer.error)) off.push(host)
+      else gaps.push(unreadable(host, answer.error))
+    }
     if (off.length > 0) gaps.push({ missing: 'off', host: '', why: `history is off in ${listWork(off.sort())}` })
     // The roots of one machine share a store.
-    const byHost = Map.groupBy([...local, ...remote].flat(), ({ listing }) =>
+    const byHost = Map.groupBy(stores, ({ listing }) =>
       listing.own === undefined ? listing : `${listing.own} ${listing.host}`,
     )
     return { stores: [...byHost.values()].map(([first]) => first!), gaps, members }
