@@ -1,7 +1,8 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describeError, GreenroomError } from '../node/errors/errors.ts'
 import { areaLog } from '../node/actor/log.ts'
+import { HttpServer } from '../node/network/http-server.ts'
 
 /** Concurrent connections. Further ones are closed. */
 export const MAX_SCRAPERS = 16
@@ -32,10 +33,8 @@ export async function serveText(
   let reading: Promise<string> | undefined
   const readOnce = async (): Promise<string> => await (reading ??= read().finally(() => (reading = undefined)))
   let isLocal = true
-  const server = createServer((request, response) => void answer(request, response, isLocal, readOnce))
-  server.maxConnections = MAX_SCRAPERS
-  server.requestTimeout = SCRAPE_REQUEST_MS
-  server.headersTimeout = SCRAPE_REQUEST_MS
+  const server = new HttpServer(MAX_SCRAPERS, SCRAPE_REQUEST_MS)
+  server.serve((request, response) => void answer(request, response, isLocal, readOnce))
   await listen(server, host, port)
   const { address, family, port: open } = server.address() as AddressInfo
   isLocal = /^127\.|^::1$/.test(address)

@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { HttpServer } from '../../node/network/http-server.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { EndpointAddress } from '../../telemetry/endpoint.ts'
 import { CommandError, describeFailure } from '../command-error.ts'
@@ -51,16 +52,13 @@ export async function serveDashboard(address: string, options: DashboardOptions)
       else send(error instanceof HttpError ? error.status : 502, 'text/plain', describeFailure(error))
     }
   }
-  const server = createServer({ requestTimeout: DASHBOARD_REQUEST_MS }, (request, response) => {
+  const server = new HttpServer(MAX_DASHBOARD_CONNECTIONS, DASHBOARD_REQUEST_MS).serve((request, response) => {
     const done = answer(request, response).finally(() => running.delete(done))
     running.add(done)
   })
-  server.maxConnections = MAX_DASHBOARD_CONNECTIONS
   await once(server.listen(endpoint), 'listening').catch((error: unknown) => {
     throw cannotListen(endpoint, error)
   })
-  // A failed accept, as with too many open files, must not end a host peer.
-  server.on('error', () => {})
   const { port } = server.address() as AddressInfo
   return {
     url: `http://${endpoint.host === '::1' ? '[::1]' : endpoint.host}:${port}/#token=${token}`,

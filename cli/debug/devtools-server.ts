@@ -1,10 +1,16 @@
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { createServer, type IncomingMessage } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { type WebSocket, WebSocketServer } from 'ws'
+import { HttpServer } from '../../node/network/http-server.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
+
+/** Concurrent connections. Further ones are closed. */
+export const MAX_DEVTOOLS_CONNECTIONS = 64
+/** Milliseconds that a request may take to arrive. */
+export const DEVTOOLS_REQUEST_MS = 10_000
 
 export interface DevToolsServer extends Disposable {
   readonly address: string
@@ -16,7 +22,7 @@ export interface DevToolsServer extends Disposable {
 
 /** Listens on loopback like Node's inspector: `/json` names a WebSocket with a random path. */
 export async function serveDevTools(title: string, port: number): Promise<DevToolsServer> {
-  const server = createServer()
+  const server = new HttpServer(MAX_DEVTOOLS_CONNECTIONS, DEVTOOLS_REQUEST_MS)
   try {
     await once(server.listen(port, '127.0.0.1'), 'listening')
   } catch (error) {
@@ -42,7 +48,7 @@ export async function serveDevTools(title: string, port: number): Promise<DevToo
     ['/json/list', targets],
     ['/json/version', { Browser: `node.js/${process.version}`, 'Protocol-Version': '1.1' }],
   ])
-  server.on('request', (request, response) => {
+  server.serve((request, response) => {
     const page = pages.get(request.url?.split('?')[0] ?? '')
     if (!isFromDebugger(request)) response.writeHead(403).end()
     else if (page === undefined) response.writeHead(404).end()
@@ -55,6 +61,7 @@ export async function serveDevTools(title: string, port: number): Promise<DevToo
     if (!isFromDebugger(request) || request.url !== `/${id}` || sockets.clients.size > 0)
       return void socket.end('HTTP/1.1 403 Forbidden\r\n\r\n')
     sockets.handleUpgrade(request, socket, head, (accepted) => {
+      server.exempt(socket)
       accepted.on('error', () => {}).pause()
       client.resolve(accepted)
     })

@@ -1,6 +1,7 @@
 // `@libp2p/websockets` uses only what a browser's WebSocket offers. So it cannot abort a connection, pause reading or
 // notice a drain, and an invalid frame raises an uncaught error. This file gives its connections their real sockets.
 import { once } from 'node:events'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type ListenOptions, Server, Socket } from 'node:net'
 import type {
   Connection,
@@ -15,6 +16,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import type { WebSocket, WebSocketServer } from 'ws'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
 import { HANDSHAKE_TIMEOUT_MS } from '../connections/inbound-handshakes.ts'
+import { dropHttpClient } from './drop-http-client.ts'
 import { FramedSocket } from './framed-socket.ts'
 import { warnMissing } from './warn-missing.ts'
 
@@ -55,6 +57,7 @@ export function listenWith(transport: Transport, upgrader: Upgrader, maxPayload:
     return listener
   }
   wsServer.options.maxPayload = maxPayload
+  Object.assign(listener, { httpRequestHandler: refuseRequest })
   server.on('connection', (socket) => {
     waiting.set(socket, new LoopTimer(HANDSHAKE_TIMEOUT_MS, () => socket.destroy()).unref())
     socket.once('close', () => stopWaiting(socket))
@@ -71,6 +74,12 @@ export function listenWith(transport: Transport, upgrader: Upgrader, maxPayload:
     await close()
   }
   return listener
+}
+
+/** Answers a request that is no upgrade, such as a health check. A client that does not wait for answers is dropped. */
+function refuseRequest(request: IncomingMessage, response: ServerResponse): void {
+  if (response.socket === null) dropHttpClient(request.socket)
+  else response.writeHead(400, { connection: 'close' }).end('Only WebSocket connections are supported')
 }
 
 function attachSocket(maConn: MultiaddrConnection, onOpen: OnOpen): Socket | undefined {
