@@ -12,6 +12,7 @@ const shim = (name: string): string => join(root, 'web', 'shims', `${name}.ts`)
 
 const REPLACED = new Map([
   ['node:async_hooks', shim('async-hooks')],
+  ['node:buffer', shim('absent')],
   ['node:crypto', shim('crypto')],
   ['node:stream', shim('absent')],
   ['node:timers/promises', shim('timers')],
@@ -19,6 +20,8 @@ const REPLACED = new Map([
   [join(root, 'node/actor/log.ts'), shim('absent')],
   [join(root, 'node/history/history-writer.ts'), shim('absent')],
   [join(root, 'node/system/early-gc.ts'), shim('absent')],
+  [join(root, 'node/system/heap-size.ts'), shim('absent')],
+  [join(root, 'rpc/stats/stats.ts'), shim('stats')],
 ])
 const GLOBALS = ['Buffer', 'process', 'setTimeout', 'clearTimeout', 'setImmediate', 'queueMicrotask']
 

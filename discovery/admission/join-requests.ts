@@ -4,6 +4,7 @@ import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
+import { HeapMeter } from '../../rpc/codec/heap-budget.ts'
 import { isSecretRefused } from '../shell/dial-outcome.ts'
 import { joinKeyOf, encodeGrant, type Invitation, readGrant } from './invitation-format.ts'
 import type { InvitationIssuer, Refusal } from './invitations.ts'
@@ -12,6 +13,8 @@ import type { Ledger } from './ledger.ts'
 
 const SECRET_BYTES = 32
 const MAX_REFUSAL_CHARACTERS = 1_024
+/** Heap bytes of a decoded request. Its sender is not a member yet. */
+const MAX_QUESTION_HEAP_BYTES = 16 * 1024
 const RENEW = 'renew'
 
 /** The response to a valid invitation. */
@@ -41,7 +44,7 @@ export function joinRequestHandler(ledger: Ledger, invitations: InvitationIssuer
   return {
     keys: () => ledger.joinSecrets(Date.now()).map(joinKeyOf),
     answer: async (asked, peer, key) => {
-      const question = decode(asked)
+      const question = decode(asked, false, new HeapMeter(MAX_QUESTION_HEAP_BYTES))
       const refusal = await letIn(question, peer, key)
       const what = isRenewal(question) ? 'for the newest secret' : 'to join with an invitation'
       log.info(`${peer.slice(-8)} asked ${what}: ${refusal ?? 'admitted'}`)

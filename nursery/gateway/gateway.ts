@@ -19,6 +19,8 @@ import { MAX_GATEWAY_CONNECTIONS, MAX_UNADMITTED_GUESTS } from './limits.ts'
 import { Upstreams } from './upstream.ts'
 
 const MAX_GUEST_NAME = 64
+/** Heap bytes of the frame that shows an invitation. Anyone can send one. */
+const MAX_GREETING_BYTES = 8 * 1024
 
 /** Admits the connections of the gateway's libp2p node. A connection can do nothing until it has shown an invitation. */
 export class Gateway {
@@ -91,6 +93,7 @@ export class Gateway {
       frames.close()
     }
     const frames: FrameStream = new FrameStream(libp2pWire(stream), {
+      maxHeapBytes: MAX_GREETING_BYTES,
       onFrame: (frame) => {
         if (this.#greeted.has(connection) || !Array.isArray(frame)) return this.#dismiss(connection)
         this.#greeted.add(connection)

@@ -1,12 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import type { Connection, Stream } from '@libp2p/interface'
 import { type Cancelled, LimitExceeded } from '../../node/errors/errors.ts'
+import { isInvoke } from '../../rpc/access/needs.ts'
 import { BroadcastRelay } from '../../rpc/callee/broadcast-relay.ts'
 import { Callee } from '../../rpc/callee/callee.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import { Link } from '../../rpc/flow/link.ts'
 import type { WindowBudget } from '../../rpc/flow/window-budget.ts'
-import { builtinId, isBuiltin } from '../../rpc/functions/builtins.ts'
+import { isBuiltin } from '../../rpc/functions/builtins.ts'
 import { Stats } from '../../rpc/stats/stats.ts'
 import { MAX_UNCLAIMED_STREAMS } from '../../rpc/streams/stream-arrivals.ts'
 import { LANE_PROTOCOL } from '../../rpc/wire/protocol.ts'
@@ -15,9 +16,6 @@ import { Violations } from '../../rpc/wire/violations.ts'
 import { libp2pWire, type WireOwner } from '../../rpc/wire/wire.ts'
 import { GuestFunctions } from './guest-functions.ts'
 import type { GuestSession } from './plan-request.ts'
-
-/** `portal.invoke` calls an exposed function through one of these. */
-const INVOKES: ReadonlySet<string> = new Set([builtinId('call'), builtinId('stream')])
 
 /**
  * Serves one admitted connection with a callee of its own. That callee has no functions, descendants or tree, so frames
@@ -42,6 +40,7 @@ export class GuestConnection {
       // A stream that waits for the byte limit has not stalled.
       isPeerAlive: () => account.bytes.refilled !== undefined,
     }
+    const functions = new GuestFunctions(session)
     this.#callee = new Callee({
       self,
       scope: runtime.scope,
@@ -49,7 +48,8 @@ export class GuestConnection {
       stats,
       treeAuth: new TreeAuth(self.id, randomBytes(TREE_KEY_BYTES), 'none'),
       relays: new BroadcastRelay({ self, call: () => undefined, refused: () => {} }),
-      builtins: new GuestFunctions(session),
+      builtins: functions,
+      screenGuest: (id) => functions.screen(id),
       onCancelActor: () => {},
     })
     // When the root stops, the guest sees a lost gateway, and not a cancel of its own calls.
@@ -77,7 +77,7 @@ export class GuestConnection {
   /** The unanswered calls of exposed functions. */
   forwardedCalls(): Task[] {
     const tasks = this.#callee.tasksOf(this.#session.account.invitation.id) ?? []
-    return tasks.filter(({ functionId }) => !isBuiltin(functionId) || INVOKES.has(functionId.split('@', 1)[0]!))
+    return tasks.filter(({ functionId }) => !isBuiltin(functionId) || isInvoke(functionId.split('@', 1)[0]!))
   }
 
   /** The calls that this cancel ends get no reply. The guest sees a lost connection, which it may retry. */

@@ -14,7 +14,7 @@ import { Builtins, isBuiltin } from '../../rpc/functions/builtins.ts'
 import { BUILTIN_NAMESPACE, type ExposedFunction } from '../../rpc/functions/exposed.ts'
 import { GATEWAY_FUNCTIONS, readRouted } from '../../rpc/guest/guest-protocol.ts'
 import type { CallKind } from '../../rpc/wire/protocol.ts'
-import { type GuestRequest, type GuestSession, type Plan, planRequest } from './plan-request.ts'
+import { type GuestRequest, type GuestSession, type Plan, planRequest, screenRequest } from './plan-request.ts'
 import type { Usage } from './upstream.ts'
 
 /** Fits the longest function id and the longest escaped actor name. */
@@ -33,6 +33,8 @@ interface CachedRequest extends GuestRequest {
 export class GuestFunctions extends Builtins {
   readonly #session: GuestSession
   readonly #values = new Map<string, ExposedFunction>()
+  /** Results of {@link screen}. An invitation's rights never change, and each call checks that it has not ended. */
+  readonly #screened = new Map<string, number>()
   #directory: Task | undefined
 
   constructor(session: GuestSession) {
@@ -40,11 +42,20 @@ export class GuestFunctions extends Builtins {
     this.#session = session
   }
 
+  /** Returns the heap bytes that a call's arguments may take. @throws NotGranted, InvalidArgument */
+  screen(id: string): number {
+    let most = this.#screened.get(id)
+    if (most !== undefined) return most
+    most = screenRequest(this.#session, readRoutedId(id).functionId)
+    if (this.#screened.size >= CACHED_FUNCTIONS) this.#screened.clear()
+    this.#screened.set(id, most)
+    return most
+  }
+
   override find(id: string, _peer: string, kind: CallKind): ExposedFunction {
     const cached = kind === 'value' ? this.#values.get(id) : undefined
     if (cached !== undefined) return cached
-    if (id.length > MAX_ROUTED_ID) throw new InvalidArgument(`a function id has ${id.length} characters`)
-    const request: CachedRequest = { ...readRouted(id), kind }
+    const request: CachedRequest = { ...readRoutedId(id), kind }
     const common = { id, namespace: BUILTIN_NAMESPACE, module: MODULE }
     if (kind === 'stream') return { ...common, kind, call: (...args: unknown[]) => this.#stream(request, args) }
     const found: ExposedFunction = { ...common, kind: 'value', call: (...args: unknown[]) => this.#call(request, args) }
@@ -135,6 +146,11 @@ export class GuestFunctions extends Builtins {
     const cause = new NotExposed(functionName, `${error.origin.name} does not expose ${functionName}`)
     return new RemoteActorError(error.origin, error.path, cause, '')
   }
+}
+
+function readRoutedId(id: string): ReturnType<typeof readRouted> {
+  if (id.length > MAX_ROUTED_ID) throw new InvalidArgument(`a function id has ${id.length} characters`)
+  return readRouted(id)
 }
 
 /** The guest has the right, but the actor's tree has not granted it to the gateway. */

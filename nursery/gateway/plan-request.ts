@@ -1,8 +1,9 @@
 import type { SnapshotOptions } from '../../discovery/lookup/snapshot.ts'
 import { ActorDied, type ActorRef, InvalidArgument } from '../../node/errors/errors.ts'
-import { FRAME_NEEDS, type Need, needsOfCall } from '../../rpc/access/needs.ts'
+import { FRAME_NEEDS, isInvoke, type Need, needsArguments, needsOfCall } from '../../rpc/access/needs.ts'
 import { CALL_BY_ID, OPEN_CONTEXT, type Portal } from '../../rpc/caller/portal.ts'
 import { decode } from '../../rpc/codec/codec.ts'
+import { MAX_UNCHECKED_BYTES, strangersBudget } from '../../rpc/codec/heap-budget.ts'
 import { builtinId, isBuiltin } from '../../rpc/functions/builtins.ts'
 import { GATEWAY_FUNCTIONS, type Route } from '../../rpc/guest/guest-protocol.ts'
 import type { Context } from '../../rpc/streams/context.ts'
@@ -55,17 +56,24 @@ const GATEWAY_NEEDS: Readonly<Record<(typeof GATEWAY_FUNCTIONS)[keyof typeof GAT
   [GATEWAY_FUNCTIONS.cancelActor]: FRAME_NEEDS[CANCEL_ACTOR],
 }
 
+/** Checks what can be checked without the arguments, and returns the heap bytes that they may take. @throws NotGranted */
+export function screenRequest({ account, guest }: GuestSession, functionId: string): number {
+  refusePortals(functionId)
+  if (!needsArguments(functionId)) for (const need of needsOf(functionId, [])) account.require(need, guest)
+  const callsActor = !isBuiltin(functionId) || (isInvoke(functionId) && account.allows('any call'))
+  return callsActor ? Infinity : MAX_UNCHECKED_BYTES
+}
+
 /** Checks the guest's rights, and only then looks for the actor. @throws NotGranted */
 export function planRequest(session: GuestSession, request: GuestRequest, args: readonly unknown[]): Plan {
   const { runtime, account, guest, view, upstreams } = session
   const { functionId, kind, to } = request
-  // A third part would lend or use a portal with the gateway's authority.
-  if (functionId.split('#').length > 2) throw new InvalidArgument('a guest cannot pass portals: send a name instead')
+  refusePortals(functionId)
   // A context's arguments are shifted by one, so the wrong ones would be checked.
   if (kind === 'context' && isBuiltin(functionId)) throw new InvalidArgument('a built-in function is not a context')
   const needs = needsOf(functionId, args)
   for (const need of needs) account.require(need, guest)
-  if (functionId === builtinId('call') || functionId === builtinId('stream')) return planInvoke(session, request, args)
+  if (isInvoke(functionId)) return planInvoke(session, request, args)
   const local = localAnswer(session, request)
   if (local !== undefined) return { run: local }
   if (upstreams.isRefusing && !isBuiltin(functionId))
@@ -76,6 +84,11 @@ export function planRequest(session: GuestSession, request: GuestRequest, args: 
   if (functionId === builtinId('useService')) session.services.add(upstream)
   const isBrief = needs.every((need) => need === 'nothing' || need === 'any call')
   return { upstream, isBuiltin: isBuiltin(functionId) && !isBrief, run: forwarded(session, request, upstream) }
+}
+
+/** A third part would lend or use a portal with the gateway's authority. */
+function refusePortals(functionId: string): void {
+  if (functionId.split('#', 3).length > 2) throw new InvalidArgument('a guest cannot pass portals: send a name instead')
 }
 
 function needsOf(functionId: string, args: readonly unknown[]): Need[] {
@@ -103,8 +116,8 @@ function localAnswer(session: GuestSession, { functionId, kind, to }: GuestReque
       return ofKind(kind, 'stream', ([topic]) => topicBuiltins(runtime).subscribe(runtime.self.id, topic))
     case builtinId('publish'):
       return ofKind(kind, 'value', async ([publications, flush]) => {
-        // Roots pass batches on unread, and a malformed one would fail in the subscribers.
-        for (const [, batch] of publications as [string, Uint8Array][]) decode(batch)
+        // Roots pass batches on unread, and a malformed or huge one would fail in the subscribers.
+        for (const [, batch] of publications as [string, Uint8Array][]) decode(batch, false, strangersBudget.meter())
         await topicBuiltins(runtime).publish(runtime.self.id, publications, flush)
       })
     case builtinId('look'):

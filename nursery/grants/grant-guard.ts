@@ -68,7 +68,7 @@ export class GrantGuard implements Guard {
     if (chains.length + (before?.chains.length ?? 0) > 0) this.review()
   }
 
-  admit(task: Task, functionId: string, args: readonly unknown[]): void {
+  admit(task: Pick<Task, 'peer' | 'needs'>, functionId: string, args: readonly unknown[]): void {
     const calls = this.#peers.get(task.peer)?.calls
     let call = calls?.get(functionId)
     if (call === undefined || (call.expires !== Infinity && call.expires <= Date.now())) {

@@ -6,7 +6,7 @@ export interface Guard {
   /** Takes a peer's KINSHIP frame. `grants` is untrusted. */
   greet(peer: string, isOwnTree: boolean, grants: unknown): void
   /** Checks a call, and notes its needs in the task. @throws NotGranted */
-  admit(task: Task, functionId: string, args: readonly unknown[]): void
+  admit(task: Pick<Task, 'peer' | 'needs'>, functionId: string, args: readonly unknown[]): void
   /** The same for a call that this root would make on the peer's behalf. @throws NotGranted */
   admitRelay(task: Task, functionId: string): void
   /** @throws NotGranted */

@@ -88,9 +88,19 @@ export function needsOfCall(functionId: string, args: readonly unknown[]): Need[
   return typeof need === 'function' ? need(args) : [need]
 }
 
+/** Whether {@link needsOfCall} reads the arguments. Any other call can be refused before they are decoded. */
+export function needsArguments(functionId: string): boolean {
+  if (!isBuiltin(functionId)) return false
+  return typeof BUILTIN_NEEDS[functionId.slice(functionId.indexOf('#') + 1) as BuiltinName] === 'function'
+}
+
+/** Whether this is a built-in through which `portal.invoke` calls an exposed function. */
+export function isInvoke(functionId: string): boolean {
+  return functionId === builtinId('call') || functionId === builtinId('stream')
+}
+
 function needsOfWrappedCall([functionId, _as, ...args]: readonly unknown[]): Need[] {
-  const isNested = functionId === builtinId('call') || functionId === builtinId('stream')
-  if (isNested) return ['own tree']
+  if (isInvoke(targetOf(functionId))) return ['own tree']
   const needs = needsOfCall(targetOf(functionId), args)
   // The wrapper emits an event, which a peer without rights must not be able to cause.
   return needs.map((need) => (need === 'nothing' || need.startsWith('membership') ? 'own tree' : need))

@@ -12,6 +12,8 @@ import {
 import { describeLookalike } from '../../node/input/names.ts'
 import type { Guard } from '../access/guard.ts'
 import { findLent } from '../access/loans.ts'
+import { isInvoke, needsArguments } from '../access/needs.ts'
+import { MAX_UNCHECKED_BYTES, strangersBudget, valueBudget } from '../codec/heap-budget.ts'
 import { waitAtMost } from '../queues/wait-at-most.ts'
 import type { BroadcastRelay } from './broadcast-relay.ts'
 import { type Builtins, isBuiltin } from '../functions/builtins.ts'
@@ -50,6 +52,8 @@ export interface CalleeOptions {
   readonly relays: BroadcastRelay
   readonly builtins: Builtins
   readonly borrow?: Dispatcher['borrow']
+  /** Set if the callers are guests. It takes the guard's place in {@link Dispatcher.screen}. */
+  readonly screenGuest?: (functionId: string) => number
   readonly isAlive?: (peer: string) => boolean
   /** A peer asked the whole actor to end. */
   readonly onCancelActor: (reason: Cancelled, peer: string) => void
@@ -80,6 +84,9 @@ export class Callee {
       relays: options.relays,
       guard: undefined,
       borrow: options.borrow,
+      servesGuests: options.screenGuest !== undefined,
+      budget: options.screenGuest === undefined ? valueBudget : strangersBudget,
+      screen: options.screenGuest ?? ((functionId, peer) => this.#screen(functionId, peer)),
       admit: (functionId, kind, peer) => this.#admit(functionId, kind, peer),
       refused: () => void (options.stats.callsRefused += 1),
       malformedTrace: () => void (options.stats.tracesMalformed += 1),
@@ -251,6 +258,15 @@ export class Callee {
   #exposed(functionId: string): ExposedFunction | undefined {
     const exposed = exposedAs(functionId)
     return exposed !== undefined && this.#allowed.has(exposed.namespace) ? exposed : undefined
+  }
+
+  #screen(functionId: string, peer: string): number {
+    const { guard } = this.#dispatcher
+    if (guard === undefined) return Infinity
+    if (needsArguments(functionId))
+      return isInvoke(functionId) && guard.allows(peer, 'any call') ? Infinity : MAX_UNCHECKED_BYTES
+    guard.admit({ peer, needs: undefined }, functionId, [])
+    return Infinity
   }
 
   #admit(functionId: string, kind: CallKind, peer: string): ExposedFunction {

@@ -3,6 +3,7 @@ import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import type { Guard } from '../access/guard.ts'
 import type { Borrowing } from '../access/loans.ts'
+import type { HeapBudget } from '../codec/heap-budget.ts'
 import type { BroadcastRelay } from './broadcast-relay.ts'
 import type { ExposedFunction } from '../functions/exposed.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
@@ -22,6 +23,12 @@ export interface Dispatcher {
   guard?: Guard | undefined
   /** Opens a portal that a peer has lent. */
   readonly borrow?: ((lender: string, loan: Borrowing) => unknown) | undefined
+  /** Whether the callers are guests, who have no grants. */
+  readonly servesGuests: boolean
+  /** The heap for the arguments of running calls. */
+  readonly budget: HeapBudget
+  /** Checks a call before its arguments are decoded, and returns the heap bytes that they may take. @throws NotGranted */
+  screen(functionId: string, peer: string): number
   /** Looks up a function. @throws NotExposed, InvalidArgument if it is not served or has another kind */
   admit(functionId: string, kind: CallKind, peer: string): ExposedFunction
   /** Counts a call that was rejected without running. */

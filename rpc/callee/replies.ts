@@ -1,9 +1,10 @@
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
-import { describeError, InvalidArgument } from '../../node/errors/errors.ts'
+import { describeError, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { SourceRaised } from '../streams/argument-streams.ts'
 import { isBuiltin } from '../functions/builtins.ts'
 import { encodeFailure, type Fidelity } from '../codec/error-codec.ts'
+import { HeapBudget } from '../codec/heap-budget.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
 import type { PeerAuth } from '../wire/tree-auth.ts'
 import { encodeAhead, isLarge, sendFrame, sendResult } from '../wire/lane-frames.ts'
@@ -15,6 +16,11 @@ import { isStream } from '../streams/stream-sources.ts'
 import type { Task } from './task.ts'
 import { transferable } from '../codec/transferable.ts'
 import type { TransientMap } from '../queues/transient-map.ts'
+
+/** Estimated heap bytes of a failed call with its error, without the function's id. */
+const FAILURE_BYTES = 4 * 1024
+/** For failures that wait for peers to read. The limits on calls do not bound these, because refusals are failures. */
+const unreadFailures = new HeapBudget(0.125)
 
 /** Sends exactly one reply to each of a peer's calls: on the lane, or on a separate stream if it is too large. */
 export class Replies {
@@ -75,7 +81,7 @@ export class Replies {
   }
 
   fail(task: Task, error: unknown): void {
-    if (this.#frames.full) return this.#whenDrained(task, () => this.fail(task, error))
+    if (this.#frames.full) return this.#failWhenDrained(task, error)
     this.#log.debug(`${task.functionId} failed: ${describeError(error)}`)
     const cancelled = isCancellationError(error, task.reason)
     const outcome = cancelled ? 'cancelled' : 'failed'
@@ -90,6 +96,17 @@ export class Replies {
       return
     }
     this.#end(task, outcome, raised)
+  }
+
+  #failWhenDrained(task: Task, error: unknown): void {
+    const bytes = FAILURE_BYTES + 4 * task.functionId.length
+    if (bytes > unreadFailures.free)
+      this.#frames.abort(new LimitExceeded('MAX_HEAP_SHARE', 'too many failures wait for a peer that does not read'))
+    unreadFailures.hold(bytes)
+    this.#whenDrained(task, () => {
+      unreadFailures.hold(-bytes)
+      this.fail(task, error)
+    })
   }
 
   #failure({ id, started }: Task, raised: unknown, fidelity: Fidelity): unknown[] {

@@ -4,6 +4,8 @@ import { LENDS_PORTALS } from '../access/loan-ids.ts'
 import { borrowPortals, LOAN_OVER } from '../access/loans.ts'
 import { FRAME_NEEDS, type Need } from '../access/needs.ts'
 import { encodeFailure } from '../codec/error-codec.ts'
+import { HeapAccount, type HeapMeter, SMALL_VALUE_BYTES } from '../codec/heap-budget.ts'
+import { decodeCallFrame, isCallFrame, MAX_FIELDS_BYTES } from '../wire/call-frame.ts'
 import { withArguments } from '../streams/argument-streams.ts'
 import { isBuiltin, isDebugBuiltin } from '../functions/builtins.ts'
 import { servedSpan } from '../tracing/call-span.ts'
@@ -30,7 +32,7 @@ import {
 } from '../wire/protocol.ts'
 import { Replies } from './replies.ts'
 import type { Dispatcher } from './dispatcher.ts'
-import { performStreaming } from './streaming-task.ts'
+import { performStreaming, refuseStreaming } from './streaming-task.ts'
 import { Task } from './task.ts'
 import { TimeSlice } from './time-slice.ts'
 import type { CallServed } from '../stats/stats.ts'
@@ -62,6 +64,8 @@ export class ServedLane {
   readonly #waiting = new Fifo<WaitingTask>()
   readonly #replies: Replies
   readonly #slice: TimeSlice
+  readonly #meterFor = (functionId: string): HeapMeter =>
+    this.#dispatcher.budget.meter(this.#dispatcher.screen(this.#borrowerOf(functionId) ?? functionId, this.#peer))
   /** The grants that the peer has shown, not yet verified. */
   #grants: unknown
 
@@ -78,6 +82,7 @@ export class ServedLane {
     this.#traffic = wire.traffic
     this.#peerAuth = peerAuth
     const frames: FrameStream = new FrameStream(wire, {
+      maxHeapBytes: MAX_FIELDS_BYTES,
       onBytes: (bytes, start, end) => this.#onBytes(bytes, start, end),
       onFrame: (frame) => this.#onFrame(frame),
       onViolation: (error) => frames.sendControl([REFUSAL, 0, describeError(error).slice(0, MAX_REASON_CHARS)]),
@@ -129,26 +134,49 @@ export class ServedLane {
 
   #onBytes(bytes: Uint8Array, start: number, end: number): boolean {
     const reader = this.#reader
-    if (!reader.readCall(bytes, start, end)) return false
+    const size = end - start
+    // These arguments are flat, and take no more heap than bytes.
+    const fits = size <= SMALL_VALUE_BYTES || size <= this.#dispatcher.budget.free
+    if (!fits || !reader.readCall(bytes, start, end)) return this.#decodeCall(bytes, start, end)
     const task = this.#begin(reader.id, reader.functionId, reader.timeoutMs, 'value', reader.trace)
+    if (size > SMALL_VALUE_BYTES) this.#accountOf(task).hold(size)
     this.#perform(task, reader.args)
     return true
+  }
+
+  #decodeCall(bytes: Uint8Array, start: number, end: number): boolean {
+    if (!isCallFrame(bytes, start)) return false
+    const frame = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start)
+    const { fields, heapBytes, refusal } = decodeCallFrame(frame, this.#meterFor)
+    this.#onCall(parseRequest(fields) as CallRequest, heapBytes, refusal)
+    return true
+  }
+
+  #onCall(sent: CallRequest, heapBytes: number, refusal?: unknown): void {
+    const borrower = sent.kind === 'relay' ? undefined : this.#borrowerOf(sent.functionId)
+    const request = borrower === undefined ? sent : { ...sent, functionId: borrower }
+    // A relayed call counts towards its function only in the actors that run it.
+    const what = request.kind === 'relay' ? `a relay of ${request.functionId}` : request.functionId
+    const task = this.#begin(request.id, what, request.timeoutMs, request.kind, request.trace)
+    if (heapBytes > SMALL_VALUE_BYTES) this.#accountOf(task).hold(heapBytes)
+    if (refusal !== undefined && request.kind === 'value') this.#replies.fail(task, refusal)
+    else if (borrower !== undefined)
+      void this.#performStreaming(task, request, refusal, async (ready) => await this.#performWithPortals(task, ready))
+    else if (request.kind !== 'value' || request.streams.length > 0 || request.args === null)
+      void this.#performStreaming(task, request, refusal)
+    else this.#perform(task, request.args)
+  }
+
+  #accountOf(task: Task): HeapAccount {
+    return (task.heap ??= new HeapAccount(this.#dispatcher.budget))
   }
 
   #onFrame(frame: unknown): void {
     const request = parseRequest(frame)
     if (request.type !== CALL && this.#refuses(request.id, FRAME_NEEDS[request.type])) return
     switch (request.type) {
-      case CALL: {
-        if (request.functionId.endsWith(LENDS_PORTALS) && this.#performWithPortals(request)) return
-        // A relayed call counts towards its function only in the actors that run it.
-        const what = request.kind === 'relay' ? `a relay of ${request.functionId}` : request.functionId
-        const task = this.#begin(request.id, what, request.timeoutMs, request.kind, request.trace)
-        if (request.kind !== 'value' || request.streams.length > 0 || request.args === null)
-          void this.#performStreaming(task, request)
-        else this.#perform(task, request.args)
-        return
-      }
+      case CALL:
+        throw new ProtocolError('a CALL frame has the wrong shape')
       case CANCEL:
         this.#tasks.get(request.id)?.cancel(because(new Cancelled(request.by, request.why), request.cause))
         return
@@ -167,7 +195,7 @@ export class ServedLane {
         return
       case KINSHIP:
         this.#authenticate(request.proof)
-        this.#grants = request.grants
+        if (!this.#dispatcher.servesGuests) this.#grants = request.grants
         this.greetGuard()
     }
   }
@@ -183,22 +211,21 @@ export class ServedLane {
     }
   }
 
-  /** Starts a call that lends portals. Returns false if it is an ordinary call, as of a function named `portals`. */
-  #performWithPortals(request: CallRequest): boolean {
-    const { borrow } = this.#dispatcher
-    const functionId = request.functionId.slice(0, -LENDS_PORTALS.length)
-    if (borrow === undefined || request.kind === 'relay' || !functionId.includes('#')) return false
-    const task = this.#begin(request.id, functionId, request.timeoutMs, request.kind, request.trace)
-    void this.#performStreaming(task, { ...request, functionId }, async (ready) => {
-      const life = new CancelScope()
-      try {
-        const args = borrowPortals(ready.args, life, (loan) => borrow(this.#peer, loan))
-        return await this.#performReady(task, { ...ready, args })
-      } finally {
-        life.cancel(LOAN_OVER)
-      }
-    })
-    return true
+  /** The function that a call lends portals to. Undefined for an ordinary call, as of a function named `portals`. */
+  #borrowerOf(sentId: string): string | undefined {
+    if (this.#dispatcher.borrow === undefined || !sentId.endsWith(LENDS_PORTALS)) return undefined
+    const functionId = sentId.slice(0, -LENDS_PORTALS.length)
+    return functionId.includes('#') ? functionId : undefined
+  }
+
+  async #performWithPortals(task: Task, ready: ReadyRequest): Promise<unknown> {
+    const life = new CancelScope()
+    try {
+      const args = borrowPortals(ready.args, life, (loan) => this.#dispatcher.borrow!(this.#peer, loan))
+      return await this.#performReady(task, { ...ready, args })
+    } finally {
+      life.cancel(LOAN_OVER)
+    }
   }
 
   /** Answers a valid same-tree proof with this actor's own. */
@@ -284,16 +311,37 @@ export class ServedLane {
   async #performStreaming(
     task: Task,
     request: CallRequest,
+    refusal: unknown,
     perform = async (ready: ReadyRequest): Promise<unknown> => await this.#performReady(task, ready),
   ): Promise<void> {
     try {
       this.#assertStartable(task)
       this.#tasks.set(task.id, task)
-      const { arrivals } = this.#dispatcher
-      const run = async (): Promise<unknown> => await withArguments(request, arrivals, this.#peer, task, perform)
+      const run = async (): Promise<unknown> => await this.#withArguments(task, request, refusal, perform)
       this.#replies.succeed(task, await (task.span === undefined ? run() : task.span.run(run)))
     } catch (error) {
       this.#replies.fail(task, error)
+    }
+  }
+
+  async #withArguments(
+    task: Task,
+    request: CallRequest,
+    refusal: unknown,
+    perform: (ready: ReadyRequest) => Promise<unknown>,
+  ): Promise<unknown> {
+    const dispatcher = this.#dispatcher
+    let hasArguments = false
+    try {
+      if (refusal !== undefined) throw refusal
+      this.#accountOf(task).most = dispatcher.screen(request.functionId, this.#peer)
+      return await withArguments(request, dispatcher.arrivals, this.#peer, task, (ready) => {
+        hasArguments = true
+        return perform(ready)
+      })
+    } catch (error) {
+      if (!hasArguments) await refuseStreaming(request, dispatcher.arrivals, this.#peer, task)
+      throw error
     }
   }
 

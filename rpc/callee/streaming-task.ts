@@ -1,5 +1,4 @@
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import type { TraceSpan } from '../../node/scopes/tracing.ts'
 import { setStreamed } from '../tracing/call-span.ts'
 import type { Channel } from '../streams/channel.ts'
 import { calleeContext } from '../streams/context.ts'
@@ -7,6 +6,7 @@ import type { ExposedFunction } from '../functions/exposed.ts'
 import type { ReadyRequest } from '../streams/large-values.ts'
 import { type CallRequest, PART_DATA } from '../wire/protocol.ts'
 import type { StreamArrivals } from '../streams/stream-arrivals.ts'
+import type { Task } from './task.ts'
 
 /**
  * Runs a stream or context call.
@@ -18,10 +18,11 @@ export async function performStreaming(
   admit: (request: CallRequest) => ExposedFunction,
   arrivals: StreamArrivals,
   peer: string,
-  scope: CancelScope & { readonly span?: TraceSpan | undefined },
+  scope: Task,
 ): Promise<unknown> {
   // Claim the stream before anything can fail, because the caller reads the outcome only after the stream ends.
   const channel = await arrivals.expect(peer, request.id, PART_DATA, scope)
+  channel.chargeTo(scope.heap)
   channel.belongsTo({ functionId: request.functionId, peer, role: 'callee' })
   try {
     const exposed = admit(request)
@@ -38,6 +39,18 @@ export async function performStreaming(
   } finally {
     if (scope.span !== undefined) setStreamed(scope.span, channel)
   }
+}
+
+/** Ends the data stream of a call that fails before it has its arguments. The caller waits for that end. */
+export async function refuseStreaming(
+  { id, kind }: CallRequest,
+  arrivals: StreamArrivals,
+  peer: string,
+  task: Task,
+): Promise<void> {
+  if (kind !== 'stream' && kind !== 'context') return
+  const channel = await arrivals.expect(peer, id, PART_DATA, task).catch(() => undefined)
+  channel?.end(kind === 'context')
 }
 
 /**

@@ -3,6 +3,7 @@ import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/c
 import { type ActorRef, Cancelled, DeadlineExceeded } from '../../node/errors/errors.ts'
 import type { TraceSpan } from '../../node/scopes/tracing.ts'
 import type { CallCounter, BatchTime } from '../stats/stats.ts'
+import type { HeapAccount } from '../codec/heap-budget.ts'
 import type { Need } from '../access/needs.ts'
 import { postpone } from '../../node/scopes/holds.ts'
 import type { TransientMap } from '../queues/transient-map.ts'
@@ -23,6 +24,8 @@ export class Task extends CancelScope {
   countedIn: TransientMap<Task, Task> | undefined
   /** Set by the guard, which cancels the task if the caller loses one of them. */
   needs: readonly Need[] | undefined
+  /** Counts the decoded arguments and items until the task closes. A small plain call has none. */
+  heap: HeapAccount | undefined
   #timer: NodeJS.Timeout | ClockTimer | undefined
 
   constructor(parent: CancelScope, id: number, functionId: string, peer: string, span?: TraceSpan) {
@@ -53,6 +56,7 @@ export class Task extends CancelScope {
   override close(): void {
     if (this.#timer !== undefined) stopTimer(this.#timer)
     this.countedIn?.delete(this)
+    this.heap?.close()
     super.close()
   }
 }

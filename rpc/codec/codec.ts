@@ -1,5 +1,6 @@
-import { ProtocolError } from '../../node/errors/errors.ts'
+import { LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import { release } from '../../node/network/libp2p-internals/fast-path/release.ts'
+import type { HeapMeter } from './heap-budget.ts'
 import { transferable } from './transferable.ts'
 import { ValueReader } from './value-reader.ts'
 import { ValueWriter } from './value-writer.ts'
@@ -42,13 +43,15 @@ export function copyValue<T>(value: T, path: string): T {
 /**
  * @param makesViews whether the value's Buffers are views of `bytes`, which the caller then gives up
  * @throws ProtocolError when the bytes are not one well-formed value
+ * @throws LimitExceeded when the value needs more heap than the meter allows
  */
-export function decode(bytes: Uint8Array, makesViews = false): unknown {
-  const reader = new ValueReader(bytes, makesViews)
+export function decode(bytes: Uint8Array, makesViews = false, meter?: HeapMeter): unknown {
+  const reader = new ValueReader(bytes, makesViews, meter)
   let value: unknown
   try {
     value = reader.value()
   } catch (cause) {
+    if (cause instanceof LimitExceeded) throw cause
     throw new ProtocolError(`${bytes.byteLength} bytes do not decode as msgpack`, { cause })
   }
   if (reader.at !== bytes.byteLength)

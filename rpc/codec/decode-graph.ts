@@ -1,20 +1,28 @@
 import { ProtocolError } from '../../node/errors/errors.ts'
 import { MAX_HOLES, NODE } from './encode-graph.ts'
+import { COST, HeapMeter } from './heap-budget.ts'
+import { indexCost } from './record-shape.ts'
 
-/** Rebuilds a value from a peer's node list. @throws ProtocolError if the list is malformed */
-export function fromGraph(wire: unknown): unknown {
+const URL_BYTES_PER_CHARACTER = 9
+
+/** Rebuilds a value from a peer's node list. @throws ProtocolError if the list is malformed, LimitExceeded from the meter */
+export function fromGraph(wire: unknown, meter: HeapMeter = new HeapMeter()): unknown {
   if (!Array.isArray(wire) || wire.length === 0) throw wrong()
-  return new GraphReader(wire).read()
+  meter.noteGraph()
+  return new GraphReader(wire, meter).read()
 }
 
 /** Creates all objects first and then links them, so deep nesting needs no recursion. */
 class GraphReader {
   readonly #nodes: readonly unknown[]
   readonly #values: unknown[]
+  readonly #meter: HeapMeter
   #holes = 0
 
-  constructor(nodes: readonly unknown[]) {
+  constructor(nodes: readonly unknown[], meter: HeapMeter) {
     this.#nodes = nodes
+    this.#meter = meter
+    for (const node of nodes) meter.spend(COST.slot + (Array.isArray(node) ? costOf(node) : 0))
     this.#values = nodes.map(shell)
   }
 
@@ -28,10 +36,13 @@ class GraphReader {
   #complete(id: number, node: readonly unknown[]): void {
     if (node[0] === NODE.boxed) {
       const inner = this.#primitive(node[1])
+      // Many URLs may share one text, and each gets an escaped copy.
+      if (node[2] === 'URL') this.#meter.spend(URL_BYTES_PER_CHARACTER * String(inner).length)
       this.#values[id] = node[2] === 'URL' ? new URL(String(inner)) : Object(inner)
     } else if (node[0] === NODE.regExp) {
       const source = this.#primitive(node[1])
       if (typeof source !== 'string' || typeof node[2] !== 'string') throw wrong()
+      this.#meter.spend(COST.pattern * source.length)
       this.#values[id] = new RegExp(source, node[2])
     }
   }
@@ -48,6 +59,7 @@ class GraphReader {
         this.#pairs(node, 1, (key, item) => (value as Map<unknown, unknown>).set(key, item))
         return
       case NODE.object:
+        this.#meter.spend(this.#indexCost(node))
         this.#pairs(node, 1, (key, item) => define(value as object, key, item))
         return
       case NODE.oddArray:
@@ -60,9 +72,16 @@ class GraphReader {
     if (typeof length !== 'number' || !(length >= 0 && length < 2 ** 32) || !Number.isInteger(length)) throw wrong()
     this.#holes += Math.max(0, length - (node.length - 2) / 2)
     if (this.#holes > MAX_HOLES) throw new ProtocolError(`a value has more than ${MAX_HOLES} holes`)
+    this.#meter.spend(COST.slot * length)
     array.length = length
     this.#pairs(node, 2, (key, item) => define(array, key, item))
     if (array.length !== length) throw wrong()
+  }
+
+  #indexCost(node: readonly unknown[]): number {
+    const keys: string[] = []
+    this.#pairs(node, 1, (key) => typeof key === 'string' && keys.push(key))
+    return indexCost(keys)
   }
 
   #pairs(node: readonly unknown[], from: number, take: (key: unknown, item: unknown) => void): void {
@@ -79,6 +98,27 @@ class GraphReader {
     const value = this.#at(id)
     if (value === null || value === undefined || typeof value === 'object') throw wrong()
     return value
+  }
+}
+
+/** Estimates the heap bytes of a node's value. */
+function costOf(node: readonly unknown[]): number {
+  switch (node[0]) {
+    case NODE.array:
+      // An array that grows has spare slots.
+      return COST.collection + 2 * COST.slot * node.length
+    case NODE.object:
+      return COST.object + (COST.entry / 2) * node.length
+    case NODE.set:
+      return COST.collection + COST.entry * node.length
+    case NODE.utf16:
+    case NODE.float16:
+      return COST.buffer + bytesOf(node).byteLength
+    case NODE.boxed:
+    case NODE.regExp:
+      return COST.instance
+    default:
+      return COST.collection + (COST.entry / 2) * node.length
   }
 }
 

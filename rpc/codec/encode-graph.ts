@@ -1,5 +1,6 @@
 import { types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
+import { COST, HeapMeter } from './heap-budget.ts'
 import { describeUnsupported } from './unsupported-values.ts'
 import { type Place, ValuePath } from './value-path.ts'
 
@@ -47,7 +48,7 @@ export class ValueGraph {
   }
 }
 
-/** @throws InvalidArgument with the path to a part that cannot be sent */
+/** @throws InvalidArgument with the path to a part that cannot be sent, LimitExceeded if the heap is too small */
 export function toGraph(value: unknown, path: string, levels: number): ValueGraph {
   return new GraphBuilder(path, levels).build(value)
 }
@@ -60,6 +61,8 @@ export function isPlainText(text: string): boolean {
 class GraphBuilder {
   readonly nodes: unknown[] = []
   readonly #ids = new Map<unknown, number>()
+  /** A graph is several times larger than its value, which may have come from a peer. */
+  readonly #meter = new HeapMeter()
   readonly #path: ValuePath
   readonly #maxLevels: number
   readonly #queue: { node: unknown[]; object: object; levels: number; place: Place }[] = []
@@ -82,6 +85,7 @@ class GraphBuilder {
 
   /** Returns the id of a value's node, creating the node if needed. */
   add(value: unknown, levels: number): number {
+    this.#meter.spend(3 * COST.slot)
     switch (typeof value) {
       case 'object':
         return value === null ? this.#push(null) : this.#addObject(value, levels)
@@ -113,6 +117,7 @@ class GraphBuilder {
     if (why !== undefined) return this.#refuse(why)
     if (levels === 0)
       throw new InvalidArgument(`${this.#path.show()} is nested more than ${this.#maxLevels} levels deep`)
+    this.#meter.spend(COST.collection)
     const leaf = asLeaf(object)
     // Assign the id first, because the object's contents may refer back to it.
     const node: unknown[] = []
@@ -142,6 +147,8 @@ class GraphBuilder {
   }
 
   #fillArray(node: unknown[], array: readonly unknown[], levels: number): void {
+    // Each index becomes a string. A sparse array has few.
+    if (Object.hasOwn(array, array.length >>> 1)) this.#meter.spend((COST.slot + COST.text) * array.length)
     const keys = Object.keys(array)
     // Indices come first, in order: the last one tells whether all keys are indices and none is missing.
     if (keys.length === array.length && (keys.length === 0 || keys.at(-1) === String(array.length - 1))) {

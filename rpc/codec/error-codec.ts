@@ -2,6 +2,8 @@ import { classId, type ErrorClass, errorClass } from '../../node/errors/error-cl
 import { type ActorRef, describeError, ProtocolError, RemoteActorError, showActor } from '../../node/errors/errors.ts'
 import { isError } from '../../node/errors/is-error.ts'
 import { ErrorValue, replaceErrors } from './error-value.ts'
+import { COST, HeapMeter } from './heap-budget.ts'
+import { indexCost } from './record-shape.ts'
 import { isPlain, transferable } from './transferable.ts'
 
 /** Levels of `cause` and nested `errors` that are sent. */
@@ -81,12 +83,12 @@ export function encodeFailure(
 }
 
 /** Rebuilds a peer's failure. @throws ProtocolError if it is malformed */
-export function decodeFailure(wire: unknown): RemoteActorError {
+export function decodeFailure(wire: unknown, meter: HeapMeter = new HeapMeter()): RemoteActorError {
   const failure = record(wire)
   const from = record(failure['origin'])
   const origin = { name: text(from['name']), id: text(from['id']) }
   const path = failure['path']
-  const budget = { errors: MAX_ERROR_PARTS }
+  const budget = { errors: MAX_ERROR_PARTS, meter }
   const cause = decodeThrown(failure['thrown'], 0, budget, `at actor ${showActor(origin)}`)
   return new RemoteActorError(
     origin,
@@ -102,8 +104,8 @@ export function encodeErrorValue(error: Error): unknown {
 }
 
 /** Rebuilds an error inside a value. @throws ProtocolError if it is malformed */
-export function decodeErrorValue(wire: unknown): unknown {
-  return decodeThrown(wire, 0, { errors: MAX_ERROR_PARTS }, 'at another actor')
+export function decodeErrorValue(wire: unknown, meter: HeapMeter): unknown {
+  return decodeThrown(wire, 0, { errors: MAX_ERROR_PARTS, meter }, 'at another actor')
 }
 
 /** The class chains of received errors whose class is unknown here. The next receiver may know it. */
@@ -149,7 +151,12 @@ function encodeThrown(thrown: unknown, depth: number, budget: Budget, stack?: st
 }
 
 /** @param where the placeholder stack line for an error that has no stack */
-function decodeThrown(wire: unknown, depth: number, budget: Pick<Budget, 'errors'>, where: string): unknown {
+function decodeThrown(
+  wire: unknown,
+  depth: number,
+  budget: { errors: number; readonly meter: HeapMeter },
+  where: string,
+): unknown {
   const thrown = record(wire)
   if (!('error' in thrown)) return thrown['value']
   if (depth > MAX_ERROR_DEPTH) throw new ProtocolError('an error is nested too deep')
@@ -159,11 +166,15 @@ function decodeThrown(wire: unknown, depth: number, budget: Pick<Budget, 'errors
   const Class = classes.map(errorClass).find((known) => known !== undefined) ?? Error
   const sent = text(encoded['name'])
   const exact = encoded['exactMessage']
+  const props = record(encoded['props'])
+  const keys = Object.keys(props)
+  // In a graph, many errors can share these parts, and each gets a copy.
+  budget.meter.spend(COST.instance + COST.entry * keys.length + indexCost(keys))
+  if (exact instanceof Uint8Array) budget.meter.spend(exact.byteLength)
   const message = text(exact instanceof Uint8Array ? Buffer.from(exact).toString('utf16le') : encoded['message'])
   const error = instance(Class, message, sent)
   if (classes[0] !== undefined && errorClass(classes[0]) === undefined) unknownClasses.set(error, classes)
-  for (const [key, value] of Object.entries(record(encoded['props'])).slice(0, MAX_ERROR_PARTS))
-    if (!RESERVED_KEYS.has(key)) define(error, key, value, true)
+  for (const key of keys.slice(0, MAX_ERROR_PARTS)) if (!RESERVED_KEYS.has(key)) define(error, key, props[key], true)
   // A class that is unknown here, and did not set a name of its own, is still told apart by its class name.
   const name = sent === 'Error' && Class === Error ? (classes[0] ?? sent) : sent
   if (error.name !== name) define(error, 'name', name, false)
@@ -174,6 +185,7 @@ function decodeThrown(wire: unknown, depth: number, budget: Pick<Budget, 'errors
     if (part in encoded) define(error, part, decodeThrown(encoded[part], depth + 1, budget, where), false)
   const errors = encoded['errors']
   if (Array.isArray(errors)) {
+    budget.meter.spend(COST.slot * Math.min(errors.length, MAX_ERROR_PARTS))
     const inner = errors.slice(0, MAX_ERROR_PARTS).map((part) => decodeThrown(part, depth + 1, budget, where))
     define(error, 'errors', inner, !(error instanceof AggregateError))
   } else if (error instanceof AggregateError) define(error, 'errors', [], false)
@@ -269,7 +281,8 @@ function isPath(value: unknown): value is readonly string[] {
 }
 
 function record(wire: unknown): Record<string, unknown> {
-  if (typeof wire === 'object' && wire !== null && !Array.isArray(wire)) return wire as Record<string, unknown>
+  // A buffer or boxed string would have a key for each of its elements.
+  if (Object.prototype.toString.call(wire) === '[object Object]') return wire as Record<string, unknown>
   throw new ProtocolError('an encoded error has the wrong shape')
 }
 

@@ -1,7 +1,18 @@
+import { isAscii } from 'node:buffer'
+import { COST } from './heap-budget.ts'
+
+/** From this size, checking a text costs little beside decoding it. */
+const CHECKED_BYTES = 1024
 /** Up to this many bytes, decoding in JavaScript is faster than a native call. */
 const SHORT_BYTES = 32
 /** An argument list of each length for `String.fromCharCode`. */
 const CODES = Array.from({ length: SHORT_BYTES + 1 }, (_, length) => Array.from({ length }, () => 0))
+
+/** Estimates the heap bytes of a UTF-8 text. One wide character makes V8 use two bytes for each. */
+export function textCost(bytes: Buffer, start: number, size: number): number {
+  const isNarrow = size <= SHORT_BYTES || (size >= CHECKED_BYTES && isAscii(bytes.subarray(start, start + size)))
+  return COST.text + (isNarrow ? size : 2 * size)
+}
 
 /** Decodes UTF-8. The caller checks the bounds. */
 export function readText(bytes: Buffer, start: number, size: number): string {

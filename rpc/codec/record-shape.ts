@@ -1,3 +1,5 @@
+import { COST } from './heap-budget.ts'
+
 /** Encoded bytes of the key sets that are remembered between messages. The cache is emptied when it is full. */
 export const MAX_SHAPE_CACHE_BYTES = 64 * 1024
 /** Remembered key sets that get a function of their own. */
@@ -6,6 +8,10 @@ export const MAX_COMPILED_SHAPES = 128
 const COMPILE_AFTER = 512
 /** Remembered key sets that share a constructor until they are compiled. The first ones use `{}`. */
 const SHAPES_PER_CONSTRUCTOR = 128
+
+/** V8 keeps integer keys in an array if the first is below one, and gives up on a sparse one beyond the other. */
+const MAX_INDEX_GAP = 1_024
+const MAX_SPARSE_INDEX = 5_000
 
 interface ValueSource {
   value(): unknown
@@ -22,6 +28,8 @@ let sharedEmpty: Empty | undefined
 
 /** Builds the objects of one key set. */
 export class RecordShape {
+  /** The estimated heap bytes of one object, without its values. */
+  heapBytes: number
   readonly #keys: readonly string[]
   /** The bytes of a remembered key set, as Latin-1. */
   #encoded = ''
@@ -37,6 +45,7 @@ export class RecordShape {
       // Renamed as msgpackr does. An object that has this key is sent as a graph.
       return key === '__proto__' ? '__proto_' : key
     })
+    this.heapBytes = COST.object + COST.entry * keys.length + indexCost(this.#keys)
   }
 
   /** Finds a shape by its encoded keys. Making a string of them for the look-up would cost more than the object. */
@@ -72,12 +81,30 @@ export class RecordShape {
 
   #readByKey(source: ValueSource): object {
     const keys = this.#keys
-    if (this.#untilCompiled > 0 && --this.#untilCompiled === 0 && compiled++ < MAX_COMPILED_SHAPES)
-      this.#build = compile(keys)
+    if (this.#untilCompiled > 0 && --this.#untilCompiled === 0 && compiled++ < MAX_COMPILED_SHAPES) this.#compile()
     const object = this.#empty === undefined ? {} : new this.#empty()
     for (let i = 0; i < keys.length; i++) object[keys[i]!] = source.value()
     return object
   }
+
+  #compile(): void {
+    this.#build = compile(this.#keys)
+    if (this.#build !== undefined) this.heapBytes -= (COST.entry - COST.slot) * this.#keys.length
+  }
+}
+
+/** Estimates the heap bytes that an object needs for its integer keys. `{ 1000: 0 }` takes 12 kB. */
+export function indexCost(keys: readonly string[]): number {
+  let [lowest, highest, count] = [Infinity, 0, 0]
+  for (const key of keys) {
+    if (key.charCodeAt(0) > 0x39 || !/^\d{1,10}$/.test(key)) continue
+    lowest = Math.min(lowest, Number(key))
+    highest = Math.max(highest, Number(key))
+    count += 1
+  }
+  if (count === 0) return 0
+  const slots = lowest < MAX_INDEX_GAP ? Math.min(highest, MAX_SPARSE_INDEX) : 0
+  return COST.collection + COST.entry * count + Math.ceil(1.5 * slots) * COST.slot
 }
 
 /** FNV-1a, cut to a small integer. */

@@ -5,7 +5,7 @@ import { isPlainText, toGraph, TYPED_ARRAYS } from './encode-graph.ts'
 /** Maximum nesting depth of a sent value. */
 export const MAX_VALUE_DEPTH = 100_000
 /** Deeper values are sent as a graph, which is flat, so that the codec does not recurse. */
-const MAX_TREE_DEPTH = 100
+export const MAX_TREE_DEPTH = 100
 /** Levels for which a cycle may go unnoticed. */
 const UNNOTED_LEVELS = 6
 /** From this length, comparing an array with a copy costs less than `Object.keys`, which makes a string of each index. */

@@ -1,9 +1,12 @@
 import { noteBuffer } from '../../node/system/early-gc.ts'
 import { fromGraph } from './decode-graph.ts'
+import { isPlainText } from './encode-graph.ts'
 import { decodeErrorValue } from './error-codec.ts'
+import { COST, HeapMeter } from './heap-budget.ts'
 import { EXTENSION, FIRST_RECORD, Unpackr } from './msgpack.ts'
-import { readText } from './read-text.ts'
+import { readText, textCost } from './read-text.ts'
 import { RecordShape } from './record-shape.ts'
+import { MAX_TREE_DEPTH } from './transferable.ts'
 
 /** An object with more keys is probably a dictionary, whose key set will not come again. */
 const MAX_REMEMBERED_KEYS = 64
@@ -19,11 +22,13 @@ const unpackr = new Unpackr({ structuredClone: false })
 
 /**
  * Reads one message in msgpackr's format, and throws if it is malformed. Nothing that it returns shares memory with the
- * input. msgpackr's references are refused, because they let a few bytes decode to a huge value.
+ * input. msgpackr's references are refused, because they let a few bytes decode to a huge value. Each allocation is
+ * counted first, and the meter throws LimitExceeded when the value is too large.
  */
 export class ValueReader {
   /** The offset of the next unread byte. */
   at = 0
+  meter: HeapMeter
   readonly #bytes: Buffer
   readonly #makesViews: boolean
   readonly #view: DataView
@@ -31,8 +36,10 @@ export class ValueReader {
   readonly #shapes: (RecordShape | null | undefined)[] = []
   /** Array items that may still be announced. Each takes at least a byte. */
   #itemsLeft: number
+  #depth = 0
 
-  constructor(bytes: Uint8Array, makesViews = false) {
+  constructor(bytes: Uint8Array, makesViews = false, meter: HeapMeter = new HeapMeter()) {
+    this.meter = meter
     this.#makesViews = makesViews
     const { buffer, byteOffset, byteLength } = bytes
     this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(buffer, byteOffset, byteLength)
@@ -55,6 +62,7 @@ export class ValueReader {
       case 0xc3:
         return true
       case 0xcb:
+        this.meter.spend(COST.number)
         return this.#view.getFloat64((this.at += 8) - 8)
       case 0xcc:
       case 0xcd:
@@ -71,6 +79,7 @@ export class ValueReader {
     if (token >= 0xdc) return this.#array(this.#uint(token - 0xdb))
     if (token >= 0xd9) return this.#text(this.#uint(token - 0xd9))
     if (token >= 0xd4) return this.#extension(this.at - 1, 1 << (token - 0xd4))
+    if (token === 0xd3 || token === 0xcf || token === 0xca) this.meter.spend(COST.text)
     if (token === 0xd3) return this.#view.getBigInt64(this.#skip(8))
     if (token === 0xd2) return this.#view.getInt32(this.#skip(4))
     if (token === 0xd1) return this.#view.getInt16(this.#skip(2))
@@ -80,6 +89,7 @@ export class ValueReader {
     if (token >= 0xc7) return this.#extension(this.at - 1, this.#uint(token - 0xc7))
     if (token < 0xc4) throw new TypeError(`the token ${token} is reserved`)
     const start = this.#skip(this.#uint(token - 0xc4))
+    this.meter.spend(COST.buffer)
     if (this.#makesViews) return this.#bytes.subarray(start, this.at)
     this.#noteCopy(start)
     // Unlike a Buffer's own `slice`, this one copies.
@@ -110,16 +120,33 @@ export class ValueReader {
   }
 
   #text(size: number): string {
-    return readText(this.#bytes, this.#skip(size), size)
+    const start = this.#skip(size)
+    this.meter.spend(textCost(this.#bytes, start, size))
+    return readText(this.#bytes, start, size)
+  }
+
+  /** Starts a container, which lowers `#depth` again when it is full. */
+  #enter(heapBytes: number): void {
+    this.meter.spend(heapBytes)
+    if (++this.#depth === MAX_TREE_DEPTH) this.meter.noteGraph()
+  }
+
+  #object(shape: RecordShape): object {
+    this.#enter(shape.heapBytes)
+    const object = shape.read(this)
+    this.#depth -= 1
+    return object
   }
 
   #array(length: number): unknown[] {
     if (length > this.#itemsLeft) throw new RangeError('the message ends inside an array')
     if (length > PART_ITEMS && length <= MAX_PARTS * PART_ITEMS) return this.#arrayInParts(length)
     this.#itemsLeft -= length
+    this.#enter(COST.array + COST.slot * length)
     // oxlint-disable-next-line unicorn/no-new-array -- `Array.from` is much slower
     const items = new Array<unknown>(length)
     for (let i = 0; i < length; i++) items[i] = this.value()
+    this.#depth -= 1
     return items
   }
 
@@ -131,8 +158,11 @@ export class ValueReader {
   }
 
   #map(size: number): Map<unknown, unknown> {
+    if (2 * size > this.#bytes.length - this.at) throw new RangeError('the message ends inside a map')
+    this.#enter(COST.collection + COST.entry * size)
     const map = new Map<unknown, unknown>()
     for (let i = 0; i < size; i++) map.set(this.value(), this.value())
+    this.#depth -= 1
     return map
   }
 
@@ -140,10 +170,10 @@ export class ValueReader {
     const shape = this.#shapes[token - FIRST_RECORD]
     // Plain msgpack has integers here.
     if (shape === undefined) return token
-    if (shape !== null) return shape.read(this)
+    if (shape !== null) return this.#object(shape)
     const wide = this.#shapes[wideIndex(token - FIRST_RECORD, this.#uint8())]
     if (!wide) throw new TypeError('a record has an unknown key set')
-    return wide.read(this)
+    return this.#object(wide)
   }
 
   #defineRecord(isWide: boolean): object {
@@ -152,22 +182,31 @@ export class ValueReader {
     const shape = this.#shape()
     if (isWide) this.#shapes[wideIndex(id, second)] = shape
     this.#shapes[id] = isWide ? null : shape
-    return shape.read(this)
+    return this.#object(shape)
   }
 
   #shape(): RecordShape {
     const { at } = this
     const end = endOfShortKeys(this.#view, at)
-    if (end === 0 || end > this.#bytes.length) return new RecordShape(this.value())
-    const shape = RecordShape.find(this.#bytes, at, end) ?? new RecordShape(this.value()).remember(this.#bytes, at, end)
+    if (end === 0 || end > this.#bytes.length) return this.#newShape()
+    const shape = RecordShape.find(this.#bytes, at, end) ?? this.#newShape().remember(this.#bytes, at, end)
     this.at = end
     return shape
+  }
+
+  #newShape(): RecordShape {
+    const keys = this.value()
+    if (Array.isArray(keys)) this.meter.spend(COST.shape * (1 + keys.length))
+    return new RecordShape(keys)
   }
 
   #extension(start: number, size: number): unknown {
     const type = this.#uint8()
     if (type === EXTENSION.record && (size === 1 || size === 2)) return this.#defineRecord(size === 2)
     const at = this.#skip(size)
+    if (type === EXTENSION.date) this.meter.spend(COST.date)
+    else if (type === EXTENSION.bigint) this.meter.spend(COST.text + size)
+    else if (type === EXTENSION.typedArray) this.meter.spend(COST.buffer)
     if (type === EXTENSION.date && size === 4) return new Date(this.#view.getUint32(at) * 1_000)
     if (type === EXTENSION.date && size === 8) {
       // 30 bits of nanoseconds, then 34 bits of seconds.
@@ -178,7 +217,7 @@ export class ValueReader {
     if (type === EXTENSION.date || type === EXTENSION.bigint || type === EXTENSION.typedArray)
       return unpackr.unpack(this.#bytes.subarray(start, this.at))
     if (size !== 1) throw new TypeError(`the extension ${type} with ${size} bytes is unknown`)
-    return type === EXTENSION.undefined ? undefined : fromTagged(type, this.value())
+    return type === EXTENSION.undefined ? undefined : fromTagged(type, this.value(), this.meter)
   }
 }
 
@@ -187,14 +226,20 @@ function wideIndex(first: number, second: number): number {
   return (second + 1) * FIRST_RECORD + first
 }
 
-function fromTagged(type: number, content: unknown): unknown {
-  if (type === EXTENSION.error) return decodeErrorValue(content)
-  if (type === EXTENSION.graph) return fromGraph(content)
+function fromTagged(type: number, content: unknown, meter: HeapMeter): unknown {
+  if (type === EXTENSION.error) return decodeErrorValue(content, meter)
+  if (type === EXTENSION.graph) return fromGraph(content, meter)
   if (Array.isArray(content)) {
-    if (type === EXTENSION.set) return new Set(content)
+    if (type === EXTENSION.set) {
+      meter.spend(COST.collection + COST.entry * content.length)
+      return new Set(content)
+    }
     const [source, flags] = content as unknown[]
-    if (type === EXTENSION.regExp && typeof source === 'string' && typeof flags === 'string')
+    if (type === EXTENSION.regExp && typeof source === 'string' && typeof flags === 'string') {
+      meter.spend(COST.instance + COST.pattern * source.length)
+      if (!isPlainText(source)) meter.noteGraph()
       return new RegExp(source, flags)
+    }
   }
   throw new TypeError(`the extension ${type} is unknown or malformed`)
 }

@@ -1,7 +1,8 @@
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied, Cancelled, RemoteActorError } from '../../node/errors/errors.ts'
+import { isTooLarge } from '../codec/heap-budget.ts'
 import type { Channel } from './channel.ts'
-import { type ReadyRequest, receiveArguments } from './large-values.ts'
+import { type CallScope, type ReadyRequest, receiveArguments } from './large-values.ts'
 import { type CallRequest, PART_FIRST_ARGUMENT } from '../wire/protocol.ts'
 import type { StreamArrivals } from './stream-arrivals.ts'
 
@@ -34,7 +35,7 @@ export async function withArguments(
   request: CallRequest,
   arrivals: StreamArrivals,
   peer: string,
-  scope: CancelScope,
+  scope: CallScope,
   perform: (request: ReadyRequest) => Promise<unknown>,
 ): Promise<unknown> {
   if (request.streams.length === 0) return await perform(await receiveArguments(request, arrivals, peer, scope))
@@ -70,7 +71,7 @@ class ArgumentStream implements AsyncIterableIterator<unknown, undefined> {
   #left = false
   #over: Cancelled | undefined
 
-  constructor(id: number, index: number, arrivals: StreamArrivals, peer: string, scope: CancelScope) {
+  constructor(id: number, index: number, arrivals: StreamArrivals, peer: string, scope: CallScope) {
     this.index = index
     this.#peer = peer
     this.#scope = scope
@@ -79,6 +80,7 @@ class ArgumentStream implements AsyncIterableIterator<unknown, undefined> {
     this.#arrival.then(
       (channel) => {
         this.#channel = channel
+        channel.chargeTo(scope.heap)
         // The callee sends no items. Ending its side now lets the stream close after the last item.
         channel.end()
         if (this.#left) channel.close()
@@ -102,7 +104,7 @@ class ArgumentStream implements AsyncIterableIterator<unknown, undefined> {
     } catch (error) {
       if (this.#over !== undefined) throw this.#over
       if (this.#left) return { done: true, value: undefined }
-      if (error instanceof Cancelled) throw error
+      if (error instanceof Cancelled || isTooLarge(error)) throw error
       if (error instanceof RemoteActorError) {
         this.failure = error
         throw error

@@ -1,6 +1,8 @@
 import { ProtocolError } from '../../node/errors/errors.ts'
 import { AssemblyBudget, type Reserve } from './assembly-budget.ts'
-import { decodeFailure, type EncodedFailure } from '../codec/error-codec.ts'
+import type { EncodedFailure } from '../codec/error-codec.ts'
+import type { HeapAccount } from '../codec/heap-budget.ts'
+import { MAX_FIELDS_BYTES } from '../wire/call-frame.ts'
 import { MAX_WINDOW_BYTES, ReceiveWindow } from '../flow/receive-window.ts'
 import type { Link } from '../flow/link.ts'
 import { SendGate } from '../flow/send-gate.ts'
@@ -72,6 +74,9 @@ export class Channel implements CountedStream {
     this.#frames = new FrameStream(
       wire,
       {
+        // Only the side that opens a stream gets a value outside of items, in STARTED.
+        maxHeapBytes: events.onHello === undefined ? undefined : MAX_FIELDS_BYTES,
+        onBytes: (bytes, start, end) => this.#onBytes(bytes, start, end),
         onFrame: (frame, bytes) => this.#onFrame(parseStreamFrame(frame), bytes),
         onBytesFrame: ({ type, bytes }, size) => {
           if (type === ITEM) this.#receiver.onItem(bytes, size)
@@ -94,7 +99,12 @@ export class Channel implements CountedStream {
       },
       () => this.#sendNow([RECLAIM]),
     )
-    this.#receiver = new ItemReceiver(this.#window, reserve)
+    this.#receiver = new ItemReceiver(this.#window, reserve, (error) => this.#frames.refuse(error))
+  }
+
+  /** Counts the items that are read towards a served call. */
+  chargeTo(account: HeapAccount | undefined): void {
+    this.#receiver.account = account
   }
 
   /** Records the stream's call, for inspection. */
@@ -213,14 +223,25 @@ export class Channel implements CountedStream {
     if (this.#closed) throw new ProtocolError('the other side has left the stream')
   }
 
+  /** Queues the frames that carry values, without decoding them. */
+  #onBytes(bytes: Uint8Array, start: number, end: number): boolean {
+    if (end - start < 3 || bytes[start]! >> 4 !== 0x9) return false
+    const type = bytes[start + 1]
+    const count = type === ITEM ? 1 : type === ITEMS ? shortListLength(bytes, start + 2, end) : 0
+    if (count > 0) this.#receiver.onEncoded(count, bytes, start, end)
+    else if (type === BROKEN) {
+      this.#receiver.onBroken(bytes, start, end)
+      this.#onEnd()
+    } else return false
+    return true
+  }
+
   #onFrame(frame: StreamFrame, bytes: number): void {
     switch (frame.type) {
-      case ITEMS:
-        this.#receiver.onItems(frame.values, bytes)
-        return
       case ITEM:
-        this.#receiver.onItem(frame.value, bytes)
-        return
+      case ITEMS:
+      case BROKEN:
+        throw new ProtocolError(`a stream frame of type ${frame.type} has the wrong shape`)
       case PIECE:
         this.#receiver.onPiece(frame.piece, frame.total, bytes)
         return
@@ -247,14 +268,6 @@ export class Channel implements CountedStream {
         this.#receiver.onEnd(frame.count, frame.failed)
         this.#onEnd()
         return
-      case BROKEN: {
-        // Decode first, so that a malformed failure counts as a broken stream and not as an ended one.
-        const broken = decodeFailure(frame.failure)
-        this.#receiver.onEnd(frame.count, true)
-        this.#receiver.fail(broken)
-        this.#onEnd()
-        return
-      }
       case STARTED:
         this.#events.onStarted?.(frame.value)
         return
@@ -290,4 +303,11 @@ export class Channel implements CountedStream {
     this.#link?.leave(this.#gate)
     this.#events.onClose?.(this.#failure)
   }
+}
+
+/** The length of the msgpack array at an offset. Returns 0 for any other value, and from 65,536 items. */
+function shortListLength(bytes: Uint8Array, at: number, end: number): number {
+  const token = bytes[at]!
+  if (token >> 4 === 0x9) return token - 0x90
+  return token === 0xdc && at + 2 < end ? (bytes[at + 1]! << 8) | bytes[at + 2]! : 0
 }

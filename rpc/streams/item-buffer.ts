@@ -2,11 +2,14 @@ import { ProtocolError } from '../../node/errors/errors.ts'
 import { release } from '../../node/network/libp2p-internals/fast-path/release.ts'
 import { noteBuffer } from '../../node/system/early-gc.ts'
 import { decode } from '../codec/codec.ts'
+import { HeapMeter } from '../codec/heap-budget.ts'
 import { bytesHead } from '../wire/bytes-frame.ts'
 import { ITEM, parseStreamFrame } from '../wire/protocol.ts'
 
 /** How far into a frame its trailing bytes may begin. */
 const MAX_PREFIX_BYTES = 256
+/** Heap bytes of the values before them, which are decoded early. */
+const MAX_PREFIX_HEAP_BYTES = 4 * 1024
 /** The msgpack markers of null, and of the tag that starts a record, a set, an error or a graph. */
 const NULL = 0xc0
 const TAG = 0xd4
@@ -42,15 +45,15 @@ export class ItemBuffer {
     release(piece)
   }
 
-  /** Returns the item after the last piece. @throws ProtocolError if the pieces are not an ITEM frame */
-  finish(): unknown {
-    const frame = parseStreamFrame(this.#frame ?? this.#decode())
+  /** Returns the item after the last piece. @throws ProtocolError if the pieces are not an ITEM frame, LimitExceeded */
+  finish(meter?: HeapMeter): unknown {
+    const frame = parseStreamFrame(this.#frame ?? this.#decode(meter))
     if (frame.type !== ITEM) throw new ProtocolError('the reassembled pieces are not an ITEM frame')
     return frame.value
   }
 
-  #decode(): unknown {
-    const frame = decode(this.#bytes)
+  #decode(meter: HeapMeter | undefined): unknown {
+    const frame = decode(this.#bytes, false, meter)
     release(this.#bytes)
     return frame
   }
@@ -67,9 +70,9 @@ function withTrailingBytes(first: Uint8Array, total: number): { frame: unknown; 
     if (Buffer.compare(header, first.subarray(at, at + headerSize)) !== 0) continue
     let frame: unknown
     try {
-      frame = decode(Uint8Array.of(...first.subarray(0, at), NULL))
+      frame = decode(Uint8Array.of(...first.subarray(0, at), NULL), false, new HeapMeter(MAX_PREFIX_HEAP_BYTES))
     } catch {
-      // The match was inside another value.
+      // The match was inside another value, or the values before it are large.
       return undefined
     }
     let list: unknown[] = [frame]

@@ -1,9 +1,24 @@
 import { ProtocolError } from '../../node/errors/errors.ts'
 import type { Reserve } from './assembly-budget.ts'
+import { decode } from '../codec/codec.ts'
+import { decodeFailure } from '../codec/error-codec.ts'
+import { type HeapAccount, HeapMeter } from '../codec/heap-budget.ts'
+import { EncodedFrames } from './encoded-frames.ts'
 import { ItemBuffer } from './item-buffer.ts'
 import { type ReceiveWindow, WINDOW_ITEMS } from '../flow/receive-window.ts'
-import { MAX_PIECE_BYTES, MAX_VALUE_BYTES, PIECE_BYTES } from '../wire/protocol.ts'
+import {
+  BROKEN,
+  ITEM,
+  ITEMS,
+  MAX_PIECE_BYTES,
+  MAX_VALUE_BYTES,
+  parseStreamFrame,
+  PIECE_BYTES,
+} from '../wire/protocol.ts'
 import { streamWaitQueue } from '../queues/wait-queue.ts'
+
+/** In the queue, this stands for an item whose frame is not decoded yet. */
+const ENCODED = Symbol('encoded')
 
 /** A partly received large item. */
 interface Assembly {
@@ -22,13 +37,19 @@ interface Assembly {
  *
  * A large item arrives in pieces. Credits beyond the current window are granted only once a reader waits for it and the
  * peer's budget covers it, so unread items hold none of the budget.
+ *
+ * Items stay encoded until they are read. So the window bounds their memory, and a refused call decodes none.
  */
 export class ItemReceiver {
+  /** Counts the latest item while the call that has read it may still hold it. */
+  account: HeapAccount | undefined
   readonly #reserve: Reserve
+  readonly #onUnreadable: (error: Error) => void
+  readonly #encoded = new EncodedFrames()
   readonly #window: ReceiveWindow
   readonly #readers = streamWaitQueue('reads wait on one stream')
   #values: unknown[] = []
-  /** Byte credits returned for each item. The last item of a batch returns those of the whole frame. */
+  /** Byte credits returned for each item. Those of a batch move from its first item to its last when it is decoded. */
   #costs: number[] = []
   #head = 0
   #queuedBytes = 0
@@ -39,9 +60,16 @@ export class ItemReceiver {
   #ended = false
   #endedBecause: Error | undefined
   #awaitsFailure = false
+  /** The size of the BROKEN frame that follows the items, or 0. */
+  #brokenBytes = 0
+  #heldBytes = 0
 
-  /** @param reserve memory for large items */
-  constructor(window: ReceiveWindow, reserve: Reserve) {
+  /**
+   * @param reserve memory for large items
+   * @param onUnreadable called if a frame turns out to be malformed or too large. Readers throw that error.
+   */
+  constructor(window: ReceiveWindow, reserve: Reserve, onUnreadable: (error: Error) => void) {
+    this.#onUnreadable = onUnreadable
     this.#window = window
     this.#reserve = reserve
   }
@@ -65,6 +93,8 @@ export class ItemReceiver {
   takeQueued(): IteratorResult<unknown, undefined> | undefined {
     const at = this.#head
     if (at === this.#values.length) return undefined
+    const queued = this.#values[at]
+    if ((queued === ENCODED || queued instanceof ItemBuffer) && !this.#decodeItems(at)) return undefined
     const value = this.#values[at]
     const cost = this.#costs[at]!
     this.#head = at + 1
@@ -94,14 +124,23 @@ export class ItemReceiver {
     this.#readers.wake()
   }
 
-  onItems(values: readonly unknown[], bytes: number): void {
-    this.#admit(values.length, bytes)
-    for (const value of values) {
-      this.#values.push(value)
-      this.#costs.push(0)
+  /** Copies an ITEM frame, or an ITEMS frame of `count` items. */
+  onEncoded(count: number, source: Uint8Array, start: number, end: number): void {
+    this.#admit(count, end - start)
+    this.#encoded.push(source, start, end)
+    for (let i = 0; i < count; i++) {
+      this.#values.push(ENCODED)
+      this.#costs.push(i === 0 ? end - start : 0)
     }
-    this.#costs[this.#costs.length - 1] = bytes
-    this.#readers.wake(values.length)
+    this.#readers.wake(count)
+  }
+
+  /** Copies a BROKEN frame. Readers throw its error after the queued items. */
+  onBroken(source: Uint8Array, start: number, end: number): void {
+    if (this.#ended) throw new ProtocolError('the stream ended twice')
+    this.onEnd(this.#received, true)
+    this.#encoded.push(source, start, end)
+    this.#brokenBytes = end - start
   }
 
   /** @param total the item's size, sent with the first piece @throws ProtocolError if the sizes do not match */
@@ -157,6 +196,10 @@ export class ItemReceiver {
     this.#values = []
     this.#costs = []
     this.#head = 0
+    // The error that follows the items goes with them.
+    if (this.#brokenBytes > 0) this.#endedBecause ??= new ProtocolError('the stream was left before its error')
+    this.#brokenBytes = 0
+    this.#encoded.clear()
     this.#forgetAssembly()
     this.#queuedBytes = 0
     this.#closeWindow()
@@ -166,12 +209,14 @@ export class ItemReceiver {
   #take(): IteratorResult<unknown, undefined> | undefined {
     const item = this.takeQueued()
     if (item !== undefined) return item
+    if (this.#brokenBytes > 0) this.#decodeFailure()
     if (this.#endedBecause !== undefined) throw this.#endedBecause
     if (this.#ended && !this.#awaitsFailure) return { done: true, value: undefined }
     return undefined
   }
 
   async #takeLater(): Promise<IteratorResult<unknown, undefined>> {
+    this.#hold(0)
     for (;;) {
       const turn = this.#readers.wait()
       this.#demand()
@@ -179,6 +224,63 @@ export class ItemReceiver {
       const result = this.#take()
       if (result !== undefined) return result
     }
+  }
+
+  /** Puts a frame's items in their places in the queue. Returns false if that has ended the stream. */
+  #decodeItems(at: number): boolean {
+    const values = this.#values
+    const queued = values[at]
+    const meter = this.#meter()
+    try {
+      if (queued instanceof ItemBuffer) values[at] = queued.finish(meter)
+      else {
+        const bytes = this.#costs[at]!
+        const frame = parseStreamFrame(decode(this.#encoded.shift(bytes), false, meter))
+        if (frame.type === ITEM) values[at] = frame.value
+        else if (frame.type === ITEMS) {
+          for (let i = 0; i < frame.values.length; i++) values[at + i] = frame.values[i]
+          this.#costs[at] = 0
+          this.#costs[at + frame.values.length - 1] = bytes
+        }
+      }
+    } catch (error) {
+      this.#giveUp(error as Error)
+      return false
+    }
+    this.#hold(meter.used)
+    return true
+  }
+
+  #decodeFailure(): void {
+    const meter = this.#meter()
+    try {
+      const frame = parseStreamFrame(decode(this.#encoded.shift(this.#brokenBytes), false, meter))
+      if (frame.type !== BROKEN || frame.count !== this.#received)
+        throw new ProtocolError(`a stream broke after ${this.#received} items, and named another number`)
+      this.#brokenBytes = 0
+      this.#endedBecause = decodeFailure(frame.failure, meter)
+      this.#hold(meter.used)
+    } catch (error) {
+      this.#giveUp(error as Error)
+    }
+  }
+
+  #giveUp(error: Error): void {
+    this.#endedBecause = error
+    this.drop()
+    this.#readers.wakeAll()
+    this.#onUnreadable(error)
+  }
+
+  /** A reader that asks for the next item is done with the last one. */
+  #meter(): HeapMeter {
+    this.#hold(0)
+    return this.account?.meter() ?? new HeapMeter()
+  }
+
+  #hold(bytes: number): void {
+    this.account?.hold(bytes - this.#heldBytes)
+    this.#heldBytes = bytes
   }
 
   #admit(items: number, bytes: number): void {
@@ -233,20 +335,19 @@ export class ItemReceiver {
 
   #complete(assembly: Assembly): void {
     if (assembly.received < assembly.total || assembly.whole === undefined) return
-    const value = assembly.whole.finish()
     this.#assembly = undefined
     this.#release = () => {
       this.#release = undefined
       assembly.release?.()
     }
-    this.#values.push(value)
+    this.#values.push(assembly.whole)
     this.#costs.push(0)
     this.#readers.wake()
   }
 
   /** Queues a large item that arrived before memory was reserved for it. It keeps its credit, like a small item. */
   #completeInWindow(assembly: Assembly): void {
-    this.#values.push(new ItemBuffer(assembly.total, assembly.pieces).finish())
+    this.#values.push(new ItemBuffer(assembly.total, assembly.pieces))
     this.#costs.push(assembly.cost)
     this.#assembly = undefined
     assembly.release?.()

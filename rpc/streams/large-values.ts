@@ -4,6 +4,7 @@ import type { RunningCall } from './argument-pumps.ts'
 import { assembling } from './assembly-budget.ts'
 import { Channel } from './channel.ts'
 import { releaseEncoded } from '../codec/codec.ts'
+import type { HeapAccount } from '../codec/heap-budget.ts'
 import { Encoded } from '../codec/value-writer.ts'
 import { encodeItem } from './item-sender.ts'
 import {
@@ -22,6 +23,9 @@ import type { Wire } from '../wire/wire.ts'
 
 /** Opens a stream for one part of a call. */
 export type OpenPart = (scope: CancelScope) => Promise<{ readonly wire: Wire }>
+
+/** The scope of a served call, with the account for the values that it receives. */
+export type CallScope = CancelScope & { readonly heap?: HeapAccount | undefined }
 
 /** A request whose arguments have arrived. */
 export type ReadyRequest = CallRequest & { readonly args: readonly unknown[] }
@@ -69,11 +73,12 @@ export async function receiveArguments(
   request: CallRequest,
   arrivals: StreamArrivals,
   peer: string,
-  scope: CancelScope,
+  scope: CallScope,
 ): Promise<ReadyRequest> {
   if (request.args !== null) return { ...request, args: request.args }
   const channel = await arrivals.expect(peer, request.id, PART_ARGUMENTS, scope)
   try {
+    channel.chargeTo(scope.heap)
     channel.end()
     const { value: args } = await scope.run(async () => await channel.next())
     if (!Array.isArray(args) || request.streams.some(([index]) => index >= args.length))

@@ -1,6 +1,7 @@
-import { ProtocolError } from '../../node/errors/errors.ts'
+import { LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import { BYTES_HEAD, type BytesFrame, bytesFrame } from './bytes-frame.ts'
 import { decode } from '../codec/codec.ts'
+import { HeapMeter } from '../codec/heap-budget.ts'
 import { HEADER_BYTES } from './frame-writer.ts'
 
 /** Bytes of one frame, header excluded. */
@@ -10,6 +11,8 @@ const SMALL_BYTES = 1024
 
 /** Receives frames. `bytes` is the frame's size on the wire. */
 export interface FrameReceiver {
+  /** Heap bytes of a frame for `onFrame`, if the protocol has only small ones. A larger frame is a violation. */
+  readonly maxHeapBytes?: number | undefined
   onFrame(frame: unknown, bytes: number): void
   /**
    * Fast path for the most common frames, called before decoding. Must not keep the bytes. Returns false to have the
@@ -93,9 +96,20 @@ export class FrameReader {
       if (left < this.#needed) break
       at = start + size
       this.#whole += 1
-      if (receiver.onBytes?.(data, start, at) !== true) receiver.onFrame(decode(data.subarray(start, at)), size)
+      if (receiver.onBytes?.(data, start, at) !== true) receiver.onFrame(this.#decode(data.subarray(start, at)), size)
     }
     return at
+  }
+
+  #decode(frame: Uint8Array): unknown {
+    const { maxHeapBytes } = this.#receiver
+    if (maxHeapBytes === undefined) return decode(frame)
+    try {
+      return decode(frame, false, new HeapMeter(maxHeapBytes))
+    } catch (error) {
+      if (!(error instanceof LimitExceeded)) throw error
+      throw new ProtocolError(`a frame of ${frame.byteLength} bytes needs more than ${maxHeapBytes} bytes of heap`)
+    }
   }
 
   /** Copies into the pending raw-bytes frame. Returns the offset of the first unread byte. */

@@ -259,7 +259,7 @@ export class FrameStream implements Stallable {
     try {
       kept = reader.push(bytes)
     } catch (error) {
-      this.#refuse(error as Error)
+      this.refuse(error as Error)
       return false
     }
     const { unfinished } = reader
@@ -280,7 +280,7 @@ export class FrameStream implements Stallable {
   }
 
   /** Handles every framing or protocol error on this stream. */
-  #refuse(error: Error): void {
+  refuse(error: Error): void {
     if (this.#closed) return
     this.#handler.onViolation?.(error)
     if (error instanceof ProtocolError) this.#wire.blame?.(error)

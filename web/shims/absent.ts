@@ -10,3 +10,13 @@ export function areaLog(): Console {
 }
 
 export function noteBuffer(): void {}
+
+/** Browsers do not tell. This is the usual limit of a tab. */
+export function heapSize(): number {
+  return 2 ** 31
+}
+
+/** Only an estimate of memory asks, for which this is the safe answer. */
+export function isAscii(): boolean {
+  return false
+}

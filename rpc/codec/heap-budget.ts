@@ -1,0 +1,154 @@
+// A few bytes can decode to a large object, and V8 aborts the process when its heap is full. So decoders estimate what
+// they allocate, and stop at a limit.
+import { LimitExceeded } from '../../node/errors/errors.ts'
+import { heapSize } from '../../node/system/heap-size.ts'
+
+/** The share of the heap for one decoded value, and for the arguments of all running calls together. */
+export const MAX_HEAP_SHARE = 0.5
+/** The part of the heap for strangers' values. It is lower, because a gateway or bridge also encodes them again. */
+export const STRANGERS_HEAP_SHARE = 0.25
+/** Heap bytes of a value that passes even when the budget is spent. */
+export const SMALL_VALUE_BYTES = 1024
+/** Heap bytes of a request whose rights cannot be checked first, and of a guest's built-in call. */
+export const MAX_UNCHECKED_BYTES = 4 * 1024 * 1024
+
+/** The share for a value that is not an argument, however many calls run. Any result that fits a lane needs less. */
+const MIN_HEAP_SHARE = 0.125
+/** How much larger a value is while it is sent on as a graph. */
+const GRAPH_FACTOR = 4
+const HEAP_BYTES = heapSize()
+
+/** Estimated heap bytes on 64-bit V8. */
+export const COST = {
+  /** An item of an array, or a field of a compiled record. */
+  slot: 8,
+  /** A number that is not a small integer. */
+  number: 16,
+  /** A string or bigint, without its content. */
+  text: 24,
+  array: 48,
+  object: 56,
+  /** An entry of a map, a set or an object that may be a dictionary. */
+  entry: 56,
+  date: 112,
+  /** An empty map or set. */
+  collection: 192,
+  /** A buffer or typed array. All but the smallest keep their bytes outside the heap. */
+  buffer: 224,
+  /** A new key set with its hidden class, and each of its keys. */
+  shape: 160,
+  /** An error, a URL or a regular expression, without its texts. */
+  instance: 1024,
+  /** A character of a regular expression, which is parsed at once. */
+  pattern: 32,
+} as const
+
+/** Counts the heap bytes of one value while it is built. */
+export class HeapMeter {
+  readonly #room: number
+  readonly #isSentOn: boolean
+  #spent = 0
+  #limit: number
+  #factor = 1
+
+  /** @param room heap bytes; by default, what the running calls leave free */
+  constructor(room: number = Math.max(valueBudget.free, HEAP_BYTES * MIN_HEAP_SHARE), isSentOn = false) {
+    this.#room = this.#limit = room
+    this.#isSentOn = isSentOn
+  }
+
+  get used(): number {
+    return this.#spent * this.#factor
+  }
+
+  /** Call this before allocating. @throws LimitExceeded */
+  spend(bytes: number): void {
+    if ((this.#spent += bytes) > this.#limit) throw tooLarge(this.#room)
+  }
+
+  /** Notes a part that makes the whole value a graph when it is encoded again. @throws LimitExceeded */
+  noteGraph(): void {
+    if (!this.#isSentOn) return
+    this.#factor = GRAPH_FACTOR
+    this.#limit = this.#room / GRAPH_FACTOR
+    this.spend(0)
+  }
+}
+
+/** Heap bytes that several calls share. */
+export class HeapBudget {
+  /** Whether this process encodes the values again. */
+  readonly isSentOn: boolean
+  readonly #parent: HeapBudget | undefined
+  #free: number
+
+  /** @param parent also pays for what this budget holds */
+  constructor(share: number, parent?: HeapBudget, isSentOn = false) {
+    this.#free = Math.floor(HEAP_BYTES * share)
+    this.#parent = parent
+    this.isSentOn = isSentOn
+  }
+
+  get free(): number {
+    return this.#parent === undefined ? this.#free : Math.min(this.#free, this.#parent.free)
+  }
+
+  /** @param most heap bytes, if fewer than are free */
+  meter(most = Infinity): HeapMeter {
+    return new HeapMeter(Math.min(most, Math.max(this.free, SMALL_VALUE_BYTES)), this.isSentOn)
+  }
+
+  /** A negative number gives bytes back. */
+  hold(bytes: number): void {
+    this.#free -= bytes
+    this.#parent?.hold(bytes)
+  }
+}
+
+/** For the arguments of the calls that this thread serves. */
+export const valueBudget: HeapBudget = new HeapBudget(MAX_HEAP_SHARE)
+/** The part of it for guests and nanomsg clients. */
+export const strangersBudget: HeapBudget = /* @__PURE__ */ new HeapBudget(STRANGERS_HEAP_SHARE, valueBudget, true)
+
+/** What one call holds of a budget. */
+export class HeapAccount {
+  /** Heap bytes of one value. */
+  most = Infinity
+  readonly #budget: HeapBudget
+  #held = 0
+  #isClosed = false
+
+  constructor(budget: HeapBudget) {
+    this.#budget = budget
+  }
+
+  meter(): HeapMeter {
+    return this.#budget.meter(this.most)
+  }
+
+  /** A negative number gives bytes back. */
+  hold(bytes: number): void {
+    if (this.#isClosed) return
+    this.#held += bytes
+    this.#budget.hold(bytes)
+  }
+
+  close(): void {
+    this.hold(-this.#held)
+    this.#isClosed = true
+  }
+}
+
+/** Whether a meter has refused a value. */
+export function isTooLarge(error: unknown): error is LimitExceeded {
+  return error instanceof LimitExceeded && error.limit === 'MAX_HEAP_SHARE'
+}
+
+function tooLarge(room: number): LimitExceeded {
+  const free = room < 2 ** 20 ? `${Math.floor(room / 2 ** 10)} KiB` : `${Math.floor(room / 2 ** 20)} MiB`
+  return new LimitExceeded(
+    'MAX_HEAP_SHARE',
+    `a value needs more than the ${free} of heap that are free for it: send less at a time, use a stream or a typed ` +
+      'array, or raise --max-old-space-size of the process that refused it',
+  )
+}

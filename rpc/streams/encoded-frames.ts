@@ -1,0 +1,53 @@
+import { Fifo } from '../queues/fifo.ts'
+
+const MIN_CHUNK_BYTES = 1024
+const MAX_CHUNK_BYTES = 64 * 1024
+/** Up to this size, a loop copies faster than a view and a native call. */
+const SHORT_BYTES = 64
+
+interface Chunk {
+  readonly bytes: Buffer
+  read: number
+  written: number
+}
+
+/** A queue of frames that are not decoded yet. They share buffers, so that they take almost none of the heap. */
+export class EncodedFrames {
+  readonly #later = new Fifo<Chunk>()
+  #first: Chunk | undefined
+  #last: Chunk | undefined
+
+  /** Copies a frame. */
+  push(source: Uint8Array, start: number, end: number): void {
+    const size = end - start
+    const chunk = this.#chunkFor(size)
+    const { bytes, written } = chunk
+    if (size > SHORT_BYTES) bytes.set(source.subarray(start, end), written)
+    else for (let i = 0; i < size; i++) bytes[written + i] = source[start + i]!
+    chunk.written += size
+  }
+
+  /** Removes the oldest frame, which has `size` bytes. The next {@link push} may overwrite it. */
+  shift(size: number): Buffer {
+    let chunk = this.#first!
+    while (chunk.read === chunk.written) chunk = this.#first = this.#later.shift()!
+    const frame = chunk.bytes.subarray(chunk.read, (chunk.read += size))
+    if (chunk === this.#last && chunk.read === chunk.written) chunk.read = chunk.written = 0
+    return frame
+  }
+
+  clear(): void {
+    this.#later.clear()
+    this.#first = this.#last = undefined
+  }
+
+  #chunkFor(size: number): Chunk {
+    const last = this.#last
+    if (last !== undefined && last.written + size <= last.bytes.length) return last
+    const usual = Math.min(4 * (last?.bytes.length ?? 0) + MIN_CHUNK_BYTES, MAX_CHUNK_BYTES)
+    const chunk = { bytes: Buffer.allocUnsafeSlow(Math.max(size, usual)), read: 0, written: 0 }
+    if (last === undefined) this.#first = chunk
+    else this.#later.push(chunk)
+    return (this.#last = chunk)
+  }
+}
