@@ -128,6 +128,14 @@ function readTopics(given: readonly string[] | undefined, can: readonly Right[])
     throw badOption('a wildcard cannot be subscribed to: name each topic with --topic')
   const topics = [...new Set((given ?? allowed).map(readTopicName))]
   for (const name of topics) requireRight(can, `subscribe ${name}`)
+  for (const name of topics) {
+    // SUB filters by prefix, and a space ends the name.
+    const longer = topics.find((other) => other.startsWith(`${name} `))
+    if (longer !== undefined)
+      throw badOption(
+        `a subscriber of '${name}' would also get '${longer}': rename one of them, or give each a bridge of its own`,
+      )
+  }
   return topics
 }
 

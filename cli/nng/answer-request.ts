@@ -2,6 +2,8 @@ import { ActorDied, failAfter, findActor, InvalidArgument, RemoteActorError } fr
 import { showGiven } from '../../node/input/read-options.ts'
 import { decide, refusal } from '../../rpc/access/decide.ts'
 import type { Right } from '../../rpc/access/rights.ts'
+import { HeapAccount, HeapMeter, strangersBudget } from '../../rpc/codec/heap-budget.ts'
+import { MAX_FIELDS_BYTES } from '../../rpc/wire/call-frame.ts'
 import { isBuiltin } from '../../rpc/functions/builtins.ts'
 import { CommandError, reportOf } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
@@ -9,8 +11,12 @@ import { decodeRequest, encodeAs, formatOf } from './formats.ts'
 
 /** Makes the call that a request describes, and returns the reply in the request's format. Never rejects. */
 export async function answerRequest(request: Buffer, can: readonly Right[], timeoutMs: number): Promise<Buffer> {
+  const heap = new HeapAccount(strangersBudget)
   try {
-    const { actor, functionId, args } = readRequest(decodeRequest(request))
+    screen(request, can)
+    const meter = heap.meter()
+    const { actor, functionId, args } = readRequest(decodeRequest(request, meter))
+    heap.hold(meter.used)
     requireRight(can, `call ${functionId}`)
     const result = await failAfter(timeoutMs, async () => {
       await using portal = await findActor(actor)
@@ -20,7 +26,21 @@ export async function answerRequest(request: Buffer, can: readonly Right[], time
     return encodeAs(formatOf(request), { result })
   } catch (error) {
     return errorReply(request, error)
+  } finally {
+    heap.close()
   }
+}
+
+/** Checks the right before the arguments are decoded. @throws NotGranted, InvalidArgument */
+function screen(request: Buffer, can: readonly Right[]): void {
+  let fields: unknown
+  try {
+    fields = decodeRequest(request, new HeapMeter(MAX_FIELDS_BYTES), 'args')
+  } catch {
+    // Decoding the whole request reports the mistake at its true position.
+    return
+  }
+  requireRight(can, `call ${readRequest(fields).functionId}`)
 }
 
 /** Describes what a function threw, or why it was not called. */

@@ -1,43 +1,46 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { Packr, Unpackr } from '../../rpc/codec/msgpack.ts'
+import { COST, HeapMeter, isTooLarge } from '../../rpc/codec/heap-budget.ts'
 import { CommandError } from '../command-error.ts'
-import { parseJson } from '../input/parse-json.ts'
-import { MAX_VALUE_DEPTH, toJson, toPlain } from '../output/value.ts'
+import { MAX_VALUE_DEPTH, toPlain } from '../output/value.ts'
+import { readJson } from './read-json.ts'
+import { readMsgpack } from './read-msgpack.ts'
+import { writeMsgpack } from './write-msgpack.ts'
 
 export type Format = 'json' | 'msgpack'
 
-// Other languages know none of msgpackr's extensions.
-const packr = new Packr({ useRecords: false, variableMapSize: true, largeBigIntToString: true })
-const unpackr = new Unpackr({
-  useRecords: false,
-  mapsAsObjects: true,
-  structuredClone: false,
-  int64AsType: 'auto' as 'number',
-})
-const utf8 = new TextDecoder('utf-8', { fatal: true })
+/** `JSON.stringify` writes negative zero as 0. */
+const NEGATIVE_ZERO = (JSON as unknown as { rawJSON(text: string): object }).rawJSON('-0.0')
 
 /** No JSON text starts with the first byte of a msgpack map or array. */
 export function formatOf([first = 0]: Uint8Array): Format {
   return (first >= 0x80 && first <= 0x9f) || (first >= 0xdc && first <= 0xdf) ? 'msgpack' : 'json'
 }
 
-/** @throws InvalidArgument */
-export function decodeRequest(bytes: Buffer): unknown {
+/**
+ * @param skipped a field that need not be decoded
+ * @throws InvalidArgument, or LimitExceeded from the meter
+ */
+export function decodeRequest(bytes: Buffer, meter: HeapMeter, skipped?: string): unknown {
   const isJson = formatOf(bytes) === 'json'
   try {
-    // C programs often send the zero that ends their string.
-    return isJson ? parseJson(utf8.decode(bytes).replace(/\0$/, '')) : unpackOne(bytes)
+    return (isJson ? readJson : readMsgpack)(bytes, meter, skipped)
   } catch (error) {
+    if (isTooLarge(error)) throw error
     throw new InvalidArgument(`the request is not valid ${isJson ? 'JSON' : 'msgpack'}: ${(error as Error).message}`)
   }
 }
 
-/** @throws InvalidArgument when the value is circular or too deep */
+/** @throws InvalidArgument when the value is circular or too deep, LimitExceeded when it is too large for the heap */
 export function encodeAs(format: Format, value: unknown): Buffer {
+  // Neither format has references, so each use of a shared part is a copy.
+  const meter = new HeapMeter()
+  const convert = (part: unknown): unknown => {
+    meter.spend(costOf(part, format))
+    return format === 'json' ? asJson(part) : asMsgpack(part)
+  }
   try {
-    if (format === 'json') return Buffer.from(JSON.stringify(toJson(value)))
-    // A copy, so that a kept reply does not hold on to the encoder's buffer.
-    return Buffer.from(packr.pack(toPlain(value, asMsgpack)))
+    const plain = toPlain(value, convert)
+    return format === 'json' ? Buffer.from(JSON.stringify(plain)) : writeMsgpack(plain)
   } catch (error) {
     if (!(error instanceof CommandError)) throw error
     throw new InvalidArgument(
@@ -46,23 +49,33 @@ export function encodeAs(format: Format, value: unknown): Buffer {
   }
 }
 
-function unpackOne(bytes: Buffer): unknown {
-  let first: { readonly value: unknown; readonly end: number | undefined } | undefined
-  // `unpack` would print the whole value into its error about trailing bytes.
-  unpackr.unpackMultiple(bytes, (value: unknown, _start, end) => {
-    first = { value, end }
-    return false
-  })
-  if (first?.end !== bytes.length) throw new Error('more bytes follow the value')
-  return first.value
+/** Estimates what one part adds to the copy of a value and to its encoding. */
+function costOf(part: unknown, format: Format): number {
+  if (typeof part === 'string') return COST.slot + (format === 'json' ? jsonCost(part) : part.length)
+  if (typeof part === 'bigint') return COST.slot + part.toString(16).length
+  if (typeof part !== 'object' || part === null) return 2 * COST.slot
+  if (ArrayBuffer.isView(part) || part instanceof ArrayBuffer)
+    return COST.buffer + (format === 'json' ? 3 * part.byteLength : part.byteLength)
+  if (Array.isArray(part)) return COST.array + COST.slot * part.length
+  if (part instanceof RegExp || part instanceof URL) return COST.text + String(part).length
+  // A boxed string becomes an object with a key for each character.
+  if (part instanceof String) return COST.collection * part.length
+  return Object.keys(part).reduce<number>((sum, key) => sum + COST.slot + key.length, COST.object)
+}
+
+/** The text is copied once more when it is complete, and a control character becomes six. */
+function jsonCost(text: string): number {
+  return text.length * (/[^\t\n\r -\uffff]/.test(text) ? 12 : 2)
+}
+
+function asJson(value: unknown): unknown {
+  return Object.is(value, -0) ? NEGATIVE_ZERO : undefined
 }
 
 /** The values that msgpack has and JSON lacks. */
 function asMsgpack(value: unknown): unknown {
-  // msgpackr would write an integer beyond 32 bits as a float.
-  if (typeof value === 'number')
-    return Number.isSafeInteger(value) && Math.abs(value) >= 2 ** 31 ? BigInt(value) : value
+  if (typeof value === 'number' || typeof value === 'bigint') return value
   if (ArrayBuffer.isView(value)) return Buffer.from(value.buffer, value.byteOffset, value.byteLength)
   if (value instanceof ArrayBuffer) return Buffer.from(value)
-  return typeof value === 'bigint' || (value instanceof Date && !Number.isNaN(value.getTime())) ? value : undefined
+  return value instanceof Date && !Number.isNaN(value.getTime()) ? value : undefined
 }

@@ -40,6 +40,8 @@ test.each([
   [['--rep', TCP], '--can is required'],
   [['--pub', TCP, '--can', 'subscribe a.*'], 'name each topic'],
   [['--pub', TCP, '--can', 'subscribe a', '--topic', 'b'], "'subscribe b' is missing"],
+  [['--pub', TCP, '--can', 'subscribe a b', '--can', 'subscribe a'], "'a' would also get 'a b'"],
+  [['--pub', TCP, '--can', 'subscribe a b', '--can', 'subscribe ab'], "not in mesh 'market'"],
   [['--rep', TCP, '--can', 'call *'], "not in mesh 'market'"],
 ])('nng %j does not start', async (flags, message) => {
   const { code, stderr } = await greenroomInProcess('nng', '-m', 'market', ...flags)
