@@ -239,10 +239,12 @@ function wrap(
         { maxInboundStreams: MAX_STREAMS_PER_PEER + OTHER_STREAMS, maxOutboundStreams: MAX_STREAMS_PER_PEER },
       ),
   )
-  const { parts } = node.services as unknown as Pick<Services, 'parts'>
+  const { parts, monitor, renewal } = node.services as unknown as Services
   const former = new ExpiredSecretConnections(node, secrets)
   skipProtocolWrites(node.peerStore)
   const duplicates = new DuplicateConnections(node)
+  monitor.dialAgain = async (...again) => await dialling.dialAgain(...again)
+  renewal.onUnsupported = async (worn) => await duplicates.replace(worn, async () => await dialling.dialAgain(worn))
   forgetGonePeers(node)
   return {
     peerId: node.peerId.toString(),

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { type Host, startHost } from '../../node/network/host.ts'
+import type { HostOptions } from '../../node/network/host-options.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
@@ -49,11 +50,13 @@ export interface InProcessMesh extends AsyncDisposable {
  * @param modules served by every actor
  * @param count 1 to 26; default 2
  * @param trees assigned to the actors round-robin; default one tree
+ * @param hosts the options of each actor's host, assigned likewise
  */
 export async function meshInProcess(
   modules: readonly ExposedModule[],
   count = 2,
   trees: readonly Tree[] = [newTree()],
+  hosts: readonly Partial<HostOptions>[] = [{}],
 ): Promise<InProcessMesh> {
   const secret = new Uint8Array(randomBytes(32))
   const stops: (() => Promise<void>)[] = []
@@ -63,7 +66,13 @@ export async function meshInProcess(
   const actors: InProcessActor[] = []
   try {
     for (let i = 0; i < count; i++) {
-      const actor = await startActor(String.fromCodePoint(97 + i), secret, modules, trees[i % trees.length]!)
+      const actor = await startActor(
+        String.fromCodePoint(97 + i),
+        secret,
+        modules,
+        trees[i % trees.length]!,
+        hosts[i % hosts.length]!,
+      )
       actors.push(actor)
       stops.push(async () => await stopActor(actor))
     }
@@ -88,9 +97,10 @@ async function startActor(
   secret: Uint8Array,
   modules: readonly ExposedModule[],
   tree: Tree,
+  options: Partial<HostOptions>,
 ): Promise<InProcessActor> {
   const identity = await openIdentity()
-  const host = await startHost({ identity, secret })
+  const host = await startHost({ ...options, identity, secret })
   const scope = new CancelScope()
   const self: Target = { name, id: identity.peerId, addresses: host.addresses() }
   const cancels: Cancelled[] = []

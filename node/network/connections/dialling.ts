@@ -24,13 +24,20 @@ const ACCEPTED = new Set([SOCKET_CONNECTED, 'upgrader:encrypt-outbound-connectio
 type OnProgress = (event: { readonly type: string }) => void
 
 /** Options passed on to the transport and the upgrader. */
-interface TransportDialOptions {
+export interface TransportDialOptions {
   readonly signal: AbortSignal
   readonly onProgress?: OnProgress
   readonly localAddress?: string
   readonly localPort?: number
   /** Whether this side starts the handshakes; default true. */
   readonly initiator?: boolean
+  /** At a relayed address, asks for the socket to be passed on, and fails instead of using the relay. */
+  readonly directOnly?: boolean
+}
+
+interface RaceOptions extends Partial<Pick<TransportDialOptions, 'signal' | 'directOnly'>> {
+  /** Collects the addresses that accepted a connection and then were silent. */
+  readonly stalled?: Set<Multiaddr>
 }
 
 /** The libp2p components that we use directly. libp2p exposes them only to services. */
@@ -74,6 +81,8 @@ export class Dialling {
   readonly #redials = new Map<string, Promise<Connection>>()
   /** The attempts that were accepted and wait for the peer's handshake. */
   readonly #accepted = new Set<{ readonly peer: string }>()
+  /** The addresses that a connection was dialled with. An observer or a guest has no address book. */
+  readonly #dialledWith = new WeakMap<Connection, readonly string[]>()
   readonly #closing = new AbortController()
   #book: AddressBook = () => undefined
   #giveUpPolicy = neverGiveUp
@@ -107,7 +116,9 @@ export class Dialling {
       given.abort(new Error('the peer was declared dead and does not answer')),
     )
     try {
-      return await abandonable(this.#connectOrRedial(peer, addresses, signal), given.signal)
+      const connection = await abandonable(this.#connectOrRedial(peer, addresses, signal), given.signal)
+      if (addresses.length > 0) this.#dialledWith.set(connection, addresses)
+      return connection
     } finally {
       unlink()
     }
@@ -144,7 +155,8 @@ export class Dialling {
       const all = this.#filter(peer, latest())
       const addresses = new Set([...all.filter((address) => address.startsWith(UNIX)), ...dialableFromHere(all)])
       const stalled = new Set<Multiaddr>()
-      const dialled = this.#open(peer) ?? (await this.#race(peer, [...addresses], ms, stalled).catch(() => undefined))
+      const dialled =
+        this.#open(peer) ?? (await this.#race(peer, [...addresses], ms, { stalled }).catch(() => undefined))
       const connection = this.#open(peer) ?? dialled
       if (connection !== undefined) return connection
       if (stalled.size === 0 || !this.liveness.isAlive(peer)) throw firstError
@@ -195,6 +207,22 @@ export class Dialling {
     await this.#race(peer, direct)
   }
 
+  /**
+   * Opens another direct connection to the peer of an open one. It avoids relays, because their streams would pile up at
+   * a busy peer, which would take them for a flood.
+   */
+  async dialAgain(connection: Connection, ms = DIAL_TIMEOUT_MS, signal?: AbortSignal): Promise<void> {
+    const peer = connection.remotePeer.toString()
+    const known = [...(this.#book(peer) ?? []), ...(this.#dialledWith.get(connection) ?? [])]
+    if (known.length === 0 && connection.direction === 'outbound') known.push(connection.remoteAddr.toString())
+    const addresses = dialableFromHere(this.#filter(peer, [...new Set(known)]))
+    const dialled = await this.#race(peer, addresses, Math.min(ms, MAX_HANDSHAKE_MS), {
+      directOnly: true,
+      ...(signal && { signal }),
+    })
+    this.#dialledWith.set(dialled, this.#dialledWith.get(connection) ?? [])
+  }
+
   /** Tries unix sockets first. Another machine's socket does not exist here, so it fails at once. */
   async #dialLocalFirst(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     const local = addresses.filter((address) => address.startsWith(UNIX))
@@ -230,17 +258,16 @@ export class Dialling {
     }
   }
 
-  /** @param stalled collects the addresses that accepted a connection and then were silent */
   async #race(
     peer: string,
     addresses: readonly string[],
     ms = DIAL_TIMEOUT_MS,
-    stalled?: Set<Multiaddr>,
+    { stalled, directOnly = false, signal: cancel }: RaceOptions = {},
   ): Promise<Connection> {
     if (this.#blocked.has(peer)) throw new Error('the peer was dropped')
     const attempt = async (address: Multiaddr, signal: AbortSignal): Promise<Connection> => {
       const dial = async (onProgress: OnProgress): Promise<Connection> =>
-        await this.#parts.transportManager.dial(address, { signal, onProgress })
+        await this.#parts.transportManager.dial(address, { signal, onProgress, directOnly })
       const start = performance.now()
       try {
         return await this.#track(peer, dial, () => stalled?.add(address))
@@ -253,7 +280,7 @@ export class Dialling {
     const discard = (late: Connection): void => late.abort(new Error('another address of the peer answered first'))
     const targets = addresses.map((address) => withPeer(address, peer))
     const race = async (signal: AbortSignal): Promise<Connection> =>
-      await firstToAnswer(targets, attempt, discard, signal)
+      await firstToAnswer(targets, attempt, discard, cancel === undefined ? signal : AbortSignal.any([signal, cancel]))
     return await withLoopTimeout(ms, race, { signal: this.#closing.signal })
   }
 }

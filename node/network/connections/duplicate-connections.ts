@@ -64,6 +64,13 @@ export class DuplicateConnections {
     for (const protocol of protocols) this.#moves.set(protocol, move)
   }
 
+  /** Retires a connection in favour of a new one, which `dial` opens. Streams that cannot move keep it open. */
+  async replace(connection: Connection, dial: () => Promise<unknown>): Promise<void> {
+    if (!isForCalls(connection) || hasReservation(this.#node, connection.remotePeer)) return
+    await markRetired(connection)
+    if (isRetired(connection) && this.#bestFor(connection) === connection) await dial()
+  }
+
   close(): void {
     this.#node.removeEventListener('connection:open', this.#onChange)
     this.#node.removeEventListener('connection:close', this.#onChange)

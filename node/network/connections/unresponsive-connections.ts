@@ -23,19 +23,25 @@ export async function answers(connection: Connection, withinMs: number): Promise
   return await withLoopTimeout(withinMs, async (signal) => await probe(connection, signal))
 }
 
-/**
- * Aborts a connection that stays silent for `withinMs` while its peer keeps answering over a newer one. A busy peer is
- * silent on both, and keeps both.
- */
+/** Aborts a connection if {@link isReplaced} holds. */
 export async function abortIfReplaced(older: Connection, newer: Connection, withinMs: number): Promise<void> {
+  if (await isReplaced(older, newer, withinMs)) older.abort(new Error(`nothing came back within ${withinMs} ms`))
+}
+
+/**
+ * Whether a connection leaves a probe unanswered for `withinMs` while its peer keeps answering over a newer one. A busy
+ * peer is silent on both.
+ */
+export async function isReplaced(older: Connection, newer: Connection, withinMs: number): Promise<boolean> {
   const done = new AbortController()
   void probe(older, done.signal).then(() => done.abort())
   for (let round = 0; round < ROUNDS && !done.signal.aborted; round++) {
     await probe(newer, done.signal)
     await delay(withinMs / ROUNDS, undefined, { ref: false })
   }
-  if (!done.signal.aborted && newer.status === 'open') older.abort(new Error(`nothing came back within ${withinMs} ms`))
+  const isSilent = !done.signal.aborted
   done.abort()
+  return isSilent && newer.status === 'open'
 }
 
 async function probe(connection: Connection, signal: AbortSignal): Promise<boolean> {

@@ -4,6 +4,7 @@ import { byteStream } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
 import { ATTEMPT_DELAY_MS } from '../connections/dial-race.ts'
+import type { TransportDialOptions } from '../connections/dialling.ts'
 import type { MeshSecrets } from '../security/mesh-secrets.ts'
 import { encodeHandoffRequest, HANDOFF_ACCEPTED } from './handoff-request.ts'
 
@@ -17,9 +18,14 @@ const RELAYED_TCP = /^(.+\/tcp\/\d+)\/p2p\/[^/]+\/p2p-circuit\/p2p\/([^/]+)$/
 export function withHandoff(dialRelay: Dial, transports: Transports, secrets: MeshSecrets): Dial {
   return async (address, options) => {
     const [, port, peer] = RELAYED_TCP.exec(address.toString()) ?? []
-    if (port === undefined || peer === undefined) return await dialRelay(address, options)
+    const { directOnly = false } = options as Pick<TransportDialOptions, 'directOnly'>
+    if (port === undefined || peer === undefined) {
+      if (directOnly) throw new Error('only a relay on a plain TCP port passes sockets on')
+      return await dialRelay(address, options)
+    }
     const direct = multiaddr(`${port}/p2p/${peer}`)
     const request = encodeHandoffRequest(peer, secrets)
+    if (directOnly) return await dialHandoff(transports, direct, request, options, ignore)
     return await preferHandoff(
       async (signal, onAccepted) => await dialHandoff(transports, direct, request, { ...options, signal }, onAccepted),
       async (signal) => await dialRelay(address, { ...options, signal }),

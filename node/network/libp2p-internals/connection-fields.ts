@@ -1,10 +1,11 @@
+import { Socket } from 'node:net'
 import type { Connection } from '@libp2p/interface'
 import { warnMissing } from './warn-missing.ts'
 
 /** Private fields of `libp2p`'s connection and of the `@libp2p/tcp` connection below it. */
 interface ConnectionFields {
-  readonly muxer?: object
-  readonly maConn?: { readonly socket?: { readonly localAddress?: string } }
+  readonly muxer?: { readonly ping?: () => Promise<unknown> }
+  readonly maConn?: { readonly socket?: { readonly localAddress?: string; readonly raw?: Socket } }
 }
 
 /** Whether a connection has a socket of its own. Relayed and in-memory connections have none. */
@@ -18,6 +19,25 @@ export function ownIpOf(connection: Connection): string | undefined {
   if (socket === undefined && usesSocket(connection))
     warnMissing('connection.maConn.socket', 'connections from a lost IP address are not closed')
   return plainIp(socket?.localAddress)
+}
+
+/** The TCP socket below a direct connection, also of WebSocket and nanomsg. */
+export function tcpSocketOf(connection: Connection): Socket | undefined {
+  const given = (connection as ConnectionFields).maConn?.socket
+  const socket = given?.raw ?? given
+  if (socket instanceof Socket) return socket.remotePort === undefined ? undefined : socket
+  if (usesSocket(connection)) warnMissing('connection.maConn.socket', 'dead connections are not noticed')
+  return undefined
+}
+
+/**
+ * Sends a yamux ping, unless one is unanswered, and resolves at the answer. It has no timeout, because yamux ends a
+ * connection when an abandoned ping is answered.
+ */
+export async function ping(connection: Connection): Promise<void> {
+  const { muxer } = connection as ConnectionFields
+  if (typeof muxer?.ping !== 'function') warnMissing('muxer.ping', 'idle connections are not pinged')
+  await muxer?.ping?.()
 }
 
 /** The stream multiplexer of a connection. */

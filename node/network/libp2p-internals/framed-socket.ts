@@ -16,6 +16,11 @@ export class FramedSocket {
     this.#send = send
   }
 
+  /** The socket that carries the messages. */
+  get raw(): Socket {
+    return this.#socket
+  }
+
   get localAddress(): string | undefined {
     return this.#socket.localAddress
   }

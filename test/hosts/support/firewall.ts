@@ -27,6 +27,42 @@ export function openOnly(host: Host, port: number): void {
   if (status !== 0) throw new Error(`nft on host ${host.number}: ${stderr.trim()}`)
 }
 
+/** The local and remote port of each TCP connection to another host. */
+export function openPorts(host: Host, exceptPid?: number): [near: string, far: string][] {
+  const [ip = '', ...inHost] = host.command
+  const list = ['ss', '-Htnp', 'state', 'established', 'not', 'dst', '127.0.0.1']
+  const { stdout } = spawnSync(ip, [...inHost, ...list], { encoding: 'utf8', timeout: COMMAND_MS })
+  return [...stdout.matchAll(/:(\d+) +\S+:(\d+) .*pid=(\d+)/g)]
+    .filter(([, , , pid]) => Number(pid) !== exceptPid)
+    .map(([, near, far]) => [near!, far!])
+}
+
+/**
+ * Makes a router drop the packets of a host's open TCP connections, as a firewall does that has forgotten them.
+ *
+ * @param router the command prefix of the router
+ * @param options `exceptPid` spares the connections of one process; `blocksNew` drops new connections too
+ */
+export function forgetConnections(
+  router: readonly string[],
+  host: Host,
+  { exceptPid, blocksNew = false }: { readonly exceptPid?: number; readonly blocksNew?: boolean } = {},
+): Disposable {
+  const pairs = openPorts(host, exceptPid).flatMap(([near, far]) => [`${near} . ${far}`, `${far} . ${near}`])
+  const apply = (rules: string): void => {
+    const { status, stderr } = nft({ command: router }, rules)
+    if (status !== 0) throw new Error(`nft on the router: ${stderr.trim()}`)
+  }
+  apply(`table inet forgotten {
+    chain forward {
+      type filter hook forward priority 0
+      tcp sport . tcp dport { ${pairs.join(', ')} } drop
+      ${blocksNew ? 'tcp flags syn drop' : ''}
+    }
+  }\n`)
+  return { [Symbol.dispose]: () => apply('delete table inet forgotten\n') }
+}
+
 export interface Translation {
   /** The action for unsolicited inbound connections. Default `drop`. */
   readonly strangers?: 'drop' | 'reject with tcp reset'
@@ -64,7 +100,7 @@ export function translate(router: Host, { strangers = 'drop', ports = 'kept', op
   if (status !== 0) throw new Error(`nft on host ${router.number}: ${stderr.trim()}`)
 }
 
-function nft(host: Host, rules: string): { error?: Error; status: number | null; stderr: string } {
+function nft(host: Pick<Host, 'command'>, rules: string): { error?: Error; status: number | null; stderr: string } {
   const [ip = '', ...inHost] = host.command
   const path = `${process.env['PATH']}:/usr/sbin:/sbin`
   return spawnSync(ip, [...inHost, 'nft', '-f', '-'], {

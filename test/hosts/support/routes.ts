@@ -56,7 +56,7 @@ export async function startRoot(machines: Machines, host: Host, options: MeshOpt
     return sent
   }
   const call: Root['call'] = async (...request): Promise<never> => {
-    const line = await program.waitForLine(`{"id":${send(...request)},`, 20_000)
+    const line = await program.waitForLine(`{"id":${send(...request)},`, 60_000)
     const { value, error } = JSON.parse(line) as { value: never; error?: string }
     if (error !== undefined) throw new Error(error)
     return value

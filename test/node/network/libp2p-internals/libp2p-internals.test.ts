@@ -4,9 +4,10 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { beforeEach, expect, test } from 'vitest'
 import { startHost } from '../../../../node/network/host.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
-import { muxerOf, ownIpOf } from '../../../../node/network/libp2p-internals/connection-fields.ts'
+import { muxerOf, ownIpOf, ping, tcpSocketOf } from '../../../../node/network/libp2p-internals/connection-fields.ts'
 import { outboundStreamsOf } from '../../../../node/network/libp2p-internals/gossip-streams.ts'
 import { clearLeftoverTimers } from '../../../../node/network/libp2p-internals/leftover-timers.ts'
+import { NoiseSession } from '../../../../node/network/libp2p-internals/noise-session.ts'
 import { guardOpens } from '../../../../node/network/libp2p-internals/open-guard.ts'
 import { reservationStoreOf } from '../../../../node/network/libp2p-internals/reservation-store.ts'
 import { redirectLogs } from '../../../../node/actor/log.ts'
@@ -33,6 +34,8 @@ test.each(['', '/ws', '/sni/nanomsg'])('libp2p has every private field that we u
     expect(ownIpOf(await caller.connect(child.peerId, [relayedBy(relay)]))).toBeUndefined()
     const direct = await caller.connect(root.peerId, [])
     expect(ownIpOf(direct)).toBe('127.0.0.1')
+    expect(tcpSocketOf(direct)?.remoteAddress).toBe('127.0.0.1')
+    await ping(direct)
     expect(Object.keys(muxerOf(direct) ?? {})).toContain('incomingStream')
   } finally {
     for (const host of [caller, child, root]) await host.stop()
@@ -50,6 +53,8 @@ test.each<[string, () => unknown]>([
   ['muxer.incomingStream', () => unguardable().createStreamMuxer(bare)],
   ['connection.muxer', () => muxerOf(bare)],
   ['connection.maConn.socket', () => ownIpOf(bare)],
+  ['muxer.ping', () => ping(bare)],
+  ['muxer.maConn.handshake', () => NoiseSession.of(bare, 1, () => {})],
   ['gossip.streamsOutbound', () => outboundStreamsOf(bare)],
   ['addressManager._updatePeerStoreAddresses', () => clearLeftoverTimers(bare)],
   ['transport.reservationStore', () => reservationStoreOf(bare)],

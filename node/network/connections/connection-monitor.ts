@@ -1,0 +1,172 @@
+import type { Socket } from 'node:net'
+import type { Connection, Libp2pEvents, Startable, TypedEventTarget } from '@libp2p/interface'
+import { areaLog } from '../../actor/log.ts'
+import { outsideScopes } from '../../scopes/cancel-scope.ts'
+import { ping, tcpSocketOf } from '../libp2p-internals/connection-fields.ts'
+import { readTcpTable, type TcpBacklog } from './tcp-table.ts'
+import { answers, isReplaced } from './unresponsive-connections.ts'
+
+/** Milliseconds between checks. A connection that received nothing between two checks is pinged. */
+export const CONNECTION_CHECK_MS = 5_000
+/** Milliseconds of silence before the kernel sends keep-alives. They go on while both event loops are blocked. */
+export const TCP_KEEPALIVE_MS = 20_000
+/** Silent checks in a row after which the ping is overdue. */
+const OVERDUE_CHECKS = 2
+/** Checks in a row that must find the kernel retransmitting in vain. Shorter outages end no connection. */
+const UNACKNOWLEDGED_CHECKS = 4
+/** A single timeout is ordinary packet loss. */
+const MIN_TCP_TIMEOUTS = 2
+
+/** Opens another direct connection to a connection's peer, within some milliseconds. */
+type DialAgain = (connection: Connection, ms: number, signal: AbortSignal) => Promise<unknown>
+
+interface Watched {
+  readonly connection: Connection
+  readonly peer: string
+  readonly socket: Socket
+  /** The socket's byte counts at the last check. */
+  read: number
+  written: number
+  silence: Silence | undefined
+}
+
+/** What is known of a connection since it last received anything. */
+class Silence {
+  checks = 0
+  nextDialAt = OVERDUE_CHECKS
+  unacknowledgedChecks = 0
+  /** Whether the ping may only be queued behind data on a slow link. */
+  isSending = false
+  readonly comparedWith = new Set<Connection>()
+  readonly ended = new AbortController()
+  /** Bytes that the other end's kernel had acknowledged at the last check, if more were waiting. */
+  #acknowledged: number | undefined
+
+  /** @param written the bytes that the kernel has taken so far */
+  note(backlog: TcpBacklog | undefined, written: number): void {
+    const before = this.#acknowledged
+    this.#acknowledged = backlog && written - backlog.bytes
+    const timesOut = backlog !== undefined && backlog.timeouts >= MIN_TCP_TIMEOUTS
+    this.isSending = backlog !== undefined && (before === undefined ? !timesOut : this.#acknowledged !== before)
+    this.unacknowledgedChecks = timesOut && !this.isSending ? this.unacknowledgedChecks + 1 : 0
+  }
+}
+
+/**
+ * Keeps TCP connections alive through NATs and firewalls, and aborts dead ones. TCP itself would take 15 minutes.
+ *
+ * A busy peer is silent too, so silence only starts a search for proof. A connection is dead if its peer answers over
+ * another one, which is dialled for that purpose. It is also dead if the other end's kernel stops acknowledging, which
+ * only Linux reveals. A relayed connection ends with the connections that carry it.
+ */
+export class ConnectionMonitor implements Startable {
+  /** Unset on a node that never dials. */
+  dialAgain: DialAgain | undefined
+  readonly #checkMs: number
+  readonly #watched = new Map<Connection, Watched>()
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(events: TypedEventTarget<Libp2pEvents>, checkMs = CONNECTION_CHECK_MS) {
+    this.#checkMs = checkMs
+    events.addEventListener('connection:open', ({ detail }) => outsideScopes(() => this.#watch(detail)))
+    events.addEventListener('connection:close', ({ detail }) => this.#forget(detail))
+  }
+
+  start(): void {}
+
+  stop(): void {
+    for (const connection of this.#watched.keys()) this.#forget(connection)
+  }
+
+  #watch(connection: Connection): void {
+    const socket = tcpSocketOf(connection)
+    if (socket === undefined || connection.status !== 'open') return
+    socket.setKeepAlive(true, TCP_KEEPALIVE_MS)
+    const watched = {
+      connection,
+      peer: connection.remotePeer.toString(),
+      socket,
+      read: 0,
+      written: 0,
+      silence: undefined,
+    }
+    this.#watched.set(connection, watched)
+    this.#timer ??= setInterval(() => void this.#checkAll(), this.#checkMs).unref()
+    for (const older of this.#othersOfPeer(watched)) void this.#compare(older, connection)
+  }
+
+  #forget(connection: Connection): void {
+    this.#watched.get(connection)?.silence?.ended.abort()
+    this.#watched.delete(connection)
+    if (this.#watched.size > 0) return
+    clearInterval(this.#timer)
+    this.#timer = undefined
+  }
+
+  async #checkAll(): Promise<void> {
+    for (const watched of this.#watched.values()) this.#keepAlive(watched)
+    if (!this.#watched.values().some(isOverdue)) return
+    const backlogOf = await readTcpTable()
+    for (const watched of this.#watched.values())
+      if (isOverdue(watched)) this.#examine(watched, backlogOf(watched.socket))
+  }
+
+  #keepAlive(watched: Watched): void {
+    const { connection, socket, read, written } = watched
+    watched.read = socket.bytesRead
+    watched.written = socket.bytesWritten
+    if (watched.read === read) {
+      const { ended } = (watched.silence ??= new Silence())
+      // A peer that was only busy needs no second connection.
+      if (++watched.silence.checks === 1) void ping(connection).then(() => ended.abort(), ignore)
+      return
+    }
+    watched.silence?.ended.abort()
+    watched.silence = undefined
+    // On a slow link the peer's pings and answers are queued behind its data, so it must hear from us unasked.
+    if (watched.written === written) void answers(connection, this.#checkMs)
+  }
+
+  #examine(watched: Watched, backlog: TcpBacklog | undefined): void {
+    const { connection, socket } = watched
+    const silence = watched.silence!
+    silence.note(backlog, socket.bytesWritten - socket.writableLength)
+    if (silence.unacknowledgedChecks >= UNACKNOWLEDGED_CHECKS)
+      return abort(connection, 'the other host has stopped acknowledging packets')
+    if (silence.isSending) return
+    const working = this.#othersOfPeer(watched).filter((other) => !isOverdue(other))
+    for (const other of working) void this.#compare(watched, other.connection)
+    if (working.length > 0 || silence.checks < silence.nextDialAt) return
+    // Each dial waits twice as long, because abandoned sockets fill a busy peer's accept queue.
+    silence.nextDialAt = 2 * silence.checks
+    this.dialAgain?.(connection, silence.checks * this.#checkMs, silence.ended.signal).catch(ignore)
+  }
+
+  async #compare(watched: Watched, other: Connection): Promise<void> {
+    const { connection, silence } = watched
+    if (silence === undefined || !isOverdue(watched) || silence.comparedWith.has(other)) return
+    silence.comparedWith.add(other)
+    const replaced = await isReplaced(connection, other, this.#checkMs)
+    silence.comparedWith.delete(other)
+    if (replaced && watched.silence === silence && isOverdue(watched) && !silence.isSending)
+      abort(connection, 'the peer answers only over another connection, so a NAT or firewall may have dropped this one')
+  }
+
+  #othersOfPeer(watched: Watched): Watched[] {
+    return this.#watched
+      .values()
+      .filter((one) => one !== watched && one.peer === watched.peer)
+      .toArray()
+  }
+}
+
+function isOverdue({ silence, socket, read }: Watched): boolean {
+  return silence !== undefined && silence.checks >= OVERDUE_CHECKS && socket.bytesRead === read
+}
+
+function abort(connection: Connection, why: string): void {
+  areaLog('node').info(`the connection to ${connection.remoteAddr.toString()} is dead: ${why}`)
+  connection.abort(new Error(why))
+}
+
+function ignore(): void {}
