@@ -4,6 +4,7 @@ import { FRAME_NEEDS, isInvoke, type Need, needsArguments, needsOfCall } from '.
 import { CALL_BY_ID, OPEN_CONTEXT, type Portal } from '../../rpc/caller/portal.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { MAX_UNCHECKED_BYTES, strangersBudget } from '../../rpc/codec/heap-budget.ts'
+import { splitList } from '../../rpc/codec/skip-value.ts'
 import { builtinId, isBuiltin } from '../../rpc/functions/builtins.ts'
 import { GATEWAY_FUNCTIONS, type Route } from '../../rpc/guest/guest-protocol.ts'
 import type { Context } from '../../rpc/streams/context.ts'
@@ -117,7 +118,7 @@ function localAnswer(session: GuestSession, { functionId, kind, to }: GuestReque
     case builtinId('publish'):
       return ofKind(kind, 'value', async ([publications, flush]) => {
         // Roots pass batches on unread, and a malformed or huge one would fail in the subscribers.
-        for (const [, batch] of publications as [string, Uint8Array][]) decode(batch, false, strangersBudget.meter())
+        for (const [, batch] of publications as [string, Uint8Array][]) checkBatch(batch)
         await topicBuiltins(runtime).publish(runtime.self.id, publications, flush)
       })
     case builtinId('look'):
@@ -129,6 +130,13 @@ function localAnswer(session: GuestSession, { functionId, kind, to }: GuestReque
     default:
       return undefined
   }
+}
+
+/** Decodes each message by itself, as the guests that subscribe will. @throws ProtocolError, LimitExceeded */
+function checkBatch(batch: Uint8Array): void {
+  const meter = strangersBudget.meter()
+  const starts = splitList(batch)
+  for (let i = 1; i < starts.length; i++) decode(batch.subarray(starts[i - 1], starts[i]), false, meter)
 }
 
 function forwarded(session: GuestSession, { functionId, kind }: GuestRequest, upstream: Upstream): Plan['run'] {

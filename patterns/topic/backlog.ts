@@ -1,5 +1,5 @@
 import { Fifo } from '../../rpc/queues/fifo.ts'
-import { type Batch, countOf, decodeBatch, weightOf } from './batch.ts'
+import { type Batch, countOf, type Messages, weightOf } from './batch.ts'
 
 /** Bytes of unread messages in one subscription. */
 export const MAX_TOPIC_BUFFER_BYTES = 64 * 1024 * 1024
@@ -14,17 +14,19 @@ interface Entry {
 export class Backlog {
   readonly #capacity: number
   readonly #onLoss: (count: number) => void
+  readonly #open: (batch: Batch) => Messages
   readonly #later = new Fifo<Entry>()
   /** The batch that is being read. */
   #batch: Batch | undefined
-  #decoded: unknown[] | undefined
+  #decoded: Messages | undefined
   #index = 0
   #size = 0
   #weight = 0
   #gapAtFront = 0
   #gapAtEnd = 0
 
-  constructor(capacity: number, onLoss: (count: number) => void) {
+  constructor(capacity: number, onLoss: (count: number) => void, open: (batch: Batch) => Messages) {
+    this.#open = open
     this.#capacity = capacity
     this.#onLoss = onLoss
   }
@@ -54,7 +56,7 @@ export class Backlog {
   takeGap(): number {
     while (this.#batch !== undefined && this.#decoded === undefined) {
       try {
-        this.#decoded = decodeBatch(this.#batch)
+        this.#decoded = this.#open(this.#batch)
       } catch {
         this.#drop(Infinity)
       }
@@ -65,7 +67,7 @@ export class Backlog {
   }
 
   shift(): unknown {
-    const message = this.#decoded![this.#index]
+    const message = this.#decoded!.at(this.#index)
     this.#advance(1)
     return message
   }

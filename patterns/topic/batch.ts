@@ -1,5 +1,7 @@
 import { noteBuffer } from '../../node/system/early-gc.ts'
 import { decode } from '../../rpc/codec/codec.ts'
+import { splitList } from '../../rpc/codec/skip-value.ts'
+import { Encoded } from '../../rpc/codec/value-writer.ts'
 
 /** Encoded bytes of one message. */
 export const MAX_TOPIC_MESSAGE_BYTES = 1024 * 1024
@@ -16,6 +18,7 @@ const BATCH_OVERHEAD = 256
 /** A msgpack array starts with this byte and a 16-bit length. */
 const ARRAY_16 = 0xdc
 const HEADER_BYTES = 3
+const ARRAY_OF_ONE = Uint8Array.of(0x91)
 
 /** Consecutive messages of one publisher and topic, as a msgpack array. Only subscribers decode it. */
 export type Batch = Uint8Array
@@ -43,6 +46,20 @@ export function decodeBatch(batch: Batch): unknown[] {
   noteBuffer(batch.length)
   // One copy for all Buffers is much cheaper than one for each. They then share memory, as those of Node's pool do.
   return (countOf(batch) > 1 ? decode(new Uint8Array(batch), true) : decode(batch)) as unknown[]
+}
+
+/** The messages of a batch, by index. */
+export type Messages = Pick<unknown[], 'at'>
+
+/**
+ * Gives each message as the encoding of `[message]`, to be sent on. Decoding would cost the heap of one copy for each
+ * subscriber.
+ *
+ * @throws ProtocolError if the batch is malformed
+ */
+export function splitBatch(batch: Batch): Messages {
+  const starts = splitList(batch)
+  return { at: (i) => new Encoded(Buffer.concat([ARRAY_OF_ONE, batch.subarray(starts[i], starts[i + 1])])) }
 }
 
 /** Collects encoded messages into a batch. */

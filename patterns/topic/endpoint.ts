@@ -3,7 +3,7 @@ import { Lagged, LimitExceeded } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Subscription } from '../../rpc/streams/fan-out.ts'
-import type { Batch } from './batch.ts'
+import { type Batch, type Messages, splitBatch } from './batch.ts'
 import { ChildRouter } from './child-router.ts'
 import { receiveDeliveries, TOPIC_PROTOCOL } from './delivery-stream.ts'
 import { LocalTopics } from './local-topics.ts'
@@ -69,7 +69,11 @@ export class Endpoint {
     if (this.router instanceof RootRouter) await this.router.flush()
   }
 
-  async subscribe(name: string, options: TopicSubscribeOptions): Promise<Subscription<unknown>> {
+  async subscribe(
+    name: string,
+    options: TopicSubscribeOptions,
+    open?: (batch: Batch) => Messages,
+  ): Promise<Subscription<unknown>> {
     const scope = currentScope()
     // This actor's earlier messages must not reach the new subscription.
     await untilCancelled(scope, this.#outbox.sent())
@@ -81,11 +85,17 @@ export class Endpoint {
         `cannot subscribe to '${name}': this actor already has ${MAX_TOPIC_SUBSCRIPTIONS} subscriptions; close some first`,
       )
     const topic = this.#topics.get(name)
-    const subscription: TopicSubscription = new TopicSubscription(topic, options, this.#readBudget, () => {
-      this.#subscriptions -= 1
-      this.#topics.remove(topic, subscription)
-      this.router.release(name)
-    })
+    const subscription: TopicSubscription = new TopicSubscription(
+      topic,
+      options,
+      this.#readBudget,
+      () => {
+        this.#subscriptions -= 1
+        this.#topics.remove(topic, subscription)
+        this.router.release(name)
+      },
+      open,
+    )
     subscription.reader.closeWith(scope)
     subscription.reader.closeWith(this.#scope)
     this.#subscriptions += 1
@@ -105,14 +115,14 @@ export class Endpoint {
     if (flush === true) await untilCancelled(currentScope(), this.router.flush())
   }
 
-  /** Serves the built-in `subscribe`. Yields 0 once subscribed, then each `[message]` or number of lost messages. */
-  async *subscribeForPeer(name: unknown): AsyncGenerator<readonly [unknown] | number> {
-    const subscription = await this.subscribe(readTopicName(name), { buffer: MAX_TOPIC_BUFFER })
+  /** Serves the built-in `subscribe`. Yields 0 once subscribed, then each encoded `[message]` or number of lost messages. */
+  async *subscribeForPeer(name: unknown): AsyncGenerator<unknown> {
+    const subscription = await this.subscribe(readTopicName(name), { buffer: MAX_TOPIC_BUFFER }, splitBatch)
     try {
       yield 0
       for (;;) {
         try {
-          yield [(await subscription.next()).value]
+          yield (await subscription.next()).value
         } catch (error) {
           if (!(error instanceof Lagged)) throw error
           yield error.missed

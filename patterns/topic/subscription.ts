@@ -4,7 +4,7 @@ import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { Subscriber } from '../../rpc/streams/subscriber.ts'
 import { Backlog, MAX_TOPIC_BUFFER_BYTES } from './backlog.ts'
-import type { Batch } from './batch.ts'
+import { type Batch, decodeBatch, type Messages } from './batch.ts'
 import type { TurnBudget } from './turn-budget.ts'
 
 /** Default number of unread messages in a subscription. */
@@ -47,13 +47,19 @@ export class TopicSubscription {
   readonly #scope = currentScope()
 
   /** @throws InvalidArgument naming the invalid option */
-  constructor(topic: Counters, options: TopicSubscribeOptions, budget: TurnBudget, onClose: () => void) {
+  constructor(
+    topic: Counters,
+    options: TopicSubscribeOptions,
+    budget: TurnBudget,
+    onClose: () => void,
+    open: (batch: Batch) => Messages = decodeBatch,
+  ) {
     const { buffer = TOPIC_BUFFER, onLag = 'raise' } = readOptions('topic.subscribe', options, TOPIC_SUBSCRIBE_OPTIONS)
     this.#topic = topic
     this.#budget = budget
     this.#buffer = buffer
     this.#onLag = onLag
-    this.#backlog = new Backlog(buffer, (count) => (topic.lost += count))
+    this.#backlog = new Backlog(buffer, (count) => (topic.lost += count), open)
     const leave = async (): Promise<void> => {
       this.#backlog.clear()
       onClose()

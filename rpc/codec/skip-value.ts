@@ -1,3 +1,4 @@
+import { ProtocolError } from '../../node/errors/errors.ts'
 import { EXTENSION, FIRST_RECORD } from './msgpack.ts'
 
 /** Extensions of one byte that are followed by their content. */
@@ -59,4 +60,23 @@ export function skipValue(bytes: Buffer, start: number, hasRecords = true): numb
   }
   if (at > bytes.length) throw new RangeError('the message ends inside a value')
   return at
+}
+
+/**
+ * Returns the offset of each item of a list with a 16-bit length, and then its end. The items must have been encoded one
+ * by one, as in a topic's batch.
+ *
+ * @throws ProtocolError if the bytes are not such a list
+ */
+export function splitList(list: Uint8Array): Uint32Array {
+  try {
+    const bytes = Buffer.from(list.buffer, list.byteOffset, list.byteLength)
+    const starts = new Uint32Array(bytes.readUInt16BE(1) + 1)
+    starts[0] = 3
+    for (let i = 1; i < starts.length; i++) starts[i] = skipValue(bytes, starts[i - 1]!)
+    if (bytes[0] !== 0xdc || starts.at(-1) !== bytes.length) throw new RangeError('the list has another length')
+    return starts
+  } catch (cause) {
+    throw new ProtocolError('a list of messages does not decode as msgpack', { cause })
+  }
 }

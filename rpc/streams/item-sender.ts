@@ -3,6 +3,7 @@ import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { InvalidArgument, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import { BYTES_HEAD, bytesHead, joinedFrame, MIN_PLAIN_BYTES, plainBytes } from '../wire/bytes-frame.ts'
 import { encode, releaseEncoded } from '../codec/codec.ts'
+import { Encoded } from '../codec/value-writer.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
 import { ITEM, ITEMS, MAX_PIECE_BYTES, MAX_VALUE_BYTES, PIECE, PIECE_BYTES } from '../wire/protocol.ts'
 import { isPlain, transferable } from '../codec/transferable.ts'
@@ -64,6 +65,7 @@ export class ItemSender {
   send(value: unknown): Promise<void> | undefined {
     this.#assertSendable()
     if (isSmall(value)) return this.#isFree() ? this.#collect(value) : this.#sendLater(() => this.#collect(value))
+    if (value instanceof Encoded) return this.#sendBody(encodeItem(value, 'an item'))
     const bytes = plainBytes(value)
     if (bytes === undefined) return this.#sendBody(encodeItem(transferable(value, 'item'), 'an item'))
     if (bytes.byteLength > MAX_PIECE_BYTES - BYTES_HEAD)

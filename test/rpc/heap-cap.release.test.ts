@@ -113,6 +113,19 @@ describe.each(['127.0.0.1:0', 'ws://127.0.0.1:0'])('a gateway at %s', (address) 
       expect(await shop.call('shop#size', honest)).toBe(honest.length)
   })
 
+  test('sends a large message to many subscriptions that are not read', SLOW, async () => {
+    await using root = await startCappedShop(address)
+    await using _guest = await joinMesh({ join: root.guest })
+    const shop = await waitForActor('shop')
+    const streams = Array.from({ length: 50 }, () => shop.stream('greenroom#subscribe', 'news'))
+    await Promise.all(streams.map((stream) => stream.next()))
+    await topic('news').publish(emptyMaps(200_000))
+    await topic('news').flush()
+    expect((await streams.at(-1)!.next()).value).toHaveProperty('0.length', 200_000)
+    expect(await shop.call('shop#price')).toBe(10)
+    await Promise.all(streams.map((stream) => stream.return()))
+  })
+
   test('survives frames that no client of ours would send', SLOW, async () => {
     await using root = await startCappedShop(address)
     const invitation = readGuestInvitation(root.guest)

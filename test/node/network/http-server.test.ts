@@ -9,7 +9,7 @@ const REQUEST_MS = 100
 const get = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`
 
 /** Connects to a new server, and returns both ends. */
-async function open(): Promise<{ client: Socket; served: Socket; paths: string[] }> {
+async function open(): Promise<{ server: HttpServer; client: Socket; served: Socket; paths: string[] }> {
   const paths: string[] = []
   const server = new HttpServer(1, REQUEST_MS).serve(({ url = '' }, response) => {
     paths.push(url)
@@ -23,7 +23,7 @@ async function open(): Promise<{ client: Socket; served: Socket; paths: string[]
     server.close().closeAllConnections()
   })
   const [served] = (await once(server, 'connection')) as [Socket]
-  return { client, served, paths }
+  return { server, client, served, paths }
 }
 
 test.each([
@@ -50,4 +50,12 @@ test('a client that sends requests without waiting for answers is disconnected',
   client.write(get('/body').repeat(1_000))
   await eventually('the server closes the connection', () => served.destroyed)
   expect(paths).toHaveLength(MAX_PIPELINED_REQUESTS)
+})
+
+test('an exempt socket has no timeout', async () => {
+  const kept = await open()
+  kept.server.exempt(kept.served)
+  const stalled = await open()
+  await eventually('the later connection times out', () => stalled.served.destroyed)
+  expect(kept.served.destroyed).toBe(false)
 })
