@@ -15,8 +15,8 @@ const LIBRARY = ['index', '{node,rpc,discovery,telemetry,nursery,patterns}/**/*'
 const COMMAND = 'cli/main'
 /** Packages that only the command uses. They stay out of the library's chunk, so the command starts without it. */
 const COMMAND_PACKAGES = /[\\/]node_modules[\\/]commander[\\/]/
-/** External, because a program and the library must share one copy of OpenTelemetry. */
-const OF_TELEMETRY = [/^@opentelemetry\//, '@libp2p/prometheus-metrics', 'prom-client']
+/** Packages for traces and metrics. prom-client has a global registry, which the program may use too. */
+const OF_TELEMETRY = ['opentelemetry-api-1.3', '@libp2p/prometheus-metrics', 'prom-client']
 
 /** Packages for port mapping and local discovery. */
 const OF_NETWORKS = ['@achingbrain/nat-port-mapper', 'multicast-dns']

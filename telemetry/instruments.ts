@@ -1,4 +1,4 @@
-import { type BatchObservableResult, type Meter, metrics, type Observable } from '@opentelemetry/api'
+import { type BatchObservableResult, type Meter, metrics, type Observable } from 'opentelemetry-api-1.3'
 import { describeError } from '../node/errors/errors.ts'
 import { areaLog } from '../node/actor/log.ts'
 import { bucketsOf, LATENCIES, LATENCY_BOUNDS, METRICS } from './metrics.ts'

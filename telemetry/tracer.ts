@@ -11,7 +11,7 @@ import {
   SpanStatusCode,
   trace,
   type Tracer,
-} from '@opentelemetry/api'
+} from 'opentelemetry-api-1.3'
 import { Cancelled, DeadlineExceeded, describeError, GreenroomError, RemoteActorError } from '../node/errors/errors.ts'
 import { areaLog } from '../node/actor/log.ts'
 import type { SpanAttributes, SpanOutcome, SpanStart, TraceSpan, Tracing } from '../node/scopes/tracing.ts'

@@ -1,27 +1,45 @@
 import type { Discovery } from '../../discovery/shell/discovery.ts'
+import { areaLog } from '../../node/actor/log.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { setTracing, type TraceSpan, tracing } from '../../node/scopes/tracing.ts'
 import { outcomeOf } from '../../rpc/tracing/call-span.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
 
-/** The global key under which all 1.x copies of the OpenTelemetry API store their providers. */
-const API = Symbol.for('opentelemetry.js.api.1')
+/** Copies of the OpenTelemetry API store their providers under a global symbol: this, followed by the major version. */
+const API = 'opentelemetry.js.api.'
 
-/** Returns the registered providers without loading the API. */
-function registered(): { readonly trace?: unknown; readonly metrics?: unknown } {
-  return (globalThis as { [API]?: { trace?: unknown; metrics?: unknown } })[API] ?? {}
+type Signal = 'trace' | 'metrics'
+type Registration = Readonly<Partial<Record<Signal | 'version', unknown>>>
+
+const warned = new Set<string>()
+
+/** Whether the program has registered a provider that we can use. Warns once of any other. Loads no API without one. */
+async function hasProvider(signal: Signal): Promise<boolean> {
+  const registered = Object.getOwnPropertySymbols(globalThis)
+    .filter(({ description }) => description?.startsWith(API) === true)
+    .map((key) => Reflect.get(globalThis, key) as Registration | undefined)
+    .filter((api) => api?.[signal] !== undefined)
+  if (registered.length === 0) return false
+  const { accepts } = await import('../../telemetry/api.ts')
+  if (registered.some((api) => accepts(api?.[signal]))) return true
+  const warning =
+    `greenroom reports no ${signal === 'trace' ? 'spans' : 'metrics'}, because the SDK was registered with ` +
+    `@opentelemetry/api ${String(registered[0]?.version)}: install a stable 1.x version of it, 1.3 or later`
+  if (!warned.has(warning)) areaLog('telemetry').warn(warning)
+  warned.add(warning)
+  return false
 }
 
 let traceElections: ((discovery: Discovery) => () => void) | undefined
 
 /** Whether the program has registered a metrics SDK. */
-export function hasMeters(): boolean {
-  return registered().metrics !== undefined
+export async function hasMeters(): Promise<boolean> {
+  return await hasProvider('metrics')
 }
 
 /** Turns tracing on if the program has registered a tracing SDK, and off otherwise. */
 export async function findTracing(): Promise<void> {
-  if (registered().trace === undefined) return setTracing(undefined)
+  if (!(await hasProvider('trace'))) return setTracing(undefined)
   const loaded = await Promise.all([import('../../telemetry/tracer.ts'), import('../../telemetry/elections.ts')])
   const [{ openTelemetryTracing }, elections] = loaded
   setTracing(openTelemetryTracing())

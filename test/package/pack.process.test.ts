@@ -4,8 +4,9 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
 import type { BundledPackage } from '../../nursery/process/bundle-versions.ts'
-import { checkout as root, execute, INSTALL_MS, newProject, packedTarball } from '../support/installed.ts'
+import { checkout as root, execute, INSTALL_MS, installTools, newProject, packedTarball } from '../support/installed.ts'
 import { COMMAND, describeOnNode, sceneLimit } from './support/on-node.ts'
+import { expectTelemetry, sdkPackages } from './support/opentelemetry.ts'
 import { README_OUTPUT, readmeProgram } from './support/readme-program.ts'
 
 const tools = join(root, 'node_modules', '.bin')
@@ -128,6 +129,14 @@ describe('the package', () => {
     expect(file).toBe(await realpath(join(project, 'node_modules', 'greenroom', 'dist', 'boot', 'boot.mjs')))
     expect(same).toBe('true')
   })
+
+  test(
+    'reports to OpenTelemetry SDK 2 although a newer API is installed too',
+    async () => {
+      await expectTelemetry(project, await installTools(...sdkPackages(2)))
+    },
+    INSTALL_MS,
+  )
 
   test('type-checks in a strict TypeScript project', async () => {
     await writeFile(join(project, 'typed.ts'), typedUse)
