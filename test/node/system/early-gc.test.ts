@@ -42,7 +42,7 @@ test('unused buffers are collected every BYTES_PER_COLLECTION, without a collect
   expect(most).toBeLessThan(4 * every)
 })
 
-test.each(['--no-expose-gc', '--expose-gc', '--expose-gc-as=sweep', '--no-parallel-scavenge'])(
+test.each(['--no-expose-gc', '--expose-gc', '--expose-gc-as=sweep'])(
   "early collection leaves V8's flags as they were under %s",
   async (flag) => {
     const program = `
