@@ -7,7 +7,7 @@ import { secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import { CancelScope, currentScope, currentSignal, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { type ActorRef, type GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { type ActorRef, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { type CallingHost, startCallingHost } from '../../node/network/host.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import * as option from '../../node/input/option-types.ts'
@@ -23,7 +23,7 @@ import { findSeeds, guestInvitationOf, JOIN_OPTIONS, readJoinTarget } from '../j
 import type { MeshObserver } from './mesh-observer.ts'
 import { ObserverConnection } from './observer-connection.ts'
 import { firstToAnswer } from './first-to-answer.ts'
-import { noRootAnswers } from './no-root-answers.ts'
+import { withRootsTried } from './roots-tried.ts'
 import { ConnectedObserver } from './connected-observer.ts'
 import type { GatewayLink } from '../guest/gateway-link.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
@@ -222,15 +222,12 @@ async function findGate(rpc: Rpc, roots: readonly Target[], mesh: string): Promi
   const { root, failures } = await firstToAnswer(roots, async (tried) => await rpc.reach(tried))
   if (root !== undefined) return root
   if (!failures.some(isSecretRefused)) throw unreachable(mesh, roots, failures[0])
-  throw noRootAnswers(
-    `mesh '${mesh}' cannot be reached from here: the mesh secret has changed and this machine has an old one: ${newInvitationAdvice(mesh)}`,
-    roots,
-    failures.find(isSecretRefused),
-    'SECRET_CHANGED',
-  )
+  const message = `mesh '${mesh}' cannot be reached from here: the mesh secret has changed and this machine has an old one: ${newInvitationAdvice(mesh)}`
+  throw withRootsTried(new GreenroomError('SECRET_CHANGED', message, { cause: failures.find(isSecretRefused) }), roots)
 }
 
 function unreachable(mesh: string, roots: readonly ActorRef[], cause?: unknown): GreenroomError {
   const what = roots.length === 0 ? 'this machine knows of no running member' : `none of ${roots.length} roots answers`
-  return noRootAnswers(`mesh '${mesh}' cannot be reached from here: ${what}`, roots, cause)
+  const message = `mesh '${mesh}' cannot be reached from here: ${what}`
+  return withRootsTried(new GreenroomError('MESH_UNREACHABLE', message, { cause }), roots)
 }

@@ -9,7 +9,7 @@ import { type Observed, type ObserveRequest, readObserved } from '../events/obse
 import { askWithin, isSilence } from './ask-all.ts'
 import type { GateView } from './event-cursor.ts'
 import { firstToAnswer } from './first-to-answer.ts'
-import { noRootAnswers } from './no-root-answers.ts'
+import { withRootsTried } from './roots-tried.ts'
 
 /** How long to wait for the gate before switching to another root. */
 export const GATE_TIMEOUT_MS = 5_000
@@ -141,8 +141,10 @@ export class ObserverConnection {
     )
     // Another request may have found a gate meanwhile.
     if (this.#gate.id !== gate.id) return
-    if (root === undefined)
-      throw noRootAnswers(`no root of mesh '${this.mesh}' answers any more`, [gate, ...this.#others.values()], cause)
+    if (root === undefined) {
+      const error = new GreenroomError('MESH_UNREACHABLE', `no root of mesh '${this.mesh}' answers any more`, { cause })
+      throw withRootsTried(error, [gate, ...this.#others.values()])
+    }
     this.#gate = root
     this.#remember([...this.#others.values(), gate])
   }

@@ -3,19 +3,13 @@ import { refOf } from '../events/observed.ts'
 
 const triedRoots = new WeakMap<GreenroomError, readonly ActorRef[]>()
 
-/** Makes the error of an observer that finds no gate. */
-export function noRootAnswers(
-  message: string,
-  tried: readonly ActorRef[],
-  cause: unknown,
-  code: 'MESH_UNREACHABLE' | 'SECRET_CHANGED' = 'MESH_UNREACHABLE',
-): GreenroomError {
-  const error = new GreenroomError(code, message, { cause })
+/** Records which roots did not answer, in the error of an observer that finds no gate. */
+export function withRootsTried(error: GreenroomError, tried: readonly ActorRef[]): GreenroomError {
   triedRoots.set(error, tried.map(refOf))
   return error
 }
 
-/** The roots that did not answer, if the error is one of {@link noRootAnswers}. */
+/** The roots that did not answer, if the error came from {@link withRootsTried}. */
 export function rootsTriedIn(error: unknown): readonly ActorRef[] | undefined {
   return error instanceof GreenroomError ? triedRoots.get(error) : undefined
 }
