@@ -92,7 +92,8 @@ export async function lockHolder(path: string): Promise<LockHolder | undefined> 
 
 async function release(path: string, text: string): Promise<void> {
   held.delete(path)
-  if ((await read(path)) === text) await unlink(path).catch(() => {})
+  // A file that is left behind is taken over as stale.
+  if ((await read(path).catch(() => undefined)) === text) await unlink(path).catch(() => {})
 }
 
 async function read(path: string): Promise<string | undefined> {

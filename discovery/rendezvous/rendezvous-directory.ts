@@ -174,8 +174,8 @@ export class RendezvousDirectory {
 
   /** Removes an entry unless it changed since it was read. */
   async #remove(peerId: string, text: string): Promise<void> {
-    // If it cannot be read now, a later scan removes it.
-    if ((await this.#read(peerId).catch(ignore)) !== text) return
+    // Without a descriptor to read it, this root's own entry counts as unchanged, and a later scan removes another's.
+    if ((await this.#read(peerId).catch(() => this.#own.get(peerId))) !== text) return
     // A directory of that name is left alone.
     await unlink(this.#file(peerId)).catch(ignore)
     this.#seen.delete(peerId)

@@ -66,6 +66,16 @@ export class LanWatch {
     const { default: multicastDns } = await import('multicast-dns')
     const socket = createSocket({ type: 'udp4', reuseAddr: true })
     const mdns = multicastDns({ socket, ...(options.port === undefined ? {} : { port: options.port }) })
+    // A timer of the library calls this to join new interfaces. Listing them throws while no file descriptor is free.
+    const memberships = mdns as MulticastDNS & { update: () => void }
+    const { update } = memberships
+    memberships.update = () => {
+      try {
+        update()
+      } catch (error) {
+        areaLog('discovery').debug(`multicast DNS cannot list the interfaces: ${describeError(error)}`)
+      }
+    }
     return new LanWatch(options, mdns, socket)
   }
 

@@ -53,7 +53,7 @@ export function startStopDeadline(
     expiresAt = performance.now() + next - now
     // A debugger may pause this thread for any length of time.
     const blockedMs = debugHooks?.isAttached === true ? MAX_TIMEOUT_MS : next - now + DEAF_ROOT_MS
-    watchdog.postMessage(Math.min(MAX_TIMEOUT_MS, blockedMs))
+    watchdog?.postMessage(Math.min(MAX_TIMEOUT_MS, blockedMs))
     setTimeout(check, Math.min(CHECK_MS, next - now))
   }
   check()
@@ -62,7 +62,7 @@ export function startStopDeadline(
 /** Drains a signalled root. A call that blocks the event loop beyond the drain and the grace period gets it killed. */
 export async function drainUnderWatchdog({ drain }: ActorRuntime): Promise<void> {
   const watchdog = (sharedWatchdog ??= startWatchdog())
-  if (debugHooks?.isAttached !== true) watchdog.postMessage(Math.min(MAX_TIMEOUT_MS, drain.limitMs + SIGNAL_GRACE_MS))
+  if (debugHooks?.isAttached !== true) watchdog?.postMessage(Math.min(MAX_TIMEOUT_MS, drain.limitMs + SIGNAL_GRACE_MS))
   await drain.run()
 }
 
@@ -80,12 +80,16 @@ function trackGracePeriods(runtime: ActorRuntime, start: number): () => number {
 }
 
 /** A thread that kills the process after the last delay that it was sent. A blocked main thread runs no timers. */
-function startWatchdog(): Worker {
-  const worker = new Worker(WATCHDOG, { eval: true, execArgv: [], env: {}, stdout: true, stderr: true })
-  // Node cannot start a thread in a removed working directory. The timer of the main thread still applies.
-  worker.on('error', (error) => areaLog('nursery').debug('the stop watchdog did not start', error))
-  worker.unref()
-  return worker
+function startWatchdog(): Worker | undefined {
+  // The working directory may be removed, or the system out of threads. The timer of the main thread still applies.
+  const onError = (error: unknown): undefined => void areaLog('nursery').debug('the stop watchdog did not start', error)
+  try {
+    const worker = new Worker(WATCHDOG, { eval: true, execArgv: [], env: {}, stdout: true, stderr: true })
+    worker.on('error', onError).unref()
+    return worker
+  } catch (error) {
+    return onError(error)
+  }
 }
 
 // The write is asynchronous, so that a full stderr pipe cannot hold up the kill.

@@ -3,6 +3,7 @@ import { dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { decodeLoosely } from '../../node/input/decode-text.ts'
+import { shortageOf } from '../../node/system/shortage.ts'
 
 /** A module's location, valid on any host that has its package. */
 export interface PackagePath {
@@ -34,7 +35,9 @@ export function packageAround(
 function readText(file: string): Uint8Array | undefined {
   try {
     return readFileSync(file)
-  } catch {
+  } catch (error) {
+    // That does not say that the file is missing.
+    if (shortageOf(error) !== undefined) throw error
     return undefined
   }
 }

@@ -1,3 +1,5 @@
+import { areaLog } from '../../actor/log.ts'
+import { describeError } from '../../errors/errors.ts'
 import type { Host } from '../host.ts'
 import type { RelayReservations } from './relay-reservations.ts'
 
@@ -19,7 +21,10 @@ export class CurrentRelay {
     const peer = /\/p2p\/([^/]+)$/.exec(address ?? '')?.[1]
     this.#reservations?.close()
     this.#reservations = undefined
-    if (address !== undefined && peer !== undefined) void this.#reserve(peer, address)
+    if (address === undefined || peer === undefined) return
+    this.#reserve(peer, address).catch((error: unknown) =>
+      areaLog('node').warn(`cannot listen at the relay ${address}: ${describeError(error)}`),
+    )
   }
 
   async #reserve(peerId: string, address: string): Promise<void> {

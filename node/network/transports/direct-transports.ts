@@ -1,4 +1,4 @@
-import { type Transport, transportSymbol } from '@libp2p/interface'
+import { type Listener, type Transport, transportSymbol } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Libp2pOptions } from 'libp2p'
@@ -40,7 +40,27 @@ const tcpTransport: MakeTransport = (components) => {
   // It would claim every address that starts with /unix.
   const stockFilter = transport.listenFilter.bind(transport)
   const filter = (addresses: Multiaddr[]): Multiaddr[] => stockFilter(addresses).filter((one) => !isSp(one.toString()))
-  return Object.assign(transport, { listenFilter: filter, dialFilter: filter })
+  const stockListener = transport.createListener.bind(transport)
+  const createListener: Transport['createListener'] = (options) => keepingAddresses(stockListener(options))
+  return Object.assign(transport, { listenFilter: filter, dialFilter: filter, createListener })
+}
+
+/**
+ * A listener on all interfaces lists them whenever it is asked for its addresses, also from timers. That throws while no
+ * file descriptor is free, so the last answer stands in.
+ */
+function keepingAddresses(listener: Listener): Listener {
+  const read = listener.getAddrs.bind(listener)
+  let latest: Multiaddr[] = []
+  const getAddrs = (): Multiaddr[] => {
+    try {
+      return (latest = read())
+    } catch (error) {
+      if (latest.length === 0) throw error
+      return latest
+    }
+  }
+  return Object.assign(listener, { getAddrs })
 }
 
 async function onDemand({ name, matches, load }: OptionalTransport, listen: readonly string[]): Promise<MakeTransport> {
@@ -61,7 +81,7 @@ async function onDemand({ name, matches, load }: OptionalTransport, listen: read
       },
       createListener: (options) => {
         if (transport === undefined) throw new Error(`a ${name} listen address must be given when the node starts`)
-        return transport.createListener(options)
+        return keepingAddresses(transport.createListener(options))
       },
     }
   }
