@@ -9,6 +9,7 @@ import { TREE_KEY_BYTES } from '../rpc/wire/tree-auth.ts'
 import { ActorProcess, type ProcessEvents } from './process/actor-process.ts'
 import type { ActorRuntime } from './runtime/actor-runtime.ts'
 import { MAX_DEPTH } from './process/orphan-guard.ts'
+import { checkSpareFiles } from './process/spare-files.ts'
 import { type BootRequest, makeBootMessage } from './runtime/make-boot-message.ts'
 import type { ActorSpec } from './process/actor-spec.ts'
 import type { PlacedCarrier } from './placement/placed-carrier.ts'
@@ -25,7 +26,9 @@ export async function loadPlacement({ gatewayLink }: ActorRuntime): Promise<void
       'ONLY_A_GUEST',
       "a guest cannot start actors on the mesh's hosts: leave out 'on', or ask for a member's invitation",
     )
-  placing ??= await import('./placement/placed-carrier.ts')
+  if (placing !== undefined) return
+  checkSpareFiles()
+  placing = await import('./placement/placed-carrier.ts')
 }
 
 /**

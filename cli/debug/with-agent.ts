@@ -60,11 +60,21 @@ async function requestAgent(meshView: MeshView, member: MemberSnapshot, purpose:
         .ping()
         .catch(() => undefined),
     )) !== undefined
+  const askActor = async (): Promise<Target> =>
+    (await meshView.portal(member).call(builtinId('debug'), request)) as Target
+  // An open host cannot check the grants that its actor requires. An actor that answers can.
+  const askIfRefused = async (remote: unknown): Promise<Target> => {
+    if ((unwrapped(remote) as { code?: unknown }).code !== 'DEBUG_REFUSED' || !(await answers(member))) throw remote
+    return await askActor()
+  }
   try {
     const isStuck = (purpose === 'stuck' && parent !== undefined) || !(await answers(member))
-    if (!isStuck) return (await meshView.portal(member).call(builtinId('debug'), request)) as Target
+    if (!isStuck) return await askActor()
     if (parent !== undefined && (await answers(parent)))
-      return (await meshView.portal(parent).call(builtinId('debugChild'), request, member.id)) as Target
+      return (await meshView
+        .portal(parent)
+        .call(builtinId('debugChild'), request, member.id)
+        .catch(askIfRefused)) as Target
   } catch (remote) {
     const error = unwrapped(remote)
     if ((error as { code?: unknown }).code !== 'NOT_EXPOSED') throw error

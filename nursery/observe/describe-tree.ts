@@ -21,6 +21,7 @@ import {
   type Wait,
 } from '../events/actor-tree.ts'
 import { type ChildRecorder, type EndedReport, whyCancelled } from '../events/report.ts'
+import { guardedOnOpenHost } from '../grants/hosted-owners.ts'
 import { wallClock } from './wall-clock.ts'
 
 /** Children get this share of their parent's timeout, so the parent has time to report those that do not answer. */
@@ -159,6 +160,8 @@ async function describeChild(recorder: ChildRecorder, bounds: TreeBounds): Promi
     ...(last === undefined ? {} : { lastRestart: { ...last, why: truncate(last.why) } }),
   }
   if (recorder.process === undefined || outcome !== 'running') return child
+  if (guardedOnOpenHost.has(recorder.process))
+    return { ...child, silent: "it requires the right 'see', which its open host cannot check: ask the actor itself" }
   try {
     return { ...child, actor: await recorder.process.describe(bounds) }
   } catch (error) {

@@ -8,7 +8,7 @@ import { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import type { Wire } from '../../rpc/wire/wire.ts'
 import { libp2pWire } from '../../rpc/wire/wire.ts'
 import { ORPHAN_GRACE_MS } from '../process/orphan-guard.ts'
-import { LATE_END_MS, type PlacementTimes, SILENCE_CAUSES } from './placement-times.ts'
+import { goneAfterMs, LATE_END_MS, SILENCE_CAUSES } from './placement-times.ts'
 import {
   ACCEPTED,
   type RelayedReply,
@@ -33,8 +33,10 @@ import { debugHooks } from '../../rpc/debug-hooks.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { type MeshTimer, meshTime, startMeshInterval, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
-/** A host counts as dead after this many consecutive refused dials. */
+/** After this many refused dials in a row, the error names them as the cause of the silence. They prove no death. */
 export const HOST_REFUSALS = 3
+/** Time from a host's exit until its actors have stopped as orphans. */
+const ORPHANS_GONE_MS = ORPHAN_GRACE_MS + LATE_END_MS
 /** First delay between redials. It doubles up to the heartbeat interval. */
 const FIRST_PAUSE_MS = 50
 
@@ -45,7 +47,7 @@ export interface LinkEvents {
   onEvent(event: PlacementEvent): void
   onPassed(message: RelayedReply): void
   onOutput(fd: 1 | 2, bytes: Uint8Array): void
-  /** The host is lost. @param goneInMs time until the actor is certain to have exited, unless the host is frozen */
+  /** The host is lost. @param goneInMs time until the actor is certain to have exited */
   onLost(how: string, goneInMs: number): void
 }
 
@@ -53,14 +55,13 @@ export interface LinkOptions {
   readonly host: Target
   readonly placement: string
   readonly order: SpawnOrder
-  readonly times: PlacementTimes
   readonly dialMs: number
-  /** Time that a host needs to stop the actor after losing its owner. */
-  readonly lostEndMs: number
   /** Opens a stream to the host. */
   openWire(signal: AbortSignal): Promise<Wire>
   /** Whether the host is alive, and connections reach it. */
   isBusy(): boolean
+  /** Whether this machine has seen the host's process exit. */
+  hasExited(): boolean
   abortUnresponsive(withinMs: number): Promise<void>
 }
 
@@ -84,7 +85,8 @@ export async function openSpawnWire(
  * gives up after a long silence.
  *
  * The host counts from when it sent the last answered heartbeat, and the owner from when it last received a frame.
- * Whichever direction is cut, both give up independently, and the host never later than the owner.
+ * Whichever direction is cut, both give up independently, and the owner waits until the host has certainly stopped the
+ * actor. A refused dial or a reset does not shorten that wait, because a firewall causes both.
  */
 export class HostLink {
   readonly #options: LinkOptions
@@ -100,6 +102,7 @@ export class HostLink {
   #watch: MeshTimer | undefined
   #wake: (() => void) | undefined
   #probing = false
+  #refusals = 0
 
   constructor(options: LinkOptions, events: LinkEvents) {
     this.#options = options
@@ -121,7 +124,7 @@ export class HostLink {
   }
 
   async #requestSpawn(): Promise<void> {
-    const { order, placement, times } = this.#options
+    const { order, placement } = this.#options
     try {
       const wire = await this.#open()
       if (this.#end !== undefined) {
@@ -131,7 +134,7 @@ export class HostLink {
       this.#attach(wire)
       this.#state = 'asked'
       this.#receivedAt = this.#checkedAt = meshTime()
-      this.#watch = startMeshInterval(times.beatMs, () => this.#checkSilence())
+      this.#watch = startMeshInterval(order.beatMs, () => this.#checkSilence())
       this.#send([SPAWN, placement, order])
     } catch (error) {
       this.#refuse('unreachable', whyUnreachable(error))
@@ -180,8 +183,7 @@ export class HostLink {
         return
       case REFUSED:
         if (this.#state === 'asked') this.#refuse(frame.code, frame.why)
-        else
-          this.#lose(`its host ${this.#options.host.name} no longer has a record of it`, ORPHAN_GRACE_MS + LATE_END_MS)
+        else this.#lose(`its host ${this.#options.host.name} no longer has a record of it`, ORPHANS_GONE_MS)
         return
       case BEAT:
         this.#send([BEAT_BACK, frame.beat])
@@ -202,27 +204,31 @@ export class HostLink {
 
   /** Probes or gives up on a host that has been silent for too long. */
   #checkSilence(): void {
-    const { times, host, lostEndMs } = this.#options
+    const { order, host } = this.#options
     const now = meshTime()
     // Heartbeats that came while this process was blocked have not been read yet.
-    const blockedMs = now - this.#checkedAt - times.beatMs
+    const blockedMs = now - this.#checkedAt - order.beatMs
     if (blockedMs >= BLOCKED_MS) this.#receivedAt = Math.min(now, this.#receivedAt + blockedMs)
     this.#checkedAt = now
     if (debugHooks?.isPaused(host.id) === true) this.#receivedAt = now
     const silentMs = now - this.#receivedAt
-    if (silentMs > times.lostAfterMs)
+    const causes =
+      this.#refusals >= HOST_REFUSALS
+        ? 'it refuses connections: it has ended, or a firewall rejects them'
+        : SILENCE_CAUSES
+    if (silentMs > order.lostAfterMs)
       this.#lose(
-        `nothing was received from its host ${host.name} for ${times.lostAfterMs} ms (${SILENCE_CAUSES})`,
-        lostEndMs,
+        `nothing was received from its host ${host.name} for ${order.lostAfterMs} ms (${causes})`,
+        Math.max(0, goneAfterMs(order, order.graceMs) - silentMs),
       )
-    else if (silentMs > times.lostAfterMs / 2 && !this.#probing) void outsideScopes(async () => await this.#probe())
+    else if (silentMs > order.lostAfterMs / 2 && !this.#probing) void outsideScopes(async () => await this.#probe())
   }
 
   /** Closes an unresponsive connection, on which TCP would keep retrying for about 15 minutes. */
   async #probe(): Promise<void> {
     this.#probing = true
     try {
-      await this.#options.abortUnresponsive(this.#options.times.beatMs)
+      await this.#options.abortUnresponsive(this.#options.order.beatMs)
     } finally {
       this.#probing = false
     }
@@ -231,21 +237,20 @@ export class HostLink {
   async #reconnect(): Promise<void> {
     if (this.#reconnecting) return
     this.#reconnecting = true
-    const { host, times, placement } = this.#options
-    let refusals = 0
-    for (let pause = FIRST_PAUSE_MS; this.#state !== 'over'; pause = Math.min(2 * pause, times.beatMs)) {
+    const { host, order, placement } = this.#options
+    for (let pause = FIRST_PAUSE_MS; this.#state !== 'over'; pause = Math.min(2 * pause, order.beatMs)) {
+      if (this.#options.hasExited()) return this.#lose(`its host ${host.name} has ended`, ORPHANS_GONE_MS)
       try {
         const wire = await this.#open()
         if (this.#isOver) return wire.abort(new Error('the placement was abandoned'))
         this.#reconnecting = false
+        this.#refusals = 0
         this.#attach(wire)
         this.#send([RESUME, placement, this.#lastEvent])
         if (this.#end !== undefined) this.#send(this.#end)
         return
       } catch (error) {
-        refusals = outcomeOf(error) === 'refused' ? refusals + 1 : 0
-        if (refusals === HOST_REFUSALS)
-          return this.#lose(`its host ${host.name} has ended`, ORPHAN_GRACE_MS + LATE_END_MS)
+        this.#refusals = outcomeOf(error) === 'refused' ? this.#refusals + 1 : 0
       }
       await this.#pause(pause)
     }
@@ -270,10 +275,9 @@ export class HostLink {
     this.#events.onRefused(code === 'unknown' ? 'unreachable' : code, why)
   }
 
+  /** A host that never answered the request may have started the actor all the same. */
   #lose(how: string, goneInMs: number): void {
     if (this.#isOver) return
-    const { host } = this.#options
-    if (this.#state === 'asked') return this.#refuse('unreachable', how.replace(`its host ${host.name}`, 'it'))
     this.#finish()
     this.#events.onLost(how, goneInMs)
   }

@@ -4,15 +4,15 @@ import { areaLog } from '../../node/actor/log.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { FrameStream } from '../../rpc/wire/frame-stream.ts'
-import { ActorProcess } from '../process/actor-process.ts'
+import { ActorProcess, whyNotStarted } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ChildMessage, ParentRequest } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents } from '../process/carrier.ts'
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
-import { hostedOwners } from '../grants/hosted-owners.ts'
+import { guardedOnOpenHost, hostedOwners } from '../grants/hosted-owners.ts'
 import { makeBootMessage } from '../runtime/make-boot-message.ts'
 import { HostedOutput } from './hosted-output.ts'
-import { LOST_GRACE_MS, SILENCE_CAUSES } from './placement-times.ts'
+import { LATE_END_MS, LOST_GRACE_MS, lostEndMs, SILENCE_CAUSES } from './placement-times.ts'
 import {
   ACCEPTED,
   type RelayedReply,
@@ -23,6 +23,7 @@ import {
   type OwnerFrame,
   PASS,
   PASSED,
+  REFUSED,
   type SpawnOrder,
   TOLD,
   type PlacementEvent,
@@ -35,6 +36,9 @@ import { type MeshTimer, meshTime, startMeshInterval, startMeshTimer } from '../
 
 /** Maximum lifecycle events sent, and kept for replay, per hosted actor. The exit is always sent. */
 export const MAX_TOLD = 64
+
+/** Timers may fire a little early, and the lease must have expired by then. */
+const LEASE_SLACK_MS = 5
 
 export interface HostedActorOptions {
   readonly runtime: ActorRuntime
@@ -71,6 +75,7 @@ export class HostedActor {
   #ownerWasThere: boolean
   #exited = false
   #releaseTimer: MeshTimer | undefined
+  #leaseTimer: MeshTimer | undefined
 
   /** @param stream the stream that carried the spawn request */
   constructor(options: HostedActorOptions, stream: FrameStream) {
@@ -103,10 +108,13 @@ export class HostedActor {
       },
     )
     hostedOwners.set(this.#process, this.owner)
+    if (order.grants !== undefined && !runtime.grants.isRequired) guardedOnOpenHost.add(this.#process)
     recorder.spawned(this.#process)
     log.info(`starting '${name}' for ${owner.name} (…${this.owner.slice(-8)}), process ${this.#process.pid ?? 'none'}`)
     this.#stream = stream
-    this.#send([ACCEPTED, this.#process.pid ?? 0])
+    // Without a process, its error follows and becomes a refusal.
+    if (this.#process.pid !== undefined) this.#send([ACCEPTED, this.#process.pid])
+    this.#renew(0)
     this.#sendOutputTo(stream)
     this.#heartbeatTimer = startMeshInterval(order.beatMs, () => this.#heartbeat())
     void this.#follow()
@@ -129,7 +137,7 @@ export class HostedActor {
   receive(frame: OwnerFrame): void {
     switch (frame.type) {
       case BEAT_BACK:
-        this.#answered = Math.max(this.#answered, Math.min(frame.beat, this.#elapsed))
+        this.#renew(Math.min(frame.beat, this.#elapsed))
         return
       case END:
         void this.#process.end(
@@ -201,6 +209,10 @@ export class HostedActor {
       {
         ...events,
         onMessage: (message) => this.#onMessage(message, events),
+        onError: (cause) => {
+          events.onError(cause)
+          if (this.#process.pid === undefined) this.#refuse(cause)
+        },
         onExit: (how, code) => {
           events.onExit(how, code)
           void this.#finish(this.#process.killed ?? how, code)
@@ -251,13 +263,16 @@ export class HostedActor {
       runtime.children.addHosted(this.#process)
     }
     const { kind, death } = await this.#process.exited
-    if (kind === 'abnormal') recorder.end('failed', death === undefined ? undefined : describeError(death))
+    // An uncaught error's message may show the actor's data.
+    const isShown = death !== undefined && !guardedOnOpenHost.has(this.#process)
+    if (kind === 'abnormal') recorder.end('failed', isShown ? describeError(death) : undefined)
     else recorder.end(kind === 'normal' ? 'done' : 'cancelled')
   }
 
   /** Sends the remaining output, then the exit. */
   async #finish(how: string, code: number | null): Promise<void> {
     this.#exited = true
+    stopTimer(this.#leaseTimer)
     await this.#output?.rest()
     this.#emit({ type: 'exited', how, code })
     stopTimer(this.#heartbeatTimer)
@@ -269,7 +284,7 @@ export class HostedActor {
   #heartbeat(): void {
     const { beatMs, lostAfterMs, owner } = this.#options.order
     const now = this.#elapsed
-    if (debugHooks?.isPaused(this.owner) === true) this.#answered = now
+    if (debugHooks?.isPaused(this.owner) === true) this.#renew(now)
     if (now - this.#answered > lostAfterMs)
       this.giveUp(`its owner ${owner.name} did not answer for ${lostAfterMs} ms (${SILENCE_CAUSES})`)
     else this.#send([BEAT, now])
@@ -287,7 +302,28 @@ export class HostedActor {
     if (root === undefined || root.peerId === this.owner || !this.connected) return
     const portal = runtime.rpc.portal(targetOf(root))
     await failAfter(order.lostAfterMs, async () => await portal.call(builtinId('ping')))
+    this.#renew(beat)
+  }
+
+  /** Extends the lease from the send time of a heartbeat. The actor enforces it too, in case this host freezes. */
+  #renew(beat: number): void {
+    const { order } = this.#options
     this.#answered = Math.max(this.#answered, beat)
+    if (this.#exited) return
+    const leftMs = this.#answered + order.lostAfterMs - this.#elapsed
+    // An owner of an older release does not allow for the wait until the next heartbeat.
+    stopTimer(this.#leaseTimer)
+    this.#leaseTimer = startMeshTimer(Math.max(0, leftMs) + LEASE_SLACK_MS, () => this.#heartbeat())
+    const killMs = leftMs + lostEndMs(order.graceMs) - LATE_END_MS
+    // The owner waits for a host that a debugger has paused.
+    this.#carrier?.killAfter?.(debugHooks?.isAttached === true ? undefined : killMs)
+  }
+
+  /** Lets the owner try another host. */
+  #refuse(cause: Error): void {
+    const why = whyNotStarted('process', cause)
+    log.warn(`refusing '${this.#options.order.name}': ${why}`)
+    this.#send([REFUSED, 'full', why])
   }
 
   #emit(event: PlacementEvent): void {

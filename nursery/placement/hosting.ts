@@ -3,10 +3,12 @@ import type { Host } from '../../node/network/host.ts'
 import { type CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { shortageOf } from '../../node/system/shortage.ts'
 import { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { libp2pWire, memoryWires, type Wire } from '../../rpc/wire/wire.ts'
 import type { ActorRuntime, LiveNursery } from '../runtime/actor-runtime.ts'
 import { NurseryRecorder } from '../events/report.ts'
+import { whyNotStarted } from '../process/actor-process.ts'
 import { HostedActor } from './hosted-actor.ts'
 import { HOSTS_GROUP } from './host-choice.ts'
 import type { HostingOptions } from './hosting-options.ts'
@@ -167,6 +169,7 @@ class Hosting {
       code = 'invalid'
       return this.#start(placement, peer, stream, order, urls)
     } catch (error) {
+      if (shortageOf(error) !== undefined) return refuseHere('full', whyNotStarted('process', error))
       return refuseHere(code, `${actor.name}: ${describeError(error).replace(/^InvalidArgument: /, '')}`)
     }
   }

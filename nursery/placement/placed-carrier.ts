@@ -24,8 +24,9 @@ import type { Carrier, CarrierEvents, Shutdown } from '../process/carrier.ts'
 import type { ActorSpec, HostSelection } from '../process/actor-spec.ts'
 import { noHost, rankHosts } from './host-choice.ts'
 import { HostLink, openSpawnWire } from './host-link.ts'
+import { watchLocalHost } from './local-host.ts'
 import { moduleNames } from './module-name.ts'
-import { lostEndMs, placementTimes } from './placement-times.ts'
+import { placementTimes } from './placement-times.ts'
 import { PLACEMENT_ID_LENGTH, type SpawnOrder, type PlacementEvent } from './spawn-protocol.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { type MeshTimer, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
@@ -159,21 +160,21 @@ export class PlacedCarrier implements Carrier, Shutdown {
     let hostsEnd: string | undefined
     const mayMove = (): boolean => !isUp && this.#reason === undefined
     const forget = this.#countOn(host.id)
-    const times = { beatMs: order.beatMs, lostAfterMs: order.lostAfterMs }
+    let hasExited: (() => boolean) | undefined
+    void watchLocalHost(runtime, host.id).then((watch) => (hasExited = watch))
     this.#link = new HostLink(
       {
         host,
         placement: randomBytes(PLACEMENT_ID_LENGTH / 2).toString('hex'),
         order,
-        times,
         dialMs: profiles[runtime.options.profile].dialTimeout,
-        lostEndMs: lostEndMs(order.graceMs),
         openWire: async (signal) => {
           if (host.id === runtime.self.id) return await (await import('./hosting.ts')).wireToOwnHosting(runtime)
           if (this.#host?.id !== host.id) await exchangeGrants(runtime, host, signal)
           return await openSpawnWire(runtime.host, host, signal, (error) => runtime.rpc.reportViolation(host.id, error))
         },
         isBusy: () => runtime.host.liveness.isAlive(host.id) && runtime.host.hasRoute(host.id),
+        hasExited: () => hasExited?.() === true,
         abortUnresponsive: async (withinMs) => await runtime.host.abortUnresponsive(host.id, withinMs),
       },
       {
@@ -184,7 +185,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
         onRefused: (code, why) => {
           forget()
           this.#link = undefined
-          outcome.resolve({ failed: why, final: code === 'module' || code === 'invalid' })
+          outcome.resolve({ failed: why, final: code === 'invalid' })
         },
         onEvent: (event) => {
           if (event.type === 'exited') forget()

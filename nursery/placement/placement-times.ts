@@ -29,10 +29,18 @@ export function placementTimes({ probe, suspicion }: Profile): PlacementTimes {
 export const LOST_GRACE_MS = 1_000
 /** The longest grace period, in milliseconds, that a stopping host gives the actors of others. */
 export const HOST_STOP_GRACE_MS = 60_000
-/** Margin after SIGKILL by which a process has exited, unless its host is frozen. */
+/** Margin after SIGKILL by which a process and its descendants have exited. */
 export const LATE_END_MS = 500
 
 /** The longest time from a host giving up on an actor to that actor's exit. */
 export function lostEndMs(graceMs: number): number {
   return 1.25 * Math.min(graceMs, LOST_GRACE_MS) + LATE_END_MS
+}
+
+/**
+ * The longest time from the last answered heartbeat to the actor's exit. A host of an older release notices the timeout
+ * only when its next heartbeat is due. All times come from the order, so the profile of the host does not matter.
+ */
+export function goneAfterMs({ beatMs, lostAfterMs }: PlacementTimes, graceMs: number): number {
+  return lostAfterMs + beatMs + lostEndMs(graceMs)
 }

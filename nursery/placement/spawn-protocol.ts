@@ -78,8 +78,8 @@ export interface SpawnOrder {
 }
 
 /**
- * Why a host refuses. After `full`, `leaving` or `denied`, try another host. `module` and `invalid` are faults in the request.
- * `unknown` means that the host has no such placement.
+ * Why a host refuses. After `full`, `leaving`, `denied` or `module`, try another host. `invalid` is a fault in the
+ * request. `unknown` means that the host has no such placement.
  */
 export type RefusalCode = 'full' | 'leaving' | 'denied' | 'module' | 'invalid' | 'unknown'
 const REFUSAL_CODES: readonly string[] = [

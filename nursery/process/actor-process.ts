@@ -12,6 +12,7 @@ import {
 } from '../../node/errors/errors.ts'
 import { areaLog, type LogLevel } from '../../node/actor/log.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { shortageOf } from '../../node/system/shortage.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { decodeFailure } from '../../rpc/codec/error-codec.ts'
 import type { ActorTree, Describable, TreeBounds } from '../events/actor-tree.ts'
@@ -65,11 +66,15 @@ export interface ActorExit {
   readonly death: ActorDied | undefined
 }
 
+/** Explains why a process or thread could not be created. */
+export function whyNotStarted(noun: Carrier['noun'], cause: unknown): string {
+  return `its ${noun} cannot be started: ${describeError(cause)}${adviceOn(cause)}`
+}
+
 /** Names the system limit to raise, if one caused the error. */
 function adviceOn(cause: unknown): string {
-  const { code } = cause as NodeJS.ErrnoException
-  if (code === 'EMFILE') return ': too many files are open in this process, raise that limit (ulimit -n)'
-  return code === 'EAGAIN' ? ': this user has too many processes, raise that limit (ulimit -u)' : ''
+  const cure = shortageOf(cause)
+  return cure === undefined ? '' : `: ${cure}`
 }
 
 const log = areaLog('nursery')
@@ -146,10 +151,7 @@ export class ActorProcess implements Describable, Observable {
     this.ready.catch(() => {})
     this.#carrier = start({
       onMessage: (message) => this.#onMessage(message),
-      onError: (cause) =>
-        this.#failBoot(`its ${this.#carrier.noun} cannot be started: ${describeError(cause)}${adviceOn(cause)}`, {
-          cause,
-        }),
+      onError: (cause) => this.#failBoot(whyNotStarted(this.#carrier.noun, cause), { cause }),
       onExit: (how, code) => this.#onExit(how, code),
       onStep,
       onLost: (how, cause) => this.#lose(how, cause),
@@ -163,8 +165,9 @@ export class ActorProcess implements Describable, Observable {
       this.#carrier.send(boot)
     } catch (cause) {
       // An InvalidArgument already names the bad value.
-      const what = cause instanceof InvalidArgument ? '' : 'its statespace cannot be sent: '
-      this.#failBoot(`${what}${describeError(cause)}`, { cause })
+      const advice = adviceOn(cause)
+      const what = cause instanceof InvalidArgument || advice !== '' ? '' : 'its statespace cannot be sent: '
+      this.#failBoot(`${what}${describeError(cause)}${advice}`, { cause })
       this.#carrier.kill('SIGKILL')
     }
   }
@@ -286,7 +289,7 @@ export class ActorProcess implements Describable, Observable {
         const where = message.module === undefined ? '' : `${message.module}: `
         log.debug(`boot of ${origin.name} failed`, cause)
         const advice = compilerAdvice(message.module, cause, this.startMethod === 'thread')
-        this.#failBoot(`${where}${describeError(cause)}${advice}`, {
+        this.#failBoot(`${where}${describeError(cause)}${advice}${adviceOn(cause)}`, {
           cause,
           module: message.module,
         })

@@ -36,6 +36,8 @@ export interface Carrier {
   readonly sendSocket?: SocketSender
   /** Either signal terminates a thread. @returns whether the carrier was still running */
   kill(signal: 'SIGTERM' | 'SIGKILL'): boolean
+  /** Makes a local process kill itself after `ms`, even if this one is frozen. Each call replaces the last; undefined cancels. */
+  killAfter?(ms: number | undefined): void
   /** Hands the events over to another owner. */
   listen(events: CarrierEvents): void
   /** Set if a remote host runs the shutdown escalation instead of the owner. */

@@ -2,8 +2,10 @@ import type { Socket } from 'node:net'
 import type { ParentMessage, PrepareMessage } from './boot-message.ts'
 import type { Carrier, CarrierEvents } from './carrier.ts'
 import type { StartMethod } from '../events/start-method.ts'
+import { failedCarrier } from './failed-carrier.ts'
 import { isInspected } from './node-options.ts'
 import { type CarrierOptions, startProcess } from './process-carrier.ts'
+import { checkSpareFiles } from './spare-files.ts'
 import { startThread } from './thread-carrier.ts'
 import { WarmPool } from './warm-pool.ts'
 
@@ -56,7 +58,14 @@ export class Carriers {
   }
 
   #begin(method: StartMethod, options: CarrierOptions, events: CarrierEvents): Carrier {
-    if (method === 'thread') return startThread(options, events)
+    if (method === 'thread') {
+      try {
+        checkSpareFiles()
+        return startThread(options, events)
+      } catch (error) {
+        return failedCarrier('thread', error as Error, events)
+      }
+    }
     const warm = method === 'warm' && !isInspected(options.name) ? this.#pool.take(events) : undefined
     return warm ?? startProcess(options, events)
   }

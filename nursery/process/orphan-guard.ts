@@ -1,4 +1,5 @@
 import { Worker } from 'node:worker_threads'
+import { processTime } from '../../node/scopes/clock.ts'
 import { hasSignals } from '../../node/system/platform.ts'
 import { type ActorLimits, LIMIT_CHECK_MS, LIMIT_SIGNALS } from './limits.ts'
 
@@ -26,8 +27,14 @@ export function guardSocketsForChild(): ('pipe' | 'overlapped' | number)[] {
   return ['pipe', ...inherited, process.platform === 'win32' ? 'overlapped' : 'pipe']
 }
 
+/** The line for the debug pipe that makes the guard kill its process after `ms`, or no longer. */
+export function killOrder(ms: number | undefined): string {
+  // All processes of a machine share this clock, so a line that is read late extends nothing.
+  return `${JSON.stringify({ killAt: ms === undefined ? null : processTime() + ms })}\n`
+}
+
 /**
- * Watches the guard sockets and resource limits from a worker thread, which runs even if the main thread is busy.
+ * Watches the guard sockets, resource limits and the time of a {@link killOrder} from a worker thread, which runs even if the main thread is busy.
  *
  * The thread costs 9 MB (6.6 MB private) and 13 ms of CPU at start. Cheaper designs guarantee less. A watcher process,
  * such as a shell (1.7 MB, 4 ms), can itself be killed, and a shared one may hit a reused pid. Linux's parent-death
@@ -70,8 +77,16 @@ const usedSeconds = () => {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1e6
 }
+// Reading it opens a file, which fails while the actor has no descriptor left. The peak is known without one.
+const usedBytes = () => {
+  try {
+    return process.memoryUsage.rss()
+  } catch {
+    return process.resourceUsage().maxRSS * 1024
+  }
+}
 const checkLimits = () => {
-  if (process.memoryUsage.rss() > memoryMb * 2 ** 20) process.kill(process.pid, workerData.signals.memoryMb)
+  if (usedBytes() > memoryMb * 2 ** 20) process.kill(process.pid, workerData.signals.memoryMb)
   if (usedSeconds() > cpuSeconds) process.kill(process.pid, workerData.signals.cpuSeconds)
 }
 if (memoryMb !== undefined || cpuSeconds !== undefined) setInterval(checkLimits, workerData.checkMs)
@@ -87,7 +102,14 @@ for (const fd of workerData.fds) {
   })
   socket.resume()
 }
-// Each line from the parent starts a debug agent. The answer is the agent's first message.
+let killTimer
+const setKillTime = (killAt) => {
+  clearTimeout(killTimer)
+  // A process that was itself stopped first reads the orders that came meanwhile.
+  const due = () => (killTimer = setTimeout(() => process.kill(process.pid, 'SIGKILL'), 25))
+  if (killAt !== null) killTimer = setTimeout(due, Math.max(0, killAt - Number(process.hrtime.bigint()) / 1e6))
+}
+// Any other line from the parent starts a debug agent. The answer is the agent's first message.
 const pipe = new Socket({ fd: workerData.debugFd, readable: true, writable: true })
 const startAgent = ({ id, code, options }) => {
   const answer = (outcome) => pipe.write(JSON.stringify({ id, ...outcome }) + '\\n')
@@ -103,6 +125,9 @@ pipe.on('error', () => {})
 pipe.setEncoding('utf8').on('data', (text) => {
   const lines = (rest + text).split('\\n')
   rest = lines.pop()
-  for (const line of lines) startAgent(JSON.parse(line))
+  for (const order of lines.map((line) => JSON.parse(line))) {
+    if ('killAt' in order) setKillTime(order.killAt)
+    else startAgent(order)
+  }
 })
 `

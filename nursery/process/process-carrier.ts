@@ -6,12 +6,14 @@ import { type ActorStdio, OUTPUT_REST_MS, passOutput } from './actor-output.ts'
 import type { ChildMessage, ParentMessage } from './boot-message.ts'
 import type { Carrier, CarrierEvents } from './carrier.ts'
 import { childEntry } from './child-entry.ts'
-import { guardSocketsForChild } from './orphan-guard.ts'
+import { failedCarrier } from './failed-carrier.ts'
+import { guardSocketsForChild, killOrder } from './orphan-guard.ts'
 import { type ActorLimits, overLimit } from './limits.ts'
 import { nodeOptions, relativeStartupFiles, startupAdvice } from './node-options.ts'
 import { environment } from './environment.ts'
 import { spawnDirectory, workingDirectory } from './working-directory.ts'
 import { socketSender } from './socket-sender.ts'
+import { checkSpareFiles } from './spare-files.ts'
 
 export interface CarrierOptions {
   readonly name: string
@@ -29,6 +31,7 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
   let child: ChildProcess
   let cwd: string | undefined
   try {
+    checkSpareFiles()
     cwd = spawnDirectory(relativeStartupFiles())
     child = spawn(process.execPath, [...nodeOptions(name, limits), childEntry()], {
       stdio: ['ignore', out, out, 'ipc', ...guardSocketsForChild()],
@@ -37,8 +40,11 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
       cwd,
     })
   } catch (error) {
-    return failedCarrier(error as Error, events)
+    return failedCarrier('process', error as Error, events)
   }
+  // Without descriptors, Node sets up no streams either. It reports the cause in the next tick.
+  if (child.pid === undefined)
+    return failedCarrier('process', new Promise((resolve) => child.on('error', resolve)), events)
   let passed: Promise<void> | undefined
   if (typeof stdio === 'function') stdio(child.stdout!, child.stderr!)
   else if (stdio !== 'inherit') passed = passOutput(name, stdio, child.stdout!, child.stderr!)
@@ -46,7 +52,7 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
   const directory = workingDirectory()
   if (cwd !== undefined && cwd !== directory) carrier.send({ type: 'environment', directory, variables: {} })
   // Set the priority before the child creates threads, so that they inherit it.
-  if (limits.nice !== undefined && child.pid !== undefined) {
+  if (limits.nice !== undefined) {
     try {
       setPriority(child.pid, limits.nice)
     } catch (error) {
@@ -68,11 +74,9 @@ function carrierOf(
   let hasStarted = false
   child.once('message', () => (hasStarted = true))
   child.on('message', (message) => events.onMessage(message as ChildMessage))
-  child.once('error', (error) => {
-    events.onError(error)
-    // There is no process whose exit could be awaited.
-    if (child.pid === undefined) events.onExit('it was not started', null)
-  })
+  child.on('error', (error) => events.onError(error))
+  // A write fails if the child has just exited.
+  const debugPipe = (child.stdio.at(-1) as Socket).on('error', () => {})
   child.once('exit', (code, signal) => {
     for (const stream of child.stdio) if (stream !== child.stdout && stream !== child.stderr) stream?.destroy()
     const how =
@@ -84,8 +88,7 @@ function carrierOf(
   })
   return {
     pid: child.pid,
-    // A failed spawn has no stdio.
-    debugPipe: child.stdio?.at(-1) as Socket | undefined,
+    debugPipe,
     noun: 'process',
     get gone() {
       return child.exitCode !== null || child.signalCode !== null
@@ -99,6 +102,7 @@ function carrierOf(
       if (signal === 'SIGTERM' && child.connected) child.send({ type: 'graceOver' } satisfies ParentMessage, () => {})
       return child.kill(signal)
     },
+    killAfter: (ms) => void debugPipe.write(killOrder(ms)),
     listen: (next) => {
       events = next
     },
@@ -112,13 +116,4 @@ function closeWhenIdle(pipe: Socket): void {
     // Buffered output is waiting for this process's reader.
     else closeWhenIdle(pipe)
   })
-}
-
-/** A dead carrier for when `spawn` throws instead of emitting an error, as with an oversized environment. */
-function failedCarrier(error: Error, events: CarrierEvents): Carrier {
-  queueMicrotask(() => {
-    events.onError(error)
-    events.onExit('it was not started', null)
-  })
-  return { pid: undefined, noun: 'process', gone: true, send: () => {}, kill: () => false, listen: () => {} }
 }

@@ -82,13 +82,14 @@ function trackGracePeriods(runtime: ActorRuntime, start: number): () => number {
 /** A thread that kills the process after the last delay that it was sent. A blocked main thread runs no timers. */
 function startWatchdog(): Worker | undefined {
   // The working directory may be removed, or the system out of threads. The timer of the main thread still applies.
-  const onError = (error: unknown): undefined => void areaLog('nursery').debug('the stop watchdog did not start', error)
+  const onError = (error: unknown): void => areaLog('nursery').debug('the stop watchdog did not start', error)
   try {
     const worker = new Worker(WATCHDOG, { eval: true, execArgv: [], env: {}, stdout: true, stderr: true })
     worker.on('error', onError).unref()
     return worker
   } catch (error) {
-    return onError(error)
+    onError(error)
+    return undefined
   }
 }
 

@@ -7,7 +7,7 @@ import type { RestartState, Target } from '../../rpc/caller/target.ts'
 import type { ActorExit, ActorProcess } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
-import { lostEndMs, placementTimes } from '../placement/placement-times.ts'
+import { goneAfterMs, placementTimes } from '../placement/placement-times.ts'
 import type { ChildRecorder } from '../events/report.ts'
 import type { Restart } from './restart-policy.ts'
 import { throwIfStopped, spawnActor, untilReady } from '../spawn.ts'
@@ -102,8 +102,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   /** A remote actor's exit is certain only when its host reports it or has timed out. */
   #noticeMs({ host }: ActorProcess): number {
     if (host === undefined) return EXIT_NOTICE_MS
-    const { lostAfterMs } = placementTimes(profiles[this.#runtime.options.profile])
-    return lostAfterMs + lostEndMs(this.#spec.graceMs)
+    return goneAfterMs(placementTimes(profiles[this.#runtime.options.profile]), this.#spec.graceMs)
   }
 
   async start(onExit: (exit: ChildExit) => void): Promise<void> {

@@ -4,6 +4,8 @@ import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
 import { type Actant, eventText } from '../../../node/actor/actor-events.ts'
 import { type ActorRef, GreenroomError, InvalidArgument } from '../../../node/errors/errors.ts'
 import { grantFolders } from '../../grants/grant-folders.ts'
+import { guardedOnOpenHost } from '../../grants/hosted-owners.ts'
+import type { ActorProcess } from '../../process/actor-process.ts'
 import type { ActorRuntime } from '../../runtime/actor-runtime.ts'
 import { MAX_VIEWER_GRANTS } from '../limits.ts'
 import { type DebugRequest, PURPOSES, type ViewerGrants } from '../protocol.ts'
@@ -25,6 +27,25 @@ export async function authorise({ options, rpc }: ActorRuntime, peer: string, gi
   throw new GreenroomError(
     'DEBUG_REFUSED',
     `debugging runs code on ${hostname()}, so it is refused: debug there as the actor's user, or start its ${options.isHosted === true ? 'host' : 'root'} with 'greenroom up --allow-debug' or allowDebug: true`,
+  )
+}
+
+/**
+ * An open host cannot check the right to debug a guarded actor, so `allowDebug` does not open that actor to every member.
+ *
+ * @throws GreenroomError `DEBUG_REFUSED`
+ */
+export async function authoriseForChild(
+  { options }: ActorRuntime,
+  peer: string,
+  { proof }: DebugRequest,
+  child: ActorProcess,
+): Promise<void> {
+  if (!guardedOnOpenHost.has(child) || peer === child.owner?.id) return
+  if (await isSameUser(options.mesh, peer, proof)) return
+  throw new GreenroomError(
+    'DEBUG_REFUSED',
+    `${child.name} requires the right 'debug', which its open host cannot check: debug on ${hostname()} as the host's user, or start the host with '--grants required'`,
   )
 }
 

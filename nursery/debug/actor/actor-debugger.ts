@@ -18,7 +18,7 @@ import { AGENT_START_MS } from '../limits.ts'
 import { CAPTURE_SCRIPT, type DebugRequest, type Frame } from '../protocol.ts'
 import { proveSameUser } from '../same-user.ts'
 import { unwrapped } from '../viewer/agent-client.ts'
-import { authorise, recordAct } from './access.ts'
+import { authorise, authoriseForChild, recordAct } from './access.ts'
 import { AgentThread } from './agent-thread.ts'
 import { catchFailures } from './catch-failures.ts'
 import { Holds } from './holds.ts'
@@ -124,10 +124,11 @@ export class ActorDebugger implements DebugHooks {
   /** Serves the built-in `debugChild`, for a child that does not answer. */
   async admitToChild(peer: string, given: unknown, id: unknown): Promise<Target> {
     const runtime = this.#runtime
-    const { purpose, as } = await authorise(runtime, peer, given)
+    const request = await authorise(runtime, peer, given)
     const child = runtime.children.list().find((one) => one.id === id && one.host === undefined)
     if (child === undefined) throw new GreenroomError('NO_CHILD', `${runtime.self.name} has no child with that peer id`)
-    recordAct(runtime, requesterOf(runtime.discovery, peer, as), child, purpose)
+    await authoriseForChild(runtime, peer, request, child)
+    recordAct(runtime, requesterOf(runtime.discovery, peer, request.as), child, request.purpose)
     return await startChildAgent(runtime, child, peer)
   }
 
@@ -175,8 +176,10 @@ export class ActorDebugger implements DebugHooks {
   }
 
   #startAgent(): AgentThread {
-    if (this.#agent?.isClosed !== false) this.#agent = new AgentThread(this.#runtime, this.#stops)
-    return this.#agent
+    if (this.#agent?.isClosed === false) return this.#agent
+    // A paused host cannot renew the leases of the actors that it hosts.
+    for (const { carrier } of this.#runtime.children.list()) carrier.killAfter?.(undefined)
+    return (this.#agent = new AgentThread(this.#runtime, this.#stops))
   }
 
   #stopWaiting(): void {

@@ -52,8 +52,6 @@ export async function startChildAgent(runtime: ActorRuntime, child: ActorProcess
 
 async function askGuard(pipe: Duplex, options: WorkerOptions, signal: AbortSignal): Promise<Target> {
   const id = randomUUID()
-  // A write fails if the child has just exited.
-  if (pipe.listenerCount('error') === 0) pipe.on('error', () => {})
   const lines = createInterface({ input: pipe })
   try {
     pipe.write(`${JSON.stringify({ id, code: AGENT_CODE, options })}\n`)

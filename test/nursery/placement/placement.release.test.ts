@@ -1,5 +1,7 @@
+import { execFileSync } from 'node:child_process'
 import { describe, expect, test } from 'vitest'
 import { ActorDied, openNursery, type Portal, sleep, waitForActor } from '../../../index.ts'
+import { isRunning } from '../../../node/system/platform.ts'
 import { lostEndMs } from '../../../nursery/placement/placement-times.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -105,7 +107,7 @@ describe('a host', () => {
     expect(performance.now() - begun).toBeLessThan(deadline(lostAfterMs + lostEndMs(1_000) + 2_000))
   })
 
-  test('that is frozen is given up by the owner, and stops the actor when it resumes', async () => {
+  test('that is frozen is given up by the owner, and its actor has stopped itself by then', async () => {
     const { alpha } = await startHosts('alpha')
     let pid = 0
     const error = await failureOf(
@@ -116,9 +118,40 @@ describe('a host', () => {
         await sleep(600_000)
       }),
     )
-    expect((error as Error).message).toContain('nothing was received')
+    // It stays a zombie until its host resumes.
+    const isLeft = isRunning(pid, null)
     process.kill(alpha.pid, 'SIGCONT')
+    expect((error as Error).message).toContain('nothing was received')
+    expect(isLeft).toBe(false)
     await eventuallyGone(pid, 4_000)
+  })
+
+  test('that has no file descriptors left is skipped, and keeps its actors', async () => {
+    const { alpha, beta } = await startHosts('alpha', 'beta')
+    await openNursery(async (nursery) => {
+      const first = await nursery.startActor('first', { modules, on: 'alpha' })
+      for (const name of ['second', 'third']) await nursery.startActor(name, { modules, on: 'beta' })
+      execFileSync('prlimit', ['--pid', String(alpha.pid), '--nofile=20'])
+      await expect(nursery.startActor('fourth', { modules, on: 'alpha' })).rejects.toThrow(/alpha.*EMFILE.*ulimit -n/)
+      const fourth = await nursery.startActor('fourth', { modules, on: ['alpha', 'beta'] })
+      expect((await fourth.run(whereAmI)).parent).toBe(beta.pid)
+      expect((await first.run(whereAmI)).parent).toBe(alpha.pid)
+      nursery.cancel()
+    })
+  })
+
+  test('keeps an actor that was itself stopped for longer than the lease', async () => {
+    await startHosts('alpha')
+    await openNursery(async (nursery) => {
+      const portal = await nursery.startActor('walter', { modules, on: 'alpha' })
+      const { pid } = await portal.run(whereAmI)
+      process.kill(pid, 'SIGSTOP')
+      await sleep(lostAfterMs + lostEndMs(1_000) + 1_000)
+      process.kill(pid, 'SIGCONT')
+      await sleep(200)
+      expect((await portal.run(whereAmI)).pid).toBe(pid)
+      nursery.cancel()
+    })
   })
 
   test('that is frozen fails the calls to an actor that only its owner knows', async () => {

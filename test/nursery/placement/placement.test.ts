@@ -134,6 +134,24 @@ describe('a host', () => {
     })
   })
 
+  test('that lacks a module is skipped, and an error has the answer of each host', async () => {
+    await using mesh = await openTestMesh()
+    const directory = dirname(fileURLToPath(new URL('../fixtures/placed.ts', import.meta.url)))
+    const fresh = await mesh.startActor('fresh', { allowSpawn: { directory } })
+    await mesh.startActor('stale', HOST)
+    await mesh.act(async () => {
+      await openNursery(async (nursery) => {
+        const on = ['fresh', 'stale']
+        for (const name of ['one', 'two']) await nursery.startActor(name, { modules: ['./placed.ts'], on })
+        expect(nursery.report.children.map(({ host }) => host?.id)).toEqual([fresh.id, fresh.id])
+        await expect(nursery.startActor('three', { modules: ['./nowhere.ts'], on })).rejects.toThrow(
+          /stale.*was not found.*fresh.*was not found/,
+        )
+        nursery.cancel()
+      })
+    })
+  })
+
   // Security: Fill a host with actors
   test('limits its actors per owner, and the next host takes the excess', async () => {
     await using mesh = await openTestMesh()

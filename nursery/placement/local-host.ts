@@ -1,0 +1,20 @@
+import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
+import { RendezvousDirectory } from '../../discovery/rendezvous/rendezvous-directory.ts'
+import { isRunning } from '../../node/system/platform.ts'
+import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+
+/**
+ * Looks for a host among this machine's running roots. Returns a function that asks the operating system whether the
+ * host's process has exited, or undefined if the host is not found here.
+ */
+export async function watchLocalHost({ options }: ActorRuntime, host: string): Promise<(() => boolean) | undefined> {
+  try {
+    // Only a root has opened the mesh's files.
+    const roots = options.files?.rendezvous ?? new RendezvousDirectory(meshPaths(options.mesh).runtime)
+    const entry = (await roots.entries()).find(({ peerId }) => peerId === host)
+    return entry && (() => !isRunning(entry.pid, entry.startedAt))
+  } catch {
+    // The owner then waits for the lease, as for a host on another machine.
+    return undefined
+  }
+}

@@ -1,0 +1,139 @@
+import { execFileSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { describe, expect, test } from 'vitest'
+import { type ProfileName, profiles } from '../../discovery/records/profile.ts'
+import { goneAfterMs, placementTimes } from '../../nursery/placement/placement-times.ts'
+import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { checkout, INSTALL_MS } from '../support/installed.ts'
+import { isAlive } from '../support/process-watcher.ts'
+import { type Program, startProgram } from '../support/program.ts'
+import { type Release, releasedBuild } from '../support/released.ts'
+import { type Machines, startMachines } from './support/machines.ts'
+import { type Host, whyNoNetwork } from './support/network.ts'
+
+const reason = whyNoNetwork()
+
+interface Side {
+  readonly profile: ProfileName
+  /** Default this checkout. */
+  readonly release?: Release
+}
+
+interface Placement extends AsyncDisposable {
+  readonly host: Program
+  /** The pids of the placed actor and of its owner. */
+  readonly pid: number
+  readonly ownerPid: number
+  /** The line that the owner prints when its block has ended. */
+  ended(): Promise<string>
+}
+
+const buildOf = async ({ release }: Side): Promise<string> => (release ? await releasedBuild(release) : checkout)
+
+/** The second machine hosts an actor for the first. */
+async function place(machines: Machines, ofOwner: Side, ofHost: Side, owner = 'root'): Promise<Placement> {
+  const [home, alpha] = machines.hosts as [Host, Host]
+  const build = await buildOf(ofHost)
+  writeFileSync(
+    join(machines.directory, 'stubborn.mjs'),
+    `import { expose } from ${JSON.stringify(join(build, 'index.ts'))}
+    export function block() {
+      process.on('SIGTERM', () => {})
+      setTimeout(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0), 100)
+      return process.pid
+    }
+    expose(import.meta, { block }, 'stubborn')`,
+  )
+  const up = ['up', '--mesh', 'hosts', '--name', 'alpha', '--profile', ofHost.profile]
+  const host = await startProgram(join(build, 'cli/index.ts'), {
+    args: [...up, '--listen', `/ip4/${alpha.address}/tcp/4001`, '--allow-spawn', machines.directory],
+    command: alpha.command,
+    env: machines.env(alpha),
+    fromModules: true,
+  })
+  await host.waitForLine(/starts actors for others/, 30_000)
+  const invitation = /greenroom:\S+/.exec(await machines.greenroom(alpha, 'invite', '--mesh', 'hosts'))![0]
+  const program = await machines.start(home, 'test/hosts/fixtures/leasing-program.ts', {
+    args: [await buildOf(ofOwner), ofOwner.profile, owner],
+    env: { GREENROOM_JOIN: invitation },
+    fromModules: true,
+  })
+  const [pid, ownerPid] = (await program.waitForLine(/^placed/, 30_000)).match(/\d+/g)!.map(Number) as [number, number]
+  const limitMs = goneAfterMs(placementTimes(profiles[ofOwner.profile]), 1_000) + 5_000
+  return {
+    host,
+    pid,
+    ownerPid,
+    ended: async () => await program.waitForLine(/^ended/, limitMs),
+    async [Symbol.asyncDispose]() {
+      await program[Symbol.asyncDispose]()
+      await host[Symbol.asyncDispose]()
+    },
+  }
+}
+
+function runOn({ command: [ip = '', ...inHost] }: Host, args: readonly string[], input?: string): string {
+  const env = { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin` }
+  return execFileSync(ip, [...inHost, ...args], { env, input, encoding: 'utf8', timeout: 10_000 })
+}
+
+/** Resets the matching packets that a machine sends, and drops those that it receives. The other side sees silence. */
+function reject(on: Host, sent: string, received: string): void {
+  const rules = `table inet lease {
+    chain output { type filter hook output priority 0; ${sent} meta l4proto tcp reject with tcp reset; }
+    chain input { type filter hook input priority 0; iif != lo ${received} drop; }
+  }`
+  runOn(on, ['nft', '-f', '-'], `${rules}\n`)
+}
+
+describe.skipIf(reason !== undefined)(`the lease of a placed actor${reason === undefined ? '' : `: ${reason}`}`, () => {
+  expectNothingLeft()
+
+  test.for<[Side, Side]>([
+    [{ profile: 'lan' }, { profile: 'lan' }],
+    [{ profile: 'loopback' }, { profile: 'wan' }],
+    [{ profile: 'wan' }, { profile: 'loopback' }],
+    [{ profile: 'loopback' }, { profile: 'wan', release: '0.1.0' }],
+    [{ profile: 'lan' }, { profile: 'wan', release: '0.2.0' }],
+  ])(
+    'outlasts the actor behind a firewall that rejects: owner %j, host %j',
+    { timeout: INSTALL_MS },
+    async ([ofOwner, ofHost]) => {
+      using machines = startMachines(2)
+      await using placement = await place(machines, ofOwner, ofHost)
+      const { address } = machines.hosts[1]!
+      // The reset of an open connection takes a packet to reject, which a call or a probe of the owner provides.
+      reject(machines.hosts[0]!, `ip daddr ${address}`, `ip saddr ${address}`)
+      expect(await placement.ended()).toMatch(/the actor is gone: ActorDied.*a firewall rejects/)
+    },
+  )
+
+  test.for(['0.1.0', '0.2.0'] as const)(
+    "is as long as an owner of %s asks, although the host's profile is slower",
+    { timeout: INSTALL_MS },
+    async (release) => {
+      using machines = startMachines(2)
+      await using placement = await place(machines, { profile: 'loopback', release }, { profile: 'wan' })
+      machines.network.split([machines.hosts[0]!], [machines.hosts[1]!])
+      expect(await placement.ended()).toMatch(/the actor is gone: ActorDied/)
+    },
+  )
+
+  test('is renewed for a busy owner by its root', async () => {
+    using machines = startMachines(2)
+    await using placement = await place(machines, { profile: 'loopback' }, { profile: 'lan' }, 'child')
+    process.kill(placement.ownerPid, 'SIGSTOP')
+    await delay(goneAfterMs(placementTimes(profiles.loopback), 1_000) + 1_000)
+    process.kill(placement.ownerPid, 'SIGCONT')
+    expect(isAlive(placement.pid)).toBe(true)
+  })
+
+  test('is waited for when a host on another machine is killed', async () => {
+    using machines = startMachines(2)
+    await using placement = await place(machines, { profile: 'loopback' }, { profile: 'loopback' })
+    placement.host.kill()
+    expect(await placement.ended()).toMatch(/the actor is gone: ActorDied.*it has ended, or a firewall rejects/)
+  })
+})
