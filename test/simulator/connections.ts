@@ -60,6 +60,10 @@ export class Connections {
       end(0, 'reached')
       return
     }
+    if (this.#network.refuses(actor.place, target.place)) {
+      end(2 * this.#network.distance(actor.place, target.place), 'refused')
+      return
+    }
     if (!this.#network.open(actor.place, target.place)) {
       end(within, 'failed')
       return

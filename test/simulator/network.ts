@@ -28,6 +28,8 @@ export interface Weather {
 export interface Disturbance {
   /** What becomes of messages from one place to another; undefined when this does not concern them. */
   weather(from: Place, to: Place): Weather | undefined
+  /** Whether a firewall answers a dial from one place to another with a reset. */
+  refuses?(from: Place, to: Place): boolean
 }
 
 /** No message gets through. */
@@ -95,6 +97,13 @@ export class Network {
   open(a: Place, b: Place): boolean {
     if (this.calm) return true
     return (this.weather(a, b)?.loss ?? 0) < 1 && (this.weather(b, a)?.loss ?? 0) < 1
+  }
+
+  /** Whether a firewall refuses a dial, as a closed port would. */
+  refuses(from: Place, to: Place): boolean {
+    if (from === to) return false
+    for (const disturbance of this.#disturbances) if (disturbance.refuses?.(from, to) === true) return true
+    return false
   }
 
   /** What a message between two places takes at least, the same both ways and every time. */

@@ -36,6 +36,7 @@ npm run simulate -- --nodes 1000 --seed 42 --fault partition
 npm run simulate -- --mode safety                 faults all the time; default liveness: faults stop, and all must heal
 npm run simulate -- --electorate quorum           default elastic
 npm run simulate -- --profile lan                 loopback (default), lan or wan
+npm run simulate -- --profile wan --mixed         roots of all three profiles, for as long as the slowest needs
 npm run simulate -- --disturbed 60000             milliseconds of faults
 npm run simulate -- --warm                        children are told from the start what their parents know
 npm run simulate -- --seed 42 --keep 0,3,7        only these happenings of the plan
@@ -63,6 +64,7 @@ export function readOptions(args: readonly string[]): Options | undefined {
       profile: { type: 'string', default: 'loopback' },
       disturbed: { type: 'string' },
       warm: { type: 'boolean', default: false },
+      mixed: { type: 'boolean', default: false },
       keep: { type: 'string' },
       trace: { type: 'string', default: '0' },
       targets: { type: 'boolean', default: false },
@@ -93,6 +95,7 @@ export function readOptions(args: readonly string[]): Options | undefined {
     profile: oneOf<ProfileName>('--profile', values.profile, Object.keys(profiles) as ProfileName[]),
     disturbed: values.disturbed === undefined ? undefined : whole('--disturbed', values.disturbed, 0, 86_400_000),
     warm: values.warm,
+    mixed: values.mixed,
     keep: values.keep?.split(',').map((text) => whole('--keep', text, 0, 1_000_000)),
     trace: whole('--trace', values.trace, 0, 1_000_000),
     json: values.json,

@@ -23,6 +23,8 @@ export interface PlanOptions {
   readonly disturbed?: number | undefined
   /** Whether children are told from the start what their parents know, as warm ones are. */
   readonly warm?: boolean | undefined
+  /** Whether the roots have different profiles. `profile` then sets the network and the length of faults. */
+  readonly mixed?: boolean | undefined
 }
 
 /** One thing that happens; `seed` is all that its choices depend on. */

@@ -45,7 +45,7 @@ const told = 6
 /** Runs a plan from start to peace and holds it to the laws. */
 export function runPlan(plan: Plan, options: RunOptions = {}): Outcome {
   const { seed, quorum, profile, skewed, mode, given } = plan
-  const simulation = new Simulation({ seed, quorum, profile, skewed, warm: given.warm, ...options })
+  const simulation = new Simulation({ seed, quorum, profile, skewed, warm: given.warm, mixed: given.mixed, ...options })
   const breaches: string[] = []
   let broken: string | undefined
   try {

@@ -18,6 +18,8 @@ export interface SimulationOptions {
   readonly seed: number
   /** Times of the cores; `loopback` when left out. */
   readonly profile?: ProfileName | Profile
+  /** Whether each tree has a profile of its own, chosen by its root's name. `profile` then only sets the network. */
+  readonly mixed?: boolean | undefined
   /** What lies between the machines; like the profile when left out. */
   readonly network?: NetworkClass
   /** The electors of a declared electorate, by name, or how many there are; elastic when left out. */
@@ -47,4 +49,6 @@ export interface RootStart {
   readonly name?: string | undefined
   /** Whom it is told of instead of what the rendezvous shows. */
   readonly peers?: readonly PeerHint[] | undefined
+  /** The simulation's when left out. */
+  readonly profile?: ProfileName | undefined
 }

@@ -24,7 +24,7 @@ import type { Rng } from './rng.ts'
 import { describeEffect, describeInput } from './show.ts'
 import type { CoreUnderTest, RootStart, SimulationOptions } from './simulation-options.ts'
 import { Stopped } from './stopped.ts'
-import { Trace } from './trace.ts'
+import { hashText, Trace } from './trace.ts'
 import { VirtualClock } from './virtual-clock.ts'
 import { bytesOf, keyOf, overTheWire } from './wire.ts'
 
@@ -132,10 +132,10 @@ export class Simulation implements World {
   }
 
   /** Starts a root; it hears of whoever runs, and they hear of it. */
-  startRoot(id: string, { place, peers, name }: RootStart = {}): SimulatedActor {
+  startRoot(id: string, { place, peers, name, profile }: RootStart = {}): SimulatedActor {
     const hints = peers ?? this.#rendezvous.hintsFor(id)
     const resumed = this.#actors.has(id)
-    const actor = this.#begin(id, place ?? this.#places.get(id), undefined, name)
+    const actor = this.#begin(id, place ?? this.#places.get(id), undefined, { name, profile })
     const votes = this.quorum === undefined ? undefined : this.#disks.read(actor.name)
     this.give(actor, { type: 'start', own: firstRecord(actor), expectPeers: hints.length > 0, votes, resumed })
     this.give(actor, { type: 'peers', peers: hints })
@@ -317,16 +317,18 @@ export class Simulation implements World {
     })
   }
 
-  #begin(id: string, place: Place, parent?: SimulatedActor, name?: string): SimulatedActor {
+  #begin(id: string, place: Place, parent?: SimulatedActor, start: RootStart = {}): SimulatedActor {
     place.up = true
     const wall = epoch + Math.floor(this.now * place.rate + place.offset)
     const inc = Math.max((this.#actors.get(id)?.inc ?? 0) + 1, wall, parent?.inc ?? 0)
+    const name = start.name ?? this.#actors.get(id)?.name ?? `name of ${id}`
+    const profile = parent?.core.profile ?? (start.profile ? profiles[start.profile] : this.#profileOf(name))
     const actor = new SimulatedActor({
       id,
-      name: name ?? this.#actors.get(id)?.name ?? `name of ${id}`,
+      name,
       inc,
       place,
-      core: this.#core.createCore({ profile: this.profile, quorum: this.quorum }),
+      core: this.#core.createCore({ profile, quorum: this.quorum }),
       index: this.lives++,
       bornAt: this.now,
       above: parent === undefined ? undefined : { parent: parent.id, root: parent.root },
@@ -336,6 +338,12 @@ export class Simulation implements World {
     this.#running.add(actor)
     this.spreadNews()
     return actor
+  }
+
+  #profileOf(name: string): Profile {
+    if (this.#options.mixed !== true) return this.profile
+    const all = Object.values(profiles)
+    return all[(hashText(name) >>> 0) % all.length] ?? this.profile
   }
 
   #end(actor: SimulatedActor, how: string, silently: boolean): void {

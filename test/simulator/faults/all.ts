@@ -17,6 +17,9 @@ export const faults = {
   flapping: { fault: network.flapping, lasts: [1_000, 10_000] },
   bridge: { fault: network.bridge, lasts: [500, 10_000] },
   brokenLinks: { fault: network.brokenLinks, lasts: [0, 0] },
+  rejectingFirewall: { fault: network.rejectingFirewall, lasts: [200, 12_000] },
+  closedPort: { fault: network.closedPort, lasts: [500, 12_000] },
+  resets: { fault: network.resets, lasts: [500, 8_000] },
   crashRoot: { fault: processes.crashRoot, lasts: [0, 0] },
   powerLoss: { fault: processes.powerLoss, lasts: [0, 0] },
   crashArbiter: { fault: processes.crashArbiter, lasts: [0, 0] },
@@ -47,5 +50,8 @@ export type FaultName = keyof typeof faults
 
 export const faultNames = Object.keys(faults) as FaultName[]
 
-/** Those of a plan that names none: where all sleep for a minute nothing else happens. */
-export const usualFaults = faultNames.filter((name) => name !== 'longPauses' && name !== 'manyLongPauses')
+/** These have campaigns of their own. Adding a fault to the usual ones would change the plan of every known seed. */
+const optional: readonly FaultName[] = ['longPauses', 'manyLongPauses', 'rejectingFirewall', 'closedPort', 'resets']
+
+/** The faults of a plan that names none. */
+export const usualFaults = faultNames.filter((name) => !optional.includes(name))

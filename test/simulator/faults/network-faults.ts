@@ -124,6 +124,45 @@ export const brokenLinks: Fault = (simulation, rng) => {
   return undefined
 }
 
+/** A firewall answers all packets between one machine and some or all others with resets. */
+export const rejectingFirewall: Fault = (simulation, rng) => {
+  const places = placesOf(simulation)
+  const walled = pick(rng, places)
+  const others = rng() < 0.5 ? new Set(places) : someOf(places, rng)
+  const crosses = (from: Place, to: Place): boolean =>
+    (from === walled && others.has(to)) || (to === walled && others.has(from))
+  const mend = disturb(simulation, { weather: (from, to) => (crosses(from, to) ? cut : undefined), refuses: crosses })
+  closeSome(simulation, rng, 1)
+  return mend
+}
+
+/** One machine refuses new connections. It can still dial, and its open connections work. */
+export const closedPort: Fault = (simulation, rng) => {
+  const place = pick(rng, placesOf(simulation))
+  return disturb(simulation, { weather: () => undefined, refuses: (_, to) => to === place })
+}
+
+/** A middlebox resets all of one machine's connections to others, again and again. */
+export const resets: Fault = (simulation, rng) => {
+  const place = (rng() < 0.5 ? arbiterPlace(simulation) : undefined) ?? pick(rng, placesOf(simulation))
+  const period = between(rng, 100, 2_000)
+  const mend = disturb(simulation, { weather: () => undefined })
+  let isOver = false
+  const reset = (): void => {
+    if (isOver) return
+    for (const root of simulation.roots()) {
+      if (root.place !== place) continue
+      for (const link of root.links.values()) if (link.a.place !== link.b.place) simulation.breakLink(link)
+    }
+    simulation.clock.after(period, reset)
+  }
+  reset()
+  return () => {
+    isOver = true
+    mend()
+  }
+}
+
 /** Adds a disturbance; gives what takes it away. */
 function disturb(simulation: Simulation, disturbance: Disturbance): () => void {
   simulation.network.disturb(disturbance)
