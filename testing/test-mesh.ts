@@ -198,6 +198,8 @@ class InProcessMesh implements TestMesh {
 
   async #forget(ended: LiveActor): Promise<void> {
     this.#remove(ended)
+    // Like roots on one machine, the others can see that it is gone.
+    for (const { discovery } of this.#members()) discovery.rootEnded(ended.id, ended.runtime.discovery.inc)
     await this.#untilAllKnow(`that '${ended.name}' is gone`, (known) => known(ended.id) === undefined)
   }
 

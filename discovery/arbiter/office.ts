@@ -1,10 +1,10 @@
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { FencedOut, InvalidArgument } from '../../node/errors/errors.ts'
-import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import type { GrantTable } from '../core/state/claim-state.ts'
 import { compareTokens } from '../core/state/token.ts'
 import type { Token } from '../core/state/token.ts'
+import { SHORTEST_PROFILE } from '../records/profile.ts'
 import { memberDiscovery, type Discovery } from '../shell/discovery.ts'
 import { fencingToken, type FencingToken } from './fencing-token.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
@@ -26,6 +26,8 @@ export interface Office {
 
 /** The fraction of a lease reserved for the arbiter's work to stop. */
 const STOPPING = 1 / 6
+/** The longest time between two looks at a lease. Members with other profiles change its end without an event. */
+const RECHECK_MS = SHORTEST_PROFILE.heartbeat
 
 /**
  * Waits until this root is the arbiter and the previous arbiter has stopped. A cancel point.
@@ -88,13 +90,13 @@ export class HeldOffice implements Office {
     this.#lost.abort(new FencedOut(undefined, 'was released because its work has finished'))
   }
 
-  /** Heartbeats extend the lease without an event, so it is checked again when it would have expired. */
+  /** Heartbeats extend the lease without an event, so it is checked again by the time that it would expire. */
   #checkLease(): void {
     if (this.#lost.signal.aborted) return
     const left = until(this.#discovery, this.#token) - this.#discovery.now()
     stopTimer(this.#timer)
     if (left > 0) {
-      this.#timer = startMeshTimer(Math.min(left, MAX_TIMEOUT_MS), () => this.#checkLease())
+      this.#timer = startMeshTimer(Math.min(left, RECHECK_MS), () => this.#checkLease())
       return
     }
     this.#unlisten()
@@ -106,7 +108,7 @@ export class HeldOffice implements Office {
 function until({ state }: Discovery, token: Token): number {
   const { leadership } = state.election
   if (leadership === undefined || compareTokens(leadership.token, token) !== 0) return -Infinity
-  return leadership.leaseUntil - state.profile.lease * STOPPING
+  return leadership.leaseUntil - leadership.shortest.lease * STOPPING
 }
 
 /** The grant table of the current term, if this root is the arbiter. */
@@ -129,9 +131,9 @@ async function nextChange(discovery: Discovery, ms: number): Promise<void> {
   const change = Promise.withResolvers<void>()
   const unlisten = onArbiter(discovery, change.resolve)
   const unlink = currentScope().onCancel(change.reject)
-  const { lease } = discovery.state.profile
   // Poll when the lease is nearly over: a heartbeat extends it without an event.
-  const timer = ms === Infinity ? undefined : startMeshTimer(ms > 0 ? ms : lease * STOPPING, change.resolve)
+  const timer =
+    ms === Infinity ? undefined : startMeshTimer(ms > 0 ? Math.min(ms, RECHECK_MS) : RECHECK_MS, change.resolve)
   try {
     await untilCancelled(discovery.life, change.promise)
   } finally {

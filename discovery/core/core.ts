@@ -7,10 +7,11 @@ import * as election from './election/election.ts'
 import type { VerifiedRecord } from './registry/fact.ts'
 import { noteHeard, noteLag } from './swim/health.ts'
 import type { Input, TimerName } from './state/input.ts'
-import { onGrantHandover } from './leases/grants.ts'
+import { onGrantHandover, reviewGracePeriod } from './leases/grants.ts'
 import * as links from './swim/links.ts'
 import type { Message } from './state/messages.ts'
 import { flush, flushToChildren } from './state/outbox.ts'
+import { askOlderRoots } from './state/peer-profiles.ts'
 import { compare, onBuckets } from './swim/pull.ts'
 import { requestNext, announceLeave, mergeOwnRecord } from './swim/own-record.ts'
 import { onPersisted, onPersistFailed } from './election/persisted.ts'
@@ -104,6 +105,12 @@ function dispatch(turn: Turn, input: Exclude<Input, { type: 'start' }>): void {
       return
     case 'childExited':
       onChildExited(turn, input.peerId)
+      return
+    case 'rootExited':
+      onRootExited(turn, input)
+      return
+    case 'profile':
+      onProfile(turn, input)
       return
     case 'paused':
       turn.state.liveness.paused = new Set(input.peerIds)
@@ -236,6 +243,13 @@ function onOwn(turn: Turn, own: VerifiedRecord): void {
   if (own.record.status === 'left') announceLeave(turn, own)
 }
 
+function onProfile(turn: Turn, { peerId, inc, profile }: Extract<Input, { type: 'profile' }>): void {
+  const root = turn.state.olderRoots.get(peerId)
+  if (root?.inc !== inc) return
+  root.profile = profile
+  reviewGracePeriod(turn)
+}
+
 /** A parent sees its child's exit directly, so no suspicion is needed. */
 function onChildExited(turn: Turn, peerId: string): void {
   const { state } = turn
@@ -244,6 +258,14 @@ function onChildExited(turn: Turn, peerId: string): void {
   claims.onClaimantExited(turn, peerId)
   const known = state.registry.stored(peerId)
   if (known !== undefined) declareDead(turn, known.record)
+}
+
+function onRootExited(turn: Turn, { peerId, inc }: Extract<Input, { type: 'rootExited' }>): void {
+  const { exitedRoots, limits } = turn.state
+  exitedRoots.set(peerId, inc)
+  evictOldest(exitedRoots, limits.exited)
+  claims.sendLastRenewal(turn, peerId, inc)
+  turn.review = true
 }
 
 /** An unreachable root may be dead or partitioned, so it is verified by a dial. */
@@ -272,6 +294,7 @@ function settle(turn: Turn): void {
   for (let round = 0; turn.review && round < 4; round++) {
     turn.review = false
     links.reviewLinks(turn)
+    askOlderRoots(turn)
     reviewSuspicions(turn)
     probes.reviewProbes(turn)
     election.reviewElection(turn)

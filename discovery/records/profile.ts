@@ -131,3 +131,20 @@ export const profiles: Readonly<Record<ProfileName, Profile>> = {
     lostTtl: 24 * hour,
   },
 }
+
+export const SHORTEST_PROFILE = profiles.loopback
+export const LONGEST_PROFILE = profiles.wan
+
+export function isProfileName(value: unknown): value is ProfileName {
+  return typeof value === 'string' && Object.hasOwn(profiles, value)
+}
+
+/** The profile with the shorter leases; the first on a tie. */
+export function shorterProfile(a: Profile, b: Profile): Profile {
+  return b.lease < a.lease ? b : a
+}
+
+/** The profile with the longer leases; the first on a tie. */
+export function longerProfile(a: Profile, b: Profile): Profile {
+  return b.lease > a.lease ? b : a
+}

@@ -2,6 +2,7 @@ import type { Ed25519PrivateKey } from '@libp2p/interface'
 import { Packr } from '../../rpc/codec/msgpack.ts'
 import { describeError, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { MAX_GROUP_BYTES, MAX_GROUPS, MAX_TAG_BYTES, MAX_TAGS, MAX_VERSION_BYTES, type Metadata } from './metadata.ts'
+import { isProfileName, type ProfileName } from './profile.ts'
 import { PROOF_BYTES } from './secret-proof.ts'
 import { show } from './untrusted-values.ts'
 import { isSignedBy, publicKeyIn, SIGNATURE_BYTES, signBytes } from './signing.ts'
@@ -35,6 +36,8 @@ export interface ActorRecord {
   readonly meta: Metadata
   /** Roots only: proof that it knows the newest mesh secret. See `proofOf`. */
   readonly proof?: Uint8Array
+  /** Roots only: the profile of the tree. Releases up to 0.2.0 name none. */
+  readonly profile?: ProfileName
 }
 
 /** A record's signed bytes, which are relayed unchanged. */
@@ -105,6 +108,7 @@ function encodeRecord(record: ActorRecord): Uint8Array {
   if (tags.length > 0) meta.push(['tags', tags])
   if (version !== undefined) meta.push(['version', version])
   if (record.proof !== undefined) meta.push(['proof', record.proof])
+  if (record.profile !== undefined) meta.push(['profile', record.profile])
   const fields = [domain, layout, mesh, peerId, name, parent ?? null, root, inc, rev, seq, addrs, status, modules, meta]
   const bytes = new Uint8Array(codec.pack(fields))
   checkSize(bytes)
@@ -154,19 +158,30 @@ function decodeRecord(bytes: Uint8Array): ActorRecord {
   if (fields[1] !== layout) throw new BadRecord(`its layout is ${show(fields[1])}, this version knows ${layout}`)
   if (fields.length !== 14) throw new BadRecord(`it has ${fields.length} fields instead of 14`)
   const [, , mesh, peerId, name, parent, root, inc, rev, seq, addrs, status, modules, meta] = fields as unknown[]
-  const { proof, ...said } = readMeta(meta)
+  const { proof, profile, ...said } = readMeta(meta)
   const record = { mesh, peerId, name, root, inc, rev, seq, addrs, status, modules, meta: said }
-  const whole = { ...record, ...(parent === null ? {} : { parent }), ...(proof === undefined ? {} : { proof }) }
+  const whole = {
+    ...record,
+    ...(parent === null ? {} : { parent }),
+    ...(proof === undefined ? {} : { proof }),
+    ...(profile === undefined ? {} : { profile }),
+  }
   checkRecord(whole)
   return whole
 }
 
 /** Ignores entries from later versions. They are still relayed, as part of the signed bytes. */
-function readMeta(entries: unknown): Metadata & Pick<ActorRecord, 'proof'> {
+function readMeta(entries: unknown): Metadata & Pick<ActorRecord, 'proof' | 'profile'> {
   if (!Array.isArray(entries)) throw new BadRecord('meta is not a list of entries')
   if (entries.length > recordLimits.metaEntries)
     throw new BadRecord(`meta has ${entries.length} entries, more than ${recordLimits.metaEntries}`)
-  const meta: { tags?: readonly string[]; groups?: readonly string[]; version?: string; proof?: Uint8Array } = {}
+  const meta: {
+    tags?: readonly string[]
+    groups?: readonly string[]
+    version?: string
+    proof?: Uint8Array
+    profile?: ProfileName
+  } = {}
   const seen = new Set<string>()
   for (const entry of entries as unknown[]) {
     if (!Array.isArray(entry) || entry.length !== 2 || typeof entry[0] !== 'string')
@@ -178,6 +193,7 @@ function readMeta(entries: unknown): Metadata & Pick<ActorRecord, 'proof'> {
     if (key === 'tags' || key === 'groups') meta[key] = value as readonly string[]
     else if (key === 'version') meta.version = value as string
     else if (key === 'proof') meta.proof = value as Uint8Array
+    else if (key === 'profile' && isProfileName(value)) meta.profile = value
   }
   return meta
 }

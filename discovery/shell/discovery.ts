@@ -109,6 +109,8 @@ export interface Discovery {
   whenRegistered(peerId: string): Promise<void>
   /** Reports that a child of this process has exited. */
   childEnded(peerId: string): void
+  /** Reports that another root's process has certainly exited. This ends its leases. */
+  rootEnded(peerId: string, inc: number): void
   /** Requests a claim under a new id. The outcome arrives as events. */
   claim(id: number, name: string): void
   /** Releases a claim. */

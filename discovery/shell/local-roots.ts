@@ -1,25 +1,56 @@
 import { isRelayed } from '../../node/network/connections/multiaddrs.ts'
+import { isRunning } from '../../node/system/platform.ts'
+import type { ActorRecord } from '../records/record.ts'
+import type { Entry } from '../rendezvous/rendezvous.ts'
 
-/**
- * Remembers which roots run on this machine, so that they are dialled without a relay. Only a refusal at a root's own
- * address shows at once that it has died.
- */
+/** Milliseconds before each look for the process of a dead root. Its sockets close before it has exited. */
+const EXIT_CHECKS_MS = [0, 20, 100, 500]
+
+interface LocalRoot extends Pick<Entry, 'pid' | 'startedAt'> {
+  /** When its process was last seen running, in milliseconds since 1970. */
+  readonly seenAt: number
+}
+
+/** The roots that run on this machine. They are dialled without a relay, and the system tells when they have exited. */
 export class LocalRoots {
   readonly #isRegistered: (peerId: string) => boolean
-  #ids = new Set<string>()
+  readonly #roots = new Map<string, LocalRoot>()
+  readonly #timers = new Set<NodeJS.Timeout>()
 
   constructor(isRegistered: (peerId: string) => boolean) {
     this.#isRegistered = isRegistered
   }
 
   /** Takes the rendezvous entries. A dead root's entry disappears before its record, so registered roots are kept. */
-  update(entries: readonly { readonly peerId: string }[]): void {
-    this.#ids = new Set([...this.#ids.values().filter(this.#isRegistered), ...entries.map(({ peerId }) => peerId)])
+  update(entries: readonly Entry[]): void {
+    for (const peerId of this.#roots.keys()) if (!this.#isRegistered(peerId)) this.#roots.delete(peerId)
+    for (const { peerId, pid, startedAt } of entries) this.#roots.set(peerId, { pid, startedAt, seenAt: Date.now() })
   }
 
-  /** The addresses at which to dial a peer. */
+  /** The addresses at which to dial a peer. Only its own address refuses at once when it has died. */
   dialable(peerId: string, addresses: readonly string[]): readonly string[] {
-    if (!this.#ids.has(peerId) || addresses.every(isRelayed)) return addresses
+    if (!this.#roots.has(peerId) || addresses.every(isRelayed)) return addresses
     return addresses.filter((address) => !isRelayed(address))
+  }
+
+  /** Calls back if a root that was declared dead ran on this machine, and its process is gone. */
+  confirmExit({ peerId, inc }: ActorRecord, onExit: () => void): void {
+    const root = this.#roots.get(peerId)
+    // An incarnation that began later is another process, perhaps on another machine.
+    if (root === undefined || inc > root.seenAt) return
+    const check = ([ms, ...later]: readonly number[]): void => {
+      if (ms === undefined) return
+      const timer = setTimeout(() => {
+        this.#timers.delete(timer)
+        if (isRunning(root.pid, root.startedAt)) check(later)
+        else onExit()
+      }, ms)
+      this.#timers.add(timer.unref())
+    }
+    check(EXIT_CHECKS_MS)
+  }
+
+  close(): void {
+    for (const timer of this.#timers) clearTimeout(timer)
   }
 }

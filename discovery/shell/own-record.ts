@@ -5,6 +5,7 @@ import type { VerifiedRecord } from '../core/registry/fact.ts'
 import type { Version } from '../core/registry/version.ts'
 import type { Metadata } from '../records/metadata.ts'
 import type { OwnMetadata } from './own-metadata.ts'
+import type { Profile } from '../records/profile.ts'
 import { proofOf } from '../records/secret-proof.ts'
 import { checkRoom, recordLimits, signRecord, type ActorRecord, type ActorStatus } from '../records/record.ts'
 import { sameStrings } from '../core/registry/version.ts'
@@ -17,6 +18,7 @@ export interface OwnRecordOptions {
   readonly parent?: Target | undefined
   readonly modules: readonly string[]
   readonly metadata: OwnMetadata
+  readonly profile: Profile
   /** The newest mesh secret, for the proof in a root's record. */
   readonly secret?: (() => Uint8Array) | undefined
 }
@@ -60,12 +62,12 @@ export class OwnRecord {
   }
 
   #make({ inc, rev, seq }: Version, status: ActorStatus, meta: Metadata): ActorRecord {
-    const { self, root, mesh, parent, modules, secret } = this.#options
+    const { self, root, mesh, parent, modules, secret, profile } = this.#options
     return {
       mesh,
       peerId: self.id,
       name: self.name,
-      ...(parent === undefined ? {} : { parent: parent.id }),
+      ...(parent === undefined ? { profile: profile.name } : { parent: parent.id }),
       root,
       inc,
       rev,

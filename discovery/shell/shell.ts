@@ -6,8 +6,10 @@ import type { Target } from '../../rpc/caller/target.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import { targetOf } from '../records/actor-info.ts'
 import { type InitialSync, readInitialSync, encodeInitialSync } from './initial-sync.ts'
+import { askProfile } from './ask-profile.ts'
 import { EventHandlers } from './event-handlers.ts'
 import { CoreLoop, type OutwardEffect } from './core-loop.ts'
+import type { Event } from '../core/state/effect.ts'
 import type { DialOutcome, Input, PeerHint } from '../core/state/input.ts'
 import { encodeMessage } from '../core/state/messages.ts'
 import { declareQuorum, type PersistedVotes } from '../core/state/quorum.ts'
@@ -23,7 +25,7 @@ import { Neighbours } from './neighbours.ts'
 import type { Observation } from './observation.ts'
 import type { OwnMetadata } from './own-metadata.ts'
 import { OwnRecord } from './own-record.ts'
-import { openRecord } from '../records/record.ts'
+import { type ActorRecord, openRecord } from '../records/record.ts'
 import type { LeadershipHistory } from './leadership-history.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import { newTraffic } from './traffic.ts'
@@ -260,6 +262,10 @@ class Shell implements Discovery {
     this.#feed({ type: 'childExited', peerId })
   }
 
+  rootEnded(peerId: string, inc: number): void {
+    this.#feed({ type: 'rootExited', peerId, inc })
+  }
+
   claim(id: number, name: string): void {
     this.#feed({ type: 'claim', id, name })
   }
@@ -281,6 +287,7 @@ class Shell implements Discovery {
     this.#unwatch?.()
     stopTimer(this.#rejoin)
     stopTimer(this.#republishTimer)
+    this.#localRoots.close()
     this.#core.close()
     this.#neighbours.close()
     this.#inbox.close()
@@ -335,10 +342,24 @@ class Shell implements Discovery {
       case 'persist':
         void this.#persist(effect.id, effect.votes)
         return
+      case 'askProfile':
+        void this.#askProfile(effect.root)
+        return
       case 'emit':
-        this.#handlers.handle(effect.event)
-        this.report(effect.event)
+        this.#onCoreEvent(effect.event)
     }
+  }
+
+  #onCoreEvent(event: Event): void {
+    if (event.type === 'down' && event.why === 'dead')
+      this.#localRoots.confirmExit(event.record, () => this.rootEnded(event.record.peerId, event.record.inc))
+    this.#handlers.handle(event)
+    this.report(event)
+  }
+
+  async #askProfile(root: ActorRecord): Promise<void> {
+    const profile = await askProfile(this, root)
+    if (profile !== undefined) this.#feed({ type: 'profile', peerId: root.peerId, inc: root.inc, profile })
   }
 
   async #persist(id: number, kept: PersistedVotes): Promise<void> {

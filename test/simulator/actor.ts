@@ -1,6 +1,7 @@
 import type { VerifiedRecord } from '../../discovery/core/registry/fact.ts'
 import type { TimerName } from '../../discovery/core/state/input.ts'
 import type { CoreState } from '../../discovery/core/state/state.ts'
+import type { ProfileName } from '../../discovery/records/profile.ts'
 import type { ActorRecord, SignedRecord } from '../../discovery/records/record.ts'
 
 /** A machine: one for each tree. Its clocks are wrong in their own way. */
@@ -23,6 +24,7 @@ export interface Birth {
   readonly inc: number
   readonly place: Place
   readonly core: CoreState
+  readonly isOlder: boolean
   readonly index: number
   readonly bornAt: number
   readonly above?: { readonly parent: string; readonly root: string } | undefined
@@ -37,6 +39,8 @@ export class SimulatedActor {
   readonly inc: number
   readonly place: Place
   readonly core: CoreState
+  /** Whether it runs the core of a release. */
+  readonly isOlder: boolean
   /** The number of this life in its simulation, from 0. */
   readonly index: number
   readonly bornAt: number
@@ -55,12 +59,13 @@ export class SimulatedActor {
   /** Changes of the record's content that a program asked for. */
   edits = 0
 
-  constructor({ id, name, inc, place, core, index, bornAt, above }: Birth) {
+  constructor({ id, name, inc, place, core, isOlder, index, bornAt, above }: Birth) {
     this.id = id
     this.name = name
     this.inc = inc
     this.place = place
     this.core = core
+    this.isOlder = isOlder
     this.index = index
     this.bornAt = bornAt
     this.parent = above?.parent
@@ -70,6 +75,11 @@ export class SimulatedActor {
   /** An address of this life: a later life of the same peer id listens elsewhere. */
   get address(): string {
     return addressOf(this.id, this.index)
+  }
+
+  /** The profile that its record names. */
+  get profile(): ProfileName | undefined {
+    return this.isOlder ? undefined : this.core.profile.name
   }
 
   /** What the process reads from a clock that never goes back, when `now` is the virtual time. */
@@ -90,11 +100,13 @@ export class SimulatedActor {
 }
 
 /** What a record says of an actor. */
-type Described = Pick<SimulatedActor, 'id' | 'name' | 'parent' | 'root' | 'address' | 'edits'>
+type Described = Pick<SimulatedActor, 'id' | 'name' | 'parent' | 'root' | 'address' | 'edits'> & {
+  readonly profile?: ProfileName | undefined
+}
 
 /** The record of an actor, whether it is simulated or not. */
 export function signAs(
-  { id, name, parent, root, address, edits }: Described,
+  { id, name, parent, root, address, edits, profile }: Described,
   { inc, rev, seq, status }: Pick<ActorRecord, 'inc' | 'rev' | 'seq' | 'status'>,
 ): VerifiedRecord {
   const record: ActorRecord = {
@@ -109,6 +121,7 @@ export function signAs(
     status,
     addrs: [address],
     modules: [],
+    ...(parent === undefined && profile !== undefined ? { profile } : {}),
     meta: edits === 0 ? {} : { version: String(edits) },
   }
   return { record, signed: seal(record) }

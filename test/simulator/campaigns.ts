@@ -12,6 +12,7 @@ interface Campaign {
 }
 
 const LONG_PAUSES = ['longPauses', 'manyLongPauses', 'crashRoot', 'newChild', 'weather'] as const
+const FIREWALLS = ['rejectingFirewall', 'resets', 'closedPort', 'crashRoot'] as const
 
 const CAMPAIGNS: readonly Campaign[] = [
   { name: 'liveness, elastic', seeds: 100, quick: 10, options: { mode: 'liveness', electorate: 'elastic' } },
@@ -20,6 +21,9 @@ const CAMPAIGNS: readonly Campaign[] = [
   { name: 'safety, quorum', seeds: 40, quick: 5, options: { mode: 'safety', electorate: 'quorum' } },
   { name: 'many pauses of up to a minute', seeds: 6, quick: 2, options: { faults: LONG_PAUSES, disturbed: 150_000 } },
   { name: 'children that start with their parent’s registry', seeds: 20, quick: 4, options: { warm: true } },
+  { name: 'rejecting firewalls and resets', seeds: 80, quick: 4, options: { faults: FIREWALLS } },
+  { name: 'mixed profiles, safety', seeds: 80, quick: 2, options: { mode: 'safety', profile: 'wan', mixed: true } },
+  { name: 'mixed profiles, liveness', seeds: 20, quick: 0, options: { profile: 'wan', mixed: true } },
 ]
 
 export function expectNoLawBroken(options: PlanOptions): void {
@@ -31,10 +35,13 @@ export function expectNoLawBroken(options: PlanOptions): void {
 
 /** Defines a test for each seed of a tier. A campaign without an electorate alternates between the two. */
 export function describeCampaigns(tier: 'quick' | 'release'): void {
-  describe.each(CAMPAIGNS)('$name', ({ seeds, quick, options }) => {
-    const all = Array.from({ length: seeds }, (_, index) => index + 1)
-    test.each(tier === 'quick' ? all.slice(0, quick) : all.slice(quick))('seed %i breaks no law', (seed) => {
-      expectNoLawBroken({ seed, electorate: seed % 2 === 0 ? 'quorum' : 'elastic', ...options })
-    })
-  })
+  describe.each(CAMPAIGNS.filter(({ quick }) => tier === 'release' || quick > 0))(
+    '$name',
+    ({ seeds, quick, options }) => {
+      const all = Array.from({ length: seeds }, (_, index) => index + 1)
+      test.each(tier === 'quick' ? all.slice(0, quick) : all.slice(quick))('seed %i breaks no law', (seed) => {
+        expectNoLawBroken({ seed, electorate: seed % 2 === 0 ? 'quorum' : 'elastic', ...options })
+      })
+    },
+  )
 }

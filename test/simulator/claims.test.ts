@@ -5,14 +5,15 @@ import type { Fence } from '../../discovery/core/state/token.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import type { SimulatedActor } from './actor.ts'
 import { partition } from './faults/network-faults.ts'
+import type { NetworkClass } from './network.ts'
 import { Simulation } from './simulation.ts'
 
 const { claimLease, claimRenew, lease } = profiles.loopback
 const settling = 15_000
 
 /** A mesh at peace: so many roots, each with one child. */
-function settled(roots: number): Simulation {
-  const simulation = new Simulation({ seed: 11 })
+function settled(roots: number, network: NetworkClass = 'loopback'): Simulation {
+  const simulation = new Simulation({ seed: 11, network })
   for (let index = 0; index < roots; index++) {
     const root = simulation.startRoot(`r${index}`)
     simulation.startChild(`r${index}.child`, root)
@@ -80,12 +81,13 @@ describe.each([4, 40])('among %i roots', (roots) => {
     expect(timeUntil(simulation, () => isHeld(second, 2, simulation))).toBeLessThanOrEqual(50)
   })
 
-  test('the name of a killed root is with the next one within 300 ms, that of a killed child within 100 ms', () => {
-    for (const [level, bound] of [
-      ['root', 300],
-      ['child', 100],
+  test('the name of a killed child is with the next one within 100 ms, that of a killed root within 300 ms on one machine, and after its lease otherwise', () => {
+    for (const [level, network, earliest, bound] of [
+      ['root', 'loopback', 0, 300],
+      ['root', 'lan', claimLease - claimRenew, claimLease + lease / 3 + 100],
+      ['child', 'lan', 0, 100],
     ] as const) {
-      const simulation = settled(roots)
+      const simulation = settled(roots, network)
       const root = bystander(simulation, 0)
       const victim = level === 'root' ? root : childOf(simulation, root)
       const heir = bystander(simulation, 1)
@@ -93,8 +95,20 @@ describe.each([4, 40])('among %i roots', (roots) => {
       simulation.give(heir, { type: 'claim', id: 2, name: 'crown' })
       simulation.clock.runUntil(simulation.now + 1_000)
       simulation.crash(victim)
-      expect(timeUntil(simulation, () => isHeld(heir, 2, simulation))).toBeLessThanOrEqual(bound)
+      const taken = timeUntil(simulation, () => isHeld(heir, 2, simulation))
+      expect(taken).toBeGreaterThanOrEqual(earliest)
+      expect(taken).toBeLessThanOrEqual(bound)
     }
+  })
+
+  test('the name of a killed root is released by another root that saw it exit', () => {
+    const simulation = settled(roots, 'lan')
+    const [victim, heir] = [bystander(simulation, 0), bystander(simulation, 1)]
+    claim(simulation, victim, 1)
+    simulation.give(heir, { type: 'claim', id: 2, name: 'crown' })
+    simulation.crash(victim)
+    simulation.give(bystander(simulation, 1), { type: 'rootExited', peerId: victim.id, inc: victim.inc })
+    expect(timeUntil(simulation, () => isHeld(heir, 2, simulation))).toBeLessThanOrEqual(100)
   })
 
   test('the name of a root whose machine lost power is with the next one after its lease, not before', () => {

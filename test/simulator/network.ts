@@ -39,7 +39,7 @@ export const cut: Weather = { loss: 1, duplication: 0, delay: 0 }
 export class Network {
   readonly #clock: VirtualClock
   readonly #rng: Rng
-  readonly #class: NetworkClass
+  readonly kind: NetworkClass
   readonly #salt: number
   readonly #disturbances = new Set<Disturbance>()
   /** When something was last taken away. */
@@ -48,7 +48,7 @@ export class Network {
   constructor(clock: VirtualClock, rng: Rng, kind: NetworkClass, salt: number) {
     this.#clock = clock
     this.#rng = rng
-    this.#class = kind
+    this.kind = kind
     this.#salt = salt
   }
 
@@ -58,7 +58,7 @@ export class Network {
 
   /** What a message takes one way at most in calm weather. */
   get farthest(): number {
-    const { far, jitter } = distances[this.#class]
+    const { far, jitter } = distances[this.kind]
     return far + jitter
   }
 
@@ -108,14 +108,14 @@ export class Network {
 
   /** What a message between two places takes at least, the same both ways and every time. */
   distance(a: Place, b: Place): number {
-    const { near, far } = a === b ? distances.loopback : distances[this.#class]
+    const { near, far } = a === b ? distances.loopback : distances[this.kind]
     const pair = a.name < b.name ? `${a.name} ${b.name}` : `${b.name} ${a.name}`
     return near + (((hashText(pair) ^ this.#salt) >>> 0) % 1_000) * ((far - near) / 1_000)
   }
 
   /** Milliseconds of luck on top of the distance. */
   jitter(a: Place, b: Place): number {
-    return this.#rng() * (a === b ? distances.loopback : distances[this.#class]).jitter
+    return this.#rng() * (a === b ? distances.loopback : distances[this.kind]).jitter
   }
 
   /** Connects two actors; undefined when they are connected already. */

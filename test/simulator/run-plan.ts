@@ -8,7 +8,7 @@ import type { Happening, Plan } from './plan.ts'
 import { pick, seeded } from './rng.ts'
 import type { Rng } from './rng.ts'
 import { Simulation } from './simulation.ts'
-import type { CoreUnderTest } from './simulation-options.ts'
+import type { CoreUnderTest, SimulationOptions } from './simulation-options.ts'
 
 /** What came of a run. */
 export interface Outcome {
@@ -25,7 +25,7 @@ export interface Outcome {
 }
 
 /** How a run is watched. */
-export interface RunOptions {
+export interface RunOptions extends Pick<SimulationOptions, 'older'> {
   /** How many of the last lines of the trace to keep. */
   readonly keepTrace?: number
   readonly laws?: readonly LawFamily[]
@@ -39,13 +39,26 @@ const peacefulLeases = 10
 /** Batches in which those who are there hear of what happens in peace, and in which, after a sync, newcomers do. */
 const soonBatches = 10
 const newsBatches = 24
+/** More roots than this join through seeds, as a cluster does. In a shared rendezvous each would dial all others. */
+const mostInRendezvous = 32
+const seedsEach = 3
 /** Breaches that are told of one law. */
 const told = 6
 
 /** Runs a plan from start to peace and holds it to the laws. */
 export function runPlan(plan: Plan, options: RunOptions = {}): Outcome {
   const { seed, quorum, profile, skewed, mode, given } = plan
-  const simulation = new Simulation({ seed, quorum, profile, skewed, warm: given.warm, mixed: given.mixed, ...options })
+  const seeds = (given.nodes ?? 0) > mostInRendezvous ? { seeds: seedsEach } : {}
+  const simulation = new Simulation({
+    seed,
+    quorum,
+    profile,
+    skewed,
+    warm: given.warm,
+    mixed: given.mixed,
+    ...seeds,
+    ...options,
+  })
   const breaches: string[] = []
   let broken: string | undefined
   try {

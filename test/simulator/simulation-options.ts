@@ -39,6 +39,8 @@ export interface SimulationOptions {
   readonly traced?: boolean
   readonly laws?: readonly LawFamily[]
   readonly core?: CoreUnderTest
+  /** A release whose core runs in about half of the trees, chosen by the root's name. They have one profile. */
+  readonly older?: { readonly core: CoreUnderTest; readonly profile: ProfileName }
 }
 
 /** How a root starts. */

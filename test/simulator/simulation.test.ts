@@ -49,6 +49,14 @@ describeCampaigns('quick')
 
 /** Seeds that once broke a law, longer or with fewer kinds of faults than the campaigns. */
 const oftenDead = ['slowPlace', 'muteArbiter', 'powerLoss', 'partition', 'weather'] as const
+const firewalls = ['rejectingFirewall', 'resets', 'closedPort', 'crashRoot'] as const
+const mixedProfiles = {
+  mode: 'safety',
+  electorate: 'quorum',
+  profile: 'wan',
+  mixed: true,
+  faults: ['partition', 'isolation', 'crashArbiter'],
+} as const
 const remembered: readonly PlanOptions[] = [
   // whose root was called dead for long, forgot itself
   { seed: 1028, disturbed: 150_000 },
@@ -70,6 +78,16 @@ const remembered: readonly PlanOptions[] = [
   { seed: 5160, faults: oftenDead, warm: true },
   // below a root whose gossip mesh was full, what an actor's child said got to the others with the next sync
   { seed: 9146, profile: 'wan' },
+  // the arbiter took a firewall's refusals for a holder's death
+  { seed: 3, mode: 'safety', electorate: 'quorum', faults: ['rejectingFirewall', 'resets', 'closedPort'] },
+  // a successor that had missed heartbeats let a live predecessor back into its committee too early
+  { seed: 19, faults: firewalls },
+  // voters took a firewall's refusals for the arbiter's death
+  { seed: 74, faults: firewalls },
+  // a holder that was wrongly declared dead got the longest lease of any profile
+  { seed: 69, faults: firewalls },
+  // two holders, and two arbiters, counted with different leases
+  ...[19, 23].map((seed) => ({ seed, ...mixedProfiles })),
 ]
 
 test.each(remembered)('a seed that once broke a law breaks none: $seed', expectNoLawBroken)

@@ -9,7 +9,8 @@ import type { Quorum } from '../../discovery/core/state/quorum.ts'
 import * as discoveryState from '../../discovery/core/state/state.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import type { Profile } from '../../discovery/records/profile.ts'
-import { SimulatedActor } from './actor.ts'
+import type { ActorRecord } from '../../discovery/records/record.ts'
+import { otherEnd, SimulatedActor } from './actor.ts'
 import type { Link, Place } from './actor.ts'
 import { Connections } from './connections.ts'
 import { Disks } from './disks.ts'
@@ -109,7 +110,7 @@ export class Simulation implements World {
   }
 
   isArbiter(actor: SimulatedActor): boolean {
-    return this.#core.isArbiter(actor.core, actor.localTime(this.now))
+    return this.#coreOf(actor.isOlder).isArbiter(actor.core, actor.localTime(this.now))
   }
 
   /** All actors that run, in the order of their start. */
@@ -202,7 +203,7 @@ export class Simulation implements World {
     if (input.type === 'disconnected' && actor.links.has(input.peerId)) return
     const { now } = this
     const local = actor.localTime(now)
-    const effects = this.#core.step(actor.core, local, this.rng, input)
+    const effects = this.#coreOf(actor.isOlder).step(actor.core, local, this.rng, input)
     this.#note(actor, input, effects)
     const { leadership: reign } = actor.core.election
     if (reign !== undefined && !this.#reigns.has(reign)) {
@@ -253,6 +254,9 @@ export class Simulation implements World {
       case 'drop':
         this.#connections.hangUp(actor, effect.peerId)
         return
+      case 'askProfile':
+        this.#askProfile(actor, effect.root)
+        return
       case 'emit':
         this.#onEvent(actor, effect.event)
     }
@@ -283,7 +287,18 @@ export class Simulation implements World {
   #onEvent(actor: SimulatedActor, event: Extract<Effect, { type: 'emit' }>['event']): void {
     if (event.type === 'left') this.clock.after(5, () => this.crash(actor))
     else if (event.type === 'seedLost' && event.outcome === 'refused') this.#forget(event.peerId)
-    else if (event.type === 'down' && event.why === 'dead') this.#forget(event.record.peerId)
+    else if (event.type === 'down' && event.why === 'dead') {
+      this.#forget(event.record.peerId)
+      this.#confirmExit(actor, event.record)
+    }
+  }
+
+  /** On loopback all roots share a machine, whose operating system tells whether a process has exited. */
+  #confirmExit(actor: SimulatedActor, { peerId, inc, parent }: ActorRecord): void {
+    if (this.network.kind !== 'loopback' || parent !== undefined || actor.parent !== undefined) return
+    const root = this.#actors.get(peerId)
+    if (root?.inc !== inc || root.running || !root.place.up) return
+    this.clock.after(1, () => this.give(actor, { type: 'rootExited', peerId, inc }))
   }
 
   #send(actor: SimulatedActor, to: string, message: Message): void {
@@ -294,6 +309,14 @@ export class Simulation implements World {
     this.network.carry(link, actor, () =>
       this.give(target, { type: 'message', from: actor.id, via: 'stream', message: this.#arrived(message) }),
     )
+  }
+
+  #askProfile(actor: SimulatedActor, { peerId, inc }: ActorRecord): void {
+    const link = actor.links.get(peerId)
+    if (link === undefined) return
+    const asked = otherEnd(link, actor)
+    const answer = (): void => this.give(actor, { type: 'profile', peerId, inc, profile: asked.core.profile.name })
+    this.network.carry(link, actor, () => this.network.carry(link, asked, answer))
   }
 
   #arrived<M extends Message>(message: M): M {
@@ -322,13 +345,17 @@ export class Simulation implements World {
     const wall = epoch + Math.floor(this.now * place.rate + place.offset)
     const inc = Math.max((this.#actors.get(id)?.inc ?? 0) + 1, wall, parent?.inc ?? 0)
     const name = start.name ?? this.#actors.get(id)?.name ?? `name of ${id}`
-    const profile = parent?.core.profile ?? (start.profile ? profiles[start.profile] : this.#profileOf(name))
+    const { older } = this.#options
+    const isOlder = parent?.isOlder ?? (older !== undefined && (hashText(name) & 64) === 0)
+    const chosen = isOlder ? older?.profile : start.profile
+    const profile = parent?.core.profile ?? (chosen === undefined ? this.#profileOf(name) : profiles[chosen])
     const actor = new SimulatedActor({
       id,
       name,
       inc,
       place,
-      core: this.#core.createCore({ profile, quorum: this.quorum }),
+      core: this.#coreOf(isOlder).createCore({ profile, quorum: this.quorum }),
+      isOlder,
       index: this.lives++,
       bornAt: this.now,
       above: parent === undefined ? undefined : { parent: parent.id, root: parent.root },
@@ -338,6 +365,10 @@ export class Simulation implements World {
     this.#running.add(actor)
     this.spreadNews()
     return actor
+  }
+
+  #coreOf(isOlder: boolean): CoreUnderTest {
+    return (isOlder ? this.#options.older?.core : undefined) ?? this.#core
   }
 
   #profileOf(name: string): Profile {

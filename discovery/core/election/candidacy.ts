@@ -1,5 +1,14 @@
-import { committeeOf, electorateOfClaims, electorateOfVotes, holderOf, ownSeat, promised } from '../state/electorate.ts'
+import {
+  committeeOf,
+  electorateOfClaims,
+  electorateOfVotes,
+  holderOf,
+  ownSeat,
+  promised,
+  promiseTo,
+} from '../state/electorate.ts'
 import type { Candidacy } from '../state/election-state.ts'
+import { promiseLength } from '../state/peer-profiles.ts'
 import { persistVote } from '../state/persist.ts'
 import { flush, enqueueLeaderClaim } from '../state/outbox.ts'
 import { beginLeadership } from './leadership.ts'
@@ -53,7 +62,7 @@ export function requestVotes(turn: Turn, candidacy: Candidacy): void {
   }
   candidacy.sentAt = now
   candidacy.granted.add(ownSeat(state))
-  election.promise = { to: peerId, term, until: now + state.profile.lease }
+  promiseTo(turn, peerId, term)
   const { ballot, lease } = state.profile
   // Declared electors need time to persist their votes.
   setTimer(turn, 'ballot', now + (state.elector === undefined ? ballot : Math.max(ballot, lease / 2)))
@@ -147,8 +156,9 @@ function becomeLeader(turn: Turn, { term, committee, granted, sentAt }: Candidac
   const { election } = state
   const { peerId, inc } = ownRecord(state)
   const token = { term, inc, peerId }
-  const before = election.claim
-  const former = before?.held === true ? { peerId: before.token.peerId, until: election.quietUntil } : undefined
+  const before = election.claim?.held === true ? election.claim.token.peerId : undefined
+  // The voters may have acknowledged its heartbeats until now, even if none reached this root.
+  const former = before === undefined ? undefined : { peerId: before, until: turn.now + promiseLength(state, before) }
   election.candidacy = undefined
   election.rival = undefined
   clearTimer(turn, 'ballot')

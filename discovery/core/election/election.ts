@@ -10,12 +10,14 @@ import {
   isSameElectorate,
   ownSeat,
   promised,
+  promiseTo,
   seatOf,
   takesPart,
 } from '../state/electorate.ts'
 import type { Ballot, Heartbeat, HeartbeatAck, Handover, Release } from '../state/election-messages.ts'
 import type { Elector } from '../state/election-state.ts'
 import { stepDown } from './step-down.ts'
+import { promiseLength } from '../state/peer-profiles.ts'
 import type { Quorum } from '../state/quorum.ts'
 import { sendHeartbeat, onAcknowledged, reviewCommittee } from './leadership.ts'
 import { callRoll, reviewRoll, reportProblem } from './elector-roll.ts'
@@ -124,9 +126,9 @@ export function onHeartbeat(turn: Turn, from: string, { token, beat, ...side }: 
     send(turn, from, { type: 'facts', facts: [], claim })
     return
   }
-  election.quietUntil = now + state.profile.lease
+  election.quietUntil = now + promiseLength(state, from)
   if (promised(turn, from)) return
-  election.promise = { to: from, term: token.term, until: now + state.profile.lease }
+  promiseTo(turn, from, token.term)
   send(turn, from, { type: 'beaten', token, beat })
 }
 

@@ -1,7 +1,8 @@
 import { startPreVote, withdraw } from './candidacy.ts'
-import { electorateOfClaims, isSameElectorate, promised } from '../state/electorate.ts'
+import { electorateOfClaims, isSameElectorate, promised, promiseTo } from '../state/electorate.ts'
 import { endLeadership, release } from './step-down.ts'
 import { enqueueLeaderClaim } from '../state/outbox.ts'
+import { promiseLength } from '../state/peer-profiles.ts'
 import { outweighs } from './partition-weight.ts'
 import { ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
@@ -74,11 +75,9 @@ function follow(turn: Turn, claim: LeaderClaim): void {
     withdraw(turn, candidacy)
   }
   if (held) {
-    election.quietUntil = now + state.profile.lease
+    election.quietUntil = now + promiseLength(state, token.peerId)
     // A promise to another arbiter stays in force, because its lease depends on it.
-    if (!promised(turn, token.peerId)) {
-      election.promise = { to: token.peerId, term: token.term, until: now + state.profile.lease }
-    }
+    if (!promised(turn, token.peerId)) promiseTo(turn, token.peerId, token.term)
   } else if (election.promise?.to === token.peerId) election.promise = undefined
 }
 

@@ -1,3 +1,6 @@
+import { longerProfile, shorterProfile } from '../../records/profile.ts'
+import type { Profile } from '../../records/profile.ts'
+import { profileOf, shortestProfileWith } from '../state/peer-profiles.ts'
 import { holderOf, ownSeat, seatOf } from '../state/electorate.ts'
 import type { Heartbeat } from '../state/election-messages.ts'
 import type { Leadership } from '../state/election-state.ts'
@@ -29,6 +32,8 @@ export function beginLeadership(
   askedAt: number,
   former: Leadership['former'],
 ): Leadership {
+  const { state } = turn
+  const voters = peersOf(state, votes)
   const leadership: Leadership = {
     token,
     committee,
@@ -36,8 +41,10 @@ export function beginLeadership(
     unsettledSince: undefined,
     heartbeat: 0,
     sentAt: new Map(),
-    acked: new Map([...votes].map((member) => [member, askedAt])),
+    acked: new Map([...votes].map((seat) => [seat, { sentAt: askedAt, profile: profileWith(state, seat) }])),
     leaseUntil: 0,
+    shortest: state.profile,
+    longest: voters.flatMap((peerId) => profileOf(state, peerId) ?? []).reduce(longerProfile, state.profile),
     former,
   }
   sendHeartbeat(turn, leadership)
@@ -51,13 +58,12 @@ export function sendHeartbeat(turn: Turn, leadership: Leadership): void {
   leadership.sentAt.set(leadership.heartbeat, now)
   leadership.sentAt.delete(leadership.heartbeat - state.limits.heartbeats)
   const own = ownRecord(state).peerId
+  const members = peersOf(state, membersOf(leadership))
   const beat = { type: 'beat', token: leadership.token, beat: leadership.heartbeat, ...sideOf(state) } as const
-  for (const seat of membersOf(leadership)) {
-    const to = holderOf(state, seat)
-    if (to !== undefined && to !== own) send(turn, to, beat)
-  }
+  for (const to of members) if (to !== own) send(turn, to, beat)
+  leadership.shortest = shortestProfileWith(state, members)
   measureLease(turn, leadership)
-  setTimer(turn, 'beat', now + state.profile.heartbeat)
+  setTimer(turn, 'beat', now + leadership.shortest.heartbeat)
 }
 
 export function onAcknowledged(turn: Turn, leadership: Leadership, from: string, beat: number): void {
@@ -65,7 +71,8 @@ export function onAcknowledged(turn: Turn, leadership: Leadership, from: string,
   const member = seatOf(turn.state, [...membersOf(leadership)], from)
   if (member === undefined) turn.state.counters.foreignVotes++
   if (sentAt === undefined || member === undefined) return
-  leadership.acked.set(member, Math.max(sentAt, leadership.acked.get(member) ?? sentAt))
+  const latest = Math.max(sentAt, leadership.acked.get(member)?.sentAt ?? sentAt)
+  leadership.acked.set(member, { sentAt: latest, profile: profileWith(turn.state, member) })
   confirm(turn, leadership)
   measureLease(turn, leadership)
 }
@@ -92,7 +99,7 @@ function confirm(turn: Turn, leadership: Leadership): void {
   const own = ownSeat(turn.state)
   let agreed = 0
   for (const member of pending.committee) {
-    if (member === own || (leadership.acked.get(member) ?? -Infinity) >= pending.since) agreed++
+    if (member === own || (leadership.acked.get(member)?.sentAt ?? -Infinity) >= pending.since) agreed++
   }
   if (agreed < majority(pending.committee.length) || mayStillLead(turn, leadership.former, pending.committee)) return
   leadership.committee = pending.committee
@@ -105,19 +112,34 @@ function mayStillLead({ now }: Turn, former: Leadership['former'], committee: re
   return former !== undefined && now < former.until && committee.includes(former.peerId)
 }
 
-/** The lease runs from the last heartbeat that a majority, including the arbiter, acknowledged. */
+/** The lease lasts while a majority, including the arbiter, is bound by its promises. */
 function measureLease(turn: Turn, leadership: Leadership): void {
   const { state, now } = turn
   const { lease } = state.profile
   const own = ownSeat(state)
-  const times = leadership.committee.map((member) =>
-    member === own ? now : (leadership.acked.get(member) ?? -Infinity),
-  )
-  times.sort((a, b) => b - a)
-  const decisive = times[majority(leadership.committee.length) - 1] ?? -Infinity
-  leadership.leaseUntil =
-    Math.min(decisive, (leadership.unsettledSince ?? Infinity) + lease) + lease * (1 - CLOCK_MARGIN)
-  if (!state.timers.has('lease') && leadership.leaseUntil > now) setTimer(turn, 'lease', leadership.leaseUntil)
+  const endOf = (sentAt: number, profile: Profile): number => sentAt + profile.lease * (1 - CLOCK_MARGIN)
+  const ends = leadership.committee.map((member) => {
+    if (member === own) return endOf(now, state.profile)
+    const ack = leadership.acked.get(member)
+    if (ack === undefined) return -Infinity
+    // The member may no longer be in the registry.
+    if (now < endOf(ack.sentAt, ack.profile)) leadership.shortest = shorterProfile(leadership.shortest, ack.profile)
+    return endOf(ack.sentAt, ack.profile)
+  })
+  ends.sort((a, b) => b - a)
+  const decisive = ends[majority(leadership.committee.length) - 1] ?? -Infinity
+  const leaseUntil = Math.min(decisive, endOf((leadership.unsettledSince ?? Infinity) + lease, state.profile))
+  leadership.leaseUntil = leaseUntil
+  if (now < leaseUntil && leaseUntil < (state.timers.get('lease') ?? Infinity)) setTimer(turn, 'lease', leaseUntil)
+}
+
+function profileWith(state: CoreState, seat: string): Profile {
+  // A seat without a holder has an unknown profile.
+  return shortestProfileWith(state, [holderOf(state, seat) ?? ''])
+}
+
+function peersOf(state: CoreState, seats: Iterable<string>): string[] {
+  return [...seats].flatMap((seat) => holderOf(state, seat) ?? [])
 }
 
 /** The leader claim's fields that every heartbeat carries. */

@@ -42,7 +42,7 @@ function successorOf(
   let best: { peerId: string; at: number } | undefined
   for (const seat of committee) {
     const peerId = holderOf(state, seat)
-    const at = acked.get(seat)
+    const at = acked.get(seat)?.sentAt
     if (seat === ownSeat(state) || peerId === undefined || at === undefined || !state.links.has(peerId)) continue
     if (best === undefined || at > best.at) best = { peerId, at }
   }

@@ -1,6 +1,6 @@
 import { withdraw } from './candidacy.ts'
 import { mergeLeaderClaim } from './follow-leader.ts'
-import { electorateOfVotes, isSameElectorate, isEligible, promised, takesPart } from '../state/electorate.ts'
+import { electorateOfVotes, isSameElectorate, isEligible, promised, promiseTo, takesPart } from '../state/electorate.ts'
 import type { Ballot, PreVote, Vote } from '../state/election-messages.ts'
 import { persistVote } from '../state/persist.ts'
 import { send } from '../state/state.ts'
@@ -17,7 +17,7 @@ export function onPreVote(turn: Turn, from: string, { term, inc, electorate }: P
 
 /** Grants or refuses a vote. A declared elector persists the vote before sending it. */
 export function onVote(turn: Turn, from: string, { term, inc, electorate, claim: theirs }: Vote): void {
-  const { state, now } = turn
+  const { state } = turn
   const { election, elector } = state
   const ours = isSameElectorate(turn, from, electorate, electorateOfVotes(state).electorate)
   if (ours) mergeLeaderClaim(turn, theirs, from)
@@ -35,7 +35,7 @@ export function onVote(turn: Turn, from: string, { term, inc, electorate, claim:
   if (candidacy !== undefined) withdraw(turn, candidacy)
   election.voted = { term, candidate: from, inc }
   election.term = term
-  election.promise = { to: from, term, until: now + state.profile.lease }
+  promiseTo(turn, from, term)
   turn.review = true
   const isKept = elector?.persisted?.term === term && elector.persisted.candidate?.peerId === from
   if (elector === undefined || isKept) answer(turn, from, 'voted', term, true)
@@ -48,7 +48,7 @@ export function giveVote(turn: Turn, to: string, term: number): void {
   const { voted, claim, promise } = state.election
   const stands = voted?.term === term && voted.candidate === to && (claim === undefined || term > claim.token.term)
   const free = promise === undefined || promise.to === to || now >= promise.until
-  if (stands && free) state.election.promise = { to, term, until: now + state.profile.lease }
+  if (stands && free) promiseTo(turn, to, term)
   answer(turn, to, 'voted', term, stands && free && takesPart(state))
 }
 

@@ -1,8 +1,10 @@
+import { shorterProfile } from '../../records/profile.ts'
+import { profileNamed, shortestProfileWith } from '../state/peer-profiles.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 import { incarnationKey } from '../state/claim-state.ts'
 import type { ClaimState, OwnClaim } from '../state/claim-state.ts'
 import type { ClaimLoss } from '../state/effect.ts'
-import { releaseAllOf, sweepGrants, reviewGrantTable, handleRenewal } from './grants.ts'
+import { sweepGrants, reviewGrantTable, handleRenewal } from './grants.ts'
 import type { Reply } from './grants.ts'
 import type { Answer, Claims, Granted } from '../state/claim-messages.ts'
 import { setTimer, clearTimer, emit, ownRecord, send } from '../state/state.ts'
@@ -13,8 +15,12 @@ import { evictOldest } from '../registry/limits.ts'
  * names that it wants or holds. Each renewal replaces earlier ones, so loss, duplication and reordering are harmless.
  * The lease runs from sending the last renewal that an arbiter answered.
  *
- * Renewals go up the tree and replies return along the same route. A parent releases the claims of an exited child.
+ * Renewals go up the tree and replies return along the same route. Another actor's lease ends early only if its
+ * exit was seen: by its parent or, for a root, by another root on its machine.
  */
+
+/** The round of a renewal that is sent for an exited actor. It overrides those still in flight. */
+const LAST_ROUND = Number.MAX_SAFE_INTEGER
 
 export function onClaim(turn: Turn, id: number, name: string): void {
   turn.state.claims.own.set(id, { id, name, since: turn.now, fence: undefined, holder: undefined })
@@ -43,7 +49,7 @@ export function checkClaims(turn: Turn): void {
 
 /** When the lease of this actor's claims expires. */
 export function claimsUntil({ claims, profile }: CoreState): number {
-  return claims.ackedAt + profile.claimLease
+  return claims.ackedAt + (claims.agreed ?? profile).claimLease
 }
 
 /** Whether this actor holds a claim at this moment. */
@@ -53,11 +59,9 @@ export function holds(state: CoreState, id: number, now: number): boolean {
 
 /** Sends a renewal if one is due. */
 export function onClaimsTimer(turn: Turn): void {
-  const { claims, profile } = turn.state
-  const due = (claims.sentAt.get(claims.round) ?? -Infinity) + profile.claimRenew
-  if (claims.own.size === 0) return
-  if (turn.now >= due) sendRenewal(turn)
-  else armRenewal(turn, due)
+  if (turn.state.claims.own.size === 0) return
+  if (turn.now >= renewalDue(turn.state)) sendRenewal(turn)
+  else armRenewal(turn)
 }
 
 /** Reviews the grant table, and sends this actor's claims to a new arbiter. */
@@ -74,7 +78,7 @@ export function reviewClaims(turn: Turn, newArbiter: boolean): void {
 export function onClaims(turn: Turn, from: string, message: Claims): void {
   const { state } = turn
   const { claims, limits } = state
-  if (!maySpeakFor(turn, from, message.actor)) {
+  if (!maySpeakFor(turn, from, message)) {
     state.counters.dropped++
     return
   }
@@ -89,25 +93,29 @@ export function onClaims(turn: Turn, from: string, message: Claims): void {
 
 /** Applies the arbiter's reply, or forwards it to the claimant. */
 export function onGranted(turn: Turn, message: Granted): void {
-  const { claims } = turn.state
-  if (message.actor !== ownRecord(turn.state).peerId) {
+  const { state } = turn
+  const { claims } = state
+  // An older arbiter counts with its own profile. The claimant's root knows that, and adds it for its children.
+  const { profile = shortestProfileWith(state, [message.arbiter.peerId]).name } = message
+  if (message.actor !== ownRecord(state).peerId) {
     const route = claims.routes.get(incarnationKey(message.actor, message.life))
-    if (route !== undefined) send(turn, route.via, message)
+    if (route !== undefined) send(turn, route.via, { ...message, profile })
     return
   }
   const sentAt = claims.sentAt.get(message.round)
-  if (message.life !== claims.life || sentAt === undefined) return
+  // An overtaken reply could grant a name under the lease of a later arbiter that knows nothing of it.
+  if (message.life !== claims.life || sentAt === undefined || sentAt < claims.ackedAt) return
+  const agreed = shorterProfile(state.profile, profileNamed(state, profile))
   // The lease from this reply has already expired.
-  if (turn.now >= sentAt + turn.state.profile.claimLease) return
-  if (sentAt >= claims.ackedAt) {
-    claims.ackedAt = sentAt
-    claims.ackedBy = message.arbiter
-  }
+  if (turn.now >= sentAt + agreed.claimLease) return
+  claims.ackedAt = sentAt
+  claims.ackedBy = message.arbiter
+  claims.agreed = agreed
   for (const answer of message.answers) {
     const claim = claims.own.get(answer.id)
     if (claim !== undefined) applyAnswer(turn, claim, answer)
   }
-  armLease(turn)
+  if (claims.own.size > 0) armRenewal(turn)
 }
 
 /** Sends queued renewals if the new link is to the arbiter. */
@@ -120,16 +128,14 @@ export function onClaimLink(turn: Turn, peerId: string): void {
 
 /** Releases the claims of a child that has exited. */
 export function onClaimantExited(turn: Turn, peerId: string): void {
-  const { state } = turn
-  for (const { actor, life, via } of state.claims.routes.values()) {
-    if (actor !== peerId || via !== peerId) continue
-    forward(turn, peerId, { type: 'claims', actor, life, round: Number.MAX_SAFE_INTEGER, wants: [] }, true)
-  }
+  for (const { actor, life, via } of turn.state.claims.routes.values())
+    if (actor === peerId && via === peerId) sendLastRenewal(turn, actor, life)
 }
 
-/** Releases the claims of a root whose port refuses connections, which proves that it has exited. */
-export function onClaimantRefused(turn: Turn, peerId: string): void {
-  deliver(turn, releaseAllOf(turn, peerId))
+/** Releases the claims of an actor that was seen to exit. Its children may outlive it for a moment, and keep theirs. */
+export function sendLastRenewal(turn: Turn, actor: string, life: number): void {
+  const profile = turn.state.profile.name
+  forward(turn, actor, { type: 'claims', actor, life, round: LAST_ROUND, wants: [], profile }, true)
 }
 
 export function onGrantsTimer(turn: Turn): void {
@@ -139,7 +145,7 @@ export function onGrantsTimer(turn: Turn): void {
 /** Sends a renewal with all names that this actor wants or holds. */
 function sendRenewal(turn: Turn): void {
   const { state, now } = turn
-  const { claims, limits, profile } = state
+  const { claims, limits } = state
   const { peerId } = ownRecord(state)
   claims.round++
   claims.sentAt.set(claims.round, now)
@@ -151,8 +157,9 @@ function sendRenewal(turn: Turn): void {
     waited: Math.round(Math.min(now - since, limits.age)),
   }))
   if (claims.own.size === 0) clearTimer(turn, 'claims')
-  else armRenewal(turn, now + profile.claimRenew)
-  forward(turn, peerId, { type: 'claims', actor: peerId, life: claims.life, round: claims.round, wants }, true)
+  else armRenewal(turn)
+  const { life, round } = claims
+  forward(turn, peerId, { type: 'claims', actor: peerId, life, round, wants, profile: state.profile.name }, true)
 }
 
 /** @param ahead whether this actor is the claimant or its ancestor, rather than a root mistaken for the arbiter */
@@ -186,10 +193,14 @@ function forwardTo(turn: Turn, arbiter: string, message: Claims): void {
   turn.review = true
 }
 
-/** Renewals may come from the actor, its root or within this tree. For an unknown actor any sender is accepted. */
-function maySpeakFor({ state: { registry, own } }: Turn, from: string, actor: string): boolean {
+/**
+ * Renewals may come from the actor, its root or within this tree. For an unknown actor any sender is accepted, and any
+ * root may report another's exit.
+ */
+function maySpeakFor({ state: { registry, own } }: Turn, from: string, { actor, round, wants }: Claims): boolean {
   const record = registry.stored(actor)?.record
   if (record === undefined || actor === from || record.root === from) return true
+  if (round === LAST_ROUND && wants.length === 0 && record.parent === undefined && registry.hasRoot(from)) return true
   return record.root === own?.record.root && registry.stored(from)?.record.root === record.root
 }
 
@@ -230,16 +241,14 @@ function lose(turn: Turn, { id, name }: OwnClaim, why: ClaimLoss, holder: string
 }
 
 /** Sets the timer for the next renewal or the lease's expiry, whichever is first. */
-function armRenewal(turn: Turn, due: number): void {
+function armRenewal(turn: Turn): void {
   const { state } = turn
   const until = anyHeld(state.claims) ? claimsUntil(state) : Infinity
-  setTimer(turn, 'claims', Math.max(turn.now, Math.min(due, until)))
+  setTimer(turn, 'claims', Math.max(turn.now, Math.min(renewalDue(state), until)))
 }
 
-function armLease(turn: Turn): void {
-  const { claims } = turn.state
-  const due = turn.state.timers.get('claims')
-  if (claims.own.size > 0 && due !== undefined && anyHeld(claims)) armRenewal(turn, due)
+function renewalDue({ claims, profile }: CoreState): number {
+  return (claims.sentAt.get(claims.round) ?? -Infinity) + (claims.agreed ?? profile).claimRenew
 }
 
 function anyHeld({ own }: ClaimState): boolean {

@@ -1,3 +1,6 @@
+import { LONGEST_PROFILE } from '../../records/profile.ts'
+import type { ProfileName } from '../../records/profile.ts'
+import { longestProfileWithOlder, profileNamed, profileOf } from '../state/peer-profiles.ts'
 import { incarnationKey } from '../state/claim-state.ts'
 import type { Claimant, Entry, GrantTable, Party } from '../state/claim-state.ts'
 import { compareFences, compareTokens } from '../state/token.ts'
@@ -11,6 +14,9 @@ import type { Turn } from '../state/state.ts'
  * free name until all leases from earlier arbiters have expired (the grace period of NFSv4, RFC 8881 section 8.4.2,
  * with the leases of Gray and Cheriton, SOSP 1989). By then every holder has renewed or dropped its claim. So nothing
  * is replicated, and successive arbiters cannot grant a name twice, however many committee members fail.
+ *
+ * With mixed profiles, a reply limits the lease to the shortest profile in the committee. Some voter of every later
+ * arbiter has sustained this one, so a grace period of the voters' longest profile outlasts the lease.
  */
 
 /** A reply to a claimant. `via` is the next hop, which may be this actor. */
@@ -71,15 +77,16 @@ export function reviewGrantTable(turn: Turn): void {
 
 /** Handles a renewal and returns the replies. */
 export function handleRenewal(turn: Turn, via: string, message: Claims): Reply[] {
-  const { state, now } = turn
+  const { state } = turn
   const { table } = state.claims
-  if (table === undefined || state.election.leadership === undefined) return []
+  const { leadership } = state.election
+  if (table === undefined || leadership === undefined) return []
   // A newer arbiter granted one of these, so this arbiter is stale.
   if (message.wants.some(({ fence }) => fence !== undefined && compareTokens(fence, table.token) > 0)) return []
   const party = partyOf(turn, table, via, message)
   if (party === undefined || message.round <= party.round) return []
   party.round = message.round
-  party.heardAt = now
+  party.expiresAt = expiryOf(turn, message, via)
   party.via = via
   const toNotify = new Set([party])
   const listed = new Set(message.wants.map(({ id }) => id))
@@ -92,55 +99,64 @@ export function handleRenewal(turn: Turn, via: string, message: Claims): Reply[]
     }
     grantNext(turn, table, claimant.name, toNotify)
   }
-  // An existing timer is due before this lease expires.
-  if (!state.timers.has('office')) setTimer(turn, 'office', expiryOf(turn, party))
-  return [...toNotify].map((one) => answer(table, one))
+  armExpiry(turn, party)
+  return [...toNotify].map((one) => answer(table, one, leadership.shortest.name))
 }
 
 /** Expires leases, and grants the names that waited for the grace period. */
 export function sweepGrants(turn: Turn): Reply[] {
   const { state, now } = turn
   const { table } = state.claims
-  if (table === undefined || state.election.leadership === undefined) return []
+  const { leadership } = state.election
+  if (table === undefined || leadership === undefined) return []
   const toNotify = new Set<Party>()
-  for (const party of table.parties.values()) if (now >= expiryOf(turn, party)) remove(turn, table, party, toNotify)
+  for (const party of table.parties.values()) if (now >= party.expiresAt) remove(turn, table, party, toNotify)
   if (now >= table.openAt) for (const name of table.names.keys()) grantNext(turn, table, name, toNotify)
   armNext(turn, table)
-  return [...toNotify].map((party) => answer(table, party))
+  return [...toNotify].map((party) => answer(table, party, leadership.shortest.name))
 }
 
-/** Releases the claims of an actor that has certainly exited. */
-export function releaseAllOf(turn: Turn, actor: string): Reply[] {
+/** Recalculates a running grace period, after an older root has told its profile. */
+export function reviewGracePeriod(turn: Turn): void {
   const { table } = turn.state.claims
-  if (table === undefined || turn.state.election.leadership === undefined) return []
-  const toNotify = new Set<Party>()
-  for (const party of table.parties.values()) {
-    if (party.actor !== actor) continue
-    for (const claimant of party.claims.values()) drop(turn, table, claimant, toNotify)
-    // Ignore its renewals that are still in flight.
-    party.round = Number.MAX_SAFE_INTEGER
-    toNotify.delete(party)
-  }
-  return [...toNotify].map((party) => answer(table, party))
+  if (table === undefined || turn.now >= Math.max(table.openAt, table.clearAt)) return
+  measureGracePeriod(turn, table)
+  setTimer(turn, 'office', turn.now)
 }
 
 function open(turn: Turn): void {
   const { state, now } = turn
   const { leadership } = state.election
   if (leadership === undefined) return
-  const { claimLease, lease } = state.profile
-  // The first term has no predecessor. Otherwise one that was wrongly declared dead may lead for another lease.
-  const first = leadership.token.term === 1 && !state.claims.cautious
+  const { token } = leadership
+  const first = token.term === 1 && !state.claims.cautious
   const { inherited } = state.claims
   state.claims.inherited = undefined
-  const complete = inherited !== undefined && inherited.token.term + 1 === leadership.token.term
-  const openAt = first || complete ? now : now + claimLease + lease
-  const clearAt = first ? now : now + lease
-  const { token } = leadership
-  const table: GrantTable = { token, openAt, clearAt, serial: 0, parties: new Map(), names: new Map(), size: 0 }
+  const complete = inherited !== undefined && inherited.token.term + 1 === token.term
+  const table: GrantTable = {
+    token,
+    began: { at: now, knowing: first ? 'no predecessor' : complete ? 'all holders' : 'nothing' },
+    openAt: now,
+    clearAt: now,
+    serial: 0,
+    parties: new Map(),
+    names: new Map(),
+    size: 0,
+  }
   state.claims.table = table
+  measureGracePeriod(turn, table)
   if (complete) for (const grant of inherited.grants) inherit(turn, table, grant)
-  if (openAt > now) setTimer(turn, 'office', openAt)
+  if (table.openAt > now) setTimer(turn, 'office', table.openAt)
+}
+
+/** A predecessor that was wrongly declared dead may lead for another lease, and renew claims until its end. */
+function measureGracePeriod(turn: Turn, table: GrantTable): void {
+  const { leadership } = turn.state.election
+  const { at, knowing } = table.began
+  if (leadership === undefined || knowing === 'no predecessor') return
+  const { claimLease, lease } = longestProfileWithOlder(turn, leadership.longest)
+  table.clearAt = at + lease
+  if (knowing === 'nothing') table.openAt = at + lease + claimLease
 }
 
 /** Adds an inherited grant as if it were renewed now, which outlasts the holder's own lease. */
@@ -150,7 +166,7 @@ function inherit(turn: Turn, table: GrantTable, { actor, life, id, name, fence }
   const claimant = add(turn, table, party, { id, name, waited: 0 })
   if (claimant.over !== undefined) return
   restoreGrant(turn, table, claimant, fence, new Set())
-  if (!turn.state.timers.has('office')) setTimer(turn, 'office', expiryOf(turn, party))
+  armExpiry(turn, party)
 }
 
 function close(turn: Turn): void {
@@ -168,7 +184,15 @@ function partyOf(
   const known = table.parties.get(key)
   if (known !== undefined) return known
   if (table.parties.size >= turn.state.limits.claims) return undefined
-  const party: Party = { key, actor, life, via, round: -1, heardAt: turn.now, claims: new Map() }
+  const party: Party = {
+    key,
+    actor,
+    life,
+    via,
+    round: -1,
+    expiresAt: expiryOf(turn, { actor }, via),
+    claims: new Map(),
+  }
   table.parties.set(key, party)
   return party
 }
@@ -260,7 +284,7 @@ function dequeue({ queue }: Entry, claimant: Claimant): void {
   if (at !== -1) queue.splice(at, 1)
 }
 
-function answer(table: GrantTable, party: Party): Reply {
+function answer(table: GrantTable, party: Party, profile: ProfileName): Reply {
   const answers = [...party.claims.values()].map((claimant): Answer => {
     const { id, fence, over } = claimant
     const holder = table.names.get(keyOf(claimant.name))?.holder?.party.actor ?? null
@@ -269,17 +293,30 @@ function answer(table: GrantTable, party: Party): Reply {
     return fence === undefined ? { id, outcome: 'waits', holder } : { id, outcome: 'held', fence }
   })
   const { via, actor, life, round } = party
-  return { via, message: { type: 'granted', actor, life, round, arbiter: table.token, answers } }
+  return { via, message: { type: 'granted', actor, life, round, arbiter: table.token, answers, profile } }
 }
 
-/** When a silent holder's lease has certainly expired, allowing for a slower clock. */
-function expiryOf({ state: { profile } }: Turn, { heardAt }: Party): number {
-  return heardAt + profile.claimLease + profile.lease / 3
+/**
+ * When a lease that is renewed now has certainly expired, allowing for a slower clock. It counts with the holder's own
+ * profile, because an older holder ignores the one in the reply, and a reply may be lost.
+ */
+function expiryOf(
+  { state, now }: Turn,
+  { actor, profile: name }: Pick<Claims, 'actor' | 'profile'>,
+  via: string,
+): number {
+  const known = name === undefined ? (profileOf(state, actor) ?? profileOf(state, via)) : profileNamed(state, name)
+  const profile = known ?? LONGEST_PROFILE
+  return now + profile.claimLease + profile.lease / 3
+}
+
+function armExpiry(turn: Turn, { expiresAt }: Party): void {
+  if (expiresAt < (turn.state.timers.get('office') ?? Infinity)) setTimer(turn, 'office', expiresAt)
 }
 
 function armNext(turn: Turn, table: GrantTable): void {
   let next = turn.now < table.openAt ? table.openAt : Infinity
-  for (const party of table.parties.values()) next = Math.min(next, expiryOf(turn, party))
+  for (const party of table.parties.values()) next = Math.min(next, party.expiresAt)
   if (next < Infinity) setTimer(turn, 'office', next)
 }
 

@@ -30,6 +30,8 @@ export const coreLimits = {
   seedTries: 5,
   /** Dead roots whose addresses are kept. */
   lost: 16_384,
+  /** Dead roots whose ports refuse, and which are still dialled in turn. */
+  refusing: 64,
   /** Dead roots that are dialled at a time. */
   lostDials: 3,
   /** A joining root stops dialling seeds at this many links. */

@@ -1,3 +1,4 @@
+import { isProfileName, type ProfileName } from '../../records/profile.ts'
 import { show } from '../../records/untrusted-values.ts'
 import { coreLimits } from '../registry/limits.ts'
 import type { Fence, Token } from './token.ts'
@@ -26,6 +27,8 @@ export interface Claims {
   /** Sequence number. A renewal replaces all earlier ones. */
   readonly round: number
   readonly wants: readonly ClaimRequest[]
+  /** The actor's profile. It uses no longer lease than that. Releases up to 0.2.0 send none. */
+  readonly profile?: ProfileName
 }
 
 /** The arbiter's decision on one claim. */
@@ -48,6 +51,8 @@ export interface Granted {
   readonly round: number
   readonly arbiter: Token
   readonly answers: readonly Answer[]
+  /** The claimant must not use a longer lease than this profile's. Releases up to 0.2.0 send none. */
+  readonly profile?: ProfileName
 }
 
 /** A granted name. */
@@ -107,8 +112,10 @@ export function readGranted(fields: Record<string, unknown>): Granted {
   }
 }
 
-function readHead(fields: Record<string, unknown>): Pick<Claims, 'actor' | 'life' | 'round'> {
+function readHead(fields: Record<string, unknown>): Pick<Claims, 'actor' | 'life' | 'round' | 'profile'> {
+  const { profile } = fields
   return {
+    ...(isProfileName(profile) ? { profile } : {}),
     actor: readPeerId('actor', fields['actor']),
     life: readNumber('life', fields['life']),
     round: readNumber('round', fields['round']),

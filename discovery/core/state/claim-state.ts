@@ -1,3 +1,4 @@
+import type { Profile } from '../../records/profile.ts'
 import type { GrantHandover, Claims } from './claim-messages.ts'
 import type { Fence, Token } from './token.ts'
 
@@ -24,6 +25,8 @@ export interface ClaimState {
   ackedAt: number
   /** The arbiter that acknowledged it. */
   ackedBy: Token | undefined
+  /** The shorter of this actor's profile and the one in that reply. It sets the lease and the renewal interval. */
+  agreed: Profile | undefined
   /** Return routes by actor and incarnation. */
   readonly routes: Map<string, Route>
   /** Each actor's latest renewal that is waiting for a link to the arbiter. */
@@ -64,7 +67,8 @@ export interface Party {
   /** The neighbour, or the arbiter itself, by which it is reached. */
   via: string
   round: number
-  heardAt: number
+  /** When its lease has certainly expired, unless it renews. */
+  expiresAt: number
   readonly claims: Map<number, Claimant>
 }
 
@@ -78,10 +82,12 @@ export interface Entry {
 /** The arbiter's table of claims. */
 export interface GrantTable {
   token: Token
+  /** When this arbiter took over, and whether it knew all holders then. */
+  readonly began: { readonly at: number; readonly knowing: 'no predecessor' | 'all holders' | 'nothing' }
   /** The end of the grace period, after which free names are granted. */
-  readonly openAt: number
+  openAt: number
   /** The time by which the previous arbiter has certainly stopped acting. */
-  readonly clearAt: number
+  clearAt: number
   serial: number
   readonly parties: Map<string, Party>
   readonly names: Map<string, Entry>
@@ -97,6 +103,7 @@ export function newClaimState(): ClaimState {
     sentAt: new Map(),
     ackedAt: -Infinity,
     ackedBy: undefined,
+    agreed: undefined,
     routes: new Map(),
     undelivered: new Map(),
     passedAt: -Infinity,

@@ -1,3 +1,4 @@
+import type { Profile } from '../../records/profile.ts'
 import type { RollEntry } from './election-messages.ts'
 import type { PersistedVotes, Quorum } from './quorum.ts'
 import type { LeaderClaim, Token } from './token.ts'
@@ -14,6 +15,14 @@ export interface Candidacy {
   sentAt: number
 }
 
+/** A vote or a reply to a heartbeat. */
+interface Acknowledgement {
+  /** When the request was sent. */
+  readonly sentAt: number
+  /** The shorter of the member's and the arbiter's profile. The member's promise lasts at least for its lease. */
+  readonly profile: Profile
+}
+
 /** The state that only the arbiter has (Raft's leader state). */
 export interface Leadership {
   readonly token: Token
@@ -25,9 +34,13 @@ export interface Leadership {
   unsettledSince: number | undefined
   heartbeat: number
   readonly sentAt: Map<number, number>
-  /** By committee member: the send time of the last heartbeat that it acknowledged. */
-  readonly acked: Map<string, number>
+  /** By committee member: its last acknowledgement. */
+  readonly acked: Map<string, Acknowledgement>
   leaseUntil: number
+  /** The shortest profile in the committee. It sets the heartbeat interval, and the longest lease of a claim. */
+  shortest: Profile
+  /** The longest profile among the voters. No earlier arbiter granted a longer lease, since one of them sustained it. */
+  readonly longest: Profile
   /** The previous arbiter and the end of its lease, which was not awaited because it was declared dead. */
   readonly former: { readonly peerId: string; readonly until: number } | undefined
 }

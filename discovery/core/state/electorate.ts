@@ -1,3 +1,4 @@
+import { promiseLength } from './peer-profiles.ts'
 import { hashOfRoll } from './quorum.ts'
 import { emit, ownRecord } from './state.ts'
 import type { CoreState, Turn } from './state.ts'
@@ -113,6 +114,11 @@ export function isSameElectorate(
   return false
 }
 
+/** Promises not to vote for another candidate for one lease. */
+export function promiseTo({ state, now }: Turn, to: string, term: number): void {
+  state.election.promise = { to, term, until: now + promiseLength(state, to) }
+}
+
 /** Whether a vote for this candidate is forbidden, by a promise to another or by the presence of another arbiter. */
 export function promised(turn: Turn, candidate: string): boolean {
   return turn.now < boundUntil(turn, candidate)
@@ -129,15 +135,13 @@ export function boundUntil({ state }: Turn, candidate: string): number {
 }
 
 /**
- * Whether a promise to an ended peer is void.
- *
- * A dead peer's lease is not awaited, unless it began after the death notice: two roots that consider each other dead
- * would otherwise raise the term with every message. A death notice is not trusted while a link to the peer is up. A
- * declared electorate trusts only `left`, because an arbiter that refuses dials may still lead.
+ * Whether a promise is void, because its receiver has left or its process was seen to exit. A verdict is not enough: an
+ * arbiter behind a firewall refuses dials, and may still lead. A promise that began later is to a new incarnation.
  */
-function isPromiseVoid({ registry, links, elector, profile }: CoreState, peerId: string, until: number): boolean {
-  const end = registry.tombstone(peerId)
+function isPromiseVoid(state: CoreState, peerId: string, until: number): boolean {
+  const end = state.registry.tombstone(peerId)
   if (end === undefined) return false
   if (end.state === 'left') return true
-  return elector === undefined && !links.has(peerId) && end.at >= until - profile.lease
+  const hasExited = state.exitedRoots.get(peerId) === end.inc && !state.links.has(peerId)
+  return hasExited && end.at >= until - promiseLength(state, peerId)
 }

@@ -74,6 +74,8 @@ export interface Liveness {
   readonly suspicions: Map<string, Suspicion>
   /** Roots with a late death notice, to be verified by a dial. */
   readonly toVerify: Set<string>
+  /** By root: the incarnation that this root has declared dead for refusing dials. */
+  readonly refusedBy: Map<string, number>
   /** Actors that a debugger has paused. They are neither probed nor suspected for their silence. */
   paused: ReadonlySet<string>
   /** By root: the last gossiped accusation that came from the other side of a partition. */
@@ -97,6 +99,7 @@ export function createLiveness(): Liveness {
     rings: new Rings(),
     suspicions: new Map(),
     toVerify: new Set(),
+    refusedBy: new Map(),
     paused: new Set(),
     notified: new Map(),
     probes: new Map(),

@@ -1,4 +1,4 @@
-import type { Profile } from '../../records/profile.ts'
+import type { Profile, ProfileName } from '../../records/profile.ts'
 import type { ActorRecord, ActorStatus } from '../../records/record.ts'
 import { newClaimState } from './claim-state.ts'
 import type { ClaimState } from './claim-state.ts'
@@ -99,6 +99,17 @@ export interface Dial {
   verify: boolean
 }
 
+/** A root of a release that does not adapt its leases to other profiles. */
+interface OlderRoot {
+  readonly inc: number
+  /** Undefined until it has answered. */
+  profile: ProfileName | undefined
+  /** The link on which it was last asked. */
+  askedOn: Link | undefined
+  /** When none of its leases can be left; Infinity while it lives. */
+  readonly until: number
+}
+
 /** Facts queued for the next batch. */
 interface Outbox {
   /** For the whole mesh, by subject. */
@@ -139,6 +150,8 @@ export interface CoreState {
   /** Seed addresses that differ from a root's record. */
   readonly hints: Map<string, readonly string[]>
   readonly lost: Map<string, Lost>
+  /** Lost roots on other machines whose ports refuse. They are dialled less often. */
+  readonly refusing: Map<string, Lost>
   /** When lost roots are next dialled. */
   lostAt: number
   /** Set while this root checks whether a lost mesh is reachable again. */
@@ -150,7 +163,11 @@ export interface CoreState {
   banned: ReadonlySet<string>
   /** Children known to have exited, regardless of records that arrive later. */
   readonly exited: Set<string>
+  /** By root: the incarnation whose process is known to have exited. */
+  readonly exitedRoots: Map<string, number>
   readonly outbox: Outbox
+  /** Roots whose records name no profile. */
+  readonly olderRoots: Map<string, OlderRoot>
   readonly election: Election
   readonly claims: ClaimState
   readonly timers: Map<TimerName, number>
@@ -195,13 +212,16 @@ export function createCore({ profile, limits: lower, quorum, members }: CoreOpti
     dials: new Map(),
     hints: new Map(),
     lost: new Map(),
+    refusing: new Map(),
     lostAt: Infinity,
     sample: undefined,
     trimAt: -Infinity,
     liveness: createLiveness(),
     banned: new Set(),
     exited: new Set(),
+    exitedRoots: new Map(),
     outbox: { mesh: new Map(), children: new Map(), claimToMesh: false, claimToChildren: false },
+    olderRoots: new Map(),
     election: newElection(),
     claims: newClaimState(),
     timers: new Map(),

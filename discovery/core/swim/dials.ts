@@ -1,5 +1,5 @@
 import type { ActorRecord } from '../../records/record.ts'
-import { onClaimantRefused } from '../leases/claims.ts'
+import { evictOldest } from '../registry/limits.ts'
 import { dialLost, keepAddresses } from './lost-roots.ts'
 import { childLinks } from '../state/outbox.ts'
 import { setTimer, clearTimer, emit, ownRecord } from '../state/state.ts'
@@ -58,12 +58,16 @@ export function wantRoot(turn: Turn, { peerId, addrs, inc }: ActorRecord, first:
   } else if (dial.inc !== inc || !sameStrings(dial.addrs, addrs)) moveTo(dial, addrs, inc, now)
 }
 
-/** Handles a refused dial. Repeated refusals declare the root dead. */
+/**
+ * Handles a refused dial. Repeated refusals declare the root dead, which it can refute. They end no lease, because a
+ * firewall can refuse too. A root that has refuted such a verdict is behind one, and is left to the probes.
+ */
 export function onRefused(turn: Turn, dial: Dial): void {
   const { state, now, rng } = turn
   const own = ownRecord(state)
-  if (dial.peerId === own.parent) {
-    // If the parent is dead, the orphan guard ends this process.
+  const { refusedBy } = state.liveness
+  // If the parent is dead, the orphan guard ends this process.
+  if (dial.peerId === own.parent || (dial.inc !== undefined && refusedBy.get(dial.peerId) === dial.inc)) {
     onFailed(turn, dial, rng())
     return
   }
@@ -76,7 +80,8 @@ export function onRefused(turn: Turn, dial: Dial): void {
   dial.nextAt = now + state.profile.grace / state.limits.refusals
   if (dial.refusals < state.limits.refusals) return
   state.dials.delete(dial.peerId)
-  onClaimantRefused(turn, dial.peerId)
+  refusedBy.set(dial.peerId, dial.inc)
+  evictOldest(refusedBy, state.limits.lost)
   const record = state.registry.get(dial.peerId)
   if (record !== undefined) declareDead(turn, record)
 }

@@ -2,6 +2,7 @@ import type { ActorRecord } from '../../records/record.ts'
 import { claimLinks, onClaimLink } from '../leases/claims.ts'
 import { addDial, moveTo, onFailed, onRefused, planDials, wantRoot } from './dials.ts'
 import { noteSample } from './isolation.ts'
+import { onLostRefused } from './lost-roots.ts'
 import type { DialOutcome, PeerHint } from '../state/input.ts'
 import { notifySuspect } from './probes.ts'
 import { startPull } from './pull.ts'
@@ -16,8 +17,8 @@ import { evictOldest } from '../registry/limits.ts'
 
 /*
  * Maintains links to neighbours. A root's neighbours are its predecessors and successors on the rings, and its fellow
- * committee members. A child's neighbour is its parent. A closed connection causes a redial; only repeatedly refused
- * dials prove death. The lower peer id of a pair dials, to avoid duplicate connections.
+ * committee members. A child's neighbour is its parent. A closed connection causes a redial, and is no verdict by
+ * itself. The lower peer id of a pair dials, to avoid duplicate connections.
  */
 
 /** Adds seeds. */
@@ -98,9 +99,7 @@ export function onDialled(turn: Turn, peerId: string, outcome: DialOutcome): voi
   if (noteSample(turn, peerId, outcome)) pullFromAhead(turn)
   const dial = state.dials.get(peerId)
   if (dial === undefined) {
-    const lost = state.lost.get(peerId)
-    if (lost !== undefined && outcome === 'refused' && ++lost.refusals >= state.limits.refusals)
-      state.lost.delete(peerId)
+    if (outcome === 'refused') onLostRefused(turn, peerId)
   } else if (dial.deadline !== undefined) {
     dial.deadline = undefined
     if (dial.outdated) {
@@ -143,8 +142,8 @@ export function reviewLinks(turn: Turn): void {
     }
     for (const [peerId, { inc, verify: verifies }] of state.dials) {
       const root = state.registry.get(peerId)
-      // Refusals by an old incarnation say nothing about a new one. An arbiter verifies a claimant's death itself.
-      const known = (root !== undefined && (inc ?? root.inc) === root.inc) || claimed.includes(peerId)
+      // Refusals by an old incarnation say nothing about a new one.
+      const known = root !== undefined && (inc ?? root.inc) === root.inc
       if (
         inc === undefined ? known && state.joined && !wanted.has(peerId) : !known || !(verifies || wanted.has(peerId))
       )

@@ -9,6 +9,7 @@ const lostDialers = 32
 export const MAX_REDIAL_MULTIPLIER = 64
 /** The multiplier grows by one for this many lost roots per remaining root. */
 const mostOfAMesh = 8
+const localAddress = /^\/(ip4\/127\.|ip6\/::1\/|unix\/|memory\/)/
 
 /** Keeps addresses for redialling, so that a partition heals even if it existed at start-up. */
 export function keepAddresses(
@@ -21,11 +22,24 @@ export function keepAddresses(
   evictOldest(state.lost, state.limits.lost)
 }
 
+/**
+ * Sets a lost root aside once its port keeps refusing. It has probably ended, but a firewall or a restart looks the same.
+ * A root that only this machine can dial is forgotten, because the rendezvous shows it if it lives.
+ */
+export function onLostRefused({ state }: Turn, peerId: string): void {
+  const lost = state.lost.get(peerId)
+  if (lost === undefined || ++lost.refusals < state.limits.refusals) return
+  state.lost.delete(peerId)
+  if (lost.addrs.every((address) => localAddress.test(address))) return
+  state.refusing.set(peerId, lost)
+  evictOldest(state.refusing, state.limits.refusing)
+}
+
 /** Dials some lost roots. Returns the time of the next attempt. */
 export function dialLost(turn: Turn): number {
   const { state, now, rng } = turn
   const { lost, limits, profile } = state
-  if (lost.size === 0) {
+  if (lost.size + state.refusing.size === 0) {
     state.lostAt = Infinity
     return Infinity
   }
@@ -53,7 +67,20 @@ export function dialLost(turn: Turn): number {
       turn.effects.push({ type: 'dial', peerId, addrs, within: profile.dialTimeout })
     }
   }
+  dialRefusing(turn)
   // The sample may be empty.
   reviewSample(turn)
   return state.lostAt
+}
+
+/** Dials one of the roots that were set aside, in turn. */
+function dialRefusing({ state, now, effects }: Turn): void {
+  const { refusing, profile } = state
+  const [next] = refusing
+  if (next === undefined) return
+  const [peerId, lost] = next
+  refusing.delete(peerId)
+  if (now >= lost.until || state.banned.has(peerId)) return
+  refusing.set(peerId, lost)
+  if (!state.dials.has(peerId)) effects.push({ type: 'dial', peerId, addrs: lost.addrs, within: profile.dialTimeout })
 }

@@ -1,8 +1,10 @@
+import { longerProfile } from '../../records/profile.ts'
 import type { ActorRecord } from '../../records/record.ts'
 import type { Accusation, EndNotice } from '../registry/fact.ts'
 import { isIsolated, MAX_SUSPICION_MULTIPLIER, healthMultiplier } from './health.ts'
 import type { Suspicion } from '../state/liveness.ts'
 import { enqueue } from '../state/outbox.ts'
+import { profileOf } from '../state/peer-profiles.ts'
 import { setTimer, dropLink, emit, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 import { declareDead } from './verdict.ts'
@@ -92,7 +94,7 @@ export function onSuspicionTimer(turn: Turn): void {
     if (record === undefined || compareGenerations(record, suspicion) !== 0) continue
     if (!suspicion.verdict && !(suspicion.own && watched.includes(suspicion.peerId))) continue
     declareDead(turn, record)
-    // The link is useless, and dropping it voids promises to that root.
+    // The link is useless.
     dropLink(turn, suspicion.peerId)
     widenReach(turn)
   }
@@ -167,8 +169,9 @@ function schedule(turn: Turn, suspicion: Suspicion): void {
   if ((state.timers.get('suspicion') ?? Infinity) > suspicion.deadline) setTimer(turn, 'suspicion', suspicion.deadline)
 }
 
-function suspicionTimeout(state: CoreState, { accusers, verdict, multiplier, jitter }: Suspicion): number {
-  const { min, max } = state.profile.suspicion
+function suspicionTimeout(state: CoreState, { peerId, accusers, verdict, multiplier, jitter }: Suspicion): number {
+  // A suspect has at least the time that its own profile promises it.
+  const { min, max } = longerProfile(state.profile, profileOf(state, peerId) ?? state.profile).suspicion
   const expected = confirmations(state)
   const confirmed = Math.min(accusers.size - 1, expected)
   const share = verdict || expected === 0 ? 1 : Math.log(confirmed + 1) / Math.log(expected + 1)

@@ -4,6 +4,7 @@ import type { EndNotice } from '../registry/fact.ts'
 import { keepAddresses } from './lost-roots.ts'
 import { enqueue } from '../state/outbox.ts'
 import type { Audience } from '../state/outbox.ts'
+import { noteOlderRoot } from '../state/peer-profiles.ts'
 import { noteRoot } from '../election/partition-weight.ts'
 import { emit, ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
@@ -29,7 +30,9 @@ export function applyChanges(turn: Turn, changes: readonly Change[]): void {
     turn.review = true
     onRootChange(turn, change)
     noteRoot(turn, change)
+    noteOlderRoot(turn, change)
     state.lost.delete(change.record.peerId)
+    state.refusing.delete(change.record.peerId)
     if (change.type === 'down' && change.why === 'dead') keepAddresses(turn, change.record)
   }
 }

@@ -143,11 +143,14 @@ describe('a new arbiter is known everywhere', () => {
     return next !== undefined && next !== gone.id
   }
 
-  test.each(['loopback', 'lan'] as const)('within 1.2 s of the death of the former one (%s)', (profile) => {
+  test.each([
+    ['on the same machine', 1_200, 'loopback'],
+    ['on another machine', 4_000, 'lan'],
+  ] as const)('after the death of the former one %s, within %i ms', (_, bound, profile) => {
     const simulation = settled(8, profile)
     const ruler = rulerOf(simulation)
     simulation.crash(ruler)
-    expect(timeUntil(simulation, replaced(simulation, ruler))).toBeLessThan(1_200)
+    expect(timeUntil(simulation, replaced(simulation, ruler))).toBeLessThan(bound)
   })
 
   test.each([3, 8])('within 4.5 s when the former one of %i hangs (lan)', (roots) => {

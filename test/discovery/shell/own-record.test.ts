@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { profiles } from '../../../discovery/records/profile.ts'
 import { OwnMetadata } from '../../../discovery/shell/own-metadata.ts'
 import { OwnRecord } from '../../../discovery/shell/own-record.ts'
 import { openRecord, recordLimits } from '../../../discovery/records/record.ts'
@@ -11,7 +12,15 @@ const version = { inc: 7, rev: 0, seq: 1 }
 async function ownRecord(addresses: readonly string[]) {
   const identity = await openIdentity()
   const self = { name: 'me', id: identity.peerId, addresses }
-  const options = { identity, self, root: self.id, mesh: 'demo', modules: [], metadata: new OwnMetadata({}) }
+  const options = {
+    identity,
+    self,
+    root: self.id,
+    mesh: 'demo',
+    modules: [],
+    profile: profiles.loopback,
+    metadata: new OwnMetadata({}),
+  }
   const seen = { changes: 0 }
   return { own: new OwnRecord(options, () => seen.changes++), seen }
 }

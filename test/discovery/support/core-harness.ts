@@ -27,6 +27,7 @@ export function record(peerId: string, fields: Partial<ActorRecord> = {}): Actor
     status: 'up',
     modules: [],
     meta: {},
+    ...(fields.parent === undefined && { profile: 'loopback' }),
     ...fields,
   }
 }

@@ -105,16 +105,16 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'the lease counts from the sending of a beat',
     file: 'election/leadership.ts',
-    find: 'leadership.acked.set(member, Math.max(sentAt, leadership.acked.get(member) ?? sentAt))',
-    replace: 'leadership.acked.set(member, turn.now)',
+    find: 'const latest = Math.max(sentAt, leadership.acked.get(member)?.sentAt ?? sentAt)',
+    replace: 'const latest = turn.now',
     plan: leases,
     seed: 0,
   },
   {
     rule: 'the lease needs a majority that acknowledges (CheckQuorum)',
     file: 'election/leadership.ts',
-    find: 'const decisive = times[majority(leadership.committee.length) - 1] ?? -Infinity',
-    replace: 'const decisive = now',
+    find: 'const decisive = ends[majority(leadership.committee.length) - 1] ?? -Infinity',
+    replace: 'const decisive = now + lease',
     seed: 27,
   },
   {
@@ -373,16 +373,16 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'a new arbiter grants free names after the leases of the one before',
     file: 'leases/grants.ts',
-    find: 'const openAt = first || complete ? now : now + claimLease + lease',
-    replace: 'const openAt = now',
+    find: "if (knowing === 'nothing') table.openAt = at + lease + claimLease",
+    replace: '',
     plan: { electorate: 'quorum', mode: 'safety', nodes: 5, faults: ['crashArbiter', 'restart', 'pauses'] },
     seed: 16,
   },
   {
     rule: 'a name is free when the lease of its silent holder is over',
     file: 'leases/grants.ts',
-    find: 'return heardAt + profile.claimLease + profile.lease / 3',
-    replace: 'return heardAt + profile.claimLease / 2',
+    find: 'return now + profile.claimLease + profile.lease / 3',
+    replace: 'return now + profile.claimLease / 2',
     seed: 48,
   },
   {

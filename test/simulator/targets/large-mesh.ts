@@ -58,7 +58,15 @@ export function formLargeMesh({ roots, children, seed, watch = [] }: LargeMeshOp
 function* recordsOf(ids: readonly string[], children: number): Generator<VerifiedRecord> {
   const version = { inc: epoch, rev: 0, seq: 0, status: 'up' } as const
   for (const [index, id] of ids.entries()) {
-    const actor = { id, name: `name of ${id}`, parent: undefined, root: id, address: addressOf(id, index), edits: 0 }
+    const actor = {
+      id,
+      name: `name of ${id}`,
+      parent: undefined,
+      root: id,
+      address: addressOf(id, index),
+      edits: 0,
+      profile: 'lan' as const,
+    }
     yield signAs(actor, version)
     for (let child = 0; child < children; child++) {
       const below = `${id.slice(0, -4)}${String(child).padStart(4, '.')}`

@@ -91,10 +91,10 @@ export const targets: readonly Target[] = [
     id: 'succession',
     what: 'a new arbiter that all follow, after a crash (p50 / p99)',
     anchor: 'Akka 25–45 s, lease locks 15 s',
-    target: '≤ 1.2 s',
+    target: '≤ 4 s: a lease and a second',
     sizes: usual,
     longSizes: [10_000],
-    measure: (bench) => succession(bench, (simulation, arbiter) => simulation.crash(arbiter), 1_200),
+    measure: (bench) => succession(bench, (simulation, arbiter) => simulation.crash(arbiter), 4_000),
   },
   {
     id: 'hung-arbiter',

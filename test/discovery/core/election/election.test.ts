@@ -221,12 +221,14 @@ describe('a voter', () => {
     expect(vote(core, 'b', 6, 2)).toEqual([true])
   })
 
-  test('need not wait for the lease of a dead arbiter, once its own connection to it is gone', () => {
+  test('waits for the lease of an arbiter that was declared dead, unless it has seen its process exit', () => {
     const core = rootAmong({ a: 1, b: 2 })
     core.hear('a', { type: 'beat', token: { term: 5, inc: 1, peerId: 'a' }, beat: 1 })
     core.learn([endFact('a')])
     expect(vote(core, 'b', 6, 2)).toEqual([false])
     core.give({ type: 'disconnected', peerId: 'a' })
+    expect(vote(core, 'b', 6, 2)).toEqual([false])
+    core.give({ type: 'rootExited', peerId: 'a', inc: 1 })
     expect(vote(core, 'b', 6, 2)).toEqual([true])
   })
 
@@ -363,16 +365,18 @@ describe('an arbiter', () => {
     core.hear('a', { type: 'beat', ...before })
     core.give({ type: 'disconnected', peerId: 'a' })
     core.learn([endFact('a', { inc: 9 })])
+    // Its own promise ends, but the other voters may have heard from the predecessor since.
+    core.pass(lease)
     elect(core, ['b', 'c'])
     expect(isArbiter(core.state, core.now)).toBe(true)
     core.meet('a', { inc: 9, rev: 1 })
     const committee = (): readonly string[] => core.state.election.leadership?.committee ?? []
-    const end = lease
+    const end = core.now + lease
     while (core.now < end - 1) {
       acknowledge(core, core.pass(Math.min(beat, end - 1 - core.now)), ['b', 'c'])
       expect(committee()).not.toContain('a')
     }
-    acknowledge(core, core.pass(2 * beat), ['b', 'c'])
+    for (let beats = 0; beats < 2; beats++) acknowledge(core, core.pass(beat), ['b', 'c'])
     expect(committee()).toContain('a')
   })
 

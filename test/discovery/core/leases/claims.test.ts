@@ -95,16 +95,20 @@ describe('an arbiter', () => {
     expect(answersTo(effects, 'b')).toMatchObject([{ outcome: 'held' }])
   })
 
-  test('frees at once the names of a root that refuses connections', () => {
+  test('keeps the names of a root that refuses connections until its lease ends', () => {
     const core = arbiter()
     for (const id of ['a', 'b']) core.meet(id, { inc: 2 })
     core.hear('a', claims('a', 1, [want(1, 'crown')]))
     core.hear('b', claims('b', 1, [want(1, 'crown')]))
-    const effects = [...core.give({ type: 'disconnected', peerId: 'a' })]
+    const expiresAt = core.now + claimLease + margin
+    core.give({ type: 'disconnected', peerId: 'a' })
     for (let attempt = 0; attempt < coreLimits.refusals; attempt++) {
-      effects.push(...core.pass(50), ...core.give({ type: 'dialled', peerId: 'a', outcome: 'refused' }))
+      core.pass(50)
+      core.give({ type: 'dialled', peerId: 'a', outcome: 'refused' })
     }
-    expect(answersTo(effects, 'b')).toMatchObject([{ outcome: 'held' }])
+    expect(core.state.registry.tombstone('a')?.state).toBe('dead')
+    expect(answersTo(core.hear('b', claims('b', 2, [want(1, 'crown')])), 'b')).toMatchObject([{ holder: 'a' }])
+    expect(core.state.claims.table?.names.get('crown')?.holder?.party.expiresAt).toBe(expiresAt)
   })
 
   test('frees nothing of a root that is only said to be dead', () => {
@@ -191,11 +195,11 @@ describe('a new arbiter', () => {
     core.hear('old', { type: 'state', facts: [], claim: { token, held: true }, ...nothingMore(core) })
     core.hear('old', { type: 'facts', facts: [], claim: { token, held: false } })
     const grants = [{ actor: 'a', life: 2, id: 1, name: 'crown', fence: { ...token, serial: 3 } }]
+    for (const id of ['a', 'b']) core.meet(id, below)
     core.hear('old', { type: 'books', token, grants })
     core.hear('old', { type: 'facts', facts: [recordFact('old', { inc: 0, seq: 1, status: 'left' })], claim: null })
     core.pass(lease)
     expect(core.state.election.leadership?.token.term).toBe(2)
-    for (const id of ['a', 'b']) core.meet(id, below)
     const answers = answersTo(core.hear('b', claims('b', 1, [want(1, 'crown'), want(2, 'orb')])), 'b')
     expect(answers).toMatchObject([{ outcome: 'waits', holder: 'a' }, { outcome: 'held' }])
     // who does not speak up has its lease, and no more
@@ -297,6 +301,15 @@ describe('a claimant', () => {
     expect(holds(core.state, 1, core.now)).toBe(true)
   })
 
+  test('ignores a grant that the reply to a later renewal has overtaken', () => {
+    const core = claimant()
+    core.give({ type: 'claim', id: 1, name: 'crown' })
+    core.pass(claimRenew)
+    grant(core, 2, [{ id: 1, outcome: 'waits', holder: null }])
+    grant(core, 1, [{ id: 1, outcome: 'held', fence }])
+    expect(holds(core.state, 1, core.now)).toBe(false)
+  })
+
   test('tells a new arbiter what it holds as soon as it hears of it', () => {
     const core = claimant()
     core.give({ type: 'claim', id: 1, name: 'crown' })
@@ -324,7 +337,15 @@ describe('an actor between a claimant and the arbiter', () => {
     const telling = claims('grandchild', 1, [want(1, 'crown')], 7)
     expect(sent(root.hear('child', telling), 'claims')).toEqual([{ to: 'arb', message: telling }])
     const token = { term: 3, inc: 1, peerId: 'arb' }
-    const answer = { type: 'granted', actor: 'grandchild', life: 7, round: 1, arbiter: token, answers: [] } as const
+    const answer = {
+      type: 'granted',
+      actor: 'grandchild',
+      life: 7,
+      round: 1,
+      arbiter: token,
+      answers: [],
+      profile: 'lan',
+    } as const
     expect(sent(root.hear('arb', answer), 'granted')).toEqual([{ to: 'child', message: answer }])
   })
 
