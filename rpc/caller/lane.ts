@@ -152,6 +152,7 @@ export class Lane implements CallLane {
     const frames = new FrameStream(wire, {
       onBytes: (bytes, start, end) => this.#onBytes(bytes, start, end),
       onFrame: (frame) => this.#onReply(parseReply(frame)),
+      onTooLarge: (id, error) => this.#take(id)?.reject(error),
       onClose: (error) => this.#onFramesClose(frames, error),
     })
     this.#frames = frames

@@ -2,6 +2,7 @@ import { type CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.
 import { ActorDied, type ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
 import { atCallSite } from '../codec/call-site.ts'
+import { isTooLarge } from '../codec/heap-budget.ts'
 import { type FanOut, fanOut, type SubscribeOptions, type Subscription } from '../streams/fan-out.ts'
 import type { Channel } from '../streams/channel.ts'
 import { addObservableInterop } from '../streams/observable.ts'
@@ -179,6 +180,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
     } catch (error) {
       if (error !== cut) throw error
     }
+    if (isTooLarge(cause)) throw cause
     throw new ActorDied(this.#producer, 'its stream was cut before the end', { cause, lost: true })
   }
 }

@@ -2,6 +2,7 @@ import { LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import { BYTES_HEAD, type BytesFrame, bytesFrame } from './bytes-frame.ts'
 import { decode } from '../codec/codec.ts'
 import { HeapMeter } from '../codec/heap-budget.ts'
+import { ValueReader } from '../codec/value-reader.ts'
 import { HEADER_BYTES } from './frame-writer.ts'
 
 /** Bytes of one frame, header excluded. */
@@ -19,6 +20,8 @@ export interface FrameReceiver {
    * frame decoded and passed to `onFrame`.
    */
   onBytes?(bytes: Uint8Array, start: number, end: number): boolean
+  /** Takes the place of `onFrame` for a reply `[type, id, …]` that needs too much heap. Without it, the stream ends. */
+  onTooLarge?(id: number, error: LimitExceeded): void
   /** Receives a raw-bytes frame in its own buffer. Without this method such frames go to `onFrame`. */
   onBytesFrame?(frame: BytesFrame, bytes: number): void
 }
@@ -96,20 +99,26 @@ export class FrameReader {
       if (left < this.#needed) break
       at = start + size
       this.#whole += 1
-      if (receiver.onBytes?.(data, start, at) !== true) receiver.onFrame(this.#decode(data.subarray(start, at)), size)
+      if (receiver.onBytes?.(data, start, at) !== true) this.#deliver(data.subarray(start, at))
     }
     return at
   }
 
-  #decode(frame: Uint8Array): unknown {
-    const { maxHeapBytes } = this.#receiver
-    if (maxHeapBytes === undefined) return decode(frame)
+  #deliver(bytes: Uint8Array): void {
+    const receiver = this.#receiver
+    let frame: unknown
     try {
-      return decode(frame, false, new HeapMeter(maxHeapBytes))
+      frame = decode(bytes, false, new HeapMeter(receiver.maxHeapBytes))
     } catch (error) {
       if (!(error instanceof LimitExceeded)) throw error
-      throw new ProtocolError(`a frame of ${frame.byteLength} bytes needs more than ${maxHeapBytes} bytes of heap`)
+      if (receiver.onTooLarge !== undefined)
+        return receiver.onTooLarge(new ValueReader(bytes.subarray(2)).value() as number, error)
+      if (receiver.maxHeapBytes === undefined) throw error
+      throw new ProtocolError(
+        `a frame of ${bytes.byteLength} bytes needs more than ${receiver.maxHeapBytes} bytes of heap`,
+      )
     }
+    receiver.onFrame(frame, bytes.byteLength)
   }
 
   /** Copies into the pending raw-bytes frame. Returns the offset of the first unread byte. */

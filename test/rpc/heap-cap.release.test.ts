@@ -126,6 +126,21 @@ describe.each(['127.0.0.1:0', 'ws://127.0.0.1:0'])('a gateway at %s', (address) 
     await Promise.all(streams.map((stream) => stream.return()))
   })
 
+  test('fails only the call whose result or item is too large for it', SLOW, async () => {
+    await using root = await startCappedShop(address)
+    await using _guest = await joinMesh({ join: root.guest })
+    const shop = await waitForActor('shop')
+    const stop = new AbortController()
+    const other = shop
+      .with({ signal: stop.signal })
+      .call('shop#hold')
+      .catch((error: unknown) => error)
+    await expect(shop.call('shop#sparse')).rejects.toMatchObject(TOO_LARGE)
+    await expect(shop.stream('shop#sparseItems').next()).rejects.toMatchObject(TOO_LARGE)
+    stop.abort('it was still running')
+    expect(await other).toBe('it was still running')
+  })
+
   test('survives frames that no client of ours would send', SLOW, async () => {
     await using root = await startCappedShop(address)
     const invitation = readGuestInvitation(root.guest)
