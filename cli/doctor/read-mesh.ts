@@ -1,7 +1,7 @@
 import { connect } from 'node:net'
 import { hostname } from 'node:os'
 import { type MemberSnapshot, type Portal, readVitals } from '../../index.ts'
-import { askAll } from '../mesh/ask-all.ts'
+import { askAll } from '../../nursery/observe/ask-all.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { isOutward, type MeshFacts, type RootFacts } from './mesh.ts'
 

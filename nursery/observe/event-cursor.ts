@@ -4,9 +4,9 @@ import { type EndedSnapshot, type MemberSnapshot, SNAPSHOT_ENDED } from '../../d
 import type { ActorInfo } from '../../discovery/records/actor-info.ts'
 
 /** Two roots' reports of one change count as the same event if they are at most this far apart. */
-const SAME_EVENT_MS = 5_000
+export const SAME_EVENT_MS = 5_000
 /** Maximum yielded events that a follower remembers, to recognise them at its next gate. */
-const MAX_COMPARED_EVENTS = 4_096
+export const MAX_COMPARED_EVENTS = 4_096
 
 /** A gate's view of the mesh. Times are on the gate's clock. */
 export interface GateView {

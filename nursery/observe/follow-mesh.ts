@@ -15,8 +15,6 @@ import type { ObserverConnection } from './observer-connection.ts'
 import { SeenItems } from './seen-items.ts'
 import { TreeFollower, type TreeFollowerOptions } from './tree-follower.ts'
 
-export { OBSERVE_AGAIN_MS } from './tree-follower.ts'
-
 /** Default wait for history before live items are yielded. */
 export const RECALLED_MS = 1_500
 /** Maximum roots that one observer follows. */

@@ -13,9 +13,9 @@ import type { ObserverConnection } from './observer-connection.ts'
 import { OBSERVE_AGAIN_MS } from './tree-follower.ts'
 
 /** Interval between a follower's pings to its gate. */
-const GATE_PROBE_MS = 1_000
+export const GATE_PROBE_MS = 1_000
 /** A follower looks for another gate when a ping has no answer for this long. */
-const GATE_SILENCE_MS = 3_000
+export const GATE_SILENCE_MS = 3_000
 
 /** Selects a root's discovery events, with all that it has kept. */
 export const DISCOVERY_REQUEST: ObserveRequest = {

@@ -28,8 +28,6 @@ import { ConnectedObserver } from './connected-observer.ts'
 import type { GatewayLink } from '../guest/gateway-link.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 
-export { MAX_GATES_TRIED } from './first-to-answer.ts'
-
 /** Options for `observeMesh`. */
 export interface ObserveOptions {
   /** Name of the mesh. Default: the current actor's mesh, or `GREENROOM_MESH` outside an actor. */

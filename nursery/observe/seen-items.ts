@@ -1,7 +1,7 @@
 import type { Observed } from '../events/observed.ts'
 
 /** Maximum logs and event streams whose position a follower remembers. The longest idle one is forgotten first. */
-const MAX_SEEN_SOURCES = 32_768
+export const MAX_SEEN_SOURCES = 32_768
 
 /** The last event and the last log line that a follower has had of each actor. */
 export class SeenItems {

@@ -1,1 +1,0 @@
-export { askAll } from '../../nursery/observe/ask-all.ts'
