@@ -49,7 +49,7 @@ export class AddressBook {
 
   static async open(options: AddressBookOptions): Promise<AddressBook> {
     const book = new AddressBook(options)
-    book.#kept = await readRoots(options.path)
+    book.#kept = await readAddressBook(options.path)
     book.#saved = JSON.stringify(book.#kept)
     options.discovery.hint(book.#kept.slice(0, MAX_KEPT_SEEDS).map((root) => ({ ...root, eager: true })))
     book.#saveSoon()
@@ -97,7 +97,7 @@ export class AddressBook {
       .sort((a, b) => a.inc - b.inc)
     if (present.length === 0) return
     // The file has what other programs of this machine saw, and the memory has what could not be saved.
-    const known = [...present, ...(await readRoots(path)), ...this.#kept].filter(
+    const known = [...present, ...(await readAddressBook(path)), ...this.#kept].filter(
       ({ peerId }) => !discovery.state.banned.has(peerId),
     )
     const roots = firstOfEach(known, ({ peerId }) => peerId)
@@ -125,7 +125,7 @@ function firstOfEach(roots: readonly KeptRoot[], keyOf: (root: KeptRoot) => stri
 }
 
 /** The file is only a cache, so an unreadable one counts as empty. */
-async function readRoots(path: string): Promise<KeptRoot[]> {
+export async function readAddressBook(path: string): Promise<KeptRoot[]> {
   try {
     const bytes = await readPrivateFile(path, MAX_ADDRESS_BOOK_BYTES)
     const roots: unknown = bytes === undefined ? [] : JSON.parse(decodeText(bytes, 'the address book'))

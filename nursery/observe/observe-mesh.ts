@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { isSecretRefused } from '../../discovery/shell/dial-outcome.ts'
 import { newInvitationAdvice } from '../../discovery/admission/join-requests.ts'
+import { readAddressBook } from '../../discovery/seeds/address-book.ts'
 import { identifyRoots } from '../../discovery/seeds/identify-roots.ts'
 import { type MeshFiles, openMesh } from '../../discovery/admission/mesh-files.ts'
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
@@ -22,7 +23,7 @@ import { followGrants } from '../grants/follow-grants.ts'
 import { findSeeds, guestInvitationOf, JOIN_OPTIONS, readJoinTarget } from '../joining/find-seeds.ts'
 import type { MeshObserver } from './mesh-observer.ts'
 import { ObserverConnection } from './observer-connection.ts'
-import { firstToAnswer } from './first-to-answer.ts'
+import { firstToAnswer, MAX_GATES_TRIED } from './first-to-answer.ts'
 import { withRootsTried } from './roots-tried.ts'
 import { ConnectedObserver } from './connected-observer.ts'
 import type { GatewayLink } from '../guest/gateway-link.ts'
@@ -129,7 +130,10 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
       mesh,
       places.map((place) => ({ name: place, id: '' })),
     )
-  const elsewhere = remote
+  // The inviter may be retired.
+  const remembered = join === undefined && hints.length > 0 ? await readAddressBook(files.addresses) : []
+  const spare = remembered.filter(({ peerId }) => !remote.some((hint) => hint.peerId === peerId))
+  const elsewhere = [...remote, ...spare.slice(0, MAX_GATES_TRIED)]
     .filter(({ peerId }) => ledger.banOf(peerId) === undefined)
     .map(({ peerId, addrs }) => ({ name: 'a root', id: peerId, addresses: addrs }))
   const identity = await openIdentity()

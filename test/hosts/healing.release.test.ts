@@ -47,7 +47,11 @@ describe.skipIf(reason !== undefined)(`a mesh that heals by itself${reason === u
       await expectRoots(machines, three, ['laptop'])
       const back = await up(machines, two, '--name', identity === 'its identity' ? 'server' : 'successor')
       await expectRoots(machines, three, ['laptop', back.name])
-      await Promise.all([laptop.stop(), back.stop()])
+      await eventually('the laptop has saved it', () => hasSaved(machines, three, back.id))
+      await laptop.stop()
+      // Without a local root, the command uses the saved addresses too.
+      await expectRoots(machines, three, [back.name])
+      await back.stop()
     },
     TEST_MS,
   )
