@@ -37,8 +37,8 @@ export interface HostOptions {
   readonly inboundFilter?: InboundFilter | undefined
   /** Use the fast path, which has the same wire format; default `on`, unless `GREENROOM_FAST_PATH=off` at start. */
   readonly fastPath?: 'on' | 'off' | undefined
-  /** For tests: replaces `CONNECTION_CHECK_MS`. */
+  /** For tests: replaces the time between checks for dead and worn connections. */
   readonly connectionCheckMs?: number | undefined
-  /** For tests: replaces `RENEW_AFTER_FRAMES`. */
-  readonly renewAfterFrames?: number | undefined
+  /** For tests: replaces `RENEW_AFTER_BYTES`. */
+  readonly renewAfterBytes?: number | undefined
 }

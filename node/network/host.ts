@@ -9,6 +9,7 @@ import { BlockedPeers } from './connections/blocked-peers.ts'
 import { outsideScopes } from '../scopes/cancel-scope.ts'
 import { ConnectionEnds } from './connections/connection-ends.ts'
 import { abortUnresponsive } from './connections/unresponsive-connections.ts'
+import { renewConnections, type RenewalOptions } from './connections/connection-renewal.ts'
 import { type AddressBook, type AddressFilter, Dialling, type GiveUpPolicy } from './connections/dialling.ts'
 import type { DialBackClient } from './nat/dial-back.ts'
 import { DirectUpgrade } from './nat/direct-upgrade.ts'
@@ -136,7 +137,7 @@ export async function startHost(given: HostOptions): Promise<Host> {
       await serveObservedAddress(node)
       await serveDialBack(node, parts, closing.signal)
     }
-    const host = wrap(node, secret, blocked, floods, dialling)
+    const host = wrap(node, secret, blocked, floods, dialling, options)
     if (gossip !== undefined) introductions?.follow(host.duplicates, gossip)
     const mapper = await startPortMapper(options, parts)
     // Announced addresses replace all others.
@@ -197,7 +198,7 @@ export async function startCallingHost(options: Pick<HostOptions, 'identity' | '
   const secret = secretsOf(options)
   const node = await outsideScopes(async () => await startNode({ ...options, secret }, [], blocked, floods, {}))
   const { parts } = node.services as unknown as Pick<Services, 'parts'>
-  return wrap(node, secret, blocked, floods, new Dialling(node, blocked, parts))
+  return wrap(node, secret, blocked, floods, new Dialling(node, blocked, parts), {})
 }
 
 async function startPortMapper(
@@ -220,6 +221,7 @@ function wrap(
   blocked: BlockedPeers,
   floods: Floods,
   dialling: Dialling,
+  renewal: RenewalOptions,
 ): CallingHost {
   const listen = (event: 'peer:connect' | 'peer:disconnect') => (listener: (peer: string) => void) => {
     const onEvent = (peer: CustomEvent<{ toString(): string }>): void => listener(peer.detail.toString())
@@ -239,12 +241,16 @@ function wrap(
         { maxInboundStreams: MAX_STREAMS_PER_PEER + OTHER_STREAMS, maxOutboundStreams: MAX_STREAMS_PER_PEER },
       ),
   )
-  const { parts, monitor, renewal } = node.services as unknown as Services
+  const { parts, monitor } = node.services as unknown as Services
   const former = new ExpiredSecretConnections(node, secrets)
   skipProtocolWrites(node.peerStore)
   const duplicates = new DuplicateConnections(node)
   monitor.dialAgain = async (...again) => await dialling.dialAgain(...again)
-  renewal.onUnsupported = async (worn) => await duplicates.replace(worn, async () => await dialling.dialAgain(worn))
+  renewConnections(
+    node,
+    async (worn) => await duplicates.replace(worn, async () => await dialling.dialAgain(worn)),
+    renewal,
+  )
   forgetGonePeers(node)
   return {
     peerId: node.peerId.toString(),

@@ -5,14 +5,12 @@ import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { listenError } from './listen-error.ts'
 import type { BlockedPeers } from './connections/blocked-peers.ts'
-import { ConnectionMonitor } from './connections/connection-monitor.ts'
+import { ConnectionMonitor, type MonitorComponents } from './connections/connection-monitor.ts'
 import { DIAL_TIMEOUT_MS, type Libp2pComponents } from './connections/dialling.ts'
 import { joinEncrypter } from './security/join-endpoint.ts'
-import { KeyRenewal, type KeyRenewalComponents } from './security/key-renewal.ts'
 import { readEnvSwitch } from '../input/environment.ts'
 import { lazyRelay, relayTransport } from './nat/lazy-relay.ts'
 import { muxerOf } from './libp2p-internals/connection-fields.ts'
-import { fastCrypto } from './libp2p-internals/fast-path/ciphers.ts'
 import { fastEncrypter, fastMuxer } from './libp2p-internals/fast-path/fast-path.ts'
 import type { HostOptions } from './host-options.ts'
 import { MAX_HANDSHAKE_MS, timeInboundHandshakes } from './connections/inbound-handshakes.ts'
@@ -48,7 +46,6 @@ const DAY_MS = 24 * 60 * 60 * 1_000
 /** Reports peers that open streams too fast. */
 export type Floods = EventEmitter<{ flood: [peer: string] }>
 
-type NoiseComponents = Parameters<ReturnType<typeof noise>>[0]
 type ServiceMakers = NonNullable<Libp2pOptions['services']>
 
 /**
@@ -130,13 +127,7 @@ export async function startNode(
     connectionMonitor: { enabled: false },
     services: {
       ...services,
-      monitor: ({ events }: KeyRenewalComponents) => new ConnectionMonitor(events, options.connectionCheckMs),
-      renewal: (components: KeyRenewalComponents & NoiseComponents) =>
-        new KeyRenewal(
-          components,
-          (prologueBytes) => noise({ prologueBytes, ...(fast && { crypto: fastCrypto }) })(components),
-          options.renewAfterFrames,
-        ),
+      monitor: ({ events }: MonitorComponents) => new ConnectionMonitor(events, options.connectionCheckMs),
       sockets: ({ upgrader, transportManager }: SocketComponents): SocketComponents => ({ upgrader, transportManager }),
       parts: ({ addressManager, transportManager }: Libp2pComponents): Libp2pComponents => ({
         addressManager,
@@ -155,7 +146,6 @@ export interface Services {
   parts: Libp2pComponents
   sockets: SocketComponents
   monitor: ConnectionMonitor
-  renewal: KeyRenewal
   gossip?: GossipSub
   introductions?: GossipPeers
 }

@@ -20,6 +20,10 @@ const MIN_TCP_TIMEOUTS = 2
 /** Opens another direct connection to a connection's peer, within some milliseconds. */
 type DialAgain = (connection: Connection, ms: number, signal: AbortSignal) => Promise<unknown>
 
+export interface MonitorComponents {
+  readonly events: TypedEventTarget<Libp2pEvents>
+}
+
 interface Watched {
   readonly connection: Connection
   readonly peer: string

@@ -215,7 +215,9 @@ export class Dialling {
     const peer = connection.remotePeer.toString()
     const known = [...(this.#book(peer) ?? []), ...(this.#dialledWith.get(connection) ?? [])]
     if (known.length === 0 && connection.direction === 'outbound') known.push(connection.remoteAddr.toString())
-    const addresses = dialableFromHere(this.#filter(peer, [...new Set(known)]))
+    const all = this.#filter(peer, [...new Set(known)])
+    const isLocal = connection.remoteAddr.toString().startsWith(UNIX)
+    const addresses = isLocal ? all.filter((address) => address.startsWith(UNIX)) : dialableFromHere(all)
     const dialled = await this.#race(peer, addresses, Math.min(ms, MAX_HANDSHAKE_MS), {
       directOnly: true,
       ...(signal && { signal }),

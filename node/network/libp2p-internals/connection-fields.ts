@@ -21,12 +21,19 @@ export function ownIpOf(connection: Connection): string | undefined {
   return plainIp(socket?.localAddress)
 }
 
-/** The TCP socket below a direct connection, also of WebSocket and nanomsg. */
+/** Like {@link socketOf}, but undefined for a unix socket. */
 export function tcpSocketOf(connection: Connection): Socket | undefined {
+  const socket = socketOf(connection)
+  return socket?.remotePort === undefined ? undefined : socket
+}
+
+/** The socket below a direct connection, also of WebSocket and nanomsg. */
+export function socketOf(connection: Connection): Socket | undefined {
   const given = (connection as ConnectionFields).maConn?.socket
   const socket = given?.raw ?? given
-  if (socket instanceof Socket) return socket.remotePort === undefined ? undefined : socket
-  if (usesSocket(connection)) warnMissing('connection.maConn.socket', 'dead connections are not noticed')
+  if (socket instanceof Socket) return socket
+  if (usesSocket(connection))
+    warnMissing('connection.maConn.socket', 'dead connections are not noticed, and none is renewed')
   return undefined
 }
 

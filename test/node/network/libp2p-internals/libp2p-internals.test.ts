@@ -7,7 +7,6 @@ import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { muxerOf, ownIpOf, ping, tcpSocketOf } from '../../../../node/network/libp2p-internals/connection-fields.ts'
 import { outboundStreamsOf } from '../../../../node/network/libp2p-internals/gossip-streams.ts'
 import { clearLeftoverTimers } from '../../../../node/network/libp2p-internals/leftover-timers.ts'
-import { NoiseSession } from '../../../../node/network/libp2p-internals/noise-session.ts'
 import { guardOpens } from '../../../../node/network/libp2p-internals/open-guard.ts'
 import { reservationStoreOf } from '../../../../node/network/libp2p-internals/reservation-store.ts'
 import { redirectLogs } from '../../../../node/actor/log.ts'
@@ -54,7 +53,6 @@ test.each<[string, () => unknown]>([
   ['connection.muxer', () => muxerOf(bare)],
   ['connection.maConn.socket', () => ownIpOf(bare)],
   ['muxer.ping', () => ping(bare)],
-  ['muxer.maConn.handshake', () => NoiseSession.of(bare, 1, () => {})],
   ['gossip.streamsOutbound', () => outboundStreamsOf(bare)],
   ['addressManager._updatePeerStoreAddresses', () => clearLeftoverTimers(bare)],
   ['transport.reservationStore', () => reservationStoreOf(bare)],

@@ -15,14 +15,14 @@ test.each([
   ['0.2.0', 'outbound'],
   ['0.2.0', 'inbound'],
 ] as const)(
-  'release %s cannot renew keys, so its %s connection is replaced without ending a stream',
+  'a worn connection with release %s, %s, is replaced without ending a stream',
   async (release, direction) => {
     const released = (await import(`${await releasedBuild(release)}/${HOSTS[release]}`)) as {
       startHost: typeof startHost
     }
     const listen = ['/ip4/127.0.0.1/tcp/0']
     await using old = await host({ listen }, released.startHost)
-    await using own = await host({ listen, renewAfterFrames: 200 })
+    await using own = await host({ listen, renewAfterBytes: 8_000, connectionCheckMs: 500 })
     if (direction === 'inbound') await old.connect(own.peerId, own.addresses())
     await eventually('it has arrived', () => direction === 'outbound' || own.isConnected(old.peerId))
     own.follow(
