@@ -67,7 +67,8 @@ let lastId = 0
  *
  * The arbiter grants claims in order of waiting time, and the holder renews its lease automatically. A claim ends with
  * `release()`, its `await using` block or its actor. It also ends when no arbiter has answered for a lease (4.5 s in
- * profile `loopback`, 9 s in `lan`, 30 s in `wan`), always before the name is granted again.
+ * profile `loopback`, 9 s in `lan`, 30 s in `wan`), always before the name is granted again. With mixed profiles, the
+ * shortest among this actor and the electors applies.
  *
  * Holders keep their names when the arbiter changes. A new arbiter grants free names only after a grace period (6, 12
  * and 40 s). Without a declared quorum, both sides of a partition may grant the same name. When it heals, the claim

@@ -78,7 +78,24 @@ export {
   MAX_VERSION_BYTES,
 } from '../../discovery/records/metadata.ts'
 export { MAX_MEMBERSHIP_BYTES } from '../../discovery/rendezvous/membership.ts'
-export { MAX_KEPT_ROOTS, MAX_ADDRESS_BOOK_BYTES } from '../../discovery/seeds/address-book.ts'
+export { MAX_KEPT_ROOTS, MAX_KEPT_SEEDS, MAX_ADDRESS_BOOK_BYTES } from '../../discovery/seeds/address-book.ts'
+export { MAX_REDIALS } from '../../discovery/seeds/redial-known-roots.ts'
+export { MAX_ADVERTISED_ADDRESSES } from '../../node/network/connections/select-addresses.ts'
+export { HEALTH_MS } from '../../cli/commands/health.ts'
+export {
+  MAX_HEAP_SHARE,
+  MAX_UNCHECKED_BYTES,
+  SMALL_VALUE_BYTES,
+  STRANGERS_HEAP_SHARE,
+} from '../../rpc/codec/heap-budget.ts'
+export { MAX_FIELDS_BYTES } from '../../rpc/wire/call-frame.ts'
+export { MAX_PIPELINED_REQUESTS } from '../../node/network/http-server.ts'
+export { DEVTOOLS_REQUEST_MS, MAX_DEVTOOLS_CONNECTIONS } from '../../cli/debug/devtools-server.ts'
+export { MAX_SCRAPED_FUNCTIONS } from '../../telemetry/function-budget.ts'
+export { MAX_MEASURED_PATTERNS } from '../../telemetry/pattern-figures.ts'
+export { CONNECTION_CHECK_MS, TCP_KEEPALIVE_MS } from '../../node/network/connections/connection-monitor.ts'
+export { RENEW_AFTER_BYTES } from '../../node/network/connections/connection-renewal.ts'
+export { ASK_PROFILE_MS } from '../../discovery/shell/ask-profile.ts'
 export { ADDRESS_CHECK_MS } from '../../discovery/seeds/address-changes.ts'
 export { MAX_JOIN_ADDRESSES, MAX_JOIN_PLACES } from '../../discovery/seeds/join-addresses.ts'
 export { LAN_ANNOUNCEMENT_BYTES } from '../../discovery/seeds/lan-announcement.ts'
