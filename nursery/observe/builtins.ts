@@ -35,6 +35,7 @@ import { readAuditCopy, sendAuditCopies } from '../runtime/audit-copies.ts'
 import { grantBuiltins } from '../grants/grant-builtins.ts'
 import { historyBuiltins } from '../history/history-builtins.ts'
 import { debugBuiltins } from '../debug/load-debugger.ts'
+import { vouchingBuiltins } from '../placement/vouching.ts'
 
 /** Timeout for descendants to return their history. */
 const RECALL_TIMEOUT_MS = 1_000
@@ -124,6 +125,7 @@ export function serveBuiltins(runtime: ActorRuntime): void {
     useService: (peer) => runtime.drain.addCaller(peer),
     memberDraining: async (peer) =>
       void (await Promise.all(runtime.drain.onMemberDraining.values().map((release) => release(peer)))),
+    ...vouchingBuiltins(runtime),
     ...debugBuiltins(runtime),
     witness: (peer, act) => events.keep(readAuditCopy(peer, act)),
     call: (peer, functionId, as, ...args) => perform(peer, functionId, 'value', as, args),

@@ -1,5 +1,5 @@
 import { targetOf } from '../../discovery/records/actor-info.ts'
-import { Cancelled, describeError } from '../../node/errors/errors.ts'
+import { Cancelled, describeError, NotExposed } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
@@ -292,8 +292,8 @@ export class HostedActor {
   }
 
   /**
-   * A busy owner answers no heartbeats. While it is registered, its root on the same machine answers instead. A
-   * partition silences both, so this host still gives up no later than the owner.
+   * A busy owner answers no heartbeats. While it is registered, its root on the same machine answers instead, until
+   * the owner disowns the actor.
    */
   async #askOwnersRoot(beat: number): Promise<void> {
     const { runtime, order } = this.#options
@@ -301,8 +301,16 @@ export class HostedActor {
     const root = registry.get(registry.get(this.owner)?.root ?? '')
     if (root === undefined || root.peerId === this.owner || !this.connected) return
     const portal = runtime.rpc.portal(targetOf(root))
-    await failAfter(order.lostAfterMs, async () => await portal.call(builtinId('ping')))
-    this.#renew(beat)
+    const isVouched = await failAfter(order.lostAfterMs, async () => {
+      try {
+        return await portal.call(builtinId('vouch'), this.placement)
+      } catch (error) {
+        // A root of an older release only shows that it is there.
+        if ((error as Error).cause instanceof NotExposed) return true
+        throw error
+      }
+    })
+    if (isVouched === true) this.#renew(beat)
   }
 
   /** Extends the lease from the send time of a heartbeat. The actor enforces it too, in case this host freezes. */

@@ -26,8 +26,9 @@ import { noHost, rankHosts } from './host-choice.ts'
 import { HostLink, openSpawnWire } from './host-link.ts'
 import { watchLocalHost } from './local-host.ts'
 import { moduleNames } from './module-name.ts'
-import { placementTimes } from './placement-times.ts'
+import { goneAfterMs, placementTimes } from './placement-times.ts'
 import { PLACEMENT_ID_LENGTH, type SpawnOrder, type PlacementEvent } from './spawn-protocol.ts'
+import { disown } from './vouching.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { type MeshTimer, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
@@ -160,12 +161,13 @@ export class PlacedCarrier implements Carrier, Shutdown {
     let hostsEnd: string | undefined
     const mayMove = (): boolean => !isUp && this.#reason === undefined
     const forget = this.#countOn(host.id)
+    const placement = randomBytes(PLACEMENT_ID_LENGTH / 2).toString('hex')
     let hasExited: (() => boolean) | undefined
     void watchLocalHost(runtime, host.id).then((watch) => (hasExited = watch))
     this.#link = new HostLink(
       {
         host,
-        placement: randomBytes(PLACEMENT_ID_LENGTH / 2).toString('hex'),
+        placement,
         order,
         dialMs: profiles[runtime.options.profile].dialTimeout,
         openWire: async (signal) => {
@@ -209,9 +211,10 @@ export class PlacedCarrier implements Carrier, Shutdown {
           const moves = mayMove()
           if (!moves) this.#events.onLost?.(how)
           // Do not start the actor elsewhere while it may still be running on the lost host.
-          this.#late = startMeshTimer(goneInMs, () => {
-            if (moves) outcome.resolve({ failed: how, final: false })
-            else this.#exit(how, null)
+          const onGone = (): void => (moves ? outcome.resolve({ failed: how, final: false }) : this.#exit(how, null))
+          void disown(runtime, placement, host.id).then((sinceVouchedMs) => {
+            const ms = Math.max(goneInMs, goneAfterMs(order, order.graceMs) - sinceVouchedMs)
+            this.#late = startMeshTimer(ms, onGone)
           })
         },
       },

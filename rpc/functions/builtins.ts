@@ -26,6 +26,8 @@ export const BUILTINS = {
   useService: 'value',
   memberDraining: 'value',
   witness: 'value',
+  vouch: 'value',
+  disown: 'value',
   debug: 'value',
   debugChild: 'value',
   debugEnrol: 'value',

@@ -26,6 +26,7 @@ interface Placement extends AsyncDisposable {
   /** The pids of the placed actor and of its owner. */
   readonly pid: number
   readonly ownerPid: number
+  readonly rootPid: number
   /** The line that the owner prints when its block has ended. */
   ended(): Promise<string>
 }
@@ -61,11 +62,12 @@ async function place(machines: Machines, ofOwner: Side, ofHost: Side, owner = 'r
     fromModules: true,
   })
   const [pid, ownerPid] = (await program.waitForLine(/^placed/, 30_000)).match(/\d+/g)!.map(Number) as [number, number]
-  const limitMs = goneAfterMs(placementTimes(profiles[ofOwner.profile]), 1_000) + 5_000
+  const limitMs = 2 * goneAfterMs(placementTimes(profiles[ofOwner.profile]), 1_000) + 5_000
   return {
     host,
     pid,
     ownerPid,
+    rootPid: program.pid,
     ended: async () => await program.waitForLine(/^ended/, limitMs),
     async [Symbol.asyncDispose]() {
       await program[Symbol.asyncDispose]()
@@ -128,6 +130,17 @@ describe.skipIf(reason !== undefined)(`the lease of a placed actor${reason === u
     await delay(goneAfterMs(placementTimes(profiles.loopback), 1_000) + 1_000)
     process.kill(placement.ownerPid, 'SIGCONT')
     expect(isAlive(placement.pid)).toBe(true)
+  })
+
+  test('is not renewed by the root for an owner that alone is cut off', async () => {
+    using machines = startMachines(2)
+    await using placement = await place(machines, { profile: 'loopback' }, { profile: 'loopback' }, 'child')
+    const [home, { address }] = machines.hosts as [Host, Host]
+    const sockets = runOn(home, ['ss', '-Htnp', 'dst', address]).split('\n')
+    const ofRoot = sockets.filter((line) => line.includes(`pid=${placement.rootPid},`))
+    const ports = `{ ${ofRoot.map((line) => /:(\d+) /.exec(line)![1]).join()} }`
+    reject(home, `ip daddr ${address} tcp sport != ${ports}`, `tcp dport != ${ports}`)
+    expect(await placement.ended()).toMatch(/the actor is gone: ActorDied/)
   })
 
   test('is waited for when a host on another machine is killed', async () => {

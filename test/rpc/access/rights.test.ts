@@ -99,6 +99,7 @@ test('every built-in has a right, and only these need no grant', () => {
   expect(openTo('member', (id) => needsOfCall(id, [['x']]))).toEqual([
     'bans',
     'debugEnrol',
+    'disown',
     'drainTree',
     'grantOffer',
     'grantRevocations',
@@ -110,6 +111,7 @@ test('every built-in has a right, and only these need no grant', () => {
     'topicDeliver',
     'topicInterest',
     'topicRefused',
+    'vouch',
     'witness',
   ])
 })

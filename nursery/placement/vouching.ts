@@ -1,0 +1,51 @@
+// A busy child answers no heartbeats, so its root vouches for it. If only the child's connection is lost, that would keep
+// the actor running after its owner has given it up. So the owner first takes the root's word back.
+import { targetOf } from '../../discovery/records/actor-info.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { meshTime } from '../../node/scopes/mesh-clock.ts'
+import { builtinId, type BuiltinTable } from '../../rpc/functions/builtins.ts'
+import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import { MAX_LOST_AFTER_MS } from './placement-times.ts'
+import { PLACEMENT_ID_LENGTH } from './spawn-protocol.ts'
+
+/** Lost placements that a root remembers for its tree. A host asks about one only until its lease has expired. */
+export const MAX_DISOWNED = 16_384
+
+/** The root's side. */
+export function vouchingBuiltins({ self, discovery }: ActorRuntime): Pick<BuiltinTable, 'vouch' | 'disown'> {
+  /** By placement id, oldest first. */
+  const disowned = new Set<unknown>()
+  /** By host: when this root last vouched for any of its placements. */
+  const vouchedAt = new Map<string, number>()
+  const { registry } = discovery.state
+  return {
+    vouch: (host, placement) => {
+      if (disowned.has(placement) || registry.get(host) === undefined) return false
+      for (const [other, at] of vouchedAt) if (meshTime() - at > MAX_LOST_AFTER_MS) vouchedAt.delete(other)
+      vouchedAt.set(host, meshTime())
+      return true
+    },
+    disown: (owner, placement, host) => {
+      if (
+        registry.get(owner)?.root !== self.id ||
+        typeof placement !== 'string' ||
+        placement.length !== PLACEMENT_ID_LENGTH
+      )
+        throw new InvalidArgument(`only an actor below ${self.name} may disown a placement`)
+      if (disowned.add(placement).size > MAX_DISOWNED) disowned.delete(disowned.values().next().value)
+      const at = vouchedAt.get(host as string)
+      return at === undefined ? null : meshTime() - at
+    },
+  }
+}
+
+/** Stops the owner's root from vouching. Returns the milliseconds since it last did, or Infinity. */
+export async function disown(runtime: ActorRuntime, placement: string, host: string): Promise<number> {
+  const root = runtime.root === runtime.self.id ? undefined : runtime.discovery.state.registry.get(runtime.root)
+  if (root === undefined) return Infinity
+  const portal = runtime.rpc.portal(targetOf(root))
+  // A root of an older release lacks the function.
+  const ms = await new CancelScope().run(() => portal.call(builtinId('disown'), placement, host)).catch(() => null)
+  return typeof ms === 'number' ? ms : Infinity
+}
