@@ -72,6 +72,8 @@ export function onElectionTimer(turn: Turn): void {
   if (!takesPart(state)) return
   if (state.elector !== undefined && !state.elector.settled) {
     if (state.elector.pendingWrite === undefined) callRoll(turn, state.elector)
+    // A failed write of the roll is tried again.
+    turn.review = true
     return
   }
   const committee = committeeOf(state)

@@ -91,6 +91,21 @@ describe.runIf(canMount)('a full disk (needs root)', () => {
     expect(temporaryFilesOn(disk)).toEqual([])
   })
 
+  test('delays a new electorate only until there is room again', async () => {
+    const env = { GREENROOM_QUORUM: 'a,b' }
+    await using disk = await smallDisk('state')
+    const [a, b] = [machineWith(disk, env), new Machine(join(runtime.path, 'b'), { env })]
+    const first = await a.up('a')
+    await b.run('join', await a.invite(first))
+    disk.fill('bytes')
+    const second = await b.up('b')
+    await first.program.waitForLine("elector 'a' does not vote")
+    await expectMembers(b, 'a', 'b')
+    disk.free()
+    await eventually('an arbiter is elected', () => a.run('arbiter'), 20_000)
+    for (const peer of [first, second]) await peer.stop()
+  })
+
   test('keeps a declared elector from voting, until there is room again', async () => {
     const env = { GREENROOM_QUORUM: 'a,b' }
     await using disk = await smallDisk('state')
