@@ -1,3 +1,5 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { describeError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import type { AddressChanges } from './address-changes.ts'
 import type { Discovery } from '../shell/discovery.ts'
@@ -19,8 +21,13 @@ export function watchAddresses(
   let changes: AddressChanges | undefined
   let over = false
   const begin = async (): Promise<void> => {
-    const loaded = await import('./address-changes.ts')
-    if (!over) changes = new loaded.AddressChanges({ host, discovery, onChange }, told)
+    try {
+      const loaded = await import('./address-changes.ts')
+      if (!over) changes = new loaded.AddressChanges({ host, discovery, onChange }, told)
+    } catch (error) {
+      // Loading needs a free file descriptor.
+      areaLog('discovery').warn(`a new address will not be noticed until this actor restarts: ${describeError(error)}`)
+    }
   }
   let unlink: (() => void) | undefined
   if (isOpen || host.ends.leadOutside()) void begin()
