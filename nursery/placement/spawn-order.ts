@@ -1,3 +1,4 @@
+import { getPriority } from 'node:os'
 import { checkMetadata, type MetadataOptions } from '../../discovery/records/metadata.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
@@ -30,7 +31,10 @@ export function checkOrder(wire: unknown): SpawnOrder {
   checkActorName(owner.name as string)
   checkLogLevel(logLevel as SpawnOrder['logLevel'])
   const checkedLimits = option.nested<SpawnOrder['limits']>(LIMIT_OPTIONS)(limits, 'limits')
-  if ((checkedLimits.nice ?? 0) < 0) throw new InvalidArgument('limits.nice must be at least 0 on another host')
+  // A privileged host could start an actor with a higher priority than its own.
+  const minNice = Math.max(0, getPriority())
+  if ((checkedLimits.nice ?? minNice) < minNice)
+    throw new InvalidArgument(`limits.nice must be at least ${minNice} on this host`)
   if (!(treeKey instanceof Uint8Array && treeKey.byteLength === TREE_KEY_BYTES))
     throw new InvalidArgument(`treeKey must have ${TREE_KEY_BYTES} bytes`)
   const beatMs = ms('beatMs', order.beatMs, MIN_BEAT_MS, MAX_LOST_AFTER_MS)

@@ -1,4 +1,6 @@
-import { describe, expect, test } from 'vitest'
+import { syncBuiltinESMExports } from 'node:module'
+import os from 'node:os'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ProtocolError } from '../../../node/errors/errors.ts'
 import { parseHostFrame, parseOwnerFrame, REFUSED, RESUME, SPAWN } from '../../../nursery/placement/spawn-protocol.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
@@ -25,7 +27,7 @@ describe('a host', () => {
       [{ statespace: 7 }, 'statespace must be an object'],
       [{ logLevel: 'loud' }, 'log level'],
       [{ graceMs: -1 }, 'graceMs'],
-      [{ limits: { nice: -5 } }, 'limits.nice must be at least 0'],
+      [{ limits: { nice: -5 } }, 'limits.nice must be at least'],
       [{ limits: { memoryMb: 1 } }, 'limits.memoryMb'],
       [{ treeKey: new Uint8Array(1) }, 'treeKey'],
       [{ stacks: 'all' }, 'stacks'],
@@ -41,6 +43,22 @@ describe('a host', () => {
       expect(frames[0]?.[2]).toMatch(why)
     }
     expect(currentRuntime().nurseries()).toEqual([])
+  })
+
+  // Security: Fill a host with actors
+  test('refuses a priority above its own', async () => {
+    // A test cannot take back a real change of priority.
+    const priority = vi.spyOn(os, 'getPriority').mockReturnValue(10)
+    syncBuiltinESMExports()
+    onTestFinished(() => {
+      priority.mockRestore()
+      syncBuiltinESMExports()
+    })
+    const { frames, stream } = await open()
+    stream.send([SPAWN, number(), { ...order, limits: { nice: 9 } }])
+    await eventually('it answers', () => frames.length > 0)
+    expect(frames[0]?.[0]).toBe(REFUSED)
+    expect(frames[0]?.[2]).toMatch('limits.nice must be at least 10')
   })
 
   // Security: Spawn on a host without `allowSpawn`
