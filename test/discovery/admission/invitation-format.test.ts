@@ -133,6 +133,15 @@ describe('a machine', () => {
     expect(await machine().admit(grant, 'late')).toContain('3 times already')
   })
 
+  // Security: Change its expiry, count or mesh
+  test('refuses an invitation whose limits were removed or raised', async () => {
+    const grant = await machine().issue({ uses: 1, expiresInMs: 60_000 })
+    for (const change of [{ uses: undefined }, { uses: 2 }, { expires: undefined }, { expires: 2 * Date.now() }])
+      expect(await machine().admit({ ...grant, ...change }, 'peer')).toContain('for another mesh')
+    expect(await machine().admit(grant, 'peer')).toBeUndefined()
+  })
+
+  // Security: Use it late or too often
   test('refuses one that has expired, of another mesh, of another secret, or counted elsewhere, and says why', async () => {
     const brief = await machine().issue({ expiresInMs: 1_000 })
     expect(await machine().admit(brief, 'peer')).toBeUndefined()

@@ -89,6 +89,8 @@ describe('a ban', () => {
     changed[changed.length - 20]! ^= 1
     expect(() => openBan(changed, signature, mesh)).toThrow(/./)
     expect(() => openBan(bytes, new Uint8Array(64), mesh)).toThrow('not signed')
+    const forged = fresh().ban(bob.peerId, 'bob', true, '', by(ada), eve, now)
+    expect(() => openBan(forged.bytes, forged.signature, mesh)).toThrow(`not signed by ${ada.peerId}`)
   })
 
   test('above MAX_BANS is refused, and lifted bans make room', async () => {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { profiles } from '../../../discovery/records/profile.ts'
+import { type Profile, profiles } from '../../../discovery/records/profile.ts'
+import { readProjectFile } from '../../docs/sources.ts'
 
 describe.each(Object.values(profiles))('the times of $name', (profile) => {
   test('a lease outlives two lost beats', () => expect(profile.lease).toBeGreaterThanOrEqual(3 * profile.heartbeat))
@@ -17,4 +18,31 @@ describe.each(Object.values(profiles))('the times of $name', (profile) => {
     expect(profile.tombstoneTtl).toBeGreaterThan(profile.hiddenTtl)
     expect(profile.lostTtl).toBeGreaterThan(profile.tombstoneTtl)
   })
+})
+
+test('docs/discovery.md gives the times of each profile', () => {
+  const [, table = ''] = /^## Profiles\n\n.*\n.*\n((?:\|.*\n)+)/m.exec(readProjectFile('docs/discovery.md')) ?? []
+  const units: Record<string, number> = { ms: 1, s: 1_000, min: 60_000 }
+  const documented = table
+    .trim()
+    .split('\n')
+    .map((row) =>
+      [...row.matchAll(/\| ([\d. /]+) (ms|s|min) /g)].map(([, values = '', unit = '']) =>
+        values.split('/').map((value) => Number(value) * units[unit]!),
+      ),
+    )
+  const rows: ((profile: Profile) => number[])[] = [
+    ({ batch }) => [batch],
+    ({ sync, lostRetry }) => [...new Set([sync, lostRetry])],
+    ({ probe }) => [probe.interval],
+    ({ probe }) => [...new Set([probe.timeout, probe.indirect])],
+    ({ suspicion }) => [suspicion.min, suspicion.max],
+    ({ grace }) => [grace],
+    ({ dialTimeout }) => [dialTimeout],
+    ({ linger }) => [linger],
+    ({ heartbeat, lease }) => [heartbeat, lease],
+    ({ claimRenew, claimLease }) => [claimRenew, claimLease],
+    ({ tombstoneTtl }) => [tombstoneTtl],
+  ]
+  expect(documented).toEqual(rows.map((row) => Object.values(profiles).map(row)))
 })

@@ -52,6 +52,7 @@ describe('a signed record', () => {
     expect(await key.publicKey.verify(bytes, signature)).toBe(true)
   })
 
+  // Security: Forge another actor's record
   test('does not open when any byte was changed', () => {
     const signed = signRecord(root, key)
     const rng = seeded(7)
@@ -91,6 +92,11 @@ describe('a signed record', () => {
   })
 
   // Security: Forge another actor's record
+  test("does not open when it was signed with another actor's key", async () => {
+    const forged = await forge((fields) => (fields[3] = fields[6] = otherId))
+    expect(() => openRecord(forged, 'demo')).toThrow(`the signature is not by ${otherId}`)
+  })
+
   test('cannot be signed for another peer id', () => {
     expect(() => signRecord({ ...root, peerId: otherId, root: otherId }, key)).toThrow(
       'can only be signed with the key',

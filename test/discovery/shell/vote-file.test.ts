@@ -1,6 +1,8 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import fs from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { PersistedVotes } from '../../../discovery/core/state/quorum.ts'
 import { MAX_VOTE_FILE_BYTES, openVoteFile, type VoteFile } from '../../../discovery/shell/vote-file.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -25,6 +27,34 @@ async function keptFor(name: string): Promise<string> {
 }
 
 describe('a vote file', () => {
+  test('is flushed, renamed, and its directory flushed, before a write resolves', async () => {
+    const file = await openFor('a')
+    const { open, rename, writeFile } = fs
+    const steps: string[] = []
+    vi.spyOn(fs, 'writeFile').mockImplementation(async (path, data, options) => {
+      await writeFile(path, data, options)
+      if (typeof options === 'object' && options?.flush === true) steps.push('file flushed')
+    })
+    vi.spyOn(fs, 'rename').mockImplementation(async (from, to) => {
+      await rename(from, to)
+      steps.push('renamed')
+    })
+    vi.spyOn(fs, 'open').mockImplementation(async (path, ...rest) => {
+      const handle = await open(path, ...rest)
+      const sync = handle.sync.bind(handle)
+      if (path === dirname(file.path)) handle.sync = () => sync().then(() => void steps.push('directory flushed'))
+      return handle
+    })
+    syncBuiltinESMExports()
+    onTestFinished(() => {
+      vi.restoreAllMocks()
+      syncBuiltinESMExports()
+    })
+    await file.write(votes)
+    expect(steps).toEqual(['file flushed', 'renamed', 'directory flushed'])
+    await file.close()
+  })
+
   test('restores the votes for the same elector only', async () => {
     const first = await openFor('a')
     expect(first.votes).toBeUndefined()

@@ -38,6 +38,10 @@ async function startOne(secret: Uint8Array): Promise<Host> {
   return host
 }
 
+function portOf(host: Host): number {
+  return Number(/tcp\/(\d+)/.exec(host.addresses().join(' '))?.[1])
+}
+
 function newSecret(): Uint8Array {
   return new Uint8Array(randomBytes(32))
 }
@@ -76,7 +80,6 @@ describe('admission', () => {
   })
 
   // Security: Connect
-  // Security: Spoof DNS
   // Security: Connect to a local port or socket
   test('a host with another secret fails the handshake without affecting others', async () => {
     const secret = newSecret()
@@ -87,6 +90,25 @@ describe('admission', () => {
     expect([a.isConnected(stranger.peerId), stranger.isConnected(a.peerId)]).toEqual([false, false])
     await a.connect(c.peerId, c.addresses())
     expect(a.isConnected(c.peerId)).toBe(true)
+  })
+
+  // Security: Spoof DNS
+  test('a name that leads to an outsider fails the handshake', async () => {
+    await using pair = await hosts(2)
+    const [a, b] = pair
+    await using outsiders = await hosts(1)
+    const name = `/dns4/localhost/tcp/${portOf(outsiders[0])}`
+    await expect(within('the dial', a.connect(b.peerId, [name]))).rejects.toThrow('handshake')
+    expect([a.connections(), outsiders[0].connections()]).toEqual([[], []])
+  })
+
+  // Security: Report a false address as a relay
+  test('a dial reaches its peer although the first address leads to another member', async () => {
+    await using trio = await hosts(3)
+    const [a, b, c] = trio
+    const addresses = [c, b].map((host) => `/ip4/127.0.0.1/tcp/${portOf(host)}`)
+    expect((await a.connect(b.peerId, addresses)).remotePeer.toString()).toBe(b.peerId)
+    expect(a.isConnected(c.peerId)).toBe(false)
   })
 
   // Security: Answer at an actor's address
@@ -132,17 +154,16 @@ describe('admission', () => {
   })
 
   // Security: Send garbage
-  test('garbage in place of a handshake affects no other connection', async () => {
-    await using pair = await hosts(2)
-    const [a, b] = pair
-    const port = Number(/tcp\/(\d+)/.exec(a.addresses().join(' '))?.[1])
-    const socket = connect(port, '127.0.0.1')
-    socket.on('error', () => {})
-    await once(socket, 'connect')
-    socket.write(randomBytes(10_000))
-    await b.connect(a.peerId, a.addresses())
-    expect(b.isConnected(a.peerId)).toBe(true)
-    socket.destroy()
+  test('garbage in place of a handshake ends that connection and no other', async () => {
+    await using trio = await hosts(3)
+    const [a, b, c] = trio
+    const earlier = await b.connect(a.peerId, a.addresses())
+    const socket = connect(portOf(a), '127.0.0.1')
+    socket.on('error', () => {}).resume()
+    socket.write(Buffer.alloc(10_000, 'GET / HTTP/1.1\r\n'))
+    await eventually('the socket is closed', () => socket.closed)
+    await c.connect(a.peerId, a.addresses())
+    expect([earlier.status, c.isConnected(a.peerId)]).toEqual(['open', true])
   })
 })
 

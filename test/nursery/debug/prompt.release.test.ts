@@ -15,6 +15,14 @@ describe('greenroom run --debug', { timeout: deadline(60_000) }, () => {
   const start = (...args: string[]): Session =>
     new Session(directory.path, [...GREENROOM, 'run', '--debug', PROGRAM, ...args])
 
+  test("names no caller's file or line when stacks is 'none'", async () => {
+    using session = start('failures', 'no-stacks')
+    const shown = await session.see(/miner>$/)
+    expect(shown).toMatch(/director on/)
+    expect(shown).not.toMatch(/:\d+ +(digger|director) on/)
+    await session.type('quit', /exit code/)
+  })
+
   test('evaluates in a frame whose variables are named like globals', async () => {
     using session = start('shadowed')
     await session.see(/director>$/)

@@ -143,6 +143,20 @@ test('a guest publishes and subscribes, over WebSocket too', async () => {
 })
 
 // Security: Evade limits with new peer ids
+test("a second peer id shares its invitation's limit on calls", async () => {
+  await using guest = await office.joinAsGuest('call shop#*', { maxConnections: 2, maxCalls: 1 })
+  await using twin = await observeMesh({ join: guest.invitation })
+  expect(twin.self.id).not.toBe(guest.actor.id)
+  const shop = twin.portal((await twin.members())[0]!)
+  await using context = await (await waitForActor('shop')).openContext(doubler, '')
+  await untilRunning(1)
+  await expect(shop.run(price, 1)).rejects.toMatchObject({ code: 'LIMIT_EXCEEDED', limit: 'GUEST_CALLS' })
+  context.stream().end()
+  await context.result()
+  expect(await shop.run(price, 1)).toBe(3)
+})
+
+// Security: Evade limits with new peer ids
 test('connections and calls are limited for each invitation', async () => {
   await using guest = await office.joinAsGuest('call shop#*', { maxConnections: 1, maxCalls: 1 })
   await expect(observeMesh({ join: guest.invitation })).rejects.toMatchObject({ code: 'GATEWAY_BUSY' })

@@ -28,6 +28,7 @@ expectNothingLeft()
 
 const MARKET = { mesh: 'market' }
 
+// Security: Go on after a revocation
 test('a revocation cancels running calls, and is in the history', async () => {
   await using office = await openOffice()
   await using guest = await office.joinAsGuest('call shop#*, subscribe prices')
@@ -52,7 +53,8 @@ test('a revocation cancels running calls, and is in the history', async () => {
   )
 })
 
-test('expiry cancels running calls', async () => {
+// Security: Forge or extend an invitation
+test('expiry cancels running calls, and a changed expiry is ignored', async () => {
   await using _gateway = await joinMesh({ ...MARKET, name: 'shop', gateway: '127.0.0.1:0', modules: [shopModule] })
   const invitation = await invite('market', { can: 'call shop#hang', expiresInMs: 3_600_000 })
   await using guest = await observeMesh({ join: invitation })

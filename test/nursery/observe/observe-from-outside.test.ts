@@ -1,21 +1,30 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { knownMeshes, type MemberSnapshot, type MeshObserver, observeMesh, RemoteActorError } from '../../../index.ts'
+import {
+  knownMeshes,
+  type MemberSnapshot,
+  type MeshObserver,
+  observeMesh,
+  type Portal,
+  RemoteActorError,
+  waitForActor,
+} from '../../../index.ts'
 import { MAX_OBSERVERS } from '../../../nursery/events/observation.ts'
 import { builtinId, MAX_BUILTIN_CALLS } from '../../../rpc/functions/builtins.ts'
-import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
+import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { hello, observed } from '../fixtures/observed.ts'
 
 let mesh: TestMesh
+let ritasRoot: TestActor
 let observer: MeshObserver
 
 useRuntimeDir()
 
 beforeAll(async () => {
   mesh = await openTestMesh({ mesh: 'observed' })
-  await mesh.startActor('rita', { modules: [observed] })
+  ritasRoot = await mesh.startActor('rita', { modules: [observed] })
   observer = await mesh.act(() => observeMesh({ mesh: 'observed', name: 'a test' }))
 })
 afterAll(async () => {
@@ -28,6 +37,26 @@ async function member(name: string): Promise<MemberSnapshot> {
 }
 
 describe('an observer from outside', () => {
+  // Security: Cancel, kill or call under a false name
+  test('is marked as an observer under a borrowed name, and a member is recorded under its signed name', async () => {
+    const mallory = await mesh.startActor('mallory')
+    const rita = await member('rita')
+    await ritasRoot.act(() => waitForActor('mallory'))
+    const request = { events: true, level: 'silent', below: false, recent: 0 }
+    await using events = observer.portal(rita).stream(builtinId('observe'), request)
+    await events.next()
+    const callAsRita = async (portal: Portal): Promise<unknown> => {
+      await portal.call(builtinId('call'), 'observed#hello', 'rita')
+      return (await events.next()).value
+    }
+    expect(await callAsRita(observer.portal(rita))).toMatchObject([
+      { event: { by: { id: observer.self.id, observer: true } } },
+    ])
+    expect(await mallory.act(async () => await callAsRita(await waitForActor('rita')))).toMatchObject([
+      { event: { by: { id: mallory.id, name: 'mallory', observer: false } } },
+    ])
+  })
+
   // Security: Block other observers
   test('is refused streams beyond the limit, while the actor still serves calls', async () => {
     const root = await member('rita')

@@ -94,6 +94,7 @@ function over(peer: string): Partial<Connection> {
   return { remotePeer: peerIdFromString(peer), remoteAddr: multiaddr(`${RELAY}/p2p-circuit/p2p/${peer}`) }
 }
 
+// Security: Aim hole punching at a third party
 test('both ends dial each other’s observed address from their observed port, and only one is the initiator', async () => {
   using a = new End('203.0.113.1')
   using b = new End('203.0.113.2')
@@ -105,6 +106,7 @@ test('both ends dial each other’s observed address from their observed port, a
   expect([fromA.options.initiator, fromB.options.initiator]).toEqual([true, false])
 })
 
+// Security: Aim hole punching at a third party
 test(`a refused dial is retried for at most PUNCH_MS (${PUNCH_MS} ms)`, async () => {
   const over = new Map<number, AbortController>()
   vi.spyOn(LoopTimer, 'signal').mockImplementation((ms) => {

@@ -28,6 +28,33 @@ async function host(
 
 describe('a root that relays', () => {
   // Security: Read relayed traffic
+  test('sees only ciphertext of what it forwards', async () => {
+    await using root = await host({ relays: true })
+    const relay = relayAddress(root.addresses())!
+    await using child = await host({ relay, listen: [], gossips: false })
+    await using caller = await host()
+    let received = ''
+    await child.handle(PROTOCOL, (stream) =>
+      stream.addEventListener('message', ({ data }) => (received += Buffer.from(data.subarray()).toString())),
+    )
+    const connection = await caller.connect(child.peerId, [relayedBy(relay)])
+    // The relay's own streams carry the bytes after it has removed its layer of encryption.
+    const seen: Uint8Array[] = []
+    for (const stream of (await root.connect(child.peerId, [])).streams) {
+      const send = stream.send.bind(stream)
+      stream.send = (data) => {
+        seen.push(Buffer.from(data.subarray()))
+        return send(data)
+      }
+    }
+    const text = 'a confidential value '.repeat(100)
+    ;(await connection.newStream(PROTOCOL)).send(Buffer.from(text))
+    await eventually('it has arrived', () => received === text)
+    const forwarded = Buffer.concat(seen)
+    expect(forwarded.length).toBeGreaterThan(text.length)
+    expect([forwarded.includes('confidential'), forwarded.includes(PROTOCOL)]).toEqual([false, false])
+  })
+
   test('forwards connections without data limits, and both ends authenticate each other', async () => {
     await using root = await host({ relays: true })
     const relay = relayAddress(root.addresses())!

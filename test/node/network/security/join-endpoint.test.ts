@@ -1,5 +1,11 @@
 import { randomBytes } from 'node:crypto'
 import { connect } from 'node:net'
+import type { ConnectionEncrypter } from '@libp2p/interface'
+import { noise } from '@libp2p/noise'
+import { tcp } from '@libp2p/tcp'
+import { lpStream } from '@libp2p/utils'
+import { multiaddr } from '@multiformats/multiaddr'
+import { createLibp2p } from 'libp2p'
 import { describe, expect, test, vi } from 'vitest'
 import {
   type JoinEndpoint,
@@ -11,6 +17,8 @@ import {
 } from '../../../../node/network/security/join-endpoint.ts'
 import { type Host, startHost } from '../../../../node/network/host.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
+import { deriveFrom } from '../../../../node/network/security/mesh-secrets.ts'
+import { offerKeys } from '../../../../node/network/security/secret-offer.ts'
 import { LoopTimer } from '../../../../node/scopes/loop-timer.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
@@ -59,6 +67,32 @@ describe('the join endpoint', () => {
     expect(met).toEqual([])
   })
 
+  // Security: Make calls through the join endpoint
+  test('closes the connection at a second request, without answering it', async () => {
+    const requests: string[] = []
+    await using host = await hostWithDoor(async (request) => Buffer.of(requests.push(Buffer.from(request).toString())))
+    const answers: number[] = []
+    const encrypter = (components: Parameters<ReturnType<typeof noise>>[0]): ConnectionEncrypter => ({
+      protocol: JOIN_PROTOCOL,
+      secureInbound: async () => await Promise.reject(new Error('it only dials')),
+      secureOutbound: async (stream, options) => {
+        await offerKeys(stream, [deriveFrom(key, `${JOIN_PROTOCOL}/offer`)])
+        const secure = noise({ prologueBytes: deriveFrom(key, JOIN_PROTOCOL) })(components)
+        const { connection } = await secure.secureOutbound(stream, { ...options, skipStreamMuxerNegotiation: true })
+        const frames = lpStream(connection)
+        for (const request of ['first', 'second']) {
+          await frames.write(Buffer.from(request))
+          answers.push((await frames.read()).get(0))
+        }
+        throw new Error('both were answered')
+      },
+    })
+    const node = await createLibp2p({ transports: [tcp()], connectionEncrypters: [encrypter] })
+    await expect(within('the end', node.dial(multiaddr(ports(host)[0])))).rejects.toThrow(/./)
+    await node.stop()
+    expect([requests, answers]).toEqual([['first'], [1]])
+  })
+
   // Security: Use the join endpoint without an invitation
   test('refuses a wrong key before reading the request', async () => {
     let questions = 0
@@ -100,7 +134,8 @@ describe('the join endpoint', () => {
     expect(questions).toBe(0)
   })
 
-  test('serves at most MAX_VISITS requests at a time, and accepts more when they end', async () => {
+  // Security: Stall the join endpoint
+  test('serves at most MAX_VISITS requests at a time, admits members meanwhile, and accepts more when they end', async () => {
     const open = Promise.withResolvers<void>()
     let inside = 0
     await using host = await hostWithDoor(async () => {
@@ -113,6 +148,8 @@ describe('the join endpoint', () => {
     const visits = Array.from({ length: MAX_VISITS }, visit)
     await eventually('all are at the door', () => inside === MAX_VISITS)
     await expect(visit()).rejects.toThrow(/./)
+    await using member = await hostWithDoor()
+    expect((await member.connect(host.peerId, ports(host))).status).toBe('open')
     open.resolve()
     await within('the visits', Promise.all(visits))
     await within('one more', visit())
