@@ -1,10 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import { holds } from '../../discovery/core/leases/claims.ts'
+import type { Answer } from '../../discovery/core/state/claim-messages.ts'
 import { compareFences } from '../../discovery/core/state/token.ts'
 import type { Fence } from '../../discovery/core/state/token.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import type { SimulatedActor } from './actor.ts'
 import { partition } from './faults/network-faults.ts'
+import { cut } from './network.ts'
 import type { NetworkClass } from './network.ts'
 import { Simulation } from './simulation.ts'
 
@@ -215,4 +217,26 @@ test('a holder sends one message a renewal, and gets one', () => {
   const more = count() - idle
   expect(more).toBeGreaterThan(90)
   expect(more).toBeLessThan(200)
+})
+
+test('an arbiter that has a claim waiting does not extend the lease that its predecessor gave', () => {
+  const simulation = settled(4)
+  const [former, holder] = [arbiterOf(simulation), bystander(simulation, 0)]
+  const { token } = former.core.election.leadership!
+  const { claims } = holder.core
+  const reply = (round: number, term: number, answer: Answer): void => {
+    const head = { type: 'granted', actor: holder.id, life: claims.life, round } as const
+    const message = { ...head, arbiter: { ...token, term }, answers: [answer] }
+    simulation.give(holder, { type: 'message', from: former.id, via: 'stream', message })
+  }
+  simulation.network.disturb({ weather: (from) => (from === holder.place ? cut : undefined) })
+  simulation.give(holder, { type: 'claim', id: 1, name: 'crown' })
+  const { round } = claims
+  simulation.clock.runUntil(simulation.now + claimRenew + 100)
+  // Both replies are late, so the second renewal did not name the grant.
+  reply(round, token.term, { id: 1, outcome: 'held', fence: { ...token, serial: 1 } })
+  reply(claims.round, token.term + 1, { id: 1, outcome: 'waits', holder: null })
+  expect(isHeld(holder, 1, simulation)).toBe(true)
+  simulation.clock.runUntil(simulation.now + claimLease - claimRenew)
+  expect(isHeld(holder, 1, simulation)).toBe(false)
 })

@@ -74,3 +74,24 @@ test('a paused root has the time that its own profile allows', () => {
   pass(30_000)
   expect(roots.map(({ core }) => core.counters.verdicts)).toEqual([0, 0, 0])
 })
+
+test('the grace period counts a voter that was declared dead before the election was won', () => {
+  const { simulation, roots, pass } = settled(5, 'loopback', 'loopback', 'loopback', 'loopback', 'wan')
+  const slow = roots[4]!
+  const arbiter = roots.find((root) => simulation.isArbiter(root))!
+  const [spare, ...others] = roots.filter((root) => root !== arbiter && root !== slow)
+  const late = { loss: 0, duplication: 0, delay: 100 }
+  simulation.network.disturb({ weather: (from, to) => (from === slow.place || to === slow.place ? undefined : late) })
+  for (const root of [arbiter, spare!]) simulation.crash(root)
+  const hasItsVote = ({ core: { election } }: SimulatedActor) =>
+    election.candidacy?.phase === 'standing' && election.candidacy.granted.has(slow.name)
+  while (!others.some(hasItsVote) && simulation.now < 60_000) pass(1)
+  const candidate = others.find(hasItsVote)!
+  simulation.crash(slow, true)
+  const end = { peerId: slow.id, inc: slow.inc, rev: 0, state: 'dead', by: candidate.id, age: 0 } as const
+  const message = { type: 'facts', facts: [{ kind: 'end', end }], claim: null } as const
+  simulation.give(candidate, { type: 'message', from: arbiter.id, via: 'gossip', message })
+  pass(250)
+  const { openAt, began } = candidate.core.claims.table!
+  expect(openAt - began.at).toBeCloseTo(profiles.wan.lease + profiles.wan.claimLease)
+})

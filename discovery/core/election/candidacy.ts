@@ -112,6 +112,7 @@ function newCandidacy({ state, now }: Turn, committee: readonly string[]): Candi
     granted: new Set([ownSeat(state)]),
     refused: new Set(),
     sentAt: now,
+    longest: state.profile,
   }
   state.election.candidacy = candidacy
   return candidacy
@@ -151,11 +152,11 @@ function becomeCandidate(turn: Turn, candidacy: Candidacy): void {
   }
 }
 
-function becomeLeader(turn: Turn, { term, committee, granted, sentAt }: Candidacy): void {
+function becomeLeader(turn: Turn, candidacy: Candidacy): void {
   const { state } = turn
   const { election } = state
   const { peerId, inc } = ownRecord(state)
-  const token = { term, inc, peerId }
+  const token = { term: candidacy.term, inc, peerId }
   const before = election.claim?.held === true ? election.claim.token.peerId : undefined
   // The voters may have acknowledged its heartbeats until now, even if none reached this root.
   const former = before === undefined ? undefined : { peerId: before, until: turn.now + promiseLength(state, before) }
@@ -163,7 +164,7 @@ function becomeLeader(turn: Turn, { term, committee, granted, sentAt }: Candidac
   election.rival = undefined
   clearTimer(turn, 'ballot')
   election.claim = { token, held: true, ...electorateOfClaims(state), ...firstStanding(turn) }
-  election.leadership = beginLeadership(turn, token, committee, granted, sentAt, former)
+  election.leadership = beginLeadership(turn, token, candidacy, former)
   turn.review = true
   enqueueLeaderClaim(turn, 'mesh')
   flush(turn)

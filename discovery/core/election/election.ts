@@ -1,3 +1,4 @@
+import { longerProfile } from '../../records/profile.ts'
 import { mergeLeaderClaim, arbiterOf } from './follow-leader.ts'
 import { startPreVote, countVotes, retry, campaignNow, withdraw } from './candidacy.ts'
 import {
@@ -17,7 +18,7 @@ import {
 import type { Ballot, Heartbeat, HeartbeatAck, Handover, Release } from '../state/election-messages.ts'
 import type { Elector } from '../state/election-state.ts'
 import { stepDown } from './step-down.ts'
-import { promiseLength } from '../state/peer-profiles.ts'
+import { profileOf, promiseLength } from '../state/peer-profiles.ts'
 import type { Quorum } from '../state/quorum.ts'
 import { sendHeartbeat, onAcknowledged, reviewCommittee } from './leadership.ts'
 import { callRoll, reviewRoll, reportProblem } from './elector-roll.ts'
@@ -110,8 +111,10 @@ export function onBallot(turn: Turn, from: string, message: Ballot): void {
     return
   }
   if ((message.type === 'prevoted') !== (candidacy.phase === 'asking')) return
-  if (message.granted) candidacy.granted.add(seat)
-  else candidacy.refused.add(seat)
+  if (message.granted) {
+    candidacy.granted.add(seat)
+    candidacy.longest = longerProfile(candidacy.longest, profileOf(state, from) ?? state.profile)
+  } else candidacy.refused.add(seat)
   countVotes(turn, candidacy)
 }
 

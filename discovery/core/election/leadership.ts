@@ -1,9 +1,9 @@
-import { longerProfile, shorterProfile } from '../../records/profile.ts'
+import { shorterProfile } from '../../records/profile.ts'
 import type { Profile } from '../../records/profile.ts'
-import { profileOf, shortestProfileWith } from '../state/peer-profiles.ts'
+import { shortestProfileWith } from '../state/peer-profiles.ts'
 import { holderOf, ownSeat, seatOf } from '../state/electorate.ts'
 import type { Heartbeat } from '../state/election-messages.ts'
-import type { Leadership } from '../state/election-state.ts'
+import type { Candidacy, Leadership } from '../state/election-state.ts'
 import { setTimer, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 import { majority } from '../state/token.ts'
@@ -27,13 +27,10 @@ export const CLOCK_MARGIN = 0.01
 export function beginLeadership(
   turn: Turn,
   token: Token,
-  committee: readonly string[],
-  votes: ReadonlySet<string>,
-  askedAt: number,
+  { committee, granted, sentAt, longest }: Candidacy,
   former: Leadership['former'],
 ): Leadership {
   const { state } = turn
-  const voters = peersOf(state, votes)
   const leadership: Leadership = {
     token,
     committee,
@@ -41,10 +38,10 @@ export function beginLeadership(
     unsettledSince: undefined,
     heartbeat: 0,
     sentAt: new Map(),
-    acked: new Map([...votes].map((seat) => [seat, { sentAt: askedAt, profile: profileWith(state, seat) }])),
+    acked: new Map([...granted].map((seat) => [seat, { sentAt, profile: profileWith(state, seat) }])),
     leaseUntil: 0,
     shortest: state.profile,
-    longest: voters.flatMap((peerId) => profileOf(state, peerId) ?? []).reduce(longerProfile, state.profile),
+    longest,
     former,
   }
   sendHeartbeat(turn, leadership)

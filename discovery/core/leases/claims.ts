@@ -105,6 +105,8 @@ export function onGranted(turn: Turn, message: Granted): void {
   const sentAt = claims.sentAt.get(message.round)
   // An overtaken reply could grant a name under the lease of a later arbiter that knows nothing of it.
   if (message.life !== claims.life || sentAt === undefined || sentAt < claims.ackedAt) return
+  // Likewise, an arbiter that has a held claim waiting does not know of its grant, and cannot extend its lease.
+  if (message.answers.some(({ id, outcome }) => outcome === 'waits' && claims.own.get(id)?.fence !== undefined)) return
   const agreed = shorterProfile(state.profile, profileNamed(state, profile))
   // The lease from this reply has already expired.
   if (turn.now >= sentAt + agreed.claimLease) return
@@ -221,8 +223,7 @@ function applyAnswer(turn: Turn, claim: OwnClaim, answer: Answer): void {
       emit(turn, { type: 'claimed', id, name, fence: answer.fence })
       return
     case 'waits':
-      // Ignore a reply that the grant overtook.
-      if (claim.fence !== undefined || claim.holder === answer.holder) return
+      if (claim.holder === answer.holder) return
       claim.holder = answer.holder
       emit(turn, { type: 'claimWaits', id, holder: answer.holder })
       return

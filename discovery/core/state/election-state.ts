@@ -13,6 +13,8 @@ export interface Candidacy {
   readonly refused: Set<string>
   /** When the votes were asked for: a won lease counts from here. */
   sentAt: number
+  /** The longest profile among the voters so far. A voter may be gone from the registry when the election is won. */
+  longest: Profile
 }
 
 /** A vote or a reply to a heartbeat. */
