@@ -1,6 +1,18 @@
 import type { PlanOptions } from '../plan.ts'
 import type { Mutation } from './load-mutant.ts'
-import { backAgain, cutOffTogether, heardNobody, lostPower, newLinks, seedsGone, sleptOverIt } from './scenarios.ts'
+import {
+  backAgain,
+  cutOffTogether,
+  heardNobody,
+  longerHolder,
+  lostPower,
+  newLinks,
+  rejected,
+  seedsGone,
+  shorterSuccessor,
+  shorterVoters,
+  sleptOverIt,
+} from './scenarios.ts'
 import type { Scenario } from './scenarios.ts'
 
 /** A rule, how to turn it off, and a plan whose seeds notice. */
@@ -29,6 +41,11 @@ const disks = {
   nodes: 3,
   faults: ['partition', 'partition', 'diskLost'],
   disturbed: 90_000,
+} as const
+const firewalls = {
+  mode: 'safety',
+  electorate: 'quorum',
+  faults: ['rejectingFirewall', 'resets', 'closedPort'],
 } as const
 
 /**
@@ -423,5 +440,56 @@ export const mutations: readonly KnownMutation[] = [
     replace: '',
     scenario: newLinks,
     seed: 1,
+  },
+  // firewalls and mixed profiles
+  {
+    rule: 'a verdict does not void a promise',
+    file: 'state/electorate.ts',
+    find: 'state.exitedRoots.get(peerId) === end.inc && ',
+    replace: '',
+    plan: firewalls,
+    seed: 1,
+  },
+  {
+    rule: 'refusals free no claim',
+    file: 'core.ts',
+    find: '      links.onDialled(turn, input.peerId, input.outcome)\n',
+    replace: `const before = state.registry.get(input.peerId)
+      links.onDialled(turn, input.peerId, input.outcome)
+      if (before && !state.registry.get(input.peerId)) claims.sendLastRenewal(turn, before.peerId, before.inc)\n`,
+    plan: firewalls,
+    seed: 1,
+  },
+  {
+    rule: 'a root is declared dead for refusals only once',
+    file: 'swim/dials.ts',
+    find: '  refusedBy.set(dial.peerId, dial.inc)\n',
+    replace: '',
+    scenario: rejected,
+    seed: 0,
+  },
+  {
+    rule: "a holder uses the reply's profile",
+    file: 'leases/claims.ts',
+    find: 'shorterProfile(state.profile, profileNamed(state, profile))',
+    replace: 'state.profile',
+    scenario: longerHolder,
+    seed: 0,
+  },
+  {
+    rule: 'an acknowledgement counts with the shorter profile',
+    file: 'election/leadership.ts',
+    find: 'return endOf(ack.sentAt, ack.profile)',
+    replace: 'return endOf(ack.sentAt, state.profile)',
+    scenario: shorterVoters,
+    seed: 0,
+  },
+  {
+    rule: "the grace period uses the voters' longest profile",
+    file: 'leases/grants.ts',
+    find: 'longestProfileWithOlder(turn, leadership.longest)',
+    replace: 'longestProfileWithOlder(turn, turn.state.profile)',
+    scenario: shorterSuccessor,
+    seed: 0,
   },
 ]

@@ -1,5 +1,8 @@
+import type { ProfileName } from '../../../discovery/records/profile.ts'
+import type { Place, SimulatedActor } from '../actor.ts'
 import { cut } from '../network.ts'
 import type { Disturbance } from '../network.ts'
+import { rootName } from '../plan.ts'
 import { settledBreaches } from '../settled.ts'
 import { Simulation } from '../simulation.ts'
 import type { CoreUnderTest } from '../simulation-options.ts'
@@ -132,6 +135,79 @@ export const backAgain: Scenario = (seed, core) => {
   const times = refuted() - before
   if (broken !== undefined || times <= 2 * part.length) return broken
   return new Broken('nobody has to refute what a few have said who were cut off', `${times} refutations`)
+}
+
+/** A firewall rejects all packets between two of five roots, for a minute. */
+export const rejected: Scenario = (seed, core) => {
+  const simulation = meshOf(5, seed, core, 1)
+  const pair = simulation.roots().slice(-2)
+  const refuses = (...ends: Place[]): boolean => pair.every(({ place }) => ends.includes(place))
+  simulation.network.disturb({ weather: (from, to) => (refuses(from, to) ? cut : undefined), refuses })
+  for (const link of pair[0]?.links.values() ?? []) if (refuses(link.a.place, link.b.place)) simulation.breakLink(link)
+  simulation.clock.runUntil(simulation.now + 60_000)
+  const most = Math.max(...pair.map((root) => root.core.counters.verdicts))
+  if (most <= 1) return undefined
+  return new Broken('a root behind a firewall is not declared dead again and again', `${most} verdicts`)
+}
+
+/** Two `wan` electors grant a claim. The holder is cut off, and an elector with `loopback` returns and may win. */
+export const shorterSuccessor: Scenario = (seed, core) => {
+  const { simulation, arbiter, followers } = electorsOf(3, 'wan', seed, core)
+  const [short] = followers
+  if (short === undefined) return undefined
+  simulation.crash(short)
+  simulation.clock.runUntil(simulation.now + 60_000)
+  claimAndCutOff(simulation, arbiter)
+  return competeAfterRestart(simulation, short)
+}
+
+/** A holder with `wan` is cut off, and its arbiter with `loopback` restarts. */
+export const longerHolder: Scenario = (seed, core) => {
+  const { simulation, arbiter } = electorsOf(1, 'loopback', seed, core)
+  claimAndCutOff(simulation, simulation.startRoot('holder', { profile: 'wan' }))
+  simulation.crash(arbiter)
+  return competeAfterRestart(simulation, arbiter)
+}
+
+/** An arbiter with `wan` is cut off from voters with `loopback`. */
+export const shorterVoters: Scenario = (seed, core) => {
+  const { simulation, arbiter, followers } = electorsOf(3, 'wan', seed, core)
+  for (const follower of followers) {
+    simulation.crash(follower)
+    simulation.startRoot(follower.id, { profile: 'loopback' })
+    simulation.clock.runUntil(simulation.now + 20_000)
+  }
+  claimAndCutOff(simulation, arbiter)
+  simulation.clock.runUntil(simulation.now + 20_000)
+  return undefined
+}
+
+/** Declared electors that have elected an arbiter. */
+function electorsOf(
+  size: number,
+  profile: ProfileName,
+  seed: number,
+  core: CoreUnderTest | undefined,
+): { simulation: Simulation; arbiter: SimulatedActor; followers: SimulatedActor[] } {
+  const ids = Array.from({ length: size }, (_, index) => `r${index}`)
+  const simulation = new Simulation({ seed, profile, network: 'lan', quorum: ids.map(rootName), ...(core && { core }) })
+  const roots = ids.map((id) => simulation.startRoot(id))
+  simulation.clock.runUntil(30_000)
+  const arbiter = roots.find((root) => simulation.isArbiter(root))
+  if (arbiter === undefined) throw new Error('there is no arbiter')
+  return { simulation, arbiter, followers: roots.filter((root) => root !== arbiter) }
+}
+
+function claimAndCutOff(simulation: Simulation, holder: SimulatedActor): void {
+  simulation.give(holder, { type: 'claim', id: 1, name: 'crown' })
+  simulation.clock.runUntil(simulation.now + 2_000)
+  simulation.network.disturb({ weather: (...ends) => (ends.includes(holder.place) ? cut : undefined) })
+}
+
+/** Restarts a root with `loopback`, and lets it claim the same name. The laws throw if it gets that too early. */
+function competeAfterRestart(simulation: Simulation, { id }: SimulatedActor): undefined {
+  simulation.give(simulation.startRoot(id, { profile: 'loopback' }), { type: 'claim', id: 1, name: 'crown' })
+  simulation.clock.runUntil(simulation.now + 40_000)
 }
 
 function meshOf(roots: number, seed: number, core: CoreUnderTest | undefined, seeds?: number): Simulation {
