@@ -2,6 +2,7 @@
 import { makePlan, only } from './plan.ts'
 import { readOptions, USAGE } from './options.ts'
 import type { Options } from './options.ts'
+import { progressWriter } from './progress.ts'
 import { report } from './report.ts'
 import { runPlan } from './run-plan.ts'
 import type { Outcome } from './run-plan.ts'
@@ -41,10 +42,13 @@ function main({ firstSeed, seeds, keep, trace, json, ...planOptions }: Options):
   let elections = 0
   let events = 0
   let last: Outcome | undefined
+  const writeProgress = progressWriter()
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
     const whole = makePlan({ seed, ...planOptions })
     const plan = keep === undefined ? whole : only(whole, keep)
-    const outcome = runPlan(plan, { keepTrace: trace })
+    const onProgress = (now: number, end: number): void =>
+      writeProgress({ seedsDone: seed - firstSeed, seeds, now, end })
+    const outcome = runPlan(plan, { keepTrace: trace, onProgress })
     last = outcome
     elections += outcome.elections
     events += outcome.events

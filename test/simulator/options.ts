@@ -4,7 +4,9 @@ import type { ProfileName } from '../../discovery/records/profile.ts'
 import { faultNames } from './faults/all.ts'
 import type { FaultName } from './faults/all.ts'
 import type { Electorate } from './laws/law.ts'
+import { OVERLAP_UP_TO } from './plan.ts'
 import type { Mode, PlanOptions } from './plan.ts'
+import { SMALL_MESH } from './run-plan.ts'
 import { targets } from './targets/measures.ts'
 
 /** What the command line asks for. */
@@ -44,7 +46,11 @@ npm run simulate -- --targets                     measures the table of docs/dis
                                                   --nodes 100 at one size, --long at the largest (half an hour, 4 GB),
                                                   --write puts what was measured into the docs
 npm run simulate -- --json                        as JSON
-faults: ${faultNames.join(', ')}`
+faults: ${faultNames.join(', ')}
+
+Above ${SMALL_MESH} nodes, roots join through three seeds and messages are not encoded. Above ${OVERLAP_UP_TO} nodes, faults do not
+overlap: the pause before a fault counts from the end of the last one, so there are fewer.
+Every law is checked at every size. A run of more than five seconds shows its progress on stderr.`
 
 /**
  * What the command line asks for; `undefined` when it asks for help.

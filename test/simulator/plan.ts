@@ -51,6 +51,9 @@ export interface Plan {
   readonly happenings: readonly Happening[]
 }
 
+/** With more roots than this, one fault happens at a time. Overlapping partitions split a mesh into single roots. */
+export const OVERLAP_UP_TO = 200
+
 /** Makes the plan of a seed: the same one every time. */
 export function makePlan(options: PlanOptions): Plan {
   const { seed, mode = 'liveness', electorate = 'elastic', profile = 'loopback' } = options
@@ -72,12 +75,14 @@ export function makePlan(options: PlanOptions): Plan {
   const kinds = (options.faults ?? someKinds(rng)).filter(
     (kind) => typeof quorum !== 'number' || !newcomers.includes(kind),
   )
+  const mayOverlap = (options.nodes ?? 0) <= OVERLAP_UP_TO
   let at = between(rng, 0, 2_000) * scale
   while (at < disturbed && kinds.length > 0) {
     const kind = pick(rng, kinds) ?? 'weather'
     const [low, high] = faults[kind].lasts
-    add(at, kind, between(rng, low, high) * scale)
-    at += between(rng, 50, 2_000) * scale
+    const lasts = between(rng, low, high) * scale
+    add(at, kind, lasts)
+    at += between(rng, 50, 2_000) * scale + (mayOverlap ? 0 : lasts)
   }
   const skewed = rng() < 0.5
   for (let claims = wholeBetween(rng, 0, 40); claims > 0; claims--) {

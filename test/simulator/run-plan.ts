@@ -9,6 +9,9 @@ import { pick, seeded } from './rng.ts'
 import type { Rng } from './rng.ts'
 import { Simulation } from './simulation.ts'
 import type { CoreUnderTest, SimulationOptions } from './simulation-options.ts'
+import { coreWith } from './targets/mesh.ts'
+import { Pool } from './targets/pool.ts'
+import { SharedMembers } from './targets/shared-members.ts'
 
 /** What came of a run. */
 export interface Outcome {
@@ -30,6 +33,8 @@ export interface RunOptions extends Pick<SimulationOptions, 'older'> {
   readonly keepTrace?: number
   readonly laws?: readonly LawFamily[]
   readonly core?: CoreUnderTest
+  /** Called often, with the simulated milliseconds that have passed and those of the whole run. */
+  readonly onProgress?: (now: number, end: number) => void
 }
 
 /** Leases that a mesh gets to heal: longer than the slowest retry, that of a root which was declared dead. */
@@ -39,16 +44,17 @@ const peacefulLeases = 10
 /** Batches in which those who are there hear of what happens in peace, and in which, after a sync, newcomers do. */
 const soonBatches = 10
 const newsBatches = 24
-/** More roots than this join through seeds, as a cluster does. In a shared rendezvous each would dial all others. */
-const mostInRendezvous = 32
+/** The most roots that are simulated in full detail. */
+export const SMALL_MESH = 32
 const seedsEach = 3
+/** Simulated milliseconds between two reports of progress. */
+const progressStep = 5
 /** Breaches that are told of one law. */
 const told = 6
 
 /** Runs a plan from start to peace and holds it to the laws. */
-export function runPlan(plan: Plan, options: RunOptions = {}): Outcome {
+export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {}): Outcome {
   const { seed, quorum, profile, skewed, mode, given } = plan
-  const seeds = (given.nodes ?? 0) > mostInRendezvous ? { seeds: seedsEach } : {}
   const simulation = new Simulation({
     seed,
     quorum,
@@ -56,14 +62,16 @@ export function runPlan(plan: Plan, options: RunOptions = {}): Outcome {
     skewed,
     warm: given.warm,
     mixed: given.mixed,
-    ...seeds,
+    ...((given.nodes ?? 0) > SMALL_MESH ? forLargeMesh() : {}),
     ...options,
   })
+  const peace = timesOfPeace(simulation)
+  const end = plan.disturbed + (mode === 'liveness' ? Object.values(peace).reduce((sum, ms) => sum + ms) : 0)
   const breaches: string[] = []
   let broken: string | undefined
   try {
     schedule(simulation, plan)
-    simulation.clock.runUntil(plan.disturbed)
+    wait(plan.disturbed)
     if (mode === 'liveness') liveOn()
   } catch (error) {
     note(
@@ -82,15 +90,21 @@ export function runPlan(plan: Plan, options: RunOptions = {}): Outcome {
     events: clock.events,
   }
 
+  function wait(ms: number): void {
+    const until = simulation.now + ms
+    do {
+      simulation.clock.runUntil(Math.min(until, simulation.now + progressStep))
+      onProgress?.(simulation.now, end)
+    } while (simulation.now < until)
+  }
+
   function liveOn(): void {
-    const { lease, batch, sync } = simulation.profile
-    const wait = (ms: number): void => simulation.clock.runUntil(simulation.now + ms)
-    wait(healingLeases * lease)
+    wait(peace.healing)
     inPeace()
     if (broken !== undefined) return
     const audience = simulation.running()
     makeNews(simulation, seeded(seed ^ 0x4e45))
-    wait(soonBatches * batch + 4 * simulation.network.farthest)
+    wait(peace.gossip)
     // below one that has just crashed all end, level by level
     const stays = (actor: SimulatedActor | undefined): boolean =>
       actor?.running === true && (actor.parent === undefined || stays(simulation.get(actor.parent)))
@@ -99,14 +113,13 @@ export function runPlan(plan: Plan, options: RunOptions = {}): Outcome {
       if (first === undefined || sameDigest(core.registry.digest, first.core.registry.digest)) continue
       note(`in peace news is everywhere within ${soonBatches} batches`, `${id} knows other news than ${first.id}`)
     }
-    wait(newsBatches * batch + 1.25 * sync)
+    wait(peace.sync)
     inPeace()
     if (broken !== undefined) return
     faults.brokenLinks.fault(simulation, seeded(seed), 0)
-    // an end may take longer than a lease to notice
-    wait(3 * lease)
+    wait(peace.noticing)
     const { elections } = simulation
-    wait(peacefulLeases * lease)
+    wait(peace.calm)
     inPeace()
     const further = simulation.elections - elections
     if (further > 0) note('in peace nobody is elected again', `${further} further terms within 10 leases`)
@@ -126,6 +139,31 @@ export function runPlan(plan: Plan, options: RunOptions = {}): Outcome {
     broken ??= law
     breaches.push(breach)
   }
+}
+
+/** The milliseconds of each phase that follows the faults, in their order. */
+function timesOfPeace({
+  profile,
+  network,
+}: Simulation): Record<'healing' | 'gossip' | 'sync' | 'noticing' | 'calm', number> {
+  const { lease, batch, sync } = profile
+  return {
+    healing: healingLeases * lease,
+    gossip: soonBatches * batch + 4 * network.farthest,
+    sync: newsBatches * batch + 1.25 * sync,
+    // an end may take longer than a lease to notice
+    noticing: 3 * lease,
+    calm: peacefulLeases * lease,
+  }
+}
+
+/**
+ * A large mesh joins through seeds, as a cluster does: in a shared rendezvous each root would dial all others. Its
+ * registries share their records, and its messages are not encoded.
+ */
+function forLargeMesh(): Partial<SimulationOptions> {
+  const pool = new Pool()
+  return { seeds: seedsEach, wire: false, core: coreWith(() => new SharedMembers(pool)) }
 }
 
 /** What happens every day: actors start and end, and change what they say. */

@@ -288,7 +288,8 @@ export class Simulation implements World {
     if (event.type === 'left') this.clock.after(5, () => this.crash(actor))
     else if (event.type === 'seedLost' && event.outcome === 'refused') this.#forget(event.peerId)
     else if (event.type === 'down' && event.why === 'dead') {
-      this.#forget(event.record.peerId)
+      // a shell reads the rendezvous, which removes only the entries of processes that are gone
+      if (this.get(event.record.peerId) === undefined) this.#rendezvous.leave(event.record.peerId)
       this.#confirmExit(actor, event.record)
     }
   }

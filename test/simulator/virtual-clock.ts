@@ -1,9 +1,3 @@
-interface Entry {
-  readonly at: number
-  readonly order: number
-  readonly run: () => void
-}
-
 /** Events within ten microseconds: more of them are a loop. */
 const mostAtOnce = 200_000
 
@@ -13,7 +7,9 @@ const mostAtOnce = 200_000
 export class VirtualClock {
   #now = 0
   #order = 0
-  readonly #heap: Entry[] = []
+  /** The heap. Its keys are pairs of time and order in one flat array, so that sorting reads no objects. */
+  readonly #runs: (() => void)[] = []
+  #keys = new Float64Array(1_024)
 
   /** Milliseconds since the beginning. */
   get now(): number {
@@ -22,7 +18,7 @@ export class VirtualClock {
 
   /** How many events wait. */
   get waiting(): number {
-    return this.#heap.length
+    return this.#runs.length
   }
 
   /** How many events were asked for so far. */
@@ -37,60 +33,79 @@ export class VirtualClock {
 
   /** Runs something at a time; at once when that has passed. */
   at(at: number, run: () => void): void {
-    const heap = this.#heap
-    const entry = { at: Math.max(at, this.#now), order: this.#order++, run }
+    const time = Math.max(at, this.#now)
+    let index = this.#runs.push(run) - 1
+    if (2 * index === this.#keys.length) {
+      const before = this.#keys
+      this.#keys = new Float64Array(2 * before.length)
+      this.#keys.set(before)
+    }
+    const order = this.#order++
     // the hole moves up instead of two entries changing places: half of the writes
-    let index = heap.length
-    heap.push(entry)
     while (index > 0) {
       const parent = (index - 1) >> 1
-      const above = heap[parent] as Entry
-      if (isBefore(above, entry)) break
-      heap[index] = above
+      if (this.#isBefore(parent, time, order)) break
+      this.#move(parent, index)
       index = parent
     }
-    heap[index] = entry
+    this.#put(index, time, order, run)
   }
 
   /** Lets time pass up to `end`. */
   runUntil(end: number): void {
     let still = 0
     let since = this.#now
-    for (let next = this.#heap[0]; next !== undefined && next.at <= end; next = this.#heap[0]) {
+    for (let run = this.#runs[0]; run !== undefined && this.#timeOf(0) <= end; run = this.#runs[0]) {
+      const at = this.#timeOf(0)
       this.#pop()
       // what asks for a moment that has passed again and again would never end
-      if (next.at > since + 1e-2) {
-        since = next.at
+      if (at > since + 1e-2) {
+        since = at
         still = 0
       } else still++
-      if (still > mostAtOnce) throw new Error(`${mostAtOnce} events at ${next.at.toFixed(3)} ms, and no end of them`)
-      this.#now = next.at
-      next.run()
+      if (still > mostAtOnce) throw new Error(`${mostAtOnce} events at ${at.toFixed(3)} ms, and no end of them`)
+      this.#now = at
+      run()
     }
     this.#now = end
   }
 
   #pop(): void {
-    const heap = this.#heap
-    const last = heap.pop()
-    if (last === undefined || heap.length === 0) return
-    const { length } = heap
+    const run = this.#runs.pop()
+    const { length } = this.#runs
+    if (run === undefined || length === 0) return
+    const time = this.#timeOf(length)
+    const order = this.#orderOf(length)
     let index = 0
     for (let child = 1; child < length; child = 2 * index + 1) {
-      let least = heap[child] as Entry
-      const right = heap[child + 1]
-      if (right !== undefined && isBefore(right, least)) {
-        least = right
-        child++
-      }
-      if (isBefore(last, least)) break
-      heap[index] = least
+      if (child + 1 < length && this.#isBefore(child + 1, this.#timeOf(child), this.#orderOf(child))) child++
+      if (!this.#isBefore(child, time, order)) break
+      this.#move(child, index)
       index = child
     }
-    heap[index] = last
+    this.#put(index, time, order, run)
   }
-}
 
-function isBefore(a: Entry, b: Entry): boolean {
-  return a.at < b.at || (a.at === b.at && a.order < b.order)
+  #isBefore(index: number, time: number, order: number): boolean {
+    const own = this.#timeOf(index)
+    return own < time || (own === time && this.#orderOf(index) < order)
+  }
+
+  #timeOf(index: number): number {
+    return this.#keys[2 * index] as number
+  }
+
+  #orderOf(index: number): number {
+    return this.#keys[2 * index + 1] as number
+  }
+
+  #move(from: number, to: number): void {
+    this.#put(to, this.#timeOf(from), this.#orderOf(from), this.#runs[from] as () => void)
+  }
+
+  #put(index: number, time: number, order: number, run: () => void): void {
+    this.#keys[2 * index] = time
+    this.#keys[2 * index + 1] = order
+    this.#runs[index] = run
+  }
 }

@@ -3,6 +3,7 @@ import type { Digest } from './fact.ts'
 
 /** The size of the hash space. Positions on the wire are within it. */
 export const SPAN = 65_536
+const SPAN_BITS = 16
 
 /** A bucket entry. Its position is a hash of the peer id, so it is the same in every registry. */
 export interface Slot {
@@ -59,7 +60,7 @@ export class Buckets {
 
   /** Inserts a hidden slot. */
   put(slot: Slot): void {
-    if (this.#size >= load * 2 ** this.#bits && this.#bits < largest) this.#double()
+    if (this.#size >= load * this.#heads.length && this.#bits < largest) this.#double()
     this.#size++
     this.#insert(slot)
   }
@@ -99,23 +100,23 @@ export class Buckets {
 
   /** The sums of `2 ** level` equal ranges, counting only positions from `from` on. */
   sums(level: number, from: number): Uint8Array {
-    const part = SPAN / 2 ** level
-    const first = Math.floor(from / part)
-    const bytes = new Uint8Array((2 ** level - first) * sumBytes)
+    const part = SPAN_BITS - level
+    const first = from >> part
+    const bytes = new Uint8Array(((1 << level) - first) * sumBytes)
     const view = new DataView(bytes.buffer)
     const add = (position: number, a: number, b: number): void => {
-      const at = (Math.floor(position / part) - first) * sumBytes
+      const at = ((position >> part) - first) * sumBytes
       view.setInt32(at, view.getInt32(at) + a)
       view.setInt32(at + 4, view.getInt32(at + 4) + b)
     }
-    const width = SPAN / 2 ** this.#bits
-    for (let bucket = Math.floor(from / width); bucket < 2 ** this.#bits; bucket++) {
-      const start = bucket * width
+    const width = SPAN_BITS - this.#bits
+    for (let bucket = from >> width; bucket < this.#heads.length; bucket++) {
+      const start = bucket << width
       if (width <= part && start >= from) add(start, this.#sums[2 * bucket] ?? 0, this.#sums[2 * bucket + 1] ?? 0)
       else {
         for (let slot = this.#heads[bucket]; slot !== undefined; slot = slot.next) {
           const position = slot.hash >>> 16
-          if (position >= from) add(position, slot.first, slot.second)
+          if (position >= from && slot.shown) add(position, slot.first, slot.second)
         }
       }
     }
@@ -124,22 +125,24 @@ export class Buckets {
 
   /** Yields the differing ranges. Each must be sent whole; a later page can resume at its `until`. */
   *ranges(from: number, until: number, difference: Difference): Generator<SlotRange> {
-    const width = SPAN / 2 ** Math.max(this.#bits, difference.level)
+    const width = SPAN_BITS - Math.max(this.#bits, difference.level)
     for (let start = from; start < until;) {
-      const end = Math.min(until, (Math.floor(start / width) + 1) * width)
+      const end = Math.min(until, ((start >> width) + 1) << width)
       if (differsAt(difference, start)) {
-        const slots = [...this.#between(start, end)]
+        const slots = this.#between(start, end)
         if (slots.length > 0) yield { until: end, slots }
       }
       start = end
     }
   }
 
-  *#between(from: number, until: number): Generator<Slot> {
+  #between(from: number, until: number): Slot[] {
+    const slots: Slot[] = []
     for (let slot = this.#heads[this.#bucketOf(from << 16)]; slot !== undefined; slot = slot.next) {
       const position = slot.hash >>> 16
-      if (position >= from && position < until) yield slot
+      if (position >= from && position < until) slots.push(slot)
     }
+    return slots
   }
 
   #bucketOf(hash: number): number {
@@ -198,6 +201,6 @@ export function levelFor(actors: number): number {
 }
 
 function differsAt({ level, bits }: Difference, position: number): boolean {
-  const part = Math.floor((position * 2 ** level) / SPAN)
+  const part = position >> (SPAN_BITS - level)
   return ((bits[part >> 3] ?? 0) & (1 << (part & 7))) !== 0
 }

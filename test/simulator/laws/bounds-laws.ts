@@ -4,7 +4,7 @@ import type { Law, LawFamily, World } from './law.ts'
 /** State that does not grow beyond the mesh. */
 export const boundsLaws: LawFamily = (world) => [everythingIsBounded(world)]
 
-/** Every how many steps of a simulation one actor's state is walked. */
+/** Every how many steps of a simulation one actor's state is walked; less often in a mesh of more actors. */
 const pace = 97
 /** Entries of a collection for each actor that ever was, and beyond. */
 const perActor = 3
@@ -21,7 +21,8 @@ function everythingIsBounded(world: World): Law {
     title,
     onStep({ actor }) {
       if (actor.core.timers.size > 24) throw new Broken(title, `${actor.id} has ${actor.core.timers.size} timers`)
-      if (++steps % pace !== 0) return
+      if (++steps < Math.max(pace, world.lives)) return
+      steps = 0
       const most = perActor * world.lives + beside
       walk(actor.id, 'core', actor.core, most, 0)
     },

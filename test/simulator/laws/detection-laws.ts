@@ -8,7 +8,7 @@ import type { Law, LawFamily, World } from './law.ts'
 export const detectionLaws: LawFamily = (world) => [
   livingAreNotCalledDead(world),
   hearsayIsNoVerdict(world),
-  childrenGoWithTheirParents(),
+  childrenGoWithTheirParents(world),
 ]
 
 /**
@@ -64,14 +64,15 @@ function hearsayIsNoVerdict(world: World): Law {
   }
 }
 
-function childrenGoWithTheirParents(): Law {
+function childrenGoWithTheirParents(world: World): Law {
   const title = 'nobody is shown without its parent'
   let steps = 0
   return {
     title,
     onStep({ actor }) {
       // a look at all that one shows, now and then
-      if (++steps % 211 !== 0) return
+      if (++steps < Math.max(211, 3 * world.lives)) return
+      steps = 0
       const { registry } = actor.core
       for (const { peerId, parent, inc } of registry.actors()) {
         if (parent === undefined) continue

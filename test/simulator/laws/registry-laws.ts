@@ -7,12 +7,12 @@ import { profiles } from '../../../discovery/records/profile.ts'
 import type { SimulatedActor } from '../actor.ts'
 import { seeded, shuffled } from '../rng.ts'
 import { Broken } from './law.ts'
-import type { Law, LawFamily } from './law.ts'
+import type { Law, LawFamily, World } from './law.ts'
 
 /** What everybody knows of everybody. */
-export const registryLaws: LawFamily = () => [
+export const registryLaws: LawFamily = (world) => [
   ownerRaisesVersion(),
-  mergeOrderIsNothing(),
+  mergeOrderIsNothing(world),
   endedStaysEnded(),
   allAgree(),
 ]
@@ -55,7 +55,7 @@ function ownerRaisesVersion(): Law {
   }
 }
 
-function mergeOrderIsNothing(): Law {
+function mergeOrderIsNothing(world: World): Law {
   const title = 'merging is commutative, associative and idempotent'
   const rng = seeded(7)
   const facts: Fact[] = []
@@ -63,7 +63,9 @@ function mergeOrderIsNothing(): Law {
     title,
     onStep({ input }) {
       if (input.type !== 'message' || !('facts' in input.message)) return
-      for (const fact of input.message.facts) if (rng() < 0.2 && facts.length < sample) facts.push(fact)
+      // in a large mesh each fact arrives at many actors
+      const share = Math.min(0.2, 10 / world.lives)
+      for (const fact of input.message.facts) if (rng() < share && facts.length < sample) facts.push(fact)
       if (facts.length < sample) return
       const [first, ...others] = Array.from({ length: 3 }, () =>
         merged(shuffled(rng, [...facts, ...facts.slice(0, 8)])),

@@ -89,11 +89,17 @@ export class SharedMembers extends Members {
     const sums = new DataView(bytes.buffer)
     const width = SPAN / 2 ** level
     const first = Math.floor(from / width)
-    const each = parts / 2 ** level
-    for (let part = first * each; part < parts; part++) {
-      const at = (Math.floor(part / each) - first) * 8
-      sums.setInt32(at, sums.getInt32(at) + (this.#sums[2 * part] ?? 0))
-      sums.setInt32(at + 4, sums.getInt32(at + 4) + (this.#sums[2 * part + 1] ?? 0))
+    const each = parts >> level
+    for (let range = first; range < 1 << level; range++) {
+      const at = (range - first) * 8
+      let a = sums.getInt32(at)
+      let b = sums.getInt32(at + 4)
+      for (let part = range * each; part < (range + 1) * each; part++) {
+        a = (a + (this.#sums[2 * part] ?? 0)) | 0
+        b = (b + (this.#sums[2 * part + 1] ?? 0)) | 0
+      }
+      sums.setInt32(at, a)
+      sums.setInt32(at + 4, b)
     }
     // the first part counts from the position on
     const everything = { level: 0, bits: new Uint8Array([1]) }
@@ -156,7 +162,7 @@ export class SharedMembers extends Members {
   }
 
   #shown({ index, versions }: Entry): Pooled | undefined {
-    const number = this.#pages[Math.floor(index / pageSize)]?.[index % pageSize] ?? 0
+    const number = this.#pages[(index / pageSize) | 0]?.[index % pageSize] ?? 0
     return number === 0 ? undefined : versions[number - 1]
   }
 
