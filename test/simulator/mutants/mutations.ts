@@ -1,7 +1,10 @@
 import type { PlanOptions } from '../plan.ts'
 import type { Mutation } from './load-mutant.ts'
 import {
+  accusedSurvivor,
   backAgain,
+  briefArbiter,
+  committeeGrows,
   cutOffTogether,
   heardNobody,
   longerHolder,
@@ -265,8 +268,8 @@ export const mutations: readonly KnownMutation[] = [
     file: 'swim/refutation.ts',
     find: 'health.cutOff && !(isSmallMesh(state) && isAnsweredAtTimes(state))',
     replace: 'health.cutOff',
-    plan: { faults: ['slowPlace', 'muteArbiter', 'powerLoss', 'partition', 'weather'] },
-    seed: 60_745,
+    scenario: accusedSurvivor,
+    seed: 0,
   },
   {
     rule: 'who hears nobody gives all others up at one moment',
@@ -378,13 +381,8 @@ export const mutations: readonly KnownMutation[] = [
     file: 'election/leadership.ts',
     find: 'agreed < majority(pending.committee.length) || ',
     replace: '',
-    plan: {
-      mode: 'safety',
-      nodes: 3,
-      faults: ['newRoot', 'partition', 'weather', 'leave', 'slowPlace', 'muteArbiter'],
-      disturbed: 40_000,
-    },
-    seed: 58,
+    scenario: committeeGrows,
+    seed: 0,
   },
   // claims
   {
@@ -430,8 +428,8 @@ export const mutations: readonly KnownMutation[] = [
     file: 'leases/grants.ts',
     find: ' || turn.now < table.openAt',
     replace: '',
-    plan: { electorate: 'quorum', faults: ['arbiterLeaves', 'crashArbiter', 'manyPauses', 'claim'] },
-    seed: 100,
+    scenario: briefArbiter,
+    seed: 0,
   },
   {
     rule: 'a suspect hears of it as soon as there is a link to it',

@@ -82,6 +82,22 @@ export const lostPower: Scenario = (seed, core) => {
   )
 }
 
+/** Four of six hosts lose power, so that the two others take themselves for cut off. One of them is accused. */
+export const accusedSurvivor: Scenario = (seed, core) => {
+  const simulation = meshOf(6, seed, core)
+  const [accused, other, ...gone] = simulation.roots()
+  if (accused === undefined || other === undefined) return undefined
+  for (const root of gone) simulation.crash(root, true)
+  const { health } = accused.core.liveness
+  while (!health.cutOff && simulation.now < 30_000) simulation.clock.runUntil(simulation.now + 5)
+  const { refutations } = accused.core.counters
+  const accusation = { peerId: accused.id, inc: accused.inc, rev: 0, by: other.id, age: 0 }
+  const message = { type: 'facts', facts: [{ kind: 'suspect', accusation }], claim: null } as const
+  simulation.give(accused, { type: 'message', from: other.id, via: 'stream', message })
+  if (accused.core.counters.refutations > refutations) return undefined
+  return new Broken('a survivor of a small mesh refutes an accusation', `${accused.id} has refuted nothing`)
+}
+
 /** A root hears nobody for a little longer than anybody is suspected. */
 export const heardNobody: Scenario = (seed, core) => {
   const simulation = meshOf(16, seed, core)
@@ -137,6 +153,15 @@ export const backAgain: Scenario = (seed, core) => {
   return new Broken('nobody has to refute what a few have said who were cut off', `${times} refutations`)
 }
 
+/** A second root joins an arbiter that was alone, so the committee has a new majority. */
+export const committeeGrows: Scenario = (seed, core) => {
+  const simulation = meshOf(1, seed, core)
+  simulation.startRoot('newcomer')
+  simulation.clock.runUntil(simulation.now + 10_000)
+  if (simulation.elections === 1) return undefined
+  return new Broken('an arbiter stays while its committee grows', `${simulation.elections} elections`)
+}
+
 /** A firewall rejects all packets between two of five roots, for a minute. */
 export const rejected: Scenario = (seed, core) => {
   const simulation = meshOf(5, seed, core, 1)
@@ -179,6 +204,18 @@ export const shorterVoters: Scenario = (seed, core) => {
   }
   claimAndCutOff(simulation, arbiter)
   simulation.clock.runUntil(simulation.now + 20_000)
+  return undefined
+}
+
+/** A holder is cut off and its arbiter crashes. The next arbiter leaves before it can know all holders. */
+export const briefArbiter: Scenario = (seed, core) => {
+  const { simulation, arbiter, followers } = electorsOf(5, 'lan', seed, core)
+  claimAndCutOff(simulation, simulation.startRoot('holder'))
+  simulation.crash(arbiter)
+  for (const root of followers) simulation.give(root, { type: 'claim', id: 1, name: 'crown' })
+  simulation.clock.runUntil(simulation.now + 4_000)
+  for (const root of followers.filter((one) => simulation.isArbiter(one))) simulation.give(root, { type: 'leave' })
+  simulation.clock.runUntil(simulation.now + 15_000)
   return undefined
 }
 
