@@ -24,6 +24,7 @@ const CAMPAIGNS: readonly Campaign[] = [
   { name: 'rejecting firewalls and resets', seeds: 80, quick: 4, options: { faults: FIREWALLS } },
   { name: 'mixed profiles, safety', seeds: 80, quick: 2, options: { mode: 'safety', profile: 'wan', mixed: true } },
   { name: 'mixed profiles, liveness', seeds: 20, quick: 0, options: { profile: 'wan', mixed: true } },
+  { name: 'forty roots that join through seeds', seeds: 6, quick: 0, options: { nodes: 40 } },
 ]
 
 export function expectNoLawBroken(options: PlanOptions): void {
