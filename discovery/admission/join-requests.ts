@@ -16,6 +16,8 @@ const MAX_REFUSAL_CHARACTERS = 1_024
 /** Heap bytes of a decoded request. Its sender is not a member yet. */
 const MAX_QUESTION_HEAP_BYTES = 16 * 1024
 const RENEW = 'renew'
+/** The refusal for a member that has missed no rotation. Its handshake failed for another reason, such as a reset. */
+const NOT_BEHIND = 'it has no newer secret'
 
 /** The response to a valid invitation. */
 export interface JoinResponse extends LedgerUpdate {
@@ -31,14 +33,15 @@ export function joinRequestHandler(ledger: Ledger, invitations: InvitationIssuer
   const letIn = async (question: unknown, peer: string, key: Uint8Array): Promise<Refusal | undefined> => {
     const ban = ledger.banOf(peer)
     if (ban !== undefined) return `${ban.by.name} has banned ${peer} from the mesh: ${ban.why}`
+    const isNewest = Buffer.from(key).equals(joinKeyOf(ledger.newest))
     if (isRenewal(question)) {
       if (question[1] !== ledger.mesh) return `this is mesh '${ledger.mesh}'`
       if (ledger.mayKnow({ id: peer, hasNewest: false })) return undefined
+      if (isNewest) return NOT_BEHIND
       return `it was not known here when the secret of the mesh was changed: ${newInvitationAdvice(ledger.mesh)}`
     }
     const grant = readGrant(question)
-    if (!Buffer.from(key).equals(joinKeyOf(ledger.newest)))
-      return 'it is from before the secret of the mesh was changed: ask for a new one'
+    if (!isNewest) return 'it is from before the secret of the mesh was changed: ask for a new one'
     return await invitations.admit(grant, peer)
   }
   return {
@@ -115,7 +118,8 @@ export async function renew({
     if (typeof read !== 'string') return read
     const message = `${peer.slice(-8)} of mesh '${mesh}' refused to send it: ${read}`
     // A root that accepts only a former secret is behind, or has a concurrent rotation.
-    throw new GreenroomError(secret === ledger.newest ? 'RENEWAL_REFUSED' : 'NO_LATER_SECRET', message)
+    const isBehind = secret === ledger.newest && read !== NOT_BEHIND
+    throw new GreenroomError(isBehind ? 'RENEWAL_REFUSED' : 'NO_LATER_SECRET', message)
   }
   const cause = new AggregateError(failures)
   // A root that exited during a handshake only appeared to have another secret.

@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { joinKeyOf } from '../../../discovery/admission/invitation-format.ts'
-import { renew } from '../../../discovery/admission/join-requests.ts'
+import { InvitationIssuer } from '../../../discovery/admission/invitations.ts'
+import { joinRequestHandler, renew } from '../../../discovery/admission/join-requests.ts'
 import { type Ledger, newLedger } from '../../../discovery/admission/ledger.ts'
 import { encode } from '../../../rpc/codec/codec.ts'
 import { startHost } from '../../../node/network/host.ts'
@@ -31,4 +32,15 @@ test('a request for the newest secret distinguishes refusal, no newer secret, a 
   await expect(ask(newLedger('studio', newest))).rejects.toMatchObject({ code: 'DOORS_SHUT' })
   await root.stop()
   await expect(ask(ahead)).rejects.toMatchObject({ code: 'NOBODY_THERE' })
+})
+
+test('a member that has the newest secret is not told to get a new invitation', async () => {
+  const secret = newSecret()
+  const joinEndpoint = joinRequestHandler(newLedger('studio', secret), new InvitationIssuer('studio', () => secret))
+  const listen = ['/ip4/127.0.0.1/tcp/0']
+  const root = await startHost({ identity: await openIdentity(), secret, listen, joinEndpoint })
+  const asker = { identity: await openIdentity(), ledger: newLedger('studio', secret) }
+  const asked = renew({ ...asker, peer: root.peerId, addrs: root.addresses(), signal: AbortSignal.timeout(20_000) })
+  await expect(asked).rejects.toMatchObject({ code: 'NO_LATER_SECRET' })
+  await root.stop()
 })
