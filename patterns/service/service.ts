@@ -169,7 +169,8 @@ type Invoke = (portal: Portal, args: unknown[]) => Promise<unknown>
 let loading: Promise<{ readonly Routers: typeof Routers }> | undefined
 
 async function loadRouters(runtime: ActorRuntime): Promise<Routers> {
-  const loaded = await (loading ??= import('./routers.ts'))
+  // A failure is not kept, because loading needs a free file descriptor.
+  const loaded = await (loading ??= import('./routers.ts').finally(() => (loading = undefined)))
   const routers = routersOfActors.get(runtime) ?? new loaded.Routers(runtime)
   routersOfActors.set(runtime, routers)
   return routers

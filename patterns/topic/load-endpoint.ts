@@ -49,10 +49,11 @@ function start<E extends OwnEndpoint>(
   create: (runtime: ActorRuntime, scope: CancelScope) => Promise<E>,
 ): LazyEndpoint<E> {
   // A stopping actor may have run its exit handlers. Its endpoint flushes every message instead.
-  if (!runtime.scope.cancelled) runtime.actor.onExit(async () => await (await ready).flushAtExit())
+  const flush = async (): Promise<void> => await (await ready).flushAtExit()
+  const unregister = runtime.scope.cancelled ? undefined : runtime.actor.onExit(flush)
   // Sending goes on during the actor's clean-up.
   const scope = CancelScope.beside(runtime.scope)
-  runtime.discovery.life.onCancel((reason) => scope.cancel(reason))
+  const unlink = runtime.discovery.life.onCancel((reason) => scope.cancel(reason))
   const created = scope.run(create, runtime, scope)
   const ready = created.then(async (endpoint) => {
     await endpoint.router?.ready
@@ -61,6 +62,13 @@ function start<E extends OwnEndpoint>(
   const lazy: LazyEndpoint<E> = { created, ready }
   ready.then((endpoint) => (lazy.endpoint = endpoint)).catch(() => {})
   started.set(runtime, lazy)
+  // Loading needs a free file descriptor, so the next use tries again.
+  created.catch(() => {
+    started.delete(runtime)
+    unregister?.()
+    unlink()
+    scope.close()
+  })
   return lazy
 }
 

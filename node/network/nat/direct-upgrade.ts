@@ -5,6 +5,7 @@ import type { Dialling, Libp2pComponents } from '../connections/dialling.ts'
 import { describeError } from '../../errors/errors.ts'
 import type { HolePunching } from './hole-punching.ts'
 import { areaLog } from '../../actor/log.ts'
+import { shortageOf } from '../../system/shortage.ts'
 import { localInterfaces } from '../connections/local-interfaces.ts'
 import { isOfThisMachine, isRelayed, relayIn } from '../connections/multiaddrs.ts'
 
@@ -77,6 +78,8 @@ export class DirectUpgrade {
       await punching.answer()
       return punching
     } catch (error) {
+      // The next relayed connection tries again.
+      if (shortageOf(error) !== undefined) this.#loading = undefined
       if (!this.#closing.signal.aborted)
         areaLog('node').warn(`hole punching is unavailable, so connections stay relayed: ${describeError(error)}`)
       return undefined

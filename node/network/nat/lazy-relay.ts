@@ -23,7 +23,9 @@ export function lazyRelay(secrets: MeshSecrets): LazyRelay {
   let made: Transport | undefined
   let loading: Promise<Transport> | undefined
   let load = async (): Promise<Transport> => await Promise.reject(new Error('the actor has not started'))
-  const loaded = async (): Promise<Transport> => await (loading ??= load())
+  // A failure is not kept, because loading needs a free file descriptor.
+  const loaded = async (): Promise<Transport> =>
+    made ?? (await (loading ??= load().finally(() => (loading = undefined))))
   const make = (components: Components): Transport => {
     load = async () => {
       const transport = (await relayTransport(secrets))(components)
@@ -43,7 +45,8 @@ export function lazyRelay(secrets: MeshSecrets): LazyRelay {
       listenFilter: (addresses: Multiaddr[]) => made?.listenFilter(addresses) ?? [],
       dialFilter: (addresses: Multiaddr[]) => addresses.filter((address) => isRelayed(address.toString())),
       stop: async () => {
-        if (loading !== undefined) await stop(await loading)
+        await loading?.catch(() => {})
+        if (made !== undefined) await stop(made)
       },
     } as Transport & { stop(): Promise<void> }
   }

@@ -19,3 +19,14 @@ test.runIf(process.platform === 'linux')(
     expect(program.stdout).toEqual([...failures, 'leaked 0', 'first and last answer'])
   },
 )
+
+test.runIf(process.platform === 'linux')('a feature whose code could not be loaded works at its next use', async () => {
+  const program = await startProgram(new URL('../fixtures/first-use-program.ts', import.meta.url), {
+    command: ['sh', '-c', 'ulimit -n 512; exec "$@"', 'sh'],
+  })
+  expect(await program.waitForExit()).toEqual({ code: 0, signal: null })
+  expect(program.stdout).toEqual(
+    ['service', 'topic'].map((name) => expect.stringMatching(`^${name}: .*EMFILE.*; then works$`)),
+  )
+  expect(program.stderr).toEqual([])
+})
