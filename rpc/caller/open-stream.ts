@@ -30,7 +30,8 @@ export async function openStream(
   const turn = slots.acquire(scope)
   if (turn !== undefined) await turn
   const opening = negotiate(connection, protocol, isAlive)
-  const release = (): void => slots.release()
+  // A stream names its call at the end of the turn. A quick peer would see too many nameless streams before that.
+  const release = (): void => void setImmediate(() => slots.release())
   opening.then(release, release)
   try {
     return await untilCancelled(scope, opening)

@@ -15,8 +15,8 @@ interface Opening {
  * Disconnects peers that open streams too fast. An open costs the peer 12 bytes, but costs this side 0.1 ms before it
  * can be checked.
  *
- * The token bucket refills only between event loop turns. Otherwise, on a busy machine, the time spent handling a flood
- * would refill it.
+ * The token bucket refills only between reads. Otherwise, on a busy machine, the time spent handling a flood would
+ * refill it. One event loop turn is too long: it can hold many round trips of a peer that waits for its streams.
  *
  * @param onFlood called with the flooded multiplexer before it is aborted
  */
@@ -34,14 +34,14 @@ export function guardOpens(make: () => StreamMuxerFactory, onFlood: (muxer: obje
       let tokens = MAX_OPENS_AT_ONCE
       let filledAt = performance.now()
       let isFilled = false
-      const endTurn = (): void => {
+      const endRead = (): void => {
         isFilled = false
       }
       muxer.incomingStream = (id) => {
         if (muxer.status !== 'open') return
         if (!isFilled) {
           isFilled = true
-          setImmediate(endTurn)
+          queueMicrotask(endRead)
           const now = performance.now()
           tokens = Math.min(MAX_OPENS_AT_ONCE, tokens + ((now - filledAt) / 1_000) * OPENS_PER_SECOND)
           filledAt = now

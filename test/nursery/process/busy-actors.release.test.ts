@@ -130,3 +130,17 @@ test('Promise.all over 500,000 small calls completes', async () => {
     expect(lengths.reduce((sum, length) => sum + length)).toBe(500_000)
   })
 })
+
+test('thousands of streams at once wait for a busy child', { timeout: 240_000 }, async () => {
+  await withActors(async (start) => {
+    const portal = await start('streamer')
+    const jobs = [portal.run(block, 2_500)]
+    const lists = Array.from({ length: 5_000 }, async (_, i) => {
+      if (i % 100 === 0) jobs.push(portal.run(block, 20))
+      return await Array.fromAsync(portal.run(count, 1))
+    })
+    expect((await Promise.all(lists)).flat()).toHaveLength(5_000)
+    await Promise.all(jobs)
+    expect(Object.values(await portal.stats())).toContainEqual(expect.objectContaining({ peersDropped: 0 }))
+  })
+})

@@ -15,7 +15,7 @@ interface Guarded {
 }
 
 beforeEach(() => {
-  vi.useFakeTimers()
+  vi.useFakeTimers({ toFake: ['performance'] })
 })
 afterEach(() => {
   vi.useRealTimers()
@@ -56,7 +56,7 @@ test('a burst above MAX_OPENS_AT_ONCE streams disconnects the peer once, and no 
   expect(aborts).toHaveLength(2)
 })
 
-test('time within one event loop turn does not refill the allowance', () => {
+test('time within one read does not refill the allowance', () => {
   const { open, opened, aborts } = guarded()
   for (let i = 0; i <= MAX_OPENS_AT_ONCE; i++) {
     open(1)
@@ -67,10 +67,11 @@ test('time within one event loop turn does not refill the allowance', () => {
   expect(aborts).toHaveLength(2)
 })
 
-test('a steady OPENS_PER_SECOND is accepted indefinitely', () => {
+test('a steady OPENS_PER_SECOND is accepted indefinitely, even within one event loop turn', async () => {
   const { open, opened, aborts } = guarded()
   open(MAX_OPENS_AT_ONCE)
   for (let i = 0; i < 1_000; i++) {
+    await Promise.resolve()
     vi.advanceTimersByTime(10)
     open(OPENS_PER_SECOND / 100)
   }
