@@ -1,5 +1,6 @@
 import { describeError, ProtocolError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { HeapBudget } from '../../rpc/codec/heap-budget.ts'
 import { readMessage, type Message } from '../core/state/messages.ts'
 import type { ActorRecord, SignedRecord } from '../records/record.ts'
 import { observeClock } from './message-clock.ts'
@@ -11,7 +12,7 @@ export const MESSAGES_PER_SECOND = 1_000
 export const MESSAGES_AT_ONCE = 4_000
 /** This many rate-limited messages count as one protocol violation. */
 export const EXCESS_PER_STRIKE = 256
-/** Bytes per peer that may wait for signature checks. Excess messages are dropped. */
+/** Bytes of decoded messages per peer that may wait for signature checks. Excess messages are dropped. */
 export const MAX_UNREAD_BYTES = 8 * 1024 * 1024
 /** Time budget for signature checks per event loop turn, shared by all peers. */
 export const READING_MS = 4
@@ -69,6 +70,8 @@ export class Inbox {
   readonly #senders = new Map<string, Sender>()
   /** Senders with queued messages, in round-robin order. */
   readonly #waiting = new Set<Sender>()
+  /** Bounds the queues of all peers together, because a member can make new peer ids. */
+  readonly #heap = new HeapBudget(0.125)
   readonly #log = areaLog('discovery')
   #turn: NodeJS.Immediate | undefined
   #readUntil = 0
@@ -92,13 +95,14 @@ export class Inbox {
       const verdict = this.#read(unread, this.#beginTurn())
       if (verdict !== undefined) return verdict
     }
-    if (sender.unreadBytes + bytes > MAX_UNREAD_BYTES) {
+    if (sender.unreadBytes + bytes > MAX_UNREAD_BYTES || bytes > this.#heap.free) {
       this.refusals.excessMessages++
       return 'left out'
     }
     const { promise, resolve } = Promise.withResolvers<Verdict>()
     sender.unread.push({ from, via, bytes, reading, done: resolve })
     sender.unreadBytes += bytes
+    this.#heap.hold(bytes)
     this.#waiting.add(sender)
     return promise
   }
@@ -132,6 +136,7 @@ export class Inbox {
         if (verdict !== undefined) {
           sender.unread.shift()
           sender.unreadBytes -= unread.bytes
+          this.#heap.hold(-unread.bytes)
           unread.done(verdict)
         }
       }

@@ -2,6 +2,7 @@ import type { GossipSub, GossipSubEvents } from '@libp2p/gossipsub'
 import { describeError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
+import { HeapMeter } from '../../rpc/codec/heap-budget.ts'
 import { encodeMessage, type Message } from '../core/state/messages.ts'
 import type { Inbox, Verdict } from './inbox.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
@@ -43,13 +44,14 @@ export class MeshGossip {
       const from = peer.toString()
       this.#traffic.gossipReceived += 1
       this.#traffic.gossipReceivedBytes += data.length
+      const meter = new HeapMeter()
       let value: unknown
       try {
-        value = decode(data)
+        value = decode(data, false, meter)
       } catch (error) {
         return verdicts[this.#inbox.refuse(from, 'gossip', error)]
       }
-      const verdict = this.#inbox.receive(from, 'gossip', value, data.length)
+      const verdict = this.#inbox.receive(from, 'gossip', value, Math.max(data.length, meter.used))
       return typeof verdict === 'string' ? verdicts[verdict] : verdict.then((late) => verdicts[late])
     })
     this.#gossip.addEventListener('subscription-change', this.#onSubscription)

@@ -23,7 +23,7 @@ export interface NeighbourEvents {
   /** A further stream is up, perhaps over another connection. */
   onStream(peer: string): void
   onDisconnected(peer: string): void
-  /** `bytes` is the size of the message on the wire. */
+  /** `bytes` is the size of the message on the wire or in the heap, whichever is larger. */
   onMessage(peer: string, message: unknown, bytes: number): void
   /** The peer sent an invalid frame. */
   onViolation(peer: string, error: ProtocolError): void
@@ -164,12 +164,12 @@ export class Neighbours {
       isPeerAlive: () => this.#host.liveness.isAlive(peer),
     })
     const stream: FrameStream = new FrameStream(wire, {
-      onFrame: (frame, bytes) => {
+      onFrame: (frame, bytes, heapBytes) => {
         if (streams === undefined && !this.#hasRoom(stream, peer)) return
         this.#traffic.neighbourReceived += 1
         this.#traffic.neighbourReceivedBytes += bytes
         if (streams !== undefined && streams.size > 1 && streams.delete(stream)) streams.add(stream)
-        this.#events.onMessage(peer, frame, bytes)
+        this.#events.onMessage(peer, frame, Math.max(bytes, heapBytes))
         // Link after the first message, so the core already knows that this is a child and starts no sync.
         if (!stream.closed) streams ??= this.#join(stream, peer)
       },

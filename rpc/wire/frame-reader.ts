@@ -10,11 +10,11 @@ export const MAX_FRAME_BYTES = 1024 * 1024
 /** A chunk below this size is merged with the previous one. */
 const SMALL_BYTES = 1024
 
-/** Receives frames. `bytes` is the frame's size on the wire. */
+/** Receives frames. `bytes` is the frame's size on the wire, and `heapBytes` its estimated size when decoded. */
 export interface FrameReceiver {
   /** Heap bytes of a frame for `onFrame`, if the protocol has only small ones. A larger frame is a violation. */
   readonly maxHeapBytes?: number | undefined
-  onFrame(frame: unknown, bytes: number): void
+  onFrame(frame: unknown, bytes: number, heapBytes: number): void
   /**
    * Fast path for the most common frames, called before decoding. Must not keep the bytes. Returns false to have the
    * frame decoded and passed to `onFrame`.
@@ -106,9 +106,10 @@ export class FrameReader {
 
   #deliver(bytes: Uint8Array): void {
     const receiver = this.#receiver
+    const meter = new HeapMeter(receiver.maxHeapBytes)
     let frame: unknown
     try {
-      frame = decode(bytes, false, new HeapMeter(receiver.maxHeapBytes))
+      frame = decode(bytes, false, meter)
     } catch (error) {
       if (!(error instanceof LimitExceeded)) throw error
       if (receiver.onTooLarge !== undefined)
@@ -118,7 +119,7 @@ export class FrameReader {
         `a frame of ${bytes.byteLength} bytes needs more than ${receiver.maxHeapBytes} bytes of heap`,
       )
     }
-    receiver.onFrame(frame, bytes.byteLength)
+    receiver.onFrame(frame, bytes.byteLength, meter.used)
   }
 
   /** Copies into the pending raw-bytes frame. Returns the offset of the first unread byte. */
