@@ -3,10 +3,10 @@ import { isTuned } from './process-tuning.ts'
 /** Bytes of new buffers that force a minor garbage collection. */
 export const BYTES_PER_COLLECTION = 4 * 1024 * 1024
 
-type Collector = (options: { readonly type: 'minor'; readonly execution: 'sync' }) => void
+type Collector = (options?: { readonly type: 'minor'; readonly execution: 'sync' }) => void
 
 let uncollected = 0
-let collectYoung: (() => void) | undefined
+let collect: Collector | undefined
 
 /**
  * Records the allocation of a short-lived buffer.
@@ -19,13 +19,16 @@ export function noteBuffer(bytes: number): void {
   if (uncollected < BYTES_PER_COLLECTION) return
   uncollected = 0
   if (!isTuned('GREENROOM_EARLY_GC')) return
-  collectYoung ??= findCollector()
-  collectYoung()
+  collector()({ type: 'minor', execution: 'sync' })
 }
 
-function findCollector(): () => void {
-  const collect = obtainGc()
-  return collect === undefined ? () => {} : () => collect({ type: 'minor', execution: 'sync' })
+/** Runs a full collection, where early collection is on. It blocks for about a millisecond a megabyte of small objects. */
+export function collectAll(): void {
+  if (isTuned('GREENROOM_EARLY_GC')) collector()()
+}
+
+function collector(): Collector {
+  return (collect ??= obtainGc() ?? (() => {}))
 }
 
 /**

@@ -1,10 +1,13 @@
 import type { Connection } from '@libp2p/interface'
 import { type ActorRef, Cancelled, LimitExceeded, NotGranted } from '../../node/errors/errors.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
+import type { GuestLoad } from '../../rpc/callee/dispatcher.ts'
+import { MAX_TASKS_PER_PEER } from '../../rpc/callee/served-lane.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import { decide, type Principal, refusal } from '../../rpc/access/decide.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
+import { HeapBudget, strangersBudget } from '../../rpc/codec/heap-budget.ts'
 import { TransientMap } from '../../rpc/queues/transient-map.ts'
 import { recordRefusal } from '../grants/record-access.ts'
 import { ByteLimiter } from './byte-limiter.ts'
@@ -16,14 +19,18 @@ export const GUEST_ENTRIES_PER_MINUTE = 20
 export const GUEST_CANCEL_MS = 60_000
 /** The time from the end of an invitation until its connections are closed. */
 export const GUEST_DISCONNECT_MS = 5_000
+/** The share of the heap for one invitation's values. It leaves some of the strangers' share to the others. */
+export const INVITATION_HEAP_SHARE = 0.2
 
 /** The rights and resources that all connections of one invitation share. */
-export class GuestAccount {
+export class GuestAccount implements GuestLoad {
   readonly invitation: StoredInvitation
   readonly connections = new Set<Connection>()
   readonly bytes: ByteLimiter
   /** Open libp2p streams. */
   streams = 0
+  readonly heap: HeapBudget = new HeapBudget(INVITATION_HEAP_SHARE, strangersBudget, true)
+  unanswered = 0
   readonly #history: HistoryWriter | undefined
   readonly #calls = new TransientMap<Task, Task>()
   readonly #recorded = new Map<string, { readonly since: number; count: number }>()
@@ -43,10 +50,15 @@ export class GuestAccount {
     return this.#ended
   }
 
+  /** All connections together may queue as many calls as one member, beside their running calls and directories. */
+  get maxUnanswered(): number {
+    return MAX_TASKS_PER_PEER + this.invitation.maxCalls + this.connections.size
+  }
+
   /** Whether forgetting this account would reset none of its limits. */
   get isIdle(): boolean {
     const isOld = ({ since }: { readonly since: number }): boolean => performance.now() - since >= 60_000
-    return this.connections.size + this.#calls.size === 0 && this.bytes.isFull && this.#recorded.values().every(isOld)
+    return this.connections.size + this.unanswered === 0 && this.bytes.isFull && this.#recorded.values().every(isOld)
   }
 
   allows(need: Need): boolean {

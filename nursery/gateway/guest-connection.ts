@@ -49,7 +49,7 @@ export class GuestConnection {
       treeAuth: new TreeAuth(self.id, randomBytes(TREE_KEY_BYTES), 'none'),
       relays: new BroadcastRelay({ self, call: () => undefined, refused: () => {} }),
       builtins: functions,
-      screenGuest: (id) => functions.screen(id),
+      guests: { load: account, screen: (id) => functions.screen(id) },
       onCancelActor: () => {},
     })
     // When the root stops, the guest sees a lost gateway, and not a cancel of its own calls.

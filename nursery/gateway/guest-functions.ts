@@ -14,6 +14,7 @@ import { Builtins, isBuiltin } from '../../rpc/functions/builtins.ts'
 import { BUILTIN_NAMESPACE, type ExposedFunction } from '../../rpc/functions/exposed.ts'
 import { GATEWAY_FUNCTIONS, readRouted } from '../../rpc/guest/guest-protocol.ts'
 import type { CallKind } from '../../rpc/wire/protocol.ts'
+import { offHeap } from './off-heap.ts'
 import { type GuestRequest, type GuestSession, type Plan, planRequest, screenRequest } from './plan-request.ts'
 import type { Usage } from './upstream.ts'
 
@@ -71,7 +72,7 @@ export class GuestFunctions extends Builtins {
     try {
       const { refilled } = this.#session.account.bytes
       if (refilled !== undefined) await untilCancelled(task, refilled)
-      return await plan.run(args)
+      return offHeap(await plan.run(args))
     } catch (error) {
       throw this.#explain(task, error)
     } finally {

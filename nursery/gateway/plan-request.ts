@@ -3,7 +3,7 @@ import { ActorDied, type ActorRef, InvalidArgument } from '../../node/errors/err
 import { FRAME_NEEDS, isInvoke, type Need, needsArguments, needsOfCall } from '../../rpc/access/needs.ts'
 import { CALL_BY_ID, OPEN_CONTEXT, type Portal } from '../../rpc/caller/portal.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import { MAX_UNCHECKED_BYTES, strangersBudget } from '../../rpc/codec/heap-budget.ts'
+import { type HeapMeter, MAX_UNCHECKED_BYTES } from '../../rpc/codec/heap-budget.ts'
 import { splitList } from '../../rpc/codec/skip-value.ts'
 import { builtinId, isBuiltin } from '../../rpc/functions/builtins.ts'
 import { GATEWAY_FUNCTIONS, type Route } from '../../rpc/guest/guest-protocol.ts'
@@ -15,6 +15,7 @@ import { topicBuiltins } from '../runtime/topic-builtins.ts'
 import { forwardContext } from '../../rpc/streams/forward-context.ts'
 import type { GuestAccount } from './guest-account.ts'
 import type { GuestView } from './guest-view.ts'
+import { offHeapItems } from './off-heap.ts'
 import type { Upstream, Upstreams } from './upstream.ts'
 
 /** One admitted connection. */
@@ -118,7 +119,7 @@ function localAnswer(session: GuestSession, { functionId, kind, to }: GuestReque
     case builtinId('publish'):
       return ofKind(kind, 'value', async ([publications, flush]) => {
         // Roots pass batches on unread, and a malformed or huge one would fail in the subscribers.
-        for (const [, batch] of publications as [string, Uint8Array][]) checkBatch(batch)
+        for (const [, batch] of publications as [string, Uint8Array][]) checkBatch(batch, account.heap.meter())
         await topicBuiltins(runtime).publish(runtime.self.id, publications, flush)
       })
     case builtinId('look'):
@@ -133,8 +134,7 @@ function localAnswer(session: GuestSession, { functionId, kind, to }: GuestReque
 }
 
 /** Decodes each message by itself, as the guests that subscribe will. @throws ProtocolError, LimitExceeded */
-function checkBatch(batch: Uint8Array): void {
-  const meter = strangersBudget.meter()
+function checkBatch(batch: Uint8Array, meter: HeapMeter): void {
   const starts = splitList(batch)
   for (let i = 1; i < starts.length; i++) decode(batch.subarray(starts[i - 1], starts[i]), false, meter)
 }
@@ -163,8 +163,8 @@ function forwarded(session: GuestSession, { functionId, kind }: GuestRequest, up
 function plainCall(portal: Portal, functionId: string, kind: CallKind): Plan['run'] {
   if (kind === 'context')
     return async ([context, ...args]) =>
-      await forwardContext(context as Context, await portal[OPEN_CONTEXT](functionId, args))
-  if (kind === 'stream') return (args) => portal.stream(functionId, ...args)
+      await forwardContext(context as Context, await portal[OPEN_CONTEXT](functionId, args), offHeapItems)
+  if (kind === 'stream') return (args) => offHeapItems(portal.stream(functionId, ...args))
   return (args) => portal[CALL_BY_ID](functionId, args)
 }
 

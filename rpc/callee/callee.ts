@@ -13,7 +13,7 @@ import { describeLookalike } from '../../node/input/names.ts'
 import type { Guard } from '../access/guard.ts'
 import { findLent } from '../access/loans.ts'
 import { isInvoke, needsArguments } from '../access/needs.ts'
-import { MAX_UNCHECKED_BYTES, strangersBudget, valueBudget } from '../codec/heap-budget.ts'
+import { MAX_UNCHECKED_BYTES, valueBudget } from '../codec/heap-budget.ts'
 import { waitAtMost } from '../queues/wait-at-most.ts'
 import type { BroadcastRelay } from './broadcast-relay.ts'
 import { type Builtins, isBuiltin } from '../functions/builtins.ts'
@@ -28,7 +28,7 @@ import type { TreeAuth } from '../wire/tree-auth.ts'
 import type { Violations } from '../wire/violations.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import { ServedLane } from './served-lane.ts'
-import type { Dispatcher } from './dispatcher.ts'
+import type { Dispatcher, GuestLoad } from './dispatcher.ts'
 import { Task } from './task.ts'
 import type { CallServed, CallCounter, CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
 import { StreamArrivals } from '../streams/stream-arrivals.ts'
@@ -52,8 +52,8 @@ export interface CalleeOptions {
   readonly relays: BroadcastRelay
   readonly builtins: Builtins
   readonly borrow?: Dispatcher['borrow']
-  /** Set if the callers are guests. It takes the guard's place in {@link Dispatcher.screen}. */
-  readonly screenGuest?: (functionId: string) => number
+  /** Set if the callers are guests. `screen` takes the guard's place in {@link Dispatcher.screen}. */
+  readonly guests?: { readonly load: GuestLoad; readonly screen: (functionId: string) => number }
   readonly isAlive?: (peer: string) => boolean
   /** A peer asked the whole actor to end. */
   readonly onCancelActor: (reason: Cancelled, peer: string) => void
@@ -84,9 +84,9 @@ export class Callee {
       relays: options.relays,
       guard: undefined,
       borrow: options.borrow,
-      servesGuests: options.screenGuest !== undefined,
-      budget: options.screenGuest === undefined ? valueBudget : strangersBudget,
-      screen: options.screenGuest ?? ((functionId, peer) => this.#screen(functionId, peer)),
+      guests: options.guests?.load,
+      budget: options.guests?.load.heap ?? valueBudget,
+      screen: options.guests?.screen ?? ((functionId, peer) => this.#screen(functionId, peer)),
       admit: (functionId, kind, peer) => this.#admit(functionId, kind, peer),
       refused: () => void (options.stats.callsRefused += 1),
       malformedTrace: () => void (options.stats.tracesMalformed += 1),
@@ -227,8 +227,9 @@ export class Callee {
   }
 
   #began(task: Task): void {
-    const { stats } = this.#options
+    const { stats, guests } = this.#options
     this.#running += 1
+    if (guests !== undefined) guests.load.unanswered += 1
     const counter = this.#counterOf(task.functionId)
     if (counter === undefined) return
     task.began = stats.now()
@@ -249,6 +250,7 @@ export class Callee {
   #ended({ counter, began }: Task, outcome: CallOutcome): void {
     if (counter !== undefined && began !== undefined) this.#options.stats.servedEnded(counter, began, outcome)
     this.#running -= 1
+    if (this.#options.guests !== undefined) this.#options.guests.load.unanswered -= 1
     if (this.#running > 0 || this.#idle === undefined) return
     this.#idle.resolve()
     this.#idle = undefined

@@ -12,6 +12,16 @@ import type { StreamArrivals } from '../streams/stream-arrivals.ts'
 import type { Task } from './task.ts'
 import type { LatestCalls } from './time-slice.ts'
 
+/** What the connections of one invitation share. */
+export interface GuestLoad {
+  /** For the arguments of their calls. */
+  readonly heap: HeapBudget
+  /** Their calls that have no reply yet, started or not. */
+  unanswered: number
+  /** Beyond this many, calls are refused at once. */
+  readonly maxUnanswered: number
+}
+
 /** The part of the callee that a served lane uses. */
 export interface Dispatcher {
   readonly self: ActorRef
@@ -23,8 +33,8 @@ export interface Dispatcher {
   guard?: Guard | undefined
   /** Opens a portal that a peer has lent. */
   readonly borrow?: ((lender: string, loan: Borrowing) => unknown) | undefined
-  /** Whether the callers are guests, who have no grants. */
-  readonly servesGuests: boolean
+  /** Set if the callers are guests, who have no grants. */
+  readonly guests: GuestLoad | undefined
   /** The heap for the arguments of running calls. */
   readonly budget: HeapBudget
   /** Checks a call before its arguments are decoded, and returns the heap bytes that they may take. @throws NotGranted */

@@ -5,6 +5,7 @@ import { SourceRaised } from '../streams/argument-streams.ts'
 import { isBuiltin } from '../functions/builtins.ts'
 import { encodeFailure, type Fidelity } from '../codec/error-codec.ts'
 import { HeapBudget } from '../codec/heap-budget.ts'
+import { Encoded } from '../codec/value-writer.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
 import type { PeerAuth } from '../wire/tree-auth.ts'
 import { encodeAhead, isLarge, sendFrame, sendResult } from '../wire/lane-frames.ts'
@@ -50,8 +51,10 @@ export class Replies {
     if (this.#frames.full) return this.#whenDrained(task, () => this.succeed(task, value))
     let ready: unknown
     try {
-      ready = transferable(value, `the result of ${task.functionId}`)
-      const encoded = encodeAhead(ready)
+      // A gateway encodes its results itself.
+      const isEncoded = value instanceof Encoded
+      ready = isEncoded ? value : transferable(value, `the result of ${task.functionId}`)
+      const encoded = isEncoded ? value : encodeAhead(ready)
       if (isLarge(encoded)) {
         void this.#succeedBesideLane(task, encoded)
         return

@@ -4,8 +4,8 @@ import { LENDS_PORTALS } from '../access/loan-ids.ts'
 import { borrowPortals, LOAN_OVER } from '../access/loans.ts'
 import { FRAME_NEEDS, type Need } from '../access/needs.ts'
 import { encodeFailure } from '../codec/error-codec.ts'
-import { HeapAccount, type HeapMeter, SMALL_VALUE_BYTES } from '../codec/heap-budget.ts'
-import { decodeCallFrame, isCallFrame, MAX_FIELDS_BYTES } from '../wire/call-frame.ts'
+import { HeapAccount, type HeapMeter, SMALL_VALUE_BYTES, tooLarge } from '../codec/heap-budget.ts'
+import { type CallFrame, decodeCallFrame, isCallFrame, MAX_FIELDS_BYTES } from '../wire/call-frame.ts'
 import { withArguments } from '../streams/argument-streams.ts'
 import { isBuiltin, isDebugBuiltin } from '../functions/builtins.ts'
 import { servedSpan } from '../tracing/call-span.ts'
@@ -147,17 +147,21 @@ export class ServedLane {
   #decodeCall(bytes: Uint8Array, start: number, end: number): boolean {
     if (!isCallFrame(bytes, start)) return false
     const frame = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start)
-    const { fields, heapBytes, refusal } = decodeCallFrame(frame, this.#meterFor)
-    this.#onCall(parseRequest(fields) as CallRequest, heapBytes, refusal)
+    this.#onCall(decodeCallFrame(frame, this.#meterFor))
     return true
   }
 
-  #onCall(sent: CallRequest, heapBytes: number, refusal?: unknown): void {
+  #onCall({ fields, fieldBytes, heapBytes, refusal }: CallFrame): void {
+    const sent = parseRequest(fields) as CallRequest
     const borrower = sent.kind === 'relay' ? undefined : this.#borrowerOf(sent.functionId)
     const request = borrower === undefined ? sent : { ...sent, functionId: borrower }
     // A relayed call counts towards its function only in the actors that run it.
     const what = request.kind === 'relay' ? `a relay of ${request.functionId}` : request.functionId
     const task = this.#begin(request.id, what, request.timeoutMs, request.kind, request.trace)
+    // A call keeps its fields while it waits for its streams, even a refused one.
+    const { free } = this.#dispatcher.budget
+    if (fieldBytes > Math.max(free, SMALL_VALUE_BYTES))
+      return this.#replies.fail(task, refusal ?? tooLarge(Math.max(free, 0)))
     if (heapBytes > SMALL_VALUE_BYTES) this.#accountOf(task).hold(heapBytes)
     if (refusal !== undefined && request.kind === 'value') this.#replies.fail(task, refusal)
     else if (borrower !== undefined)
@@ -195,7 +199,7 @@ export class ServedLane {
         return
       case KINSHIP:
         this.#authenticate(request.proof)
-        if (!this.#dispatcher.servesGuests) this.#grants = request.grants
+        if (this.#dispatcher.guests === undefined) this.#grants = request.grants
         this.greetGuard()
     }
   }
@@ -258,7 +262,7 @@ export class ServedLane {
 
   /** Starts a call, or lets it wait for its turn; one above the limit is refused at once. */
   #perform(task: Task, args: readonly unknown[]): void {
-    if (!this.#slice.spent || this.#tasks.size >= MAX_TASKS_PER_PEER) return this.#start(task, args)
+    if (!this.#slice.spent || this.#isOverloaded()) return this.#start(task, args)
     this.#tasks.set(task.id, task)
     this.#waiting.push({ task, args })
   }
@@ -364,11 +368,18 @@ export class ServedLane {
     return await task.run(async () => await exposed.call(...request.args))
   }
 
+  #isOverloaded(): boolean {
+    const { guests } = this.#dispatcher
+    return this.#tasks.size >= MAX_TASKS_PER_PEER || (guests !== undefined && guests.unanswered > guests.maxUnanswered)
+  }
+
   #assertStartable(task: Task): void {
     task.throwIfCancelled()
-    const load = this.#tasks.size
-    if (load < MAX_TASKS_PER_PEER) return
+    if (!this.#isOverloaded()) return
     this.#dispatcher.refused()
+    const load = this.#tasks.size
+    if (load < MAX_TASKS_PER_PEER)
+      throw new LimitExceeded('GUEST_CALLS', 'too many calls wait under this invitation: await some first')
     throw new LimitExceeded('MAX_TASKS_PER_PEER', `${load} calls of one caller run in ${this.#dispatcher.self.name}`)
   }
 }

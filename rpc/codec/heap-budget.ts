@@ -1,10 +1,12 @@
 // A few bytes can decode to a large object, and V8 aborts the process when its heap is full. So decoders estimate what
 // they allocate, and stop at a limit.
 import { LimitExceeded } from '../../node/errors/errors.ts'
-import { heapSize } from '../../node/system/heap-size.ts'
+import { heapRoom, heapSize } from '../../node/system/heap-size.ts'
 
 /** The share of the heap for one decoded value, and for the arguments of all running calls together. */
 export const MAX_HEAP_SHARE = 0.5
+/** Beyond that share, members' values pass while the measured heap is less full than this. V8 may abort from 0.8. */
+export const MAX_HEAP_FILL = 0.75
 /** The part of the heap for strangers' values. It is lower, because a gateway or bridge also encodes them again. */
 export const STRANGERS_HEAP_SHARE = 0.25
 /** Heap bytes of a value that passes even when the budget is spent. */
@@ -16,6 +18,8 @@ export const MAX_UNCHECKED_BYTES = 4 * 1024 * 1024
 const MIN_HEAP_SHARE = 0.125
 /** How much larger a value is while it is sent on as a graph. */
 const GRAPH_FACTOR = 4
+/** Less room than this counts as none, so that a nearly full heap is not measured for every object. */
+const MIN_GROWTH_BYTES = 1024 * 1024
 const HEAP_BYTES = heapSize()
 
 /** Estimated heap bytes on 64-bit V8. */
@@ -45,15 +49,20 @@ export const COST = {
 
 /** Counts the heap bytes of one value while it is built. */
 export class HeapMeter {
-  readonly #room: number
   readonly #isSentOn: boolean
+  readonly #mayGrow: boolean
+  #room: number
   #spent = 0
   #limit: number
   #factor = 1
 
-  /** @param room heap bytes; by default, what the running calls leave free */
-  constructor(room: number = Math.max(valueBudget.free, HEAP_BYTES * MIN_HEAP_SHARE), isSentOn = false) {
-    this.#room = this.#limit = room
+  /**
+   * @param room heap bytes; by default, what the running calls leave free
+   * @param mayGrow whether the value may exceed that while the heap has room
+   */
+  constructor(room?: number, isSentOn = false, mayGrow: boolean = room === undefined) {
+    this.#room = this.#limit = room ?? Math.max(valueBudget.free, HEAP_BYTES * MIN_HEAP_SHARE)
+    this.#mayGrow = mayGrow
     this.#isSentOn = isSentOn
   }
 
@@ -63,7 +72,7 @@ export class HeapMeter {
 
   /** Call this before allocating. @throws LimitExceeded */
   spend(bytes: number): void {
-    if ((this.#spent += bytes) > this.#limit) throw tooLarge(this.#room)
+    if ((this.#spent += bytes) > this.#limit) this.#grow(bytes)
   }
 
   /** Notes a part that makes the whole value a graph when it is encoded again. @throws LimitExceeded */
@@ -72,6 +81,13 @@ export class HeapMeter {
     this.#factor = GRAPH_FACTOR
     this.#limit = this.#room / GRAPH_FACTOR
     this.spend(0)
+  }
+
+  /** Estimates are high, and calls may have dropped their arguments. So the heap is measured before a refusal. */
+  #grow(bytes: number): void {
+    const room = this.#mayGrow ? heapRoom(HEAP_BYTES * MAX_HEAP_FILL, bytes + MIN_GROWTH_BYTES) : 0
+    if (room < bytes + MIN_GROWTH_BYTES) throw tooLarge(this.#room)
+    this.#room = this.#limit = this.#spent - bytes + room
   }
 }
 
@@ -95,7 +111,8 @@ export class HeapBudget {
 
   /** @param most heap bytes, if fewer than are free */
   meter(most = Infinity): HeapMeter {
-    return new HeapMeter(Math.min(most, Math.max(this.free, SMALL_VALUE_BYTES)), this.isSentOn)
+    const { free, isSentOn } = this
+    return new HeapMeter(Math.min(most, Math.max(free, SMALL_VALUE_BYTES)), isSentOn, !isSentOn && most === Infinity)
   }
 
   /** A negative number gives bytes back. */
@@ -144,7 +161,7 @@ export function isTooLarge(error: unknown): error is LimitExceeded {
   return error instanceof LimitExceeded && error.limit === 'MAX_HEAP_SHARE'
 }
 
-function tooLarge(room: number): LimitExceeded {
+export function tooLarge(room: number): LimitExceeded {
   const free = room < 2 ** 20 ? `${Math.floor(room / 2 ** 10)} KiB` : `${Math.floor(room / 2 ** 20)} MiB`
   return new LimitExceeded(
     'MAX_HEAP_SHARE',

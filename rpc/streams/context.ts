@@ -80,13 +80,14 @@ export function channelStream<Send, Receive>(
       }
     },
     end: () => channel.end(),
-    async *[Symbol.asyncIterator](): AsyncGenerator<Receive, undefined> {
-      for (;;) {
-        const result = await take()
-        if (result.done) return
-        yield result.value as Receive
-      }
-    },
+    // A generator would keep each message in memory until the next is asked for.
+    [Symbol.asyncIterator]: (): AsyncIterableIterator<Receive, undefined> => ({
+      next: take as () => Promise<IteratorResult<Receive, undefined>>,
+      return: async () => await Promise.resolve({ done: true, value: undefined }),
+      [Symbol.asyncIterator]() {
+        return this
+      },
+    }),
   }
 }
 

@@ -11,6 +11,8 @@ const ARGUMENTS = 3
 export interface CallFrame {
   /** The arguments are null after a refusal. */
   readonly fields: unknown[]
+  /** Heap bytes without the arguments, and with them. */
+  readonly fieldBytes: number
   readonly heapBytes: number
   readonly refusal: unknown
 }
@@ -46,7 +48,8 @@ export function decodeCallFrame(bytes: Buffer, admit: (functionId: string) => He
     reader.meter = fieldsMeter
     while (fields.length < bytes[0]! - 0x90) fields.push(reader.value())
     if (reader.at !== bytes.length) throw new RangeError(`the value ends after ${reader.at}`)
-    return { fields, heapBytes: fieldsMeter.used + (refusal === undefined ? meter!.used : 0), refusal }
+    const fieldBytes = fieldsMeter.used
+    return { fields, fieldBytes, heapBytes: fieldBytes + (refusal === undefined ? meter!.used : 0), refusal }
   } catch (cause) {
     throw new ProtocolError(`${bytes.length} bytes do not decode as msgpack`, { cause })
   }

@@ -2,6 +2,7 @@
 import { randomBytes, randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
+import type { Connection, Stream } from '@libp2p/interface'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { joinKeyOf } from '../../discovery/admission/invitation-format.ts'
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
@@ -16,12 +17,22 @@ import { toGraph } from '../../rpc/codec/encode-graph.ts'
 import { Encoded } from '../../rpc/codec/value-writer.ts'
 import { gatewayIdOf, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 import { greet, GUEST_PROTOCOL } from '../../rpc/guest/guest-protocol.ts'
-import { CALL, HELLO, ITEM, LANE_PROTOCOL, STREAM_PROTOCOL } from '../../rpc/wire/protocol.ts'
+import { CALL, DESCRIBE, HELLO, ITEM, LANE_PROTOCOL, STREAM_PROTOCOL } from '../../rpc/wire/protocol.ts'
 import { libp2pWire } from '../../rpc/wire/wire.ts'
+import { makeNetwork, whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
+import { startProgram } from '../support/program.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { framed, withLength } from './fixtures/frames.ts'
-import { emptyMaps, holes, repeated, startCapped, startCappedShop, TOO_LARGE } from './fixtures/heap-cap.ts'
+import {
+  type CappedShop,
+  emptyMaps,
+  holes,
+  repeated,
+  startCapped,
+  startCappedShop,
+  TOO_LARGE,
+} from './fixtures/heap-cap.ts'
 
 useRuntimeDir()
 
@@ -91,6 +102,31 @@ async function floodHttp(url: URL, path: string): Promise<void> {
   await flood(url.port, 16, randomBytes(8 * MIB))
 }
 
+async function dial(guest: string): Promise<Connection> {
+  const invitation = readGuestInvitation(guest)
+  const host = await startCallingHost({ identity: await openIdentity(), secret: invitation.key })
+  onTestFinished(() => host.stop())
+  return await host.connect(gatewayIdOf(invitation), invitation.addresses)
+}
+
+async function admitted(guest: string): Promise<Connection> {
+  const connection = await dial(guest)
+  await greet(libp2pWire(await connection.newStream(GUEST_PROTOCOL)), readGuestInvitation(guest), 'raw')
+  return connection
+}
+
+/** Resolves when the frames are written, or the stream is closed. */
+async function write(stream: Stream, frames: Uint8Array): Promise<void> {
+  if (stream.status === 'open' && !stream.send(frames))
+    await Promise.race([once(stream, 'drain'), once(stream, 'close')])
+}
+
+function callFrames(from: number, count: number, name: string, args: unknown[], kind = 'value', ...rest: unknown[]) {
+  return framed(
+    ...Array.from({ length: count }, (_, i) => [CALL, from + i, `shop#${name}@name:shop`, args, 0, kind, ...rest]),
+  )
+}
+
 const portOf = (address: string): string => /\/tcp\/(\d+)/.exec(address)![1]!
 
 describe.each(['127.0.0.1:0', 'ws://127.0.0.1:0'])('a gateway at %s', (address) => {
@@ -144,17 +180,11 @@ describe.each(['127.0.0.1:0', 'ws://127.0.0.1:0'])('a gateway at %s', (address) 
   test('survives frames that no client of ours would send', SLOW, async () => {
     await using root = await startCappedShop(address)
     const invitation = readGuestInvitation(root.guest)
-    const dial = async () => {
-      const host = await startCallingHost({ identity: await openIdentity(), secret: invitation.key })
-      onTestFinished(() => host.stop())
-      return await host.connect(gatewayIdOf(invitation), invitation.addresses)
-    }
-    const greeting = await (await dial()).newStream(GUEST_PROTOCOL)
+    const greeting = await (await dial(root.guest)).newStream(GUEST_PROTOCOL)
     greeting.send(withLength(MANY_HOLES))
     await eventually('the greeting is refused', () => greeting.status !== 'open')
 
-    const connection = await dial()
-    await greet(libp2pWire(await connection.newStream(GUEST_PROTOCOL)), invitation, 'raw')
+    const connection = await admitted(root.guest)
     // Streams that no call claims, each with a full window.
     for (let id = 0; id < 200; id++) {
       const item = [ITEM, new Encoded(repeated(EMPTY_MAP, 100))]
@@ -165,16 +195,83 @@ describe.each(['127.0.0.1:0', 'ws://127.0.0.1:0'])('a gateway at %s', (address) 
     const lane = await connection.newStream(LANE_PROTOCOL)
     lane.pause()
     lane.send(framed([CALL, 1_000, 'shop#size', [new Encoded(MANY_HOLES)], 0, 'value']))
-    for (let id = 1_001; id < 300_000 && lane.status === 'open'; id += 1_000) {
-      const calls = Array.from({ length: 1_000 }, (_, i) => [CALL, id + i, 'shop#restock', [], 0, 'value'])
-      if (!lane.send(framed(...calls))) await Promise.race([once(lane, 'drain'), once(lane, 'close')])
-    }
+    for (let id = 1_001; id < 300_000 && lane.status === 'open'; id += 1_000)
+      await write(lane, callFrames(id, 1_000, 'restock', []))
     await eventually('the lane is closed', () => lane.status !== 'open', 60_000)
     await flood(portOf(invitation.addresses[0]!), 16, randomBytes(8 * MIB))
     await floodHttp(new URL(`http://127.0.0.1:${portOf(invitation.addresses[0]!)}`), '/')
 
     await using _guest = await joinMesh({ join: root.guest })
     expect(await (await waitForActor('shop')).call('shop#price')).toBe(10)
+  })
+})
+
+describe('a gateway with one greedy invitation', () => {
+  async function expectOthersServed(root: CappedShop): Promise<void> {
+    await using _guest = await joinMesh({ join: root.otherGuest })
+    expect(await (await waitForActor('shop')).call('shop#size', records(10_000))).toBe(10_000)
+  }
+
+  test('survives results that are never read', SLOW, async () => {
+    await using root = await startCappedShop()
+    const lane = await (await admitted(root.guest)).newStream(LANE_PROTOCOL)
+    lane.pause()
+    await write(lane, callFrames(1, 64, 'maps', []))
+    await using _member = await joinMesh({ mesh: 'market', profile: 'wan' })
+    const shop = await waitForActor('shop')
+    const served = async () => (await shop.stats()).functions.find(({ id }) => id === 'shop#maps')?.succeeded
+    await eventually('all calls have run', async () => (await served()) === 64, 60_000)
+    expect(await shop.call('shop#price')).toBe(10)
+  })
+
+  test.each([
+    ['stream items', 'mapItems', 'stream'],
+    ['messages', 'mapMessages', 'context'],
+  ])('survives %s that are never read', SLOW, async (_, name, kind) => {
+    await using root = await startCappedShop()
+    const connection = await admitted(root.guest)
+    const lane = await connection.newStream(LANE_PROTOCOL)
+    for (let id = 1; id <= 32; id++) {
+      await write(lane, callFrames(id, 1, name, [], kind))
+      const stream = await connection.newStream(STREAM_PROTOCOL)
+      stream.send(framed([HELLO, id]))
+      await Promise.race([once(stream, 'message'), once(stream, 'close')])
+    }
+    await expectOthersServed(root)
+  })
+
+  test.each([
+    ['tiny calls', callFrames(1, 8_000, 'price', [])],
+    ['calls whose streams never come', callFrames(1, 8_000, 'repeat', [], 'stream')],
+    ['calls with padded fields', callFrames(1, 10, 'repeat', [], 'stream', [], 'x'.repeat(900_000))],
+  ])('survives many lanes full of %s', SLOW, async (_, frames) => {
+    await using root = await startCappedShop()
+    const lanes: Stream[] = []
+    for (let i = 0; i < 8; i++) {
+      const connection = await admitted(root.guest)
+      for (let j = 0; j < 8; j++) lanes.push(await connection.newStream(LANE_PROTOCOL))
+    }
+    // The reply to the last frame shows that the gateway has read the others.
+    const last = framed([DESCRIBE, 0xabcdef])
+    const fill = async (lane: Stream): Promise<void> => {
+      let isRead = false
+      lane.addEventListener('message', ({ data }) => {
+        isRead ||= Buffer.from(data.subarray()).includes(last.subarray(-5))
+      })
+      await write(lane, Buffer.concat([frames, last]))
+      await eventually('the lane is read or closed', () => isRead || lane.status !== 'open', 120_000)
+    }
+    await Promise.all(lanes.map(fill))
+    await expectOthersServed(root)
+  })
+
+  test("keeps heap for other invitations' values", SLOW, async () => {
+    await using root = await startCappedShop()
+    const lane = await (await admitted(root.guest)).newStream(LANE_PROTOCOL)
+    const refusal = once(lane, 'message')
+    await write(lane, callFrames(1, 500, 'hold', ['x'.repeat(200_000)]))
+    await refusal
+    await expectOthersServed(root)
   })
 })
 
@@ -200,6 +297,33 @@ describe('the ports of the mesh', () => {
     await topic('news').publish('small')
     expect(await heard).toBe('small')
     await root.waitForLine('missed 1')
+  })
+
+  test('carry honest values that fill most of the heap together', SLOW, async () => {
+    await using _root = await startCappedShop()
+    await using _member = await join()
+    const shop = await waitForActor('shop')
+    for (const value of [records(120_000), fractions(600_000), 'é'.repeat(7 * MIB), 'x'.repeat(14 * MIB)]) {
+      const calls = Array.from({ length: 10 }, () => shop.call('shop#meet', value, 10))
+      expect(new Set(await Promise.all(calls))).toEqual(new Set([value.length]))
+    }
+    expect(await shop.call('shop#size', records(1_200_000))).toBe(1_200_000)
+  })
+
+  test('survive padded discovery messages that wait for their turn', SLOW, async () => {
+    await using root = await startCappedShop()
+    const padding = new Encoded(repeated(EMPTY_MAP, 20_000))
+    const frames = framed(...Array.from({ length: 400 }, () => ({ type: 'facts', facts: [], claim: null, padding })))
+    await using _member = await join()
+    const shop = await waitForActor('shop')
+    const secret = (await secretHere('market'))!
+    const send = async (): Promise<void> => {
+      const host = await startCallingHost({ identity: await openIdentity(), secret })
+      onTestFinished(() => host.stop())
+      await write(await (await host.connect(shop.id, root.addresses)).newStream('/greenroom/discovery/1'), frames)
+    }
+    await Promise.all(Array.from({ length: 4 }, send))
+    expect(await shop.call('shop#price')).toBe(10)
   })
 
   test('refuse a member without a grant, whatever protocol it speaks', SLOW, async () => {
@@ -248,7 +372,7 @@ describe('HTTP', () => {
   })
 
   test('the dashboard survives floods of requests, and a huge body', SLOW, async () => {
-    await using peer = await startCapped(COMMAND, 'up', '--mesh', 'market', '--dashboard', ':0')
+    await using peer = await startCapped(COMMAND, ['up', '--mesh', 'market', '--dashboard', ':0'])
     const url = new URL(/http:\S+/.exec(await peer.waitForLine('the dashboard is at', 60_000))![0])
     const headers = { authorization: url.hash.replace('#token=', 'Bearer ') }
     const body = `[${'{},'.repeat(20_000_000)}{}]`
@@ -256,6 +380,29 @@ describe('HTTP', () => {
     await floodHttp(url, '/')
     await eventually('the page loads', async () => (await statusOf(url)) === 200, 30_000)
   })
+
+  test('attach survives floods of requests and of upgrades', SLOW, async () => {
+    await using _root = await startCappedShop()
+    const flags = ['-m', 'market', '--json']
+    await using attach = await startCapped(COMMAND, ['attach', 'shop', ...flags])
+    const { address } = JSON.parse(await attach.waitForLine('"address"', 60_000)) as { address: string }
+    const url = new URL(`http://${address}/json`)
+    await floodHttp(url, '/json')
+    const upgrade = 'GET /wrong HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n'
+    await flood(url.port, 100, Buffer.concat([Buffer.from(upgrade), randomBytes(8 * MIB)]))
+    await eventually('the targets are listed', async () => (await statusOf(url)) === 200, 30_000)
+  })
+})
+
+test.skipIf(whyNoNetwork() !== undefined)('the mDNS socket survives packets that expand', SLOW, async () => {
+  using network = makeNetwork(1, 'switched')
+  const { command } = network.hosts[0]!
+  await using peer = await startCapped(COMMAND, ['up', '--mesh', 'market', '--mdns'], command)
+  await peer.waitForLine('market', 60_000)
+  await using sender = await startProgram(new URL('fixtures/mdns-flood.ts', import.meta.url), { command })
+  expect(await sender.waitForLine('they were', 300_000)).toBe('they were read')
+  peer.kill('SIGTERM')
+  expect(await peer.waitForExit(20_000)).toEqual({ code: 143, signal: null })
 })
 
 describe('the nanomsg bridge', () => {
@@ -284,7 +431,7 @@ describe('the nanomsg bridge', () => {
     await using _root = await startCappedShop()
     const rights = ['size', 'hold', 'price'].flatMap((name) => ['--can', `call shop#${name}`])
     const flags = ['-m', 'market', '--profile', 'wan', '--json', '--timeout', '60s', '--rep', 'tcp://127.0.0.1:0']
-    await using bridge = await startCapped(COMMAND, 'nng', ...flags, ...rights)
+    await using bridge = await startCapped(COMMAND, ['nng', ...flags, ...rights])
     const { rep } = JSON.parse(await bridge.waitForLine('"can"', 60_000)) as { rep: string }
     const requests = (name: string) => [
       json(name, list('{}', 10_000_000)),

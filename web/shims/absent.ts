@@ -16,6 +16,10 @@ export function heapSize(): number {
   return 2 ** 31
 }
 
+export function heapRoom(): number {
+  return 0
+}
+
 /** Only an estimate of memory asks, for which this is the safe answer. */
 export function isAscii(): boolean {
   return false

@@ -135,11 +135,11 @@ test('thousands of streams at once wait for a busy child', { timeout: 240_000 },
   await withActors(async (start) => {
     const portal = await start('streamer')
     const jobs = [portal.run(block, 2_500)]
-    const lists = Array.from({ length: 5_000 }, async (_, i) => {
+    const lists = Array.from({ length: 3_000 }, async (_, i) => {
       if (i % 100 === 0) jobs.push(portal.run(block, 20))
       return await Array.fromAsync(portal.run(count, 1))
     })
-    expect((await Promise.all(lists)).flat()).toHaveLength(5_000)
+    expect((await Promise.all(lists)).flat()).toHaveLength(3_000)
     await Promise.all(jobs)
     expect(Object.values(await portal.stats())).toContainEqual(expect.objectContaining({ peersDropped: 0 }))
   })

@@ -1,8 +1,10 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { syncBuiltinESMExports } from 'node:module'
+import v8 from 'node:v8'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ProtocolError } from '../../../node/errors/errors.ts'
 import { decode, encode } from '../../../rpc/codec/codec.ts'
 import { ErrorValue } from '../../../rpc/codec/error-value.ts'
-import { HeapMeter, valueBudget } from '../../../rpc/codec/heap-budget.ts'
+import { HeapAccount, HeapMeter, strangersBudget, valueBudget } from '../../../rpc/codec/heap-budget.ts'
 import { skipValue } from '../../../rpc/codec/skip-value.ts'
 import { transferable } from '../../../rpc/codec/transferable.ts'
 import { decodeCallFrame } from '../../../rpc/wire/call-frame.ts'
@@ -64,14 +66,28 @@ test('the arguments of a refused call are not decoded, and its other fields are'
   expect(() => decodeCallFrame(frame, () => new HeapMeter())).toThrow(ProtocolError)
 })
 
+test("a spent budget lets members' values pass while the heap has room, but not strangers'", () => {
+  const bytes = bytesOf(emptyMaps(10_000))
+  const account = new HeapAccount(valueBudget)
+  account.hold(valueBudget.free)
+  onTestFinished(() => account.close())
+  expect(decode(bytes, false, valueBudget.meter())).toHaveLength(10_000)
+  for (const meter of [strangersBudget.meter(), valueBudget.meter(MIB)])
+    expect(() => decode(bytes, false, meter)).toThrow(expect.objectContaining(TOO_LARGE))
+})
+
 describe('the calls of an actor that has 1 MiB left', () => {
   let mesh: InProcessMesh
   let taken: number
   beforeAll(async () => {
     mesh = await meshInProcess([stage])
     valueBudget.hold((taken = valueBudget.free - MIB))
+    vi.spyOn(v8, 'getHeapStatistics').mockReturnValue({ ...v8.getHeapStatistics(), used_heap_size: Infinity })
+    syncBuiltinESMExports()
   })
   afterAll(async () => {
+    vi.restoreAllMocks()
+    syncBuiltinESMExports()
     valueBudget.hold(-taken)
     await mesh[Symbol.asyncDispose]()
   })
