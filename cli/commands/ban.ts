@@ -1,11 +1,11 @@
 import { type BannedMember, banMember, unbanMember } from '../../index.ts'
 import { EXIT } from '../exit-code.ts'
+import { checkConfirmed } from '../mesh/check-confirmed.ts'
 import { joinKnown } from '../mesh/join-known.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { openOutput } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
 import { shortId, visible } from '../output/text.ts'
-import { noteUnconfirmed } from '../output/unconfirmed.ts'
 import { drawRotation, rotateHere } from './rotate.ts'
 
 export interface BanCommandOptions {
@@ -28,8 +28,9 @@ export async function ban(member: string | undefined, options: BanCommandOptions
     await output.line(`${visible(banned.name) || 'a member'} (${shortId(banned.id)}) is banned from mesh '${mesh}'`)
     if (rotation !== undefined) for (const line of drawRotation(rotation)) await output.line(line)
     else output.note(`it still knows the secret: 'greenroom rotate --mesh ${mesh}' keeps it out under other identities`)
-    noteUnconfirmed(output, told.length, untold.map(visible))
   }
+  // The rotation's exchange also carries the ban.
+  await checkConfirmed(mesh, rotation ?? { told, untold }, output)
   return EXIT.done
 }
 
@@ -51,8 +52,8 @@ export async function unban(member: string, options: BanCommandOptions): Promise
   else {
     const who = `${visible(unbanned.name) || 'it'} (${shortId(unbanned.id)})`
     await output.line(`${who} may come back to mesh '${mesh}', by a new invitation if the secret was changed since`)
-    noteUnconfirmed(output, told.length, untold.map(visible))
   }
+  await checkConfirmed(mesh, { told, untold }, output, unbanned.id)
 }
 
 const COLUMNS: readonly Column<BannedMember>[] = [

@@ -5,11 +5,11 @@ import { parseRights } from '../../rpc/access/rights.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { readInput, readInputLine } from '../input/read-input.ts'
+import { checkConfirmed } from '../mesh/check-confirmed.ts'
 import { openMeshView } from '../mesh/mesh-view.ts'
 import { type MeshCommandOptions, withMeshName } from '../mesh/with-mesh.ts'
 import type { Output } from '../output/output.ts'
 import { showActor } from '../output/show-entry.ts'
-import { noteUnconfirmed } from '../output/unconfirmed.ts'
 import type { Column } from '../output/table.ts'
 import { shortId, visible } from '../output/text.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
@@ -68,11 +68,8 @@ export async function revoke(given: string, options: MeshCommandOptions & { read
     const outcome = await revokeGrant(given, { mesh, why: options.why ?? '' })
     const { revoked, told, untold } = outcome
     if (output.json) await output.document(outcome)
-    else {
-      for (const info of revoked) await output.line(`revoked ${describe(info)}`)
-      noteUnconfirmed(output, told.length, untold.map(showActor))
-    }
-    return told.length === 0 && untold.length > 0 ? EXIT.unreachable : EXIT.done
+    else for (const info of revoked) await output.line(`revoked ${describe(info)}`)
+    await checkConfirmed(mesh, { told: told.map(showActor), untold: untold.map(showActor) }, output)
   })
 }
 

@@ -6,7 +6,7 @@ import { isOfThisMachine } from '../../node/network/connections/multiaddrs.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { askAll } from '../../nursery/observe/ask-all.ts'
+import { askAll, unanswered } from '../../nursery/observe/ask-all.ts'
 import { type MeshCommandOptions, withMeshName } from '../mesh/with-mesh.ts'
 import { withOwnConnection } from '../mesh/with-own-connection.ts'
 import { showMs, visible } from '../output/text.ts'
@@ -45,16 +45,17 @@ async function pingLocalRoots(mesh: string, timeoutMs: number): Promise<HealthRe
   const files = await openMesh(mesh)
   const entries = await files.rendezvous.entries()
   await files.rendezvous.close()
-  const roots = entries.filter(({ pid }) => hostPeer === undefined || pid === hostPeer)
+  const roots = entries.filter(({ pid }) => hostPeer === undefined || pid === hostPeer).sort((a, b) => a.pid - b.pid)
   if (roots.length === 0) throw unhealthy(nobody)
   const ping = async (root: Entry): Promise<number> =>
     await withOwnConnection(files, localTarget(root), async (portal) => await portal.ping())
   const answers = await askAll(roots, ping, timeoutMs)
-  return roots.map(({ name, peerId, pid }, i) => {
-    const { value, silent } = answers[i]!
-    if (value !== undefined) return { name, id: peerId, pid, rttMs: value }
-    throw unhealthy(`${visible(name)} (process ${pid}) is frozen, overloaded or stopping: ${silent}`)
-  })
+  const failures = unanswered(answers).map(
+    ({ actor: { name, pid }, silent }) =>
+      `${visible(name)} (process ${pid}) is frozen, overloaded or stopping: ${silent}`,
+  )
+  if (failures.length > 0) throw unhealthy(failures.join('\n'))
+  return answers.map(({ actor: { name, peerId, pid }, value }) => ({ name, id: peerId, pid, rttMs: value! }))
 }
 
 /** An announced address may lead through a load balancer or a relay, so it is the last resort. */

@@ -38,7 +38,7 @@ export async function logs(given: readonly string[], options: LogsOptions): Prom
       if ('text' in line) hasLines = true
       else if (line.type === 'silent' && line.refused === true) isRefused = true
       if (output.json) await output.item(line)
-      else await output.line('text' in line ? showLine(line) : showGap(line))
+      else await output.line('text' in line ? showLine(line) : `${showTime(line.at)} ${showGap(line)}`)
     }
     if (isSilent && !output.json) output.note('no log line matches')
     return isRefused && !hasLines ? EXIT.failed : EXIT.done

@@ -1,4 +1,5 @@
 import { rotateSecret } from '../../index.ts'
+import { checkConfirmed } from '../mesh/check-confirmed.ts'
 import { joinKnown } from '../mesh/join-known.ts'
 import { openOutput, type Output } from '../output/output.ts'
 import { visible } from '../output/text.ts'
@@ -25,7 +26,9 @@ export interface RotateReport {
 export async function rotate({ mesh, overlap, json }: RotateCommandOptions): Promise<void> {
   const output = openOutput(json === true)
   await using _joined = await joinKnown(mesh)
-  await printRotation(output, await rotateHere(mesh, overlap))
+  const report = await rotateHere(mesh, overlap)
+  await printRotation(output, report)
+  await checkConfirmed(mesh, report, output)
 }
 
 /** Rotates the secret. This process must have joined the mesh as a root. */
@@ -42,7 +45,7 @@ async function printRotation(output: Output, report: RotateReport): Promise<void
 export function drawRotation({ mesh, epoch, told, untold, until }: RotateReport): string[] {
   const lines = [
     `mesh '${mesh}' has a new secret (change ${epoch}); the former one opens connections until ${until}`,
-    `told: ${told.map(visible).join(', ') || 'no root, so it is only stored on this machine'}`,
+    `told: ${told.map(visible).join(', ') || 'no root'}`,
   ]
   if (untold.length > 0) lines.push(`not yet: ${untold.map(visible).join(', ')}`)
   lines.push('invitations that were made before are worth nothing now')

@@ -56,8 +56,8 @@ export class LogFollower {
       for await (const line of observer.logs({ actors: [actor], recent: MAX_PAGE_LOG_LINES - 1, follow: true })) {
         if (!('text' in line)) {
           // The observer reports the gaps of every tree.
-          if (line.actor === undefined || line.actor.id === (root ?? this.#rootOf(actor)))
-            this.#push(actor, gap(showGap(line)))
+          const tree = line.actor && (this.#rootOf(line.actor.id) ?? line.actor.id)
+          if (tree === undefined || tree === (root ?? this.#rootOf(actor))) this.#push(actor, gap(showGap(line)))
           continue
         }
         const { at, level, area, text, seq } = line

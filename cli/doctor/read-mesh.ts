@@ -1,15 +1,14 @@
-import { connect } from 'node:net'
 import { hostname } from 'node:os'
 import { type MemberSnapshot, type Portal, readVitals } from '../../index.ts'
 import { askAll } from '../../nursery/observe/ask-all.ts'
+import { dialFailure } from '../mesh/dial-failure.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { isOutward, type MeshFacts, type RootFacts } from './mesh.ts'
 
 /** Maximum roots examined, oldest first. */
 const MAX_EXAMINED = 256
-/** Maximum addresses dialled per root, and the timeout of each dial. */
+/** Maximum addresses dialled per root. */
 const MAX_DIALS = 8
-const DIAL_MS = 1_500
 
 /** Reads each root's vitals and dials its addresses. */
 export async function readMesh(meshView: MeshView, timeoutMs: number): Promise<Omit<MeshFacts, 'joined' | 'programs'>> {
@@ -49,20 +48,4 @@ async function dialAll({ addresses }: MemberSnapshot, isHere: boolean): Promise<
   const tried = addresses.filter((address) => isHere || isOutward(address)).slice(0, MAX_DIALS)
   const dials = await Promise.all(tried.map(async (address) => ({ address, failed: await dialFailure(address) })))
   return dials.flatMap(({ address, failed }) => (failed === 'no TCP' ? [] : [{ address, failed }]))
-}
-
-/** Why an address cannot be connected to; undefined when it can. */
-async function dialFailure(address: string): Promise<string | undefined> {
-  const [, host, port] = /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/(\d+)(?!.*\/p2p-circuit)/.exec(address) ?? []
-  if (host === undefined || port === undefined) return 'no TCP'
-  const socket = connect({ host, port: Number(port) })
-  const outcome = Promise.withResolvers<string | undefined>()
-  socket.setTimeout(DIAL_MS, () => outcome.resolve(`no answer within ${DIAL_MS} ms`))
-  socket.once('connect', () => outcome.resolve(undefined))
-  socket.once('error', (error: NodeJS.ErrnoException) => outcome.resolve(error.code ?? error.message))
-  try {
-    return await outcome.promise
-  } finally {
-    socket.destroy()
-  }
 }

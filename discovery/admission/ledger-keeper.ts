@@ -1,11 +1,14 @@
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { describeError, GreenroomError } from '../../node/errors/errors.ts'
+import { describeError, GreenroomError, showActor } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { MeshSecrets, TimedSecret } from '../../node/network/security/mesh-secrets.ts'
 import { PerActor } from '../../node/scopes/per-actor.ts'
 import type { Target } from '../../rpc/caller/target.ts'
+import { compareAge } from '../core/registry/version.ts'
+import { askLostRoots } from '../lookup/ask-lost-roots.ts'
+import { lostOf } from '../lookup/read-snapshot.ts'
 import type { Ban, SignedBan } from '../records/ban.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import { newInvitationAdvice, renew } from './join-requests.ts'
@@ -53,8 +56,9 @@ export interface Telling {
   /** Names of the connected roots that confirmed the change. If there are none, it is only stored on this machine. */
   readonly told: readonly string[]
   /**
-   * Names of the roots that did not answer in time or are out of reach, so that they may not have the change. A root
-   * whose name is unknown is listed by its peer id.
+   * Names of the roots that may not have the change: they did not answer in time, are out of reach, or were declared
+   * dead in the last day and may only be cut off. A root whose name is unknown is listed by its peer id, and a dead one
+   * that shares a live root's name also has the end of its id.
    */
   readonly untold: readonly string[]
 }
@@ -139,7 +143,7 @@ export class LedgerKeeper {
     this.#apply()
     await this.#save()
     this.#reportBan(entry)
-    return { ...(await this.#announce()), ban: entry.ban }
+    return { ...(await this.#announce(peer)), ban: entry.ban }
   }
 
   async close(): Promise<void> {
@@ -249,25 +253,41 @@ export class LedgerKeeper {
     onChange({ secrets: this.ledger.secrets, banned })
   }
 
-  /** Sends this root's own change, and reports which roots may lack it. */
-  async #announce(): Promise<Telling> {
+  /**
+   * Sends this root's own change, and reports which roots may lack it.
+   *
+   * @param subject the root that is banned or unbanned, which cannot confirm that
+   */
+  async #announce(subject?: string): Promise<Telling> {
     const { discovery, files, self } = this.#options
     const { told, untold } = await this.#syncNeighbours()
-    const { registry, dials, lost } = discovery.state
+    const { registry, dials, lost, liveness } = discovery.state
+    const confirmed = told.flatMap((peer) => registry.get(peer) ?? []).sort(compareAge)
+    const portals = confirmed.map(({ name, peerId, addrs }) =>
+      discovery.rpc.portal({ name, id: peerId, addresses: addrs }),
+    )
+    const dead = [...lostOf(discovery.state, discovery.now()), ...(await askLostRoots(portals))]
     // A frozen root of this machine still runs when the mesh has declared it dead.
-    const entries = await files.rendezvous.entries()
-    const away = entries.map(({ peerId }) => peerId).filter((peer) => !registry.hasRoot(peer))
+    const local = (await files.rendezvous.entries()).map(({ peerId, name }) => ({ id: peerId, name }))
+    const away = [
+      ...[...dead, ...local].map(({ id }) => id).filter((peer) => !registry.hasRoot(peer)),
+      ...[...dials.keys(), ...liveness.suspicions.keys()].filter((peer) => registry.hasRoot(peer)),
+    ]
     // Without a neighbour to pass the change on, no other root has it.
     if (told.length === 0)
       away.push(...Array.from(registry.roots(), ({ peerId }) => peerId), ...dials.keys(), ...lost.keys())
-    const others = away.filter((peer) => peer !== self.id && this.ledger.banOf(peer) === undefined)
-    const names = new Map([
-      ...this.ledger.seen.map(({ id, name }) => [id, name] as const),
-      ...entries.map(({ peerId, name }) => [peerId, name] as const),
-    ])
-    const namesOf = (peers: readonly string[]): string[] =>
-      [...new Set(peers)].map((peer) => registry.get(peer)?.name ?? (names.get(peer) || peer)).sort()
-    return { told: namesOf(told), untold: namesOf([...untold, ...others]) }
+    const exempt = new Set([self.id, subject, ...told])
+    const missing = [...untold, ...away].filter((peer) => !exempt.has(peer) && this.ledger.banOf(peer) === undefined)
+    const names = new Map([...this.ledger.seen, ...dead, ...local].map(({ id, name }) => [id, name]))
+    const liveNames = new Set(Array.from(registry.roots(), ({ name }) => name))
+    const nameOf = (peer: string): string => {
+      const name = names.get(peer) ?? ''
+      // A program that crashed and started again has its name twice.
+      return (
+        registry.get(peer)?.name ?? (name === '' ? peer : liveNames.has(name) ? showActor({ name, id: peer }) : name)
+      )
+    }
+    return { told: told.map(nameOf).sort(), untold: [...new Set(missing)].map(nameOf).sort() }
   }
 
   /** Returns the peer ids of the neighbours that have confirmed, and of those that have not. */

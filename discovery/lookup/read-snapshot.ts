@@ -65,6 +65,7 @@ export function readSnapshot(state: CoreState, request: SnapshotRequest): Discov
     next: page.more && last !== undefined ? showCursor(last) : null,
     suspicions: firstKeys(liveness.suspicions).map((id) => suspicionOf(state, id, now, refOf)),
     ended: endedOf(state, now, refOf),
+    lost: lostOf(state, now),
     links: firstKeys(links).map(refOf),
     dials: firstKeys(dials).map((id) => dialOf(state, id, now, refOf)),
     claims: claimsOf(state, refOf),
@@ -149,6 +150,16 @@ function endedOf({ registry }: CoreState, now: number, refOf: RefOf): EndedSnaps
     by: refOf(by),
     agoMs: msBetween(now, at),
   }))
+}
+
+/** Includes the roots whose ports refuse, because a firewall can refuse too, but none that was seen to exit. */
+export function lostOf({ lost, refusing, banned, exitedRoots }: CoreState, now: number): ActorRef[] {
+  const all = new Map([...refusing, ...lost])
+  return firstKeys(all).flatMap((id) => {
+    const { was, until } = all.get(id)!
+    if (was === undefined || now >= until || banned.has(id) || exitedRoots.get(id) === was.inc) return []
+    return [{ name: was.name, id }]
+  })
 }
 
 function dialOf({ dials }: CoreState, id: string, now: number, refOf: RefOf): DialSnapshot {

@@ -64,6 +64,11 @@ export interface DiscoverySnapshot {
   readonly suspicions: readonly SuspicionSnapshot[]
   /** The last 100 actors that ended, newest first. */
   readonly ended: readonly EndedSnapshot[]
+  /**
+   * Roots that were declared dead in the last day, but may only be cut off. Sorted by peer id; at most 10,000. Missing
+   * from the snapshots of release 0.2.0 and earlier.
+   */
+  readonly lost?: readonly ActorRef[]
   /** Neighbours, sorted by peer id; at most 10,000. */
   readonly links: readonly ActorRef[]
   /** Pending dials, sorted by peer id; at most 10,000. */

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ActorEvents } from '../../node/actor/actor-events.ts'
-import { LimitExceeded } from '../../node/errors/errors.ts'
+import { type ActorRef, GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import type { LogBuffer } from '../../node/actor/log-buffer.ts'
 import {
   selectsAnything,
@@ -8,6 +8,7 @@ import {
   latestOf,
   type Observed,
   readObserved,
+  refOf,
   type RecallBounds,
   unionOf,
   type ObserveFilter,
@@ -17,7 +18,7 @@ import { ObservedQueue } from './observed-queue.ts'
 /** Maximum concurrent observers of one actor. */
 export const MAX_OBSERVERS = 64
 /** A running child actor that can be observed. */
-export interface Observable {
+export interface Observable extends ActorRef {
   /** Sets which items the child forwards. */
   observe(filter: ObserveFilter): void
   /** Returns the recent history of the child and its descendants. @throws Error on timeout */
@@ -99,7 +100,7 @@ export class Observation {
     return queue
   }
 
-  /** Returns the recent history of this actor and its descendants, oldest first. Skips children that time out. */
+  /** Returns the recent history of this actor and its descendants, oldest first. A child that times out is a `silent` item. */
   async recall(bounds: RecallBounds, alsoBelow = true): Promise<Observed[]> {
     const own: Observed[] = [
       ...(bounds.events ? this.#events.recent().map((event) => ({ event })) : []),
@@ -107,9 +108,7 @@ export class Observation {
     ].filter((item) => isWanted(item, bounds))
     const children = alsoBelow ? [...this.#children] : []
     const share = { ...bounds, timeoutMs: bounds.timeoutMs * 0.75 }
-    const others = await Promise.all(
-      children.map(async (child) => await child.recall(share).catch((): readonly Observed[] => [])),
-    )
+    const others = await Promise.all(children.map(async (child) => await recallChild(child, share)))
     return latestOf([...own, ...readChildItems(others.flat())], bounds.items)
   }
 
@@ -134,6 +133,16 @@ export class Observation {
 
   #dispatch(item: Observed): void {
     for (const sink of this.#sinks) if (isWanted(item, sink.filter)) sink.push(item)
+  }
+}
+
+async function recallChild(child: Observable, bounds: RecallBounds): Promise<readonly Observed[]> {
+  try {
+    return await child.recall(bounds)
+  } catch (error) {
+    // No history outlives its actor, so nothing is missing.
+    if (error instanceof GreenroomError && error.code === 'ACTOR_DIED') return []
+    return [{ silent: { actor: refOf(child), why: error instanceof Error ? error.message : String(error) } }]
   }
 }
 

@@ -1,4 +1,4 @@
-import { type ActorEvent, MAX_EVENT_TEXT } from '../../node/actor/actor-events.ts'
+import { type ActorEvent, eventText, MAX_EVENT_TEXT } from '../../node/actor/actor-events.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import { includesName } from '../../node/input/names.ts'
 import { LOG_LEVELS, type LogLevel } from '../../node/actor/log.ts'
@@ -27,14 +27,17 @@ export interface ObserveRequest extends ObserveFilter {
   readonly recent: number
   /** Whether to include the actor's discovery events. */
   readonly discovery: boolean
+  /** Milliseconds within which the past items are to be sent. Default 1,000. */
+  readonly timeoutMs?: number
 }
 
-/** An actor event, a log line, a discovery event, or a count of dropped items. */
+/** An actor event, a log line, a discovery event, a count of dropped items, or a descendant whose past is missing. */
 export type Observed =
   | { readonly event: ActorEvent }
   | { readonly line: LogLine }
   | { readonly discovery: DiscoveryEvent }
   | { readonly missed: number }
+  | { readonly silent: { readonly actor: ActorRef; readonly why: string } }
 
 /** Filter, size and timeout of a history request. */
 export interface RecallBounds extends ObserveFilter {
@@ -77,7 +80,7 @@ function namesOf(lists: readonly (readonly string[] | undefined)[]): string[] | 
 /** Validates an item from another process, which may run another version or be malicious. */
 export function readObserved(item: unknown): Observed | undefined {
   if (typeof item !== 'object' || item === null) return undefined
-  const { event: sent, line, discovery, missed } = item as Record<string, Record<string, unknown> | undefined>
+  const { event: sent, line, discovery, missed, silent } = item as Record<string, Record<string, unknown> | undefined>
   if (hasHeader(sent)) {
     const event = decodeAct(sent)
     const { child, target, why, what } = event
@@ -91,6 +94,8 @@ export function readObserved(item: unknown): Observed | undefined {
   }
   if (typeof discovery === 'object' && discovery !== null && typeof discovery['at'] === 'number')
     return { discovery: discovery as unknown as DiscoveryEvent }
+  const { actor, why } = silent ?? {}
+  if (isRef(actor) && typeof why === 'string') return { silent: { actor: refOf(actor), why: eventText(why) } }
   return Number.isSafeInteger(missed) && Number(missed) > 0 ? { missed: Number(missed) } : undefined
 }
 
@@ -114,7 +119,7 @@ function isText(value: unknown, most: number): boolean {
   return value === undefined || (typeof value === 'string' && value.length <= most)
 }
 
-/** Whether an item passes a filter. A `missed` item always does. */
+/** Whether an item passes a filter. A `missed` or `silent` item always does, because it may stand for any. */
 export function isWanted(item: Observed, { events, level, actors, lineActors = actors }: ObserveFilter): boolean {
   if ('event' in item) return events && (actors === undefined || isAbout(item.event, actors))
   if ('discovery' in item) return actors === undefined || isAboutOne(item.discovery, actors)
@@ -138,9 +143,10 @@ function isOneOf({ name, id }: ActorRef, actors: readonly string[]): boolean {
   return includesName(actors, name) || actors.includes(id)
 }
 
-/** Returns the latest `count` items, oldest first. */
+/** Returns the latest `count` items, oldest first, after the `silent` items, which are not counted. */
 export function latestOf(items: readonly Observed[], count: number): Observed[] {
-  const inOrder = items.toSorted((a, b) => timeOf(a) - timeOf(b))
+  const silent = items.filter((item) => 'silent' in item).slice(0, MAX_RECALLED_ITEMS)
+  const inOrder = items.filter((item) => !('silent' in item)).sort((a, b) => timeOf(a) - timeOf(b))
   let characters = 0
   let first = inOrder.length
   while (first > 0 && inOrder.length - first < count) {
@@ -148,7 +154,7 @@ export function latestOf(items: readonly Observed[], count: number): Observed[] 
     if (characters > MAX_RECALLED_CHARACTERS) break
     first -= 1
   }
-  return inOrder.slice(first)
+  return [...silent, ...inOrder.slice(first)]
 }
 
 /** A unique key for an event or log line; `undefined` for other items. */

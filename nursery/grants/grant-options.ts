@@ -35,8 +35,9 @@ export interface RevokedGrants {
   /** The roots that confirmed. If there are none, the revocation is only stored on this machine. */
   readonly told: readonly ActorRef[]
   /**
-   * The roots that refused or did not answer; if the mesh cannot be reached, all that are known here. They fetch a
-   * grant's revocation later. A gateway does not: revoke its guest again. A root known only by address has no `id`.
+   * The roots that refused, did not answer, or were declared dead in the last day and may only be cut off. If the mesh
+   * cannot be reached, all that are known here. They fetch a grant's revocation later. A gateway does not: revoke its
+   * guest again. A root known only by address has no `id`.
    */
   readonly untold: readonly ActorRef[]
 }

@@ -2,11 +2,12 @@ import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { type MeshFiles, openMesh } from '../../discovery/admission/mesh-files.ts'
 import { onlyAGuest, secretHere } from '../../discovery/admission/stored-mesh.ts'
+import { askLostRoots } from '../../discovery/lookup/ask-lost-roots.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
-import { type ActorRef, InvalidArgument } from '../../node/errors/errors.ts'
+import { type ActorRef, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { HistoryWriter } from '../../node/history/history-writer.ts'
 import { readEnv } from '../../node/input/environment.ts'
-import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
 import { historyIn } from '../history/store/history-files.ts'
@@ -65,12 +66,14 @@ export type RootAnswer = Answer<ActorRef, unknown>
 /**
  * Calls a built-in in every root, and in the actor `also`, once for each list of arguments. Returns each one's last
  * answer, or its first failure. If the mesh cannot be reached, every root that is known here has failed.
+ *
+ * @param options `withLost`: whether the roots that were declared dead count as failed
  */
 export async function askRoots(
   { store, files, runtime }: GrantSession,
   name: BuiltinName,
   calls: readonly (readonly unknown[])[],
-  also?: string,
+  { also, withLost = false }: { readonly also?: string; readonly withLost?: boolean } = {},
 ): Promise<RootAnswer[]> {
   try {
     await using observer = await observeMesh(runtime === undefined ? { mesh: store.mesh } : {})
@@ -88,7 +91,14 @@ export async function askRoots(
       answered = answers.filter(({ silent }) => silent === undefined)
       asked = answered.map(({ actor }) => actor)
     }
-    return [...answered, ...failed]
+    const all = [...answered, ...failed]
+    if (!withLost) return all
+    const lost = (await askLostRoots(asked.map((root) => observer.portal(root)))).filter(
+      ({ id }) => !all.some(({ actor }) => actor.id === id),
+    )
+    currentScope().throwIfCancelled()
+    const error = new GreenroomError('MESH_UNREACHABLE', 'it was declared dead, and may only be cut off')
+    return [...all, ...lost.map((actor) => ({ actor, silent: error.message, error, isRefused: false }))]
   } catch (error) {
     const tried = rootsTriedIn(error)
     if (tried === undefined) throw error

@@ -96,8 +96,9 @@ export async function revoke(
   }
   const offers = revocations.map(({ bytes }) => ['revocation', bytes])
   let answers: RootAnswer[] = []
-  if (chains.length === 0) answers = await askRoots(session, 'grantRevokeGuest', [[wanted, why, by.name]])
-  else if (offers.length > 0) answers = await askRoots(session, 'grantOffer', offers)
+  if (chains.length === 0)
+    answers = await askRoots(session, 'grantRevokeGuest', [[wanted, why, by.name]], { withLost: true })
+  else if (offers.length > 0) answers = await askRoots(session, 'grantOffer', offers, { withLost: true })
   const revoked = [...revocations.map(({ chain }) => store.infoOf(chain)), ...infosIn(answers)]
   const failed = failuresIn(answers)
   if (revoked.length === 0)
@@ -153,7 +154,7 @@ function checkLive({ store }: GrantSession, chain: Chain): void {
 }
 
 async function deliver(session: GrantSession, { bytes, to }: Chain): Promise<boolean> {
-  const answers = await askRoots(session, 'grantOffer', [['grant', bytes, to]], to)
+  const answers = await askRoots(session, 'grantOffer', [['grant', bytes, to]], { also: to })
   return answers.some(({ value }) => value === true)
 }
 

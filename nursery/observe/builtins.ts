@@ -37,7 +37,7 @@ import { historyBuiltins } from '../history/history-builtins.ts'
 import { debugBuiltins } from '../debug/load-debugger.ts'
 import { vouchingBuiltins } from '../placement/vouching.ts'
 
-/** Timeout for descendants to return their history. */
+/** Default timeout for descendants to return their history. */
 const RECALL_TIMEOUT_MS = 1_000
 
 /** Serves the built-in functions that members use to observe and control this actor. */
@@ -150,7 +150,7 @@ async function* observe(
     // The first batch confirms the subscription, so send it even when it is empty.
     if (request.recent === 0) yield []
     else {
-      const bounds: RecallBounds = { ...request, items: request.recent, timeoutMs: RECALL_TIMEOUT_MS }
+      const bounds: RecallBounds = { timeoutMs: RECALL_TIMEOUT_MS, ...request, items: request.recent }
       const ofMesh = request.discovery ? news.map((event) => ({ discovery: event })) : []
       const wanted = ofMesh.filter((item) => isWanted(item, request))
       const before = latestOf([...(await observation.recall(bounds, request.below)), ...wanted], request.recent)
@@ -168,7 +168,15 @@ async function* observe(
 }
 
 function readRequest(request: unknown): ObserveRequest {
-  const { events, level, below, recent, discovery = false, actors } = (request ?? {}) as Record<string, unknown>
+  const {
+    events,
+    level,
+    below,
+    recent,
+    discovery = false,
+    actors,
+    timeoutMs,
+  } = (request ?? {}) as Record<string, unknown>
   if (typeof events !== 'boolean' || typeof below !== 'boolean')
     throw new InvalidArgument('an observe request needs the boolean fields events and below')
   checkLogLevel(level as LogLevel)
@@ -183,6 +191,7 @@ function readRequest(request: unknown): ObserveRequest {
     below,
     recent: recent as number,
     discovery: discovery === true,
+    ...(timeoutMs === undefined ? {} : { timeoutMs: treeTimeoutType(timeoutMs, 'timeoutMs') }),
     ...(isList ? { actors: actors as string[] } : {}),
   }
 }

@@ -6,7 +6,16 @@ import { isNotGranted } from '../../rpc/access/decide.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { LossyQueue } from '../events/lossy-queue.ts'
 import { OBSERVED_AT_ONCE } from '../events/observed-queue.ts'
-import { isWanted, keyOf, latestOf, type Observed, type ObserveRequest, refOf, sizeOf } from '../events/observed.ts'
+import {
+  isRef,
+  isWanted,
+  keyOf,
+  latestOf,
+  type Observed,
+  type ObserveRequest,
+  refOf,
+  sizeOf,
+} from '../events/observed.ts'
 import { OBSERVER_ACK_MS, reasonOf } from './ask-all.ts'
 import { DISCOVERY_REQUEST, GateFollower } from './gate-follower.ts'
 import { type DiscoveryHistory, mergeEvents } from './merge-events.ts'
@@ -17,6 +26,8 @@ import { TreeFollower, type TreeFollowerOptions } from './tree-follower.ts'
 
 /** Default wait for history before live items are yielded. */
 export const RECALLED_MS = 1_500
+/** The part of that wait that a tree may use. The rest is for connecting and for the reply. */
+const TREE_SHARE = 2 / 3
 /** Maximum roots that one observer follows. */
 export const MAX_FOLLOWED_ROOTS = 1_024
 /** Number of oldest roots that are asked for the discovery history. */
@@ -129,7 +140,7 @@ class MeshFollower {
       begun.resolve()
     }
     const run = async (): Promise<void> => {
-      if (!this.#request.follow) return onStart(await this.#connection.roots())
+      if (!this.#request.follow) return onStart((await Promise.all([this.#connection.roots(), this.#noteLost()]))[0])
       this.#gate = new GateFollower(this.#connection, {
         onStart,
         onEvent: (gate, event) => this.#onDiscovery(gate, event),
@@ -147,6 +158,14 @@ class MeshFollower {
       }),
     )
     await begun.promise
+  }
+
+  /** A root that was declared dead is not asked for its logs. Discovery events show that verdict themselves. */
+  async #noteLost(): Promise<void> {
+    if (this.#request.discovery || this.#request.actors !== undefined) return
+    const { lost = [] } = await this.#connection.snapshot({ limit: 0 })
+    for (const root of lost.filter(isRef))
+      this.#noteSilence(root, 'it was declared dead, and may only be frozen or cut off')
   }
 
   #start(roots: readonly Target[]): void {
@@ -213,10 +232,12 @@ class MeshFollower {
       this.#noteSilence(root, `an observer follows at most ${MAX_FOLLOWED_ROOTS} roots`)
       return undefined
     }
-    const { events, level, recent, actors } = this.#request
+    const { events, level, recent, actors, follow, timeoutMs } = this.#request
+    // A follower keeps the default, because a tree holds its live items back while it waits for a child.
+    const timeout = follow ? {} : { timeoutMs: timeoutMs * TREE_SHARE }
     const options: TreeFollowerOptions = {
       connection: this.#connection,
-      request: { events, level, recent, below: true, discovery: false, ...(actors && { actors }) },
+      request: { events, level, recent, below: true, discovery: false, ...(actors && { actors }), ...timeout },
       seen: this.#seen,
       startedAt: this.#startedAt,
       onItem: (from, item) => void (this.#request.follow && this.#queue.push({ from: refOf(from), item })),
@@ -234,7 +255,7 @@ class MeshFollower {
     else if (why !== undefined) this.#noteSilence(gate, why)
   }
 
-  #noteSilence(root: Target, why: string, refused = false): void {
+  #noteSilence(root: ActorRef, why: string, refused = false): void {
     this.#queue.push({ gap: { at: Date.now(), type: 'silent', actor: refOf(root), why, ...(refused && { refused }) } })
   }
 

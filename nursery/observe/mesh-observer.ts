@@ -61,7 +61,7 @@ export interface MeshObserver extends AsyncDisposable {
    * rejects with a `Cancelled` that names the requester and the reason.
    *
    * @returns once the actor has acknowledged or its parent has stopped it
-   * @throws GreenroomError `NOT_ENDED` if neither the actor nor its parent answers
+   * @throws GreenroomError `NOT_ENDED` if neither a child nor its parent answers, `ACTOR_TOO_SLOW` if a root does not
    */
   cancel(member: MemberSnapshot, options?: { readonly reason?: string }): Promise<void>
   /**
@@ -73,7 +73,8 @@ export interface MeshObserver extends AsyncDisposable {
   drain(member: MemberSnapshot, options?: DrainOptions): Promise<DrainOutcome>
   /**
    * Has the actor's parent kill it with SIGKILL. This counts as a death: a supervisor restarts the actor, or its
-   * nursery fails. A root kills itself, unless it is embedded in a service that owns the process.
+   * nursery fails. A root kills itself, unless it is embedded in a service that owns the process. A frozen actor may
+   * still carry out the request when it resumes.
    *
    * @throws GreenroomError `NOT_ENDED` if the parent or root does not answer, `NOT_KILLED` for an embedded root
    */
@@ -110,8 +111,8 @@ export type Gap = {
   (
     | { readonly type: 'lagged'; readonly missed: number; readonly actor: ActorRef | undefined }
     /**
-     * Items of an actor and its descendants may be missing, because it cannot be observed. The observer retries while
-     * the actor is a member, and then yields the items that are still kept.
+     * Items of an actor and its descendants may be missing, because it cannot be observed. For a root, the observer
+     * retries while it is a member, and then yields the items that are still kept. For a child, only past items are missing.
      */
     | ({
         readonly type: 'silent'
@@ -127,8 +128,8 @@ export interface FollowOptions {
   /** Names or peer ids of up to 64 actors to include, even if they start later. Default: all. */
   readonly actors?: readonly string[]
   /**
-   * Milliseconds to wait for past items: above 0, at most 60,000. Default 1,500. Without `follow`, each root that takes
-   * longer yields a `silent` gap.
+   * Milliseconds to wait for past items: above 0, at most 60,000. Default 1,500. Without `follow`, each actor that takes
+   * longer yields a `silent` gap. A child gets half of this time, and deeper actors less.
    */
   readonly timeoutMs?: number
 }

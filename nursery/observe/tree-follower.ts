@@ -85,7 +85,10 @@ export class TreeFollower {
       } catch (error) {
         this.#isSubscribed = false
         if (!this.#scope.cancelled && (this.#isMember || !this.#wasHeard))
-          this.noteSilence(describeError(error), isNotGranted(error))
+          this.noteSilence(
+            error instanceof ActorDied ? 'its connection is gone' : describeError(error),
+            isNotGranted(error),
+          )
         this.#takePast([])
       }
       if (this.#isMember) await sleep(OBSERVE_AGAIN_MS).catch(() => this.finish())
@@ -100,9 +103,12 @@ export class TreeFollower {
     for await (const batch of connection.observe(this.root, { ...request, recent })) {
       this.#wasHeard = this.#isSubscribed = true
       this.#silence = undefined
-      if (!isFirst) for (const item of batch) this.#take(item)
-      else if (since === undefined) this.#takePast(batch)
-      else this.#catchUp(batch, since)
+      for (const item of batch)
+        if ('silent' in item) this.#options.onGap({ at: Date.now(), type: 'silent', ...item.silent })
+      const items = batch.filter((item) => !('silent' in item))
+      if (!isFirst) for (const item of items) this.#take(item)
+      else if (since === undefined) this.#takePast(items)
+      else this.#catchUp(items, since)
       isFirst = false
     }
     throw new ActorDied(this.root, 'its event stream ended')

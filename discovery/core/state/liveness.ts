@@ -124,6 +124,8 @@ export function createLiveness(): Liveness {
 
 /** The addresses of a root that was declared dead. */
 export interface Lost {
+  /** Undefined for a seed that never answered. */
+  readonly was: { readonly name: string; readonly inc: number } | undefined
   readonly addrs: readonly string[]
   readonly until: number
   refusals: number

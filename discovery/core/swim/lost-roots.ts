@@ -1,4 +1,5 @@
 import { reviewSample } from './isolation.ts'
+import type { Lost } from '../state/liveness.ts'
 import { ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 import { evictOldest } from '../registry/limits.ts'
@@ -15,10 +16,11 @@ const localAddress = /^\/(ip4\/127\.|ip6\/::1\/|unix\/|memory\/)/
 export function keepAddresses(
   { state, now }: Turn,
   { peerId, addrs }: { readonly peerId: string; readonly addrs: readonly string[] },
+  was: Lost['was'] = (state.lost.get(peerId) ?? state.refusing.get(peerId))?.was,
 ): void {
   // A child links only to its parent.
   if (addrs.length === 0 || ownRecord(state).parent !== undefined) return
-  state.lost.set(peerId, { addrs, until: now + state.profile.lostTtl, refusals: 0, link: state.links.get(peerId) })
+  state.lost.set(peerId, { was, addrs, until: now + state.profile.lostTtl, refusals: 0, link: state.links.get(peerId) })
   evictOldest(state.lost, state.limits.lost)
 }
 

@@ -33,7 +33,8 @@ export function applyChanges(turn: Turn, changes: readonly Change[]): void {
     noteOlderRoot(turn, change)
     state.lost.delete(change.record.peerId)
     state.refusing.delete(change.record.peerId)
-    if (change.type === 'down' && change.why === 'dead') keepAddresses(turn, change.record)
+    const { name, inc } = change.record
+    if (change.type === 'down' && change.why === 'dead') keepAddresses(turn, change.record, { name, inc })
   }
 }
 

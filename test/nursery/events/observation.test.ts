@@ -97,7 +97,12 @@ describe('an actor', () => {
   test('is listened to while somebody observes, and children hear of what is wanted, and of its end', () => {
     const { observation, events, book } = opened()
     const wishes: ObserveFilter[] = []
-    const forget = observation.add({ observe: (wish) => void wishes.push(wish), recall: async () => [] })
+    const forget = observation.add({
+      name: 'child',
+      id: 'child',
+      observe: (wish) => void wishes.push(wish),
+      recall: async () => [],
+    })
     events.emit(fact)
     expect(wishes).toEqual([])
     const lines = observation.observe({ events: false, level: 'warn', actors: ['donny'] }, true)

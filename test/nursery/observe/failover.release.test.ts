@@ -1,12 +1,15 @@
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { issueGrant, machineId, observeMesh, revokeGrant } from '../../../index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { startProgram } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { collect } from './support/collect.ts'
 import { expectFailover, startRoot, stopRoots } from './support/failover.ts'
+import { startTree } from './support/frozen-tree.ts'
 
 useRuntimeDir()
 expectNothingLeft()
@@ -61,22 +64,53 @@ test(
   },
 )
 
-test('commands say that no root has confirmed while all are frozen', LONG, async () => {
-  await using only = await startRoot('only')
+test.each(['0.1.0', '0.2.0'] as const)(
+  'an observer of release %s reads a tree with a frozen child',
+  LONG,
+  async (release) => {
+    const command = join(await releasedBuild(release), 'cli/index.ts')
+    await using tree = await startTree()
+    tree.signal('grandchild', 'SIGSTOP')
+    for (const [what, expected] of [
+      ['logs', 'child is ready'],
+      ['events', 'has started child'],
+    ] as const) {
+      await using old = await startProgram(command, { args: [what, '--mesh', 'studio'], fromModules: true })
+      expect(await old.waitForExit(30_000)).toMatchObject({ code: 0 })
+      expect({ stdout: old.stdout.join('\n'), stderr: old.stderr }).toEqual({
+        stdout: expect.stringContaining(expected),
+        stderr: [],
+      })
+    }
+  },
+)
+
+test('past logs of a root of release 0.2.0 arrive without a gap', LONG, async () => {
+  await using old = await startRoot('old', await releasedBuild('0.2.0'))
+  await using observer = await observeMesh(STUDIO)
+  expect(await Array.fromAsync(observer.logs({ level: 'warn', timeoutMs: 20_000 }))).toMatchObject([
+    { text: 'old is ready' },
+  ])
   const { id } = await issueGrant({ ...STUDIO, to: await machineId(STUDIO), can: 'see' })
-  only.kill('SIGSTOP')
-  const run = async (...args: string[]) => await greenroom(...args, '--mesh', 'studio')
-  expect(await run('revoke', id)).toMatchObject({
-    code: 3,
-    stderr: expect.stringMatching(/no root has confirmed[^]*not confirmed yet by only/),
+  expect(await revokeGrant(id, STUDIO)).toMatchObject({ told: [{ name: 'old' }], untold: [] })
+  await stopRoots(old)
+})
+
+test('a cancel fails with NOT_ENDED when a child and its parent are frozen', LONG, async () => {
+  await using tree = await startTree()
+  const grandchild = (await tree.observer.members()).find(({ name }) => name === 'grandchild')!
+  for (const name of ['child', 'grandchild'] as const) tree.signal(name, 'SIGSTOP')
+  await expect(tree.observer.cancel(grandchild)).rejects.toMatchObject({
+    code: 'NOT_ENDED',
+    message: 'cannot stop grandchild: its parent child does not answer',
   })
-  expect(await run('revoke', 'a-guest')).toMatchObject({
-    code: 1,
-    stderr: expect.stringMatching(/only .* could not be asked/),
-  })
-  expect((await run('ban', await machineId(STUDIO))).stderr).toMatch(
-    /no root has confirmed[^]*not confirmed yet by only/,
-  )
-  expect((await run('rotate')).stdout).toMatch(/told: no root.*\nnot yet: only/)
-  await stopRoots(only)
+})
+
+test('health names every frozen program', LONG, async () => {
+  await using first = await startRoot('first')
+  await using second = await startRoot('second')
+  for (const root of [first, second]) root.kill('SIGSTOP')
+  const { code, stderr } = await greenroom('health', '--mesh', 'studio', '--timeout', '1s')
+  expect({ code, named: stderr.match(/\w+(?= \(process)/g)?.sort() }).toEqual({ code: 1, named: ['first', 'second'] })
+  await stopRoots(first, second)
 })

@@ -1,7 +1,8 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import {
   banMember,
   cancelScope,
+  discovery,
   invite,
   issueGrant,
   machineId,
@@ -9,12 +10,15 @@ import {
   observeMesh,
   revokeGrant,
   rotateSecret,
+  unbanMember,
 } from '../../../index.ts'
 import { delayInput } from '../../../node/network/libp2p-internals/delay-input.ts'
 import { machineOf } from '../../../node/scopes/cancel-scope.ts'
+import { injectorOf } from '../../../nursery/chaos/chaos-builtins.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { CANCEL_ACK_MS } from '../../../rpc/caller/pending-call.ts'
-import { cutOff, fakeClock, openTestMesh, type TestActor } from '../../../testing/index.ts'
+import { cutOff, fakeClock, openTestMesh, runChaos, type TestActor } from '../../../testing/index.ts'
+import { advanceUntil } from '../../support/advance-until.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { holdNursery } from '../../support/hold-nursery.ts'
@@ -133,6 +137,8 @@ test('a revocation names the roots that have confirmed, and the known ones if no
   const confirmed = await laptop.act(() => revokeGrant(first))
   expect(confirmed.told.map(({ name }) => name).sort()).toEqual(['inviter', 'laptop', 'test'])
   expect(confirmed.untold).toEqual([])
+  // The laptop's address book would lead it to this root.
+  await laptop.act(() => banMember('test'))
   await laptop.leave()
   await inviter.die()
   const { told, untold } = await machine.scope.run(() => revokeGrant(second, STUDIO))
@@ -149,4 +155,46 @@ test('a rotation or a ban that reaches no root names those that it has lost', as
   await clock.advance(30_000)
   expect(await rita.act(() => banMember('thief'))).toMatchObject({ told: [], untold: ['test'] })
   expect(await rita.act(rotateSecret)).toMatchObject({ told: [], untold: ['test'] })
+})
+
+test('a revocation, ban or rotation that a root confirms still names a remote root that was declared dead', async () => {
+  using clock = fakeClock({ mesh: true })
+  // Roots in memory are forgotten after three redials, which this profile spaces widely.
+  await using mesh = await openTestMesh({ ...STUDIO, profile: 'lan' })
+  const inviter = await mesh.startActor('inviter')
+  const invitation = async () => ({ join: await inviter.act(() => invite('studio')) })
+  const remote = await mesh.startActor('remote', await invitation())
+  const retired = await mesh.startActor('retired', await invitation())
+  const crashed = await mesh.startActor('crashed', await invitation())
+  const thief = await mesh.startActor('thief', await invitation())
+  const { id } = await inviter.act(async () => await issueGrant({ to: await machineId(), can: 'see' }))
+  await retired.leave()
+  await crashed.die()
+  using _partition = cutOff(remote, thief)
+  const rootsAt = async (root: Pick<TestActor, 'act'>) => (await root.act(() => discovery.snapshot())).counts.roots
+  await advanceUntil(clock, 'the verdicts', async () => (await rootsAt(mesh)) + (await rootsAt(inviter)) === 4)
+  expect(await inviter.act(() => banMember(thief.id))).toMatchObject({ untold: ['remote'] })
+  const { told, untold } = await inviter.act(() => revokeGrant(id))
+  expect(told.map(({ name }) => name).sort()).toEqual(['inviter', 'test'])
+  expect(untold).toEqual([{ name: 'remote', id: remote.id }])
+  await using observer = await observeAt(inviter)
+  expect((await Array.fromAsync(observer.logs())).filter((line) => 'type' in line)).toMatchObject([
+    { type: 'silent', actor: { name: 'remote' } },
+  ])
+  expect(await inviter.act(rotateSecret)).toMatchObject({ told: ['test'], untold: ['remote'] })
+  expect(await inviter.act(() => unbanMember(thief.id))).toMatchObject({ untold: ['remote'] })
+})
+
+test('a chaos fault that no root has applied counts as skipped', async () => {
+  await using mesh = await openTestMesh(STUDIO)
+  const rita = await mesh.startActor('rita')
+  for (const root of [mesh, rita]) {
+    const injector = await injectorOf(await root.act(currentRuntime))
+    vi.spyOn(injector, 'disturbLinks').mockRejectedValue(new Error('it is out of order'))
+  }
+  const schedule = [{ atMs: 0, kind: 'partition', target: 'rita', forMs: 10 }] as const
+  await expect(mesh.act(() => runChaos({ schedule }))).rejects.toMatchObject({
+    code: 'CHAOS_FAILED',
+    report: { results: [{ outcome: 'skipped', why: expect.stringContaining('out of order') }] },
+  })
 })

@@ -1,0 +1,27 @@
+import type { ActorRef } from '../../node/errors/errors.ts'
+import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
+import { builtinId } from '../../rpc/functions/builtins.ts'
+import type { DiscoverySnapshot } from './snapshot.ts'
+
+/** Roots that are asked which roots they have lost, and the timeout of that request in milliseconds. */
+const MAX_ASKED_FOR_LOST = 3
+const ASK_LOST_MS = 2_000
+
+/**
+ * Asks roots which others they have declared dead, although those may only be cut off. A root that has just started,
+ * such as a command's, has seen no such verdict itself.
+ *
+ * @param roots roots that have just answered, oldest first
+ */
+export async function askLostRoots(roots: readonly Portal[]): Promise<ActorRef[]> {
+  const ask = async (root: Portal): Promise<ActorRef[]> => {
+    const look = async (): Promise<unknown> => await root.call(builtinId('look'), { limit: 0 })
+    const { lost = [] } = (await failAfterLoopTime(ASK_LOST_MS, look)) as DiscoverySnapshot
+    return lost.filter(({ name, id }) => typeof name === 'string' && typeof id === 'string')
+  }
+  // The change has been made, so a root that fails now must not fail it.
+  const answers = await Promise.allSettled(roots.slice(0, MAX_ASKED_FOR_LOST).map(ask))
+  const lost = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
+  return [...new Map(lost.map(({ name, id }) => [id, { name, id }])).values()]
+}
