@@ -48,19 +48,47 @@ export function forgetConnections(
   host: Host,
   { exceptPid, blocksNew = false }: { readonly exceptPid?: number; readonly blocksNew?: boolean } = {},
 ): Disposable {
+  return filterForwarded(router, [
+    ...rulesForOpen(host, 'drop', exceptPid),
+    ...(blocksNew ? ['tcp flags syn drop'] : []),
+  ])
+}
+
+/** Makes a router answer the next packet of each of a host's open TCP connections with a reset. */
+export function resetConnections(router: readonly string[], host: Host): Disposable {
+  return filterForwarded(router, rulesForOpen(host, 'reject with tcp reset'))
+}
+
+/** What a firewall does with a packet. Both kinds of `reject` make a dial fail with ECONNREFUSED. */
+export type Verdict = 'drop' | 'reject' | 'reject with tcp reset'
+
+/** Makes a router block all TCP between a host and some others, in both directions. */
+export function block(router: readonly string[], host: Host, others: readonly Host[], verdict: Verdict): Disposable {
+  const pairs = others.flatMap(({ address }) => [`${host.address} . ${address}`, `${address} . ${host.address}`])
+  return filterForwarded(router, [`ip saddr . ip daddr { ${pairs.join(', ')} } meta l4proto tcp ${verdict}`])
+}
+
+function rulesForOpen(host: Host, verdict: Verdict, exceptPid?: number): string[] {
   const pairs = openPorts(host, exceptPid).flatMap(([near, far]) => [`${near} . ${far}`, `${far} . ${near}`])
-  const apply = (rules: string): void => {
-    const { status, stderr } = nft({ command: router }, rules)
+  return pairs.length === 0 ? [] : [`tcp sport . tcp dport { ${pairs.join(', ')} } ${verdict}`]
+}
+
+let tables = 0
+
+/** Adds rules to a router until disposal. Each call has a table of its own, so faults may overlap. */
+function filterForwarded(router: readonly string[], rules: readonly string[]): Disposable {
+  const table = `table inet fault${++tables}`
+  const apply = (script: string): void => {
+    const { status, stderr } = nft({ command: router }, script)
     if (status !== 0) throw new Error(`nft on the router: ${stderr.trim()}`)
   }
-  apply(`table inet forgotten {
+  apply(`${table} {
     chain forward {
       type filter hook forward priority 0
-      tcp sport . tcp dport { ${pairs.join(', ')} } drop
-      ${blocksNew ? 'tcp flags syn drop' : ''}
+      ${rules.join('\n')}
     }
   }\n`)
-  return { [Symbol.dispose]: () => apply('delete table inet forgotten\n') }
+  return { [Symbol.dispose]: () => apply(`delete ${table}\n`) }
 }
 
 export interface Translation {
