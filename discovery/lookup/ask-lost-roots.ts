@@ -5,8 +5,8 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { DiscoverySnapshot } from './snapshot.ts'
 
 /** Roots that are asked which roots they have lost, and the timeout of that request in milliseconds. */
-const MAX_ASKED_FOR_LOST = 3
-const ASK_LOST_MS = 2_000
+export const MAX_ASKED_FOR_LOST = 3
+export const ASK_LOST_MS = 2_000
 
 /**
  * Asks roots which others they have declared dead, although those may only be cut off. A root that has just started,

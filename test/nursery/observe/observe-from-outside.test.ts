@@ -58,7 +58,7 @@ describe('an observer from outside', () => {
   })
 
   // Security: Block other observers
-  test('is refused streams beyond the limit, while the actor still serves calls', async () => {
+  test('is refused streams beyond the limit, while the actor still serves calls and other observers', async () => {
     const root = await member('rita')
     const request = { events: true, level: 'trace', below: true, recent: 0, discovery: true }
     const portal = observer.portal(root)
@@ -66,6 +66,10 @@ describe('an observer from outside', () => {
       portal.stream(builtinId('observe'), request),
     )
     const firsts = await Promise.allSettled(streams.map(async (stream) => await stream.next()))
+    await mesh.act(async () => {
+      await using other = (await waitForActor('rita')).stream(builtinId('observe'), request)
+      expect((await other.next()).done).toBe(false)
+    })
     await Promise.all(streams.map(async (stream) => await stream.return().catch(() => {})))
     const reasons = firsts.flatMap((first) => (first.status === 'rejected' ? [first.reason as unknown] : []))
     expect(reasons.length).toBeGreaterThanOrEqual(MAX_BUILTIN_CALLS)
