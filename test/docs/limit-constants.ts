@@ -83,6 +83,7 @@ export { MAX_REDIALS } from '../../discovery/seeds/redial-known-roots.ts'
 export { MAX_ADVERTISED_ADDRESSES } from '../../node/network/connections/select-addresses.ts'
 export { HEALTH_MS } from '../../cli/commands/health.ts'
 export {
+  MAX_HEAP_FILL,
   MAX_HEAP_SHARE,
   MAX_UNCHECKED_BYTES,
   SMALL_VALUE_BYTES,
@@ -95,6 +96,7 @@ export { MAX_SCRAPED_FUNCTIONS } from '../../telemetry/function-budget.ts'
 export { MAX_MEASURED_PATTERNS } from '../../telemetry/pattern-figures.ts'
 export { CONNECTION_CHECK_MS, TCP_KEEPALIVE_MS } from '../../node/network/connections/connection-monitor.ts'
 export { RENEW_AFTER_BYTES } from '../../node/network/connections/connection-renewal.ts'
+export { INVITATION_HEAP_SHARE } from '../../nursery/gateway/guest-account.ts'
 export { MAX_ASKED_FOR_LOST, ASK_LOST_MS } from '../../discovery/lookup/ask-lost-roots.ts'
 export { SPARE_FILES } from '../../nursery/process/spare-files.ts'
 export { MAX_DISOWNED } from '../../nursery/placement/vouching.ts'
