@@ -86,6 +86,8 @@ const remembered: readonly PlanOptions[] = [
   { seed: 74, faults: firewalls },
   // a holder that was wrongly declared dead got the longest lease of any profile
   { seed: 69, faults: firewalls },
+  // a successor kept the claim of a leaving arbiter's child for the longest lease of any profile
+  { seed: 52, mode: 'liveness', electorate: 'elastic' },
   // two holders, and two arbiters, counted with different leases
   ...[19, 23].map((seed) => ({ seed, ...mixedProfiles })),
 ]

@@ -1,5 +1,5 @@
 import { LONGEST_PROFILE } from '../../records/profile.ts'
-import type { ProfileName } from '../../records/profile.ts'
+import type { Profile, ProfileName } from '../../records/profile.ts'
 import { longestProfileWithOlder, profileNamed, profileOf } from '../state/peer-profiles.ts'
 import { incarnationKey } from '../state/claim-state.ts'
 import type { Claimant, Entry, GrantTable, Party } from '../state/claim-state.ts'
@@ -145,7 +145,7 @@ function open(turn: Turn): void {
   }
   state.claims.table = table
   measureGracePeriod(turn, table)
-  if (complete) for (const grant of inherited.grants) inherit(turn, table, grant)
+  if (complete) for (const grant of inherited.grants) inherit(turn, table, grant, leadership.longest)
   if (table.openAt > now) setTimer(turn, 'office', table.openAt)
 }
 
@@ -160,8 +160,10 @@ function measureGracePeriod(turn: Turn, table: GrantTable): void {
 }
 
 /** Adds an inherited grant as if it were renewed now, which outlasts the holder's own lease. */
-function inherit(turn: Turn, table: GrantTable, { actor, life, id, name, fence }: Grant): void {
-  const party = partyOf(turn, table, actor, { actor, life })
+function inherit(turn: Turn, table: GrantTable, { actor, life, id, name, fence }: Grant, longest: Profile): void {
+  // The holder's root may have left. Its lease is then bounded as in a grace period.
+  const profile = profileOf(turn.state, actor) ?? longestProfileWithOlder(turn, longest)
+  const party = partyOf(turn, table, actor, { actor, life, profile: profile.name })
   if (party === undefined) return
   const claimant = add(turn, table, party, { id, name, waited: 0 })
   if (claimant.over !== undefined) return
@@ -178,8 +180,9 @@ function partyOf(
   turn: Turn,
   table: GrantTable,
   via: string,
-  { actor, life }: Pick<Claims, 'actor' | 'life'>,
+  claimant: Pick<Claims, 'actor' | 'life' | 'profile'>,
 ): Party | undefined {
+  const { actor, life } = claimant
   const key = incarnationKey(actor, life)
   const known = table.parties.get(key)
   if (known !== undefined) return known
@@ -190,7 +193,7 @@ function partyOf(
     life,
     via,
     round: -1,
-    expiresAt: expiryOf(turn, { actor }, via),
+    expiresAt: expiryOf(turn, claimant, via),
     claims: new Map(),
   }
   table.parties.set(key, party)
