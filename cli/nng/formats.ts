@@ -33,7 +33,8 @@ export function decodeRequest(bytes: Buffer, meter: HeapMeter, skipped?: string)
 /** @throws InvalidArgument when the value is circular or too deep, LimitExceeded when it is too large for the heap */
 export function encodeAs(format: Format, value: unknown): Buffer {
   // Neither format has references, so each use of a shared part is a copy.
-  const meter = new HeapMeter()
+  // The copies are made later, so the heap cannot show them, and the limit must not grow.
+  const meter = new HeapMeter(undefined, false, false)
   const convert = (part: unknown): unknown => {
     meter.spend(costOf(part, format))
     return format === 'json' ? asJson(part) : asMsgpack(part)
