@@ -28,7 +28,9 @@ export function renewConnections(
   const renew = async (connection: Connection): Promise<void> => {
     replacing.add(connection)
     await replace(connection).catch((error: unknown) =>
-      areaLog('node').debug(`could not renew the connection to ${connection.remoteAddr.toString()}: ${describeError(error)}`),
+      areaLog('node').debug(
+        `could not renew the connection to ${connection.remoteAddr.toString()}: ${describeError(error)}`,
+      ),
     )
     replacing.delete(connection)
   }

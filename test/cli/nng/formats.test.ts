@@ -50,8 +50,8 @@ test.each(['json', 'msgpack'] as const)('a request in %s needs its right first, 
 
 test.each(['json', 'msgpack'] as const)('a value whose shared parts would fill the heap as %s is refused', (format) => {
   let value: unknown = '\0'.repeat(2 ** 24)
-  for (let doublings = 1; doublings <= 60; doublings++) {
-    value = [value, value]
-    if (doublings % 12 === 0) expect(() => encodeAs(format, value)).toThrow(expect.objectContaining(TOO_LARGE))
+  for (let round = 0; round < 5; round++) {
+    for (let doubling = 0; doubling < 12; doubling++) value = [value, value]
+    expect(() => encodeAs(format, value)).toThrow(expect.objectContaining(TOO_LARGE))
   }
 })
