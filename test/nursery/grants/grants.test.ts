@@ -46,6 +46,13 @@ beforeAll(async () => {
   customer = await mesh.startActor('customer')
   root = await customer.act(() => waitForActor('shop'))
   till = await customer.act(() => waitForActor('till'))
+  // A refusal names the caller only once gossip has brought the caller's record to the actor that refuses.
+  const untilKnown = (portal: Portal): Promise<boolean> =>
+    eventually(`${portal.name} to know its caller`, async () =>
+      (await refusalOf(portal.run(price))).message.includes(currentActor().id),
+    )
+  for (const portal of [root, till]) await customer.act(() => untilKnown(portal))
+  await stranger.act(async () => await untilKnown(await waitForActor('shop')))
 })
 
 afterEach(async () => {
