@@ -1,7 +1,7 @@
 import { type ActorRef, Cancelled, InvalidArgument } from '../node/errors/errors.ts'
 import { readOptions, showGiven } from '../node/input/read-options.ts'
 import { CallGroup } from '../rpc/caller/call-group.ts'
-import { CALL_OPTIONS, type CallOptions } from '../rpc/caller/call-options.ts'
+import { CALL_OPTIONS, type CallOptions, type Layered, layerOptions, NO_OPTIONS } from '../rpc/caller/call-options.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
 import type { ContextFunction, RunResult } from '../rpc/caller/call-types.ts'
 import { openCall } from '../rpc/caller/open-call.ts'
@@ -27,11 +27,11 @@ export class PagePortal implements WebPortal {
   readonly name: string
   readonly #session: Session
   readonly #actor: Actor | undefined
-  readonly #options: CallOptions
+  readonly #options: Layered<CallOptions>
   readonly #calls: CallGroup
 
   /** @param actor default: the gateway itself */
-  constructor(session: Session, actor?: Actor, options: CallOptions = {}, calls = new CallGroup()) {
+  constructor(session: Session, actor?: Actor, options: Layered<CallOptions> = NO_OPTIONS, calls = new CallGroup()) {
     this.name = (actor ?? session.gateway).name
     this.#session = session
     this.#actor = actor
@@ -94,7 +94,7 @@ export class PagePortal implements WebPortal {
 
   with(options: CallOptions): WebPortal {
     const checked = readOptions('portal.with', options, CALL_OPTIONS)
-    return new PagePortal(this.#session, this.#actor, { ...this.#options, ...checked }, this.#calls)
+    return new PagePortal(this.#session, this.#actor, layerOptions(this.#options, checked), this.#calls)
   }
 
   async describe(): Promise<FunctionDescription[]> {

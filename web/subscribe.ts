@@ -39,8 +39,8 @@ export async function subscribe(
   const subscription = new TopicSubscription(counters, buffering, new TurnBudget(), () => reading.cancel())
   const { reader } = subscription
   reader.closeWith(reading)
-  const scope = new CallScope(session.scope, reading, { signal }, `subscribing to ${name}`)
-  const gateway = new PagePortal(session, undefined, { signal: scope.signal })
+  const scope = new CallScope(session.scope, reading, { signals: signal ? [signal] : [] }, `subscribing to ${name}`)
+  const gateway = new PagePortal(session, undefined, { signals: [scope.signal] })
   const subscribed = Promise.withResolvers<void>()
   let hasSubscribed = false
 

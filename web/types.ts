@@ -82,7 +82,7 @@ export interface WebPortal extends AsyncDisposable {
     fn: Named<ContextFunction<Send, Receive, Started, Args, R>>,
     ...args: NoInfer<Args>
   ): Promise<RemoteContext<Receive, Send, Started, R>>
-  /** Returns a portal that applies a signal, timeout or retry policy to each call. */
+  /** Returns a portal that applies a signal, timeout or retry policy to each call. Earlier signals still apply. */
   with(options: CallOptions): WebPortal
   /** The actor's functions that this page may call. */
   describe(): Promise<FunctionDescription[]>

@@ -11,6 +11,7 @@ import {
 } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { onAbort } from '../../node/scopes/on-abort.ts'
 import { cancelScope } from '../../node/scopes/timeouts.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
@@ -168,9 +169,7 @@ class HeldName implements Claim {
     let unlink = (): void => {}
     try {
       const { value } = await cancelScope(async (scope) => {
-        const cancel = (): void => scope.cancel(`the name '${this.name}' was lost`)
-        signal.addEventListener('abort', cancel, { once: true })
-        unlink = () => signal.removeEventListener('abort', cancel)
+        unlink = onAbort([signal], () => scope.cancel(`the name '${this.name}' was lost`))
         return await body()
       })
       this.check()

@@ -1,3 +1,5 @@
+import { onAbort } from './on-abort.ts'
+
 /** Milliseconds that a timer counts at a time. */
 const STEP_MS = 100
 /** A timer that fires this many milliseconds late shows that the event loop was blocked. */
@@ -71,13 +73,12 @@ export async function withLoopTimeout<T>(
   signal?.throwIfAborted()
   const controller = new AbortController()
   const onTimeout = (): void => controller.abort(timeoutError(ms))
-  const onAbort = (): void => controller.abort(signal?.reason)
   const timer = new LoopTimer(ms, onTimeout, keepWaiting).unref()
-  signal?.addEventListener('abort', onAbort)
+  const unsubscribe = onAbort(signal ? [signal] : [], (reason) => controller.abort(reason))
   try {
     return await work(controller.signal)
   } finally {
     timer.stop()
-    signal?.removeEventListener('abort', onAbort)
+    unsubscribe()
   }
 }

@@ -2,7 +2,8 @@ import { GreenroomError, InvalidArgument, TaskFailed } from '../../node/errors/e
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { CALL_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { onAbort } from '../../node/scopes/on-abort.ts'
+import { CALL_OPTIONS, type Layered, layerOptions } from '../../rpc/caller/call-options.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
 import { ConcurrentMap } from '../operators/concurrent-map.ts'
 import { checkSource, type Source } from '../operators/open-source.ts'
@@ -27,7 +28,7 @@ const MAP_OPTIONS: OptionTypes<PoolMapOptions> = {
 export function poolMap<Item>(
   verb: 'pool.map' | 'pool.mapSettled',
   scheduler: Scheduler,
-  defaults: PoolTaskOptions,
+  defaults: Layered<PoolTaskOptions>,
   fn: AnyFunction,
   inputs: Source<unknown>,
   given: PoolMapOptions = {},
@@ -40,9 +41,11 @@ export function poolMap<Item>(
     ordered = true,
     readAhead,
     onProgress,
-    signal,
-    ...options
-  } = { ...defaults, ...readOptions(verb, given, MAP_OPTIONS) }
+    signals,
+    ...others
+  } = layerOptions(defaults, readOptions(verb, given, MAP_OPTIONS))
+  // The map follows the signals, and cancels its tasks.
+  const options = { ...others, signals: [] }
   const isSettled = verb === 'pool.mapSettled'
   const total = countOf(inputs)
   let done = 0
@@ -65,13 +68,12 @@ export function poolMap<Item>(
 
   const onStart = (fail: (error: unknown) => void): (() => void) => {
     scheduler.assertOpen()
-    signal?.throwIfAborted()
-    const onAbort = (): void => fail(signal?.reason)
-    signal?.addEventListener('abort', onAbort)
+    for (const signal of signals) signal.throwIfAborted()
+    const unsubscribe = onAbort(signals, fail)
     const unlink = scheduler.streams.onCancel(fail)
     return () => {
       unlink()
-      signal?.removeEventListener('abort', onAbort)
+      unsubscribe()
     }
   }
 

@@ -31,7 +31,7 @@ export interface PoolOptions extends Omit<ActorOptions, 'restart'> {
 
 /** Options for the tasks of a pool. */
 export interface PoolTaskOptions {
-  /** Aborting the signal cancels the tasks, which reject with its reason. */
+  /** Aborting the signal cancels the tasks, which reject with its reason. The signals of `pool.with` still apply. */
   readonly signal?: AbortSignal
   /**
    * Milliseconds that each task may run before it is cancelled and fails with `DeadlineExceeded`. Time in the queue does

@@ -3,7 +3,7 @@ import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { openNursery } from '../../nursery/nursery.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { loadPlacement } from '../../nursery/spawn.ts'
-import { CALL_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
 import { poolMap } from './pool-map.ts'
 import { poolSettings } from './pool-settings.ts'
@@ -24,7 +24,7 @@ export async function runPool<T>(options: PoolOptions, body: (pool: Pool) => T |
     const unregister = runtime.patterns.add(() => scheduler.figures)
     try {
       await scheduler.workers.open()
-      const value = await body(poolView(scheduler, {}))
+      const value = await body(poolView(scheduler, NO_OPTIONS))
       await scheduler.drain()
       return value
     } finally {
@@ -37,7 +37,7 @@ export async function runPool<T>(options: PoolOptions, body: (pool: Pool) => T |
   })
 }
 
-function poolView(scheduler: Scheduler, options: PoolTaskOptions): Pool {
+function poolView(scheduler: Scheduler, options: Layered<PoolTaskOptions>): Pool {
   return {
     get workers() {
       return scheduler.workers.ready.map(({ portal: { name, id }, host }) => ({ name, id, host }))
@@ -52,6 +52,6 @@ function poolView(scheduler: Scheduler, options: PoolTaskOptions): Pool {
     },
     map: (fn, inputs, given) => poolMap('pool.map', scheduler, options, fn, inputs, given),
     mapSettled: (fn, inputs, given) => poolMap('pool.mapSettled', scheduler, options, fn, inputs, given),
-    with: (more) => poolView(scheduler, { ...options, ...readOptions('pool.with', more, CALL_OPTIONS) }),
+    with: (more) => poolView(scheduler, layerOptions(options, readOptions('pool.with', more, CALL_OPTIONS))),
   }
 }

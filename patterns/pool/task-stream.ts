@@ -3,7 +3,6 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
 import { addObservableInterop } from '../../rpc/streams/observable.ts'
 import { PoolTask } from './pool-task.ts'
-import type { PoolTaskOptions } from './pool-types.ts'
 import type { Scheduler } from './scheduler.ts'
 
 /** The values of an `async function*` that runs as a task of a pool. */
@@ -18,7 +17,7 @@ export class TaskStream implements AsyncIterableIterator<unknown, undefined>, As
     addObservableInterop(this.prototype)
   }
 
-  constructor(scheduler: Scheduler, functionId: string, args: readonly unknown[], options: PoolTaskOptions) {
+  constructor(scheduler: Scheduler, functionId: string, args: readonly unknown[], options: PoolTask['options']) {
     this.#task = new PoolTask(functionId, args, options, this.#opened.resolve)
     this.#outcome = scheduler.submit(this.#task)
     const unlink = scheduler.streams.onCancel((reason) => this.#task.cancel(reason))

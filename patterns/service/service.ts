@@ -4,10 +4,10 @@ import { readOptions } from '../../node/input/read-options.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
 import { type ActorRuntime, currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { CallOptions } from '../../rpc/caller/call-options.ts'
+import { type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import type { RunResult } from '../../rpc/caller/call-types.ts'
-import type { Portal } from '../../rpc/caller/portal.ts'
+import { type Portal, WITH_OPTIONS } from '../../rpc/caller/portal.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
 import { copyArguments } from '../../rpc/caller/request.ts'
@@ -26,7 +26,6 @@ export type ServiceResult<F extends AnyFunction> =
   RunResult<F> extends RemoteStream<infer T> ? ServiceStream<T> : RunResult<F>
 
 const routersOfActors = new WeakMap<ActorRuntime, Routers>()
-const NO_OPTIONS: ServiceOptions = {}
 
 /**
  * Returns a handle that spreads calls over the members of a group. It opens nothing, so it may be made before `run`.
@@ -41,15 +40,16 @@ const NO_OPTIONS: ServiceOptions = {}
  */
 export function service(group: string, options?: ServiceOptions): Service {
   checkGroup(group)
-  return new Service(group, options === undefined ? NO_OPTIONS : readOptions('service', options, SERVICE_OPTIONS))
+  if (options === undefined) return new Service(group, NO_OPTIONS)
+  return new Service(group, layerOptions(NO_OPTIONS, readOptions('service', options, SERVICE_OPTIONS)))
 }
 
 /** Calls any member of a group. Returned by {@link service}. */
 export class Service {
   readonly group: string
-  readonly #options: ServiceOptions
+  readonly #options: Layered<ServiceOptions>
 
-  constructor(group: string, options: ServiceOptions) {
+  constructor(group: string, options: Layered<ServiceOptions>) {
     this.group = group
     this.#options = options
   }
@@ -58,10 +58,14 @@ export class Service {
     return 'a Service (send the name of its group, and call service(name) there)'
   }
 
-  /** Returns a handle with these options in place of its own. @throws InvalidArgument if one is invalid */
+  /**
+   * Returns a handle with these options in place of its own. A signal applies beside those that this handle has.
+   *
+   * @throws InvalidArgument if an option is invalid
+   */
   with(options: ServiceOptions): Service {
     const checked = readOptions('service.with', options, SERVICE_OPTIONS)
-    return new Service(this.group, this.#options === NO_OPTIONS ? checked : { ...this.#options, ...checked })
+    return new Service(this.group, layerOptions(this.#options, checked))
   }
 
   /**
@@ -98,14 +102,14 @@ export class Service {
   /** The hot path: no scope, no copy and no `await`. Returns undefined if the call needs one of them. */
   #callNow(fn: AnyFunction, functionId: string, args: unknown[]): Promise<unknown> | undefined {
     const options = this.#options
-    const { retry, signal, timeout } = options
+    const { retry, signals, timeout } = options
     if (retry !== undefined) return undefined
     try {
       const router = routersOfActors.get(currentRuntime())?.of(this.group)
       const member = router?.chooseNow(options)
       if (router === undefined || member === undefined) return undefined
-      const hasLimits = signal !== undefined || timeout !== undefined
-      const portal = hasLimits ? member.portal.with({ signal, timeout } as CallOptions) : member.portal
+      const hasLimits = signals.length > 0 || timeout !== undefined
+      const portal = hasLimits ? member.portal[WITH_OPTIONS](options) : member.portal
       const deadline = timeout === undefined ? undefined : now() + timeout
       return router.follow(member, portal.run(fn, ...args) as Promise<unknown>, (error) => {
         router.fail(member, error)

@@ -2,7 +2,7 @@ import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
 
 export interface CallOptions {
-  /** Aborting the signal cancels the calls, which reject with its reason. */
+  /** Aborting the signal cancels the calls, which reject with its reason. The signals of earlier `with` calls still apply. */
   readonly signal?: AbortSignal
   /** Milliseconds until each call, or whole stream, rejects with DeadlineExceeded. Default: no timeout. */
   readonly timeout?: number
@@ -21,4 +21,18 @@ export const CALL_OPTIONS: OptionTypes<CallOptions> = {
   // Released programs may pass a numeric string here.
   timeout: (value, path) => timeoutType(typeof value === 'string' && Number(value) > 0 ? Number(value) : value, path),
   retry: option.oneOf(['idempotent']),
+}
+
+/** Options that were given in several steps. */
+export type Layered<Options> = Omit<Options, 'signal'> & { readonly signals: readonly AbortSignal[] }
+
+export const NO_OPTIONS: Layered<object> = { signals: [] }
+
+/** Lays checked options over earlier ones. A signal applies beside the earlier signals; any other option replaces its own. */
+export function layerOptions<Options extends CallOptions>(
+  earlier: Layered<Partial<NoInfer<Options>>>,
+  { signal, ...others }: Options,
+): Layered<Options> {
+  const isNew = signal !== undefined && !earlier.signals.includes(signal)
+  return { ...earlier, ...others, signals: isNew ? [...earlier.signals, signal] : earlier.signals }
 }

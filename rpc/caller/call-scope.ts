@@ -1,6 +1,7 @@
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError, noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { now } from '../../node/scopes/clock.ts'
+import { onAbort } from '../../node/scopes/on-abort.ts'
 import { Cancelled, DeadlineExceeded } from '../../node/errors/errors.ts'
 import type { CallLimits } from './pending-call.ts'
 import type { ExplainingScope } from './remote-stream.ts'
@@ -17,11 +18,11 @@ export class CallScope extends CancelScope implements ExplainingScope {
   readonly #doing: string
 
   /** @param doing describes the call in error messages */
-  constructor(parent: CancelScope, portal: CancelScope, { signal, timeout }: CallLimits, doing: string) {
+  constructor(parent: CancelScope, portal: CancelScope, { signals, timeout }: CallLimits, doing: string) {
     super(parent)
     this.#doing = doing
     this.#unlink.push(portal.onCancel((reason) => this.cancel(reason)))
-    if (signal !== undefined) this.#linkSignal(signal)
+    if (signals.length > 0) this.#unlink.push(onAbort(signals, (reason) => this.#end('its signal was aborted', reason)))
     if (timeout !== undefined) this.#armTimeout(timeout)
   }
 
@@ -49,13 +50,6 @@ export class CallScope extends CancelScope implements ExplainingScope {
     return error
   }
 
-  #linkSignal(signal: AbortSignal): void {
-    const onAbort = (): void => this.#end('its signal was aborted', signal.reason)
-    if (signal.aborted) return onAbort()
-    signal.addEventListener('abort', onAbort, { once: true })
-    this.#unlink.push(() => signal.removeEventListener('abort', onAbort))
-  }
-
   #armTimeout(timeout: number): void {
     this.deadline = now() + timeout
     const late = (): void => this.#end(`its ${timeout} ms were over`, new DeadlineExceeded(timeout, this.#doing))
@@ -64,6 +58,8 @@ export class CallScope extends CancelScope implements ExplainingScope {
   }
 
   #end(why: string, error: unknown): void {
+    // The first limit to end the call decides its error.
+    if (this.cancelled) return
     const reason = new Cancelled('the caller', why)
     this.#translated = { reason, error }
     this.cancel(reason)

@@ -4,6 +4,7 @@ import { isCancellationError, noteInterrupted } from '../../node/scopes/cancella
 import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { ActorDied, type ActorRef, Cancelled, DeadlineExceeded, RemoteActorError } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { onAbort } from '../../node/scopes/on-abort.ts'
 import type { TraceSpan } from '../../node/scopes/tracing.ts'
 import type { RunningCall } from '../streams/argument-pumps.ts'
 import type { CallGroup } from './call-group.ts'
@@ -20,7 +21,7 @@ export const DEADLINE_SKEW_MS = 1_000
 
 /** Limits that apply to a call in addition to its scope. */
 export interface CallLimits {
-  readonly signal?: AbortSignal | undefined
+  readonly signals: readonly AbortSignal[]
   /** Milliseconds. */
   readonly timeout?: number | undefined
 }
@@ -113,7 +114,7 @@ export class PendingCall extends CancelListener implements RunningCall {
     return `calling ${this.functionId}${this.#lane === undefined ? '' : ` in ${this.#lane.peer.name}`}`
   }
 
-  /** Applies a signal and a timeout. */
+  /** Applies signals and a timeout. */
   applyLimits(limits: CallLimits): void {
     this.#limiter = new CallLimiter(limits)
     this.#limiter.arm(this, limits)
@@ -248,25 +249,24 @@ class GroupLink extends CancelListener {
   }
 }
 
-/** Enforces one call's signal and timeout, and maps their cancel to the signal's reason or DeadlineExceeded. */
+/** Enforces one call's signals and timeout, and maps their cancel to the signal's reason or DeadlineExceeded. */
 class CallLimiter {
   readonly deadline: number
-  readonly #signal: AbortSignal | undefined
+  #unsubscribe: (() => void) | undefined
   #call: PendingCall | undefined
   #timer: NodeJS.Timeout | ClockTimer | undefined
   #reason: Cancelled | undefined
   #error: unknown
 
-  constructor({ signal, timeout }: CallLimits) {
-    this.#signal = signal
+  constructor({ timeout }: CallLimits) {
     this.deadline = timeout === undefined ? Number.POSITIVE_INFINITY : now() + timeout
   }
 
-  arm(call: PendingCall, { signal, timeout }: CallLimits): void {
+  arm(call: PendingCall, { signals, timeout }: CallLimits): void {
     this.#call = call
-    if (signal?.aborted === true) return this.#onAbort()
-    signal?.addEventListener('abort', this.#onAbort, { once: true })
-    if (timeout === undefined) return
+    if (signals.length > 0)
+      this.#unsubscribe = onAbort(signals, (reason) => this.#cancel('its signal was aborted', reason))
+    if (timeout === undefined || this.#reason !== undefined) return
     const late = (): void => {
       this.#timer = postpone(call, this.deadline, late)
       if (this.#timer === undefined)
@@ -277,16 +277,16 @@ class CallLimiter {
 
   disarm(): void {
     stopTimer(this.#timer)
-    this.#signal?.removeEventListener('abort', this.#onAbort)
+    this.#unsubscribe?.()
   }
 
   explain(error: unknown): unknown {
     return isCancellationError(error, this.#reason) ? this.#error : error
   }
 
-  readonly #onAbort = (): void => this.#cancel('its signal was aborted', this.#signal?.reason)
-
   #cancel(why: string, error: unknown): void {
+    // The first limit to end the call decides its error.
+    if (this.#reason !== undefined) return
     this.#reason = new Cancelled('the caller', why)
     this.#error = error
     this.#call?.cancel(this.#reason)

@@ -23,7 +23,7 @@ import { type Need, needsOfCall } from '../access/needs.ts'
 import { parseRights, type Right } from '../access/rights.ts'
 import { builtinId, isBuiltin } from '../functions/builtins.ts'
 import { CallGroup } from './call-group.ts'
-import { CALL_OPTIONS, type CallOptions } from './call-options.ts'
+import { CALL_OPTIONS, type CallOptions, type Layered, layerOptions, NO_OPTIONS } from './call-options.ts'
 import { CallScope } from './call-scope.ts'
 import { callSpan, endWithCall, traced } from '../tracing/call-span.ts'
 import { atCallSite } from '../codec/call-site.ts'
@@ -50,6 +50,8 @@ export const CANCEL_ACTOR_ACK_MS = 1_000
 /** Keys of the methods with which a gateway forwards calls of functions that it has not imported. */
 export const CALL_BY_ID: unique symbol = Symbol('call by id')
 export const OPEN_CONTEXT: unique symbol = Symbol('open context')
+/** Key of the method with which a service applies its signals and timeout, which it has checked. */
+export const WITH_OPTIONS: unique symbol = Symbol('with options')
 
 /** What a narrowed or borrowed portal may do. The target of a borrowed one is its lender. */
 interface Restriction {
@@ -74,9 +76,9 @@ interface Restriction {
 export class Portal<Result = unknown> implements AsyncDisposable {
   readonly #caller: Caller
   readonly #target: Target
-  readonly #options: CallOptions
+  readonly #options: Layered<CallOptions>
   readonly #result: (() => Result) | undefined
-  /** The signal and timeout of the options, if there are any. */
+  /** The options, if they have a signal or timeout. */
   readonly #limits: CallLimits | undefined
   readonly #calls: CallGroup
   readonly #restriction: Restriction | undefined
@@ -87,16 +89,16 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     target: Target,
     result?: () => Result,
     shared?: Portal<Result>,
-    options?: CallOptions,
+    options?: Partial<Layered<CallOptions>>,
     restriction?: Restriction,
   ) {
     this.#restriction = restriction
     this.#caller = caller
     this.#target = target
     this.#result = result
-    this.#options = options ?? {}
-    const { signal, timeout } = this.#options
-    this.#limits = signal === undefined && timeout === undefined ? undefined : { signal, timeout }
+    this.#options = { ...NO_OPTIONS, ...options }
+    const { signals, timeout } = this.#options
+    this.#limits = signals.length === 0 && timeout === undefined ? undefined : this.#options
     this.#calls = shared === undefined ? new CallGroup() : shared.#calls
   }
 
@@ -200,7 +202,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 
   /**
    * Returns a portal that applies a signal, timeout or retry policy to each call. Disposing either portal cancels the
-   * calls of both.
+   * calls of both. A signal applies beside those that this portal has, and the other options replace its own.
    *
    * @throws InvalidArgument if `timeout` is outside 0 to 2^31-1 milliseconds, or another option is invalid
    * @example
@@ -210,15 +212,12 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    * ```
    */
   with(options: CallOptions): Portal<Result> {
-    const checked = readOptions('portal.with', options, CALL_OPTIONS)
-    return new Portal(
-      this.#caller,
-      this.#target,
-      this.#result,
-      this,
-      { ...this.#options, ...checked },
-      this.#restriction,
-    )
+    return this[WITH_OPTIONS](layerOptions(this.#options, readOptions('portal.with', options, CALL_OPTIONS)))
+  }
+
+  /** Internal: returns this portal with these options in place of all its own. */
+  [WITH_OPTIONS](options: Layered<CallOptions>): Portal<Result> {
+    return new Portal(this.#caller, this.#target, this.#result, this, options, this.#restriction)
   }
 
   /**

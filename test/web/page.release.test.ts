@@ -84,7 +84,9 @@ describe.skipIf(!hasChromium)('a page in Chromium (needs chromium)', () => {
   test('cancels the remote task on a signal, a timeout, a break and disposal', async () => {
     await join()
     const controller = await page.evaluateHandle(() => new AbortController())
-    const aborted = controller.evaluate(({ signal }) => failure(shop.with({ signal }).call('shop#hang', 'signal')))
+    const aborted = controller.evaluate(({ signal }) =>
+      failure(shop.with({ signal }).with({ signal: new AbortController().signal }).call('shop#hang', 'signal')),
+    )
     const disposed = page.evaluate(() => failure(shop.call('shop#hang', 'disposal')))
     await untilRunning('signal', 'disposal')
     await controller.evaluate((own) => own.abort())

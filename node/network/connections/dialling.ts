@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
@@ -9,6 +8,7 @@ import { forgetIfGone } from './peer-store-cleanup.ts'
 import { MAX_HANDSHAKE_MS } from './inbound-handshakes.ts'
 import { Liveness } from './liveness.ts'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
+import { onAbort } from '../../scopes/on-abort.ts'
 import { ipOf, isOwn, localInterfaces } from './local-interfaces.ts'
 import { isRelayed, isExternalAddress } from './multiaddrs.ts'
 import { bestOf } from './duplicate-connections.ts'
@@ -92,7 +92,6 @@ export class Dialling {
     this.#node = node
     this.#blocked = blocked
     this.#parts = parts
-    setMaxListeners(0, this.#closing.signal)
   }
 
   follow(book: AddressBook, giveUpPolicy = neverGiveUp, filter = keepAll): void {
@@ -305,13 +304,11 @@ function needsLookup(address: string): boolean {
 async function abandonable<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return await work
   const abandoned = Promise.withResolvers<never>()
-  const onAbort = (): void => abandoned.reject(signal.reason as Error)
-  signal.addEventListener('abort', onAbort)
-  if (signal.aborted) onAbort()
+  const unsubscribe = onAbort([signal], abandoned.reject)
   try {
     return await Promise.race([work, abandoned.promise])
   } finally {
-    signal.removeEventListener('abort', onAbort)
+    unsubscribe()
     work.catch(() => {})
   }
 }

@@ -1,0 +1,43 @@
+type Callback = (reason: unknown) => void
+
+/** A signal gets one listener for all its callbacks, because adding a listener takes time for each one that it has. */
+const callbacksOfSignals = new WeakMap<AbortSignal, Set<Callback>>()
+
+/**
+ * Calls back once, with the reason of the first of the signals to abort, and at once if one has. Returns a function that
+ * unsubscribes. The callback must not throw.
+ *
+ * Unlike `AbortSignal.any`, this leaves nothing on a long-lived signal for the garbage collector to find.
+ */
+export function onAbort(signals: readonly AbortSignal[], callback: Callback): () => void {
+  const aborted = signals.find((signal) => signal.aborted)
+  if (aborted !== undefined) callback(aborted.reason)
+  if (aborted !== undefined || signals.length === 0) return nothing
+  const unsubscribe = (): void => {
+    for (const signal of signals) remove(signal, notify)
+  }
+  const notify = (reason: unknown): void => {
+    unsubscribe()
+    callback(reason)
+  }
+  for (const signal of signals) add(signal, notify)
+  return unsubscribe
+}
+
+function add(signal: AbortSignal, callback: Callback): void {
+  let callbacks = callbacksOfSignals.get(signal)
+  if (callbacks === undefined) callbacksOfSignals.set(signal, (callbacks = new Set()))
+  if (callbacks.size === 0) signal.addEventListener('abort', notifyAll)
+  callbacks.add(callback)
+}
+
+function remove(signal: AbortSignal, callback: Callback): void {
+  const callbacks = callbacksOfSignals.get(signal)!
+  if (callbacks.delete(callback) && callbacks.size === 0) signal.removeEventListener('abort', notifyAll)
+}
+
+function notifyAll(this: AbortSignal): void {
+  for (const callback of callbacksOfSignals.get(this)!) callback(this.reason)
+}
+
+function nothing(): void {}
