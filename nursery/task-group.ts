@@ -76,9 +76,11 @@ export class TaskGroup {
     )
   }
 
-  /** Whether `error` is `other`, or the cause of `other` if that is a TooManyRestarts. */
+  /** Whether `error` is `other`, the cause of `other` if that is a TooManyRestarts, or a call that `other` left unsent. */
   #isPartOf(error: unknown, other: unknown): boolean {
     if (other instanceof TooManyRestarts && other.cause === error) return true
+    if (error instanceof ActorDied && !error.mayHaveRun && error.cause instanceof ActorDied)
+      return error === other || this.#isPartOf(error.cause, other)
     // Two tasks may independently throw equal strings or numbers.
     return error === other && (isObject(error) || this.#shared.has(error))
   }

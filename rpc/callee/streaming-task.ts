@@ -37,6 +37,8 @@ export async function performStreaming(
     channel.end(request.kind === 'context')
     throw error
   } finally {
+    // The task ends now, and a later cut must not cancel it.
+    channel.onCut = undefined
     if (scope.span !== undefined) setStreamed(scope.span, channel)
   }
 }

@@ -1,4 +1,4 @@
-import type { ActorDied } from '../../node/errors/errors.ts'
+import { ActorDied, type ActorRef } from '../../node/errors/errors.ts'
 import { waitAtMost } from '../queues/wait-at-most.ts'
 
 /** Milliseconds that a closed lane waits for an exit report, and that `of` still returns it after the exit. */
@@ -48,4 +48,10 @@ export class ExitReports {
     const death = this.#deaths.get(id)
     return death === undefined ? undefined : await waitAtMost(EXIT_REPORT_MS, death)
   }
+}
+
+/** Creates the error for a call to a child that has already exited. */
+export function actorEndedError(target: ActorRef, death: ActorDied | undefined, cause: unknown): ActorDied {
+  const how = death === undefined ? 'it has ended' : `it has ended (${death.message})`
+  return new ActorDied(target, `${how}; the call was not sent`, { cause, mayHaveRun: false })
 }

@@ -18,11 +18,15 @@ import { decodeFailure } from '../codec/error-codec.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
 import type { PeerAuth } from '../wire/tree-auth.ts'
 import { LaneFrameReader } from '../wire/lane-frames.ts'
+import { actorEndedError } from './exit-reports.ts'
 import { CallsInFlight } from './calls-in-flight.ts'
 import { type CallLane, PendingCall } from './pending-call.ts'
-import { fetchLargeOutcome, type OpenPart, sendLargeArguments } from '../streams/large-values.ts'
+import { fetchLargeOutcome, type OpenPart, sendLargeArguments, type Upload } from '../streams/large-values.ts'
+import { cutError, reportsCut } from '../streams/stream-cut.ts'
+import { builtinId } from '../functions/builtins.ts'
 import { Semaphore } from '../queues/semaphore.ts'
 import {
+  CALL,
   type CallKind,
   CANCEL,
   CANCEL_ACTOR,
@@ -91,6 +95,7 @@ export class Lane implements CallLane {
   readonly #reader = new LaneFrameReader()
   readonly #inFlight = new CallsInFlight()
   readonly #queue = new CallQueue()
+  readonly #uploads = new WeakMap<PendingCall, Upload>()
   readonly #opened = Promise.withResolvers<void>()
   #frames: FrameStream | undefined
   #traffic: PeerTraffic | undefined
@@ -300,10 +305,8 @@ export class Lane implements CallLane {
     this.#inFlight.add(call)
     if (this.#traffic !== undefined) this.#traffic.calls += 1
     if (large === undefined) return
-    sendLargeArguments(call, large, this.#openPart, (error) => {
-      this.sendCancel(call, new Cancelled('the caller', 'its arguments could not be sent'))
-      call.reject(error)
-    })
+    const onFailure = (error: unknown): void => void this.#onTransferFailure(call, error)
+    this.#uploads.set(call, sendLargeArguments(call, this.peer, large, this.#openPart, onFailure))
   }
 
   #pump(): void {
@@ -359,7 +362,8 @@ export class Lane implements CallLane {
     const error = decodeFailure(failure)
     if (source !== undefined) noteSource(error, source)
     if (refused) noteRefusal(error)
-    this.#take(id)?.reject(this.mapFailure?.(error) ?? error)
+    const isCut = reportsCut(error, this.peer)
+    this.#take(id)?.reject(isCut ? cutError(this.peer, error.cause, !refused) : (this.mapFailure?.(error) ?? error))
   }
 
   #fetch(call: PendingCall): void {
@@ -368,11 +372,30 @@ export class Lane implements CallLane {
       this.peer,
       this.#openPart,
       (reply) => this.#onReply(reply),
-      (error) => {
-        this.sendCancel(call, new Cancelled('the caller', 'its outcome could not be fetched'))
-        this.#take(call.id)?.reject(error)
-      },
+      (error) => void this.#onTransferFailure(call, error),
     )
+  }
+
+  /**
+   * Ends a call whose large arguments or outcome could not travel. A timeout, a stop or a death breaks the stream too,
+   * and shows on the lane within one round trip. The call then ends with that.
+   */
+  async #onTransferFailure(call: PendingCall, error: unknown): Promise<void> {
+    if (error instanceof ActorDied) await this.#roundTrip().catch(() => {})
+    if (this.#closed || this.#inFlight.get(call.id) === undefined) return
+    this.sendCancel(call, new Cancelled('the caller', 'a large value could not be transferred'))
+    const isUnstarted = error instanceof ActorDied && this.#withholdArguments(call)
+    this.#take(call.id)?.reject(isUnstarted ? cutError(this.peer, error.cause, false) : error)
+  }
+
+  /** A dying actor answers control requests, but no calls. So this is a call, which bypasses the queue. */
+  async #roundTrip(): Promise<void> {
+    await this.#request('ping', (id) => [CALL, id, builtinId('ping'), [], 0, 'value']).outcome
+  }
+
+  /** Returns true if the call cannot have started, because a part of its arguments has not left and now never will. */
+  #withholdArguments(call: PendingCall): boolean {
+    return this.#uploads.get(call)?.withhold() === true
   }
 
   /** Removes the call that a reply is for, and sends queued calls into the free slot. */
@@ -395,10 +418,16 @@ export class Lane implements CallLane {
   }
 
   #rejectAll(death: ActorDied | undefined, unsent: number, cause: Error | undefined): void {
-    for (const call of this.#inFlight.clear())
-      call.reject(death ?? this.#refusal ?? this.#lostError(cause, call.batch < unsent))
+    for (const call of this.#inFlight.clear()) {
+      if (this.#withholdArguments(call)) call.reject(this.#refusal ?? this.#withheldError(death, cause))
+      else call.reject(death ?? this.#refusal ?? this.#lostError(cause, call.batch < unsent))
+    }
     for (const call of this.#queue.clear()) call.reject(this.#lostError(death ?? cause, false))
     if (!this.#replaced) this.openings.wakeAll()
+  }
+
+  #withheldError(death: ActorDied | undefined, cause: Error | undefined): ActorDied {
+    return death === undefined ? this.#lostError(cause, false) : actorEndedError(this.peer, death, death)
   }
 
   #queueFullError(): LimitExceeded {

@@ -1,12 +1,11 @@
 import { setImmediate } from 'node:timers/promises'
 import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
-import { ActorDied } from '../../node/errors/errors.ts'
 import { builtinId } from '../functions/builtins.ts'
 import type { PartWire } from '../streams/argument-pumps.ts'
 import type { Target } from './target.ts'
 import type { TreeAuth } from '../wire/tree-auth.ts'
 import { Lane } from './lane.ts'
-import type { ExitReports } from './exit-reports.ts'
+import { actorEndedError, type ExitReports } from './exit-reports.ts'
 import { LANE_PROTOCOL } from '../wire/protocol.ts'
 import type { CallMade, Stats } from '../stats/stats.ts'
 import type { Wire } from '../wire/wire.ts'
@@ -160,10 +159,4 @@ async function hasArrived(lane: Lane): Promise<void> {
   } finally {
     scope.close()
   }
-}
-
-/** Creates the error for a call to a child that has already exited. */
-export function actorEndedError(target: Target, death: ActorDied | undefined, cause: unknown): ActorDied {
-  const how = death === undefined ? 'it has ended' : `it has ended (${death.message})`
-  return new ActorDied(target, `${how}; the call was not sent`, { cause, mayHaveRun: false })
 }

@@ -3,6 +3,7 @@ import type { RunningCall } from '../streams/argument-pumps.ts'
 import { atCallSite } from '../codec/call-site.ts'
 import type { Target } from './target.ts'
 import { channelStream, type ContextStream, endedBeforeStart } from '../streams/context.ts'
+import { cutError, StreamCut } from '../streams/stream-cut.ts'
 import { awaitOutcome } from './pending-call.ts'
 import { type CallOpener, openCall, type OpenedCall } from './open-call.ts'
 import type { ExplainingScope } from './remote-stream.ts'
@@ -61,7 +62,7 @@ export async function openRemoteContext(
   running = call
   if (cause !== undefined) call.cancel(cut, true)
   const result = awaitOutcome(call, scope).catch((error: unknown) => {
-    throw error === cut ? new ActorDied(target, 'its context was cut', { cause, lost: true }) : scope.explain(error)
+    throw error === cut ? cutError(target, cause) : scope.explain(error)
   })
   result.then(
     async () => {
@@ -70,7 +71,7 @@ export async function openRemoteContext(
       // STARTED and the outcome use different streams. Only the end of the data stream proves that STARTED was not
       // sent.
       await over.promise
-      started.reject(endedBeforeStart(functionId))
+      started.reject(cause === undefined ? endedBeforeStart(functionId) : cutError(target, cause))
     },
     async (error: Error) => {
       // Deliver earlier items before the function's error. Do not wait after a cancel or a death.
@@ -92,7 +93,7 @@ export async function openRemoteContext(
   const explain = async (error: unknown): Promise<unknown> => {
     if (error instanceof ProtocolError) await reportResult()
     reported = error
-    return error
+    return error instanceof StreamCut ? cutError(target, error) : error
   }
   const value = await started.promise
   const context: RemoteContext = {

@@ -6,6 +6,7 @@ import { isTooLarge } from '../codec/heap-budget.ts'
 import { type FanOut, fanOut, type SubscribeOptions, type Subscription } from '../streams/fan-out.ts'
 import type { Channel } from '../streams/channel.ts'
 import { addObservableInterop } from '../streams/observable.ts'
+import { cutError } from '../streams/stream-cut.ts'
 import type { OpenedCall } from './open-call.ts'
 
 /** A call's scope. `explain` maps a cancel caused by a signal or timeout to the error that the caller expects. */
@@ -178,9 +179,8 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
     try {
       await call.outcome
     } catch (error) {
-      if (error !== cut) throw error
+      if (error !== cut && !isTooLarge(cause)) throw error
     }
-    if (isTooLarge(cause)) throw cause
-    throw new ActorDied(this.#producer, 'its stream was cut before the end', { cause, lost: true })
+    throw isTooLarge(cause) ? cause : cutError(this.#producer, cause)
   }
 }

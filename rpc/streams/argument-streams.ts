@@ -76,7 +76,7 @@ class ArgumentStream implements AsyncIterableIterator<unknown, undefined> {
     this.#peer = peer
     this.#scope = scope
     this.#arriving = new CancelScope(scope)
-    this.#arrival = arrivals.expect(peer, id, PART_FIRST_ARGUMENT + index, this.#arriving)
+    this.#arrival = arrivals.expect(peer, id, PART_FIRST_ARGUMENT + index, scope, this.#arriving)
     this.#arrival.then(
       (channel) => {
         this.#channel = channel
@@ -109,7 +109,7 @@ class ArgumentStream implements AsyncIterableIterator<unknown, undefined> {
         this.failure = error
         throw error
       }
-      // If the caller died or cancelled, the lane cancels the scope. Prefer that error.
+      // A cut cancels the scope, so only a caller that broke the protocol is left.
       this.#scope.throwIfCancelled()
       const caller = { name: 'the caller', id: this.#peer }
       throw new ActorDied(caller, `args[${this.index}] was cut before its end`, { cause: error })

@@ -28,6 +28,7 @@ import {
   type StreamFrame,
 } from '../wire/protocol.ts'
 import type { CountedStream, Stats, StreamOf } from '../stats/stats.ts'
+import { StreamCut } from './stream-cut.ts'
 import { transferable } from '../codec/transferable.ts'
 import type { Wire } from '../wire/wire.ts'
 
@@ -47,8 +48,12 @@ export interface ChannelEvents {
  *
  * The sender spends item and byte credits, and the receiver grants more as items are consumed. The window bounds the
  * receiver's queue. The stream is never paused, so a slow consumer does not block the connection's other streams.
+ *
+ * Reads and sends never throw the transport's errors. Those become the cause of a {@link StreamCut}.
  */
 export class Channel implements CountedStream {
+  /** Called if the peer or the transport ends the stream early. Reads and sends throw the error that it returns. */
+  onCut: ((cut: StreamCut) => Error) | undefined
   readonly #frames: FrameStream
   readonly #events: ChannelEvents
   readonly #stats: Stats | undefined
@@ -64,6 +69,8 @@ export class Channel implements CountedStream {
   #endSent = false
   #failure: Error | undefined
   #closed = false
+  /** Whether this side has called {@link close}. */
+  #left = false
   #helloReceived = false
 
   /** @param reserve the memory budget for the peer's large items */
@@ -82,6 +89,7 @@ export class Channel implements CountedStream {
           if (type === ITEM) this.#receiver.onItem(bytes, size)
           else this.#receiver.onPiece(bytes, undefined, size)
         },
+        onViolation: (error) => void (this.#failure ??= error),
         onClose: (error) => this.#onClose(error),
       },
       'turn',
@@ -198,6 +206,7 @@ export class Channel implements CountedStream {
 
   /** Drops what is queued and takes no more items: for a consumer that left. */
   close(): void {
+    this.#left = true
     this.#receiver.drop()
     this.#frames.close()
   }
@@ -292,16 +301,21 @@ export class Channel implements CountedStream {
     else this.#frames.close()
   }
 
-  #onClose(error: Error | undefined): void {
+  #onClose(cause: Error | undefined): void {
     this.#closed = true
     this.#stats?.streamClosed(this)
-    if (!this.#receiver.ended) {
-      this.#failure ??= error ?? new ProtocolError('the stream was cut before its end')
-      this.#receiver.fail(this.#failure)
-    }
+    if (!this.#left && !(this.#endSent && this.#receiver.ended)) this.#failure ??= this.#cut(cause)
+    if (!this.#receiver.ended)
+      this.#receiver.fail((this.#failure ??= new ProtocolError('the stream was left before its end')))
     this.#sender.close()
     this.#link?.leave(this.#gate)
     this.#events.onClose?.(this.#failure)
+  }
+
+  #cut(cause: Error | undefined): Error {
+    const how = this.#receiver.ended ? 'the other side has left the stream' : 'the stream was cut before its end'
+    const cut = new StreamCut(how, cause && { cause })
+    return this.onCut?.(cut) ?? cut
   }
 }
 

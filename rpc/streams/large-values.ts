@@ -1,5 +1,5 @@
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { ActorDied, type ActorRef, Cancelled, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
+import { type ActorRef, Cancelled, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import type { RunningCall } from './argument-pumps.ts'
 import { assembling } from './assembly-budget.ts'
 import { Channel } from './channel.ts'
@@ -19,6 +19,7 @@ import {
   RESULT,
 } from '../wire/protocol.ts'
 import type { StreamArrivals } from './stream-arrivals.ts'
+import { cutError } from './stream-cut.ts'
 import type { Wire } from '../wire/wire.ts'
 
 /** Opens a stream for one part of a call. */
@@ -42,30 +43,55 @@ export function encodeArguments(args: unknown, functionId: string): Uint8Array {
   return body
 }
 
+/** Large arguments on their way to the callee. */
+export interface Upload {
+  /** Stops the transfer if a part is still unsent. Returns true then, because the call can no longer start. */
+  withhold(): boolean
+}
+
 /**
  * Sends the output of {@link encodeArguments} on its own stream. Stops if the call ends.
  *
- * @param onFailure called if the stream cannot be opened
+ * @param onFailure called if the stream cannot be opened, or is cut
  */
 export function sendLargeArguments(
   call: RunningCall,
+  peer: ActorRef,
   body: Uint8Array,
   openPart: OpenPart,
   onFailure: (error: unknown) => void,
-): void {
-  whileItRuns(call, async (scope) => {
-    let channel: Channel
-    try {
-      channel = new Channel((await openPart(scope)).wire)
-    } catch (error) {
-      if (!scope.cancelled) onFailure(error)
-      return
-    }
-    scope.onCancel(() => channel.close())
+): Upload {
+  const size = body.byteLength
+  let channel: Channel | undefined
+  const isPartial = (): boolean => (channel?.bytesSent ?? 0) < size
+  const scope = whileItRuns(call, onFailure, async (scope) => {
+    let isAccepted = false
+    channel = new Channel((await openPart(scope)).wire, {
+      onEnd: () => void (isAccepted = true),
+      onClose: (error) => {
+        // A callee that has read the arguments closes the stream without waiting for END.
+        if (!scope.cancelled && (!isAccepted || isPartial())) onFailure(cutError(peer, error))
+      },
+    })
+    scope.onCancel(() => channel!.close())
     channel.hello(call.id, PART_ARGUMENTS)
-    await channel.sendEncoded(body)
-    channel.end()
+    try {
+      await channel.sendEncoded(body)
+      channel.end()
+    } catch {
+      // `onClose` has reported it.
+    }
   })
+  return {
+    withhold: () => {
+      if (!isPartial()) return false
+      const reason = new Cancelled('the caller', 'it withholds the arguments')
+      // A close would still send what is queued.
+      channel?.abort(reason)
+      scope.cancel(reason)
+      return true
+    },
+  }
 }
 
 /** Completes a request, receiving its arguments from their own stream if they were too large for the lane. */
@@ -133,9 +159,9 @@ export function fetchLargeOutcome(
   onReply: (reply: LaneReply) => void,
   onFailure: (error: unknown) => void,
 ): void {
-  whileItRuns(call, async (scope) => {
+  whileItRuns(call, onFailure, async (scope) => {
+    const channel = new Channel((await openPart(scope)).wire, {}, assembling.of(peer.id))
     try {
-      const channel = new Channel((await openPart(scope)).wire, {}, assembling.of(peer.id))
       scope.onCancel(() => channel.close())
       channel.hello(call.id, PART_RESULT)
       channel.end()
@@ -147,23 +173,22 @@ export function fetchLargeOutcome(
         throw new ProtocolError('a large outcome is neither RESULT nor FAILURE')
       onReply(reply)
     } catch (cause) {
-      if (scope.cancelled) return
-      const isCut = cause instanceof ProtocolError
-      onFailure(isCut ? new ActorDied(peer, 'its outcome, too large for the lane, was cut', { cause }) : cause)
+      throw cause instanceof ProtocolError ? cutError(peer, cause) : cause
     }
   })
 }
 
-/** Runs `body` in a scope that is cancelled when the call ends. */
-function whileItRuns(call: RunningCall, body: (scope: CancelScope) => Promise<void>): void {
+/** Runs `body` in a scope that is cancelled when the call ends, and reports its failure until then. */
+function whileItRuns(
+  call: RunningCall,
+  onFailure: (error: unknown) => void,
+  body: (scope: CancelScope) => Promise<void>,
+): CancelScope {
   const scope = new CancelScope()
   const over = (): void => scope.cancel(new Cancelled('the call', 'it has ended'))
   call.outcome.then(over, over)
-  void scope.run(async () => {
-    try {
-      await body(scope)
-    } catch {
-      // The stream is gone. Either the call has ended or the lane reports the failure.
-    }
+  scope.run(body, scope).catch((error: unknown) => {
+    if (!scope.cancelled) onFailure(error)
   })
+  return scope
 }

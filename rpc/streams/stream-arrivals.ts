@@ -3,6 +3,7 @@ import { ProtocolError } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { assembling } from './assembly-budget.ts'
 import { Channel, type ChannelEvents } from './channel.ts'
+import { cancelForCut } from './stream-cut.ts'
 import type { Wire } from '../wire/wire.ts'
 
 /** Milliseconds that a call waits for its stream, and a stream for its call, unless the peer is known to be alive. */
@@ -12,6 +13,7 @@ export const MAX_UNCLAIMED_STREAMS = 256
 
 interface Arrival extends PromiseWithResolvers<Channel> {
   readonly peer: string
+  readonly onCut: Channel['onCut']
   /** A stream of the peer broke before it named its call, so this one may never come. */
   mayBeLost: boolean
 }
@@ -38,19 +40,25 @@ export class StreamArrivals {
     this.#onRefused = onRefused
   }
 
-  /** The channel of one part of a call. @throws ProtocolError when its stream does not come in time */
-  async expect(peer: string, id: number, part: number, scope: CancelScope): Promise<Channel> {
+  /**
+   * The channel of one part of a call. The call's task is cancelled if the stream does not come in time, or is cut.
+   *
+   * @param scope ends the wait
+   */
+  async expect(peer: string, id: number, part: number, task: CancelScope, scope = task): Promise<Channel> {
     const key = `${peer}:${id}:${part}`
+    const onCut = (cause: Error): Error => cancelForCut(task, peer, cause)
     const early = this.#unclaimed.get(key)
     if (early !== undefined) {
       this.#unclaimed.delete(key)
       early.settle()
+      early.channel.onCut = onCut
       return early.channel
     }
-    const arrival: Arrival = { ...Promise.withResolvers<Channel>(), peer, mayBeLost: false }
+    const arrival: Arrival = { ...Promise.withResolvers<Channel>(), peer, onCut, mayBeLost: false }
     this.#waiting.set(key, arrival)
     const disarm = this.#arm(
-      () => arrival.reject(new ProtocolError('the stream of the call did not arrive in time')),
+      () => arrival.reject(onCut(new ProtocolError('the stream of the call did not arrive in time'))),
       () => !arrival.mayBeLost && this.#isAlive(peer),
     )
     try {
@@ -95,14 +103,15 @@ export class StreamArrivals {
           // Remove the entry now, so that a duplicate stream cannot match the same call.
           this.#waiting.delete(key)
           settle()
+          channel.onCut = call.onCut
           call.resolve(channel)
         } else if (this.#unclaimed.has(key)) throw new ProtocolError(`two streams came for part ${part} of call ${id}`)
         else this.#unclaimed.set(key, { channel, settle })
       },
       onClose: (error) => {
         settle()
-        // The stream of a cancelled call ends cleanly, which a channel reports as a ProtocolError.
-        if (key === undefined && !(error instanceof ProtocolError)) this.#noteLoss(peer)
+        // The stream of a cancelled call ends cleanly, so its error has no cause.
+        if (key === undefined && error?.cause !== undefined) this.#noteLoss(peer)
         if (key !== undefined && this.#unclaimed.get(key)?.channel === channel) this.#unclaimed.delete(key)
       },
     }

@@ -8,6 +8,7 @@ import { MAX_WAITERS } from '../../../rpc/queues/wait-queue.ts'
 import { BROKEN, CREDIT, END, HELLO, ITEM, STARTED } from '../../../rpc/wire/protocol.ts'
 import { memoryWires } from '../../../rpc/wire/wire.ts'
 import { eventually } from '../../support/eventually.ts'
+import { StreamCut } from '../../../rpc/streams/stream-cut.ts'
 import { within } from '../../support/within.ts'
 import { framed, unframed } from '../fixtures/frames.ts'
 import { RecordingWire } from '../fixtures/recording-wire.ts'
@@ -284,7 +285,7 @@ describe('four different ends', () => {
       wire.onData?.(framed([ITEM, 1], [ITEM, 2]))
       wire.onClose?.(cause)
       expect([await channel.next(), await channel.next()]).toMatchObject([{ value: 1 }, { value: 2 }])
-      expect(() => channel.next()).toThrow(cause ?? new ProtocolError('the stream was cut before its end'))
+      expect(() => channel.next()).toThrow(new StreamCut('the stream was cut before its end', cause && { cause }))
     }
   })
 

@@ -123,7 +123,10 @@ describe('ARRIVAL_TIMEOUT_MS', () => {
     await vi.advanceTimersByTimeAsync(ARRIVAL_TIMEOUT_MS - 1)
     expect([silent.aborted, uncalled.aborted]).toEqual([undefined, undefined])
     await vi.advanceTimersByTimeAsync(1)
-    expect(await expected).toMatchObject({ message: 'the stream of the call did not arrive in time' })
+    expect(await expected).toMatchObject({
+      code: 'CANCELLED',
+      cause: { message: 'the stream of the call did not arrive in time' },
+    })
     expect([silent.aborted, uncalled.aborted]).toEqual([expect.any(ProtocolError), expect.any(ProtocolError)])
     expect(claimed.aborted).toBeUndefined()
     expect(vi.getTimerCount()).toBe(0)
@@ -153,9 +156,8 @@ test('a large outcome that nobody fetches is given up after ARRIVAL_TIMEOUT_MS',
   await vi.advanceTimersByTimeAsync(ARRIVAL_TIMEOUT_MS - 1)
   expect([announced.mock.calls.length, given.mock.calls.length]).toEqual([1, 0])
   await vi.advanceTimersByTimeAsync(1)
-  expect(given).toHaveBeenCalledWith(
-    expect.objectContaining({ message: expect.stringMatching(/did not arrive in time/) }),
-  )
+  expect(given).toHaveBeenCalledWith(scope.reason)
+  expect(scope.reason?.cause).toMatchObject({ message: 'the stream of the call did not arrive in time' })
   arrivals.close()
   vi.useRealTimers()
 })
