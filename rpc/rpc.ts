@@ -8,7 +8,7 @@ import { Builtins, type BuiltinTable } from './functions/builtins.ts'
 import type { Guard } from './access/guard.ts'
 import type { Borrowing } from './access/loans.ts'
 import type { Task } from './callee/task.ts'
-import { Callee } from './callee/callee.ts'
+import { type Refused, Callee } from './callee/callee.ts'
 import { Caller } from './caller/caller.ts'
 import type { Target } from './caller/target.ts'
 import type { FunctionKind } from './functions/exposed.ts'
@@ -101,8 +101,12 @@ export interface Rpc {
   roundTrips(peers: readonly ActorRef[], withinMs: number): Promise<Map<string, number>>
   /** Suppresses replies to calls that this cancel ends, so that their callers see the actor's death instead. */
   silence(reason: Cancelled): void
-  /** Refuses all further calls with `DRAINING`, except those of built-ins. */
-  refuseCalls(): void
+  /** Refuses further calls with `DRAINING`, except those of built-ins. */
+  refuseCalls(callers: Refused): void
+  /** The calls that run user code here and have not sent their whole reply. */
+  userCalls(): Generator<Task>
+  /** Whether a connected peer has made such a call. */
+  hasServed(peer: string): boolean
   /** Waits for the tasks that run here. */
   idle(): Promise<void>
   /** Waits for running tasks, then up to `readMs` for peers to read the replies. Closes every lane. */
@@ -186,7 +190,9 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     openStreams: () => stats.openStreams().flatMap(openStreamOf),
     roundTrips: async (peers, withinMs) => await caller.roundTrips(peers, withinMs),
     silence: (reason) => callee.silence(reason),
-    refuseCalls: () => callee.refuseCalls(),
+    refuseCalls: (callers) => callee.refuseCalls(callers),
+    userCalls: () => callee.userCalls(),
+    hasServed: (peer) => callee.hasServed(peer),
     idle: async () => await callee.idle(),
     close: async (readMs) => {
       await callee.close(readMs)

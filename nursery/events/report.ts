@@ -196,6 +196,12 @@ export class ChildRecorder {
     this.#emit({ type: 'ended', child: this.#child, kind: this.#kind, outcome, why: this.why })
   }
 
+  /** Ends a child whose stop was planned. */
+  stopped(why: string): void {
+    this.#asked ??= truncate(why)
+    this.end('cancelled')
+  }
+
   read(): ChildReport {
     return {
       name: this.#name,

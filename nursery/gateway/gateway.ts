@@ -40,6 +40,7 @@ export class Gateway {
     this.#upstreams = new Upstreams(runtime)
     runtime.drain.gateway = {
       forwardedCalls: () => [...this.#admitted.values()].flatMap((guest) => guest.forwardedCalls()),
+      callers: () => [...this.#admitted.values()].flatMap((guest) => guest.asCaller ?? []),
       refuseCalls: () => this.#upstreams.refuseCalls(),
     }
     runtime.scope.onCancel((reason) => {

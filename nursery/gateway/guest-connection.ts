@@ -1,19 +1,18 @@
 import { randomBytes } from 'node:crypto'
 import type { Connection, Stream } from '@libp2p/interface'
 import { type Cancelled, LimitExceeded } from '../../node/errors/errors.ts'
-import { isInvoke } from '../../rpc/access/needs.ts'
 import { BroadcastRelay } from '../../rpc/callee/broadcast-relay.ts'
 import { Callee } from '../../rpc/callee/callee.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import { Link } from '../../rpc/flow/link.ts'
 import type { WindowBudget } from '../../rpc/flow/window-budget.ts'
-import { isBuiltin } from '../../rpc/functions/builtins.ts'
 import { Stats } from '../../rpc/stats/stats.ts'
 import { MAX_UNCLAIMED_STREAMS } from '../../rpc/streams/stream-arrivals.ts'
 import { LANE_PROTOCOL } from '../../rpc/wire/protocol.ts'
 import { TREE_KEY_BYTES, TreeAuth } from '../../rpc/wire/tree-auth.ts'
 import { Violations } from '../../rpc/wire/violations.ts'
 import { libp2pWire, type WireOwner } from '../../rpc/wire/wire.ts'
+import type { ServedCaller } from '../runtime/drain.ts'
 import { GuestFunctions } from './guest-functions.ts'
 import type { GuestSession } from './plan-request.ts'
 
@@ -23,6 +22,7 @@ import type { GuestSession } from './plan-request.ts'
  */
 export class GuestConnection {
   readonly #session: GuestSession
+  readonly #connection: Connection
   readonly #callee: Callee
   readonly #owner: WireOwner
   readonly #link: Link
@@ -32,6 +32,7 @@ export class GuestConnection {
     const stats = new Stats()
     const violations = new Violations((_peer, reason) => connection.abort(reason), stats)
     this.#session = session
+    this.#connection = connection
     this.#link = new Link(budget)
     this.#owner = {
       blame: (error) => violations.report(guest.id, error),
@@ -76,8 +77,14 @@ export class GuestConnection {
 
   /** The unanswered calls of exposed functions. */
   forwardedCalls(): Task[] {
-    const tasks = this.#callee.tasksOf(this.#session.account.invitation.id) ?? []
-    return tasks.filter(({ functionId }) => !isBuiltin(functionId) || isInvoke(functionId.split('@', 1)[0]!))
+    return [...this.#callee.userCalls()]
+  }
+
+  /** Undefined if the guest has called no exposed function. */
+  get asCaller(): ServedCaller | undefined {
+    const { guest, account } = this.#session
+    if (!this.#callee.hasServed(account.invitation.id)) return undefined
+    return { name: guest.name, connection: this.#connection, paced: account.bytes.refilled }
   }
 
   /** The calls that this cancel ends get no reply. The guest sees a lost connection, which it may retry. */

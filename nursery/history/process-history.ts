@@ -46,6 +46,12 @@ export class ProcessHistory {
     this.#cause ??= this.#record({ type: 'lost', why, cause: host?.id })
   }
 
+  /** The child's host is leaving, and stops it. */
+  abandoned(why: string, host: ActorRef | undefined): void {
+    this.#reason ??= why
+    this.#cause ??= this.#record({ type: 'cancel', why, cause: host?.id })
+  }
+
   /** The main task of a one-shot has returned. */
   done(): void {
     this.#result ??= { what: 'done', why: undefined }

@@ -8,6 +8,7 @@ import { ActorProcess, whyNotStarted } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ChildMessage, ParentRequest } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents } from '../process/carrier.ts'
+import { HOST_LEAVING } from '../process/planned-stop.ts'
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
 import { guardedOnOpenHost, hostedOwners } from '../grants/hosted-owners.ts'
 import { makeBootMessage } from '../runtime/make-boot-message.ts'
@@ -105,6 +106,7 @@ export class HostedActor {
         // Observed items go straight to the owner.
         onObserved: () => {},
         onGone: (id) => runtime.discovery.childEnded(id),
+        isOwnerStopping: () => runtime.scope.cancelled || runtime.drain.hasBegun,
       },
     )
     hostedOwners.set(this.#process, this.owner)
@@ -178,7 +180,9 @@ export class HostedActor {
     if (this.#exited) return
     const { runtime, order } = this.#options
     if (!this.#events.some(({ type }) => type === 'givenUp')) {
-      log.warn(`stopping '${order.name}', hosted for ${order.owner.name}: ${why}`)
+      log[why.startsWith(HOST_LEAVING) ? 'info' : 'warn'](
+        `stopping '${order.name}', hosted for ${order.owner.name}: ${why}`,
+      )
       this.#emit({ type: 'givenUp', why })
     }
     void this.#process.end(because(new Cancelled(runtime.actor.name, why), cause), Math.min(order.graceMs, maxGraceMs))
@@ -262,7 +266,8 @@ export class HostedActor {
       recorder.up(target.id)
       runtime.children.addHosted(this.#process)
     }
-    const { kind, death } = await this.#process.exited
+    const { kind, death, planned } = await this.#process.exited
+    if (planned !== undefined) return recorder.stopped(planned)
     // An uncaught error's message may show the actor's data.
     const isShown = death !== undefined && !guardedOnOpenHost.has(this.#process)
     if (kind === 'abnormal') recorder.end('failed', isShown ? describeError(death) : undefined)
@@ -274,7 +279,7 @@ export class HostedActor {
     this.#exited = true
     stopTimer(this.#leaseTimer)
     await this.#output?.rest()
-    this.#emit({ type: 'exited', how, code })
+    this.#emit({ type: 'exited', how, code, planned: this.#process.planned })
     stopTimer(this.#heartbeatTimer)
     // An unreachable owner may reconnect to receive the exit.
     this.#releaseTimer = startMeshTimer(this.#options.order.lostAfterMs, () => this.forget())

@@ -9,6 +9,7 @@ import { libp2pWire, memoryWires, type Wire } from '../../rpc/wire/wire.ts'
 import type { ActorRuntime, LiveNursery } from '../runtime/actor-runtime.ts'
 import { NurseryRecorder } from '../events/report.ts'
 import { whyNotStarted } from '../process/actor-process.ts'
+import { HOST_LEAVING } from '../process/planned-stop.ts'
 import { HostedActor } from './hosted-actor.ts'
 import { HOSTS_GROUP } from './host-choice.ts'
 import type { HostingOptions } from './hosting-options.ts'
@@ -101,7 +102,7 @@ class Hosting {
       unlisten()
       for (const hosted of this.#placements.values()) {
         if (this.#running.has(hosted))
-          hosted.giveUp(`its host is leaving (${reason.by}: ${reason.why})`, HOST_STOP_GRACE_MS, reason)
+          hosted.giveUp(`${HOST_LEAVING}(${reason.by}: ${reason.why})`, HOST_STOP_GRACE_MS, reason)
         else hosted.forget()
       }
     })
@@ -151,11 +152,11 @@ class Hosting {
 
   #admit(placement: string, wire: unknown, peer: string, stream: FrameStream): HostedActor | undefined {
     const { maxActors, maxActorsPerPeer, directory } = this.#settings
-    const { scope, actor } = this.#runtime
+    const { scope, actor, drain } = this.#runtime
     const refuseHere = (code: RefusalCode, why: string): undefined => refuse(stream, code, why)
     const denial = this.#runtime.grants.check(peer, 'spawn')
     if (denial !== undefined) return refuseHere('denied', denial.message)
-    if (scope.cancelled) return refuseHere('leaving', 'it is leaving the mesh')
+    if (scope.cancelled || drain.hasBegun) return refuseHere('leaving', 'it is leaving the mesh')
     if (this.#placements.has(placement)) return refuseHere('invalid', 'this placement id is already in use')
     if (this.#running.size >= maxActors) return refuseHere('full', `it already hosts ${maxActors} actors (maxActors)`)
     const ofPeer = [...this.#running].filter(({ owner }) => owner === peer).length

@@ -21,6 +21,7 @@ import { passOutput } from '../process/actor-output.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { type BootMessage, isParentRequest, type ParentMessage } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents, Shutdown } from '../process/carrier.ts'
+import { HOST_LEAVING } from '../process/planned-stop.ts'
 import type { ActorSpec, HostSelection } from '../process/actor-spec.ts'
 import { noHost, rankHosts } from './host-choice.ts'
 import { HostLink, openSpawnWire } from './host-link.ts'
@@ -84,7 +85,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
     return this.#gone
   }
 
-  /** Set once a host has accepted the actor. */
+  /** Set once a host has accepted the actor. Unset again if no host has started it. */
   get host(): ActorRef | undefined {
     return this.#host
   }
@@ -150,6 +151,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
     }
     const why = tried.length === 0 ? noHost(registry, on) : `no host accepted it: ${tried.join('; ')}`
     this.#events.onLost?.(why)
+    this.#host = undefined
     this.#exit('it was not started', null)
   }
 
@@ -228,10 +230,14 @@ export class PlacedCarrier implements Carrier, Shutdown {
       case 'step':
         this.#events.onStep?.(event.step, `${event.why} (on ${host})`)
         return
-      case 'givenUp':
-        this.#events.onLost?.(`its host ${host} is stopping it: ${event.why}`)
+      case 'givenUp': {
+        const how = `its host ${host} is stopping it: ${event.why}`
+        if (event.why.startsWith(HOST_LEAVING)) this.#events.onPlanned?.(how)
+        this.#events.onLost?.(how)
         return
+      }
       case 'exited':
+        if (event.planned !== undefined) this.#events.onPlanned?.(`${event.planned} (on ${host})`)
         this.#exit(`${event.how} (on ${host})`, event.code)
         return
       case 'ready':

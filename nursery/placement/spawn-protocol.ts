@@ -97,7 +97,13 @@ export type PlacementEvent =
   | { readonly type: 'step'; readonly step: StepName; readonly why: string }
   /** The host is stopping the actor on its own initiative. */
   | { readonly type: 'givenUp'; readonly why: string }
-  | { readonly type: 'exited'; readonly how: string; readonly code: number | null }
+  /** `planned` says why, if the end was planned. Older hosts omit it. */
+  | {
+      readonly type: 'exited'
+      readonly how: string
+      readonly code: number | null
+      readonly planned?: string | undefined
+    }
 
 export type OwnerFrame =
   /** The host validates the order later, so that it can refuse with a reason. */
@@ -194,7 +200,8 @@ function parseEvent(value: unknown): PlacementEvent {
       return { type, why: text(event['why']) }
     case 'exited': {
       const { code } = event
-      if (code === null || typeof code === 'number') return { type, how: text(event['how']), code }
+      const planned = typeof event['planned'] === 'string' ? text(event['planned']) : undefined
+      if (code === null || typeof code === 'number') return { type, how: text(event['how']), code, planned }
     }
   }
   throw new ProtocolError('a TOLD frame has the wrong shape')

@@ -23,7 +23,8 @@ import type { Observed, RecallBounds, ObserveFilter } from '../events/observed.t
 import type { StartMethod } from '../events/start-method.ts'
 import { ShutdownEscalation } from './shutdown-escalation.ts'
 import { LatestWins } from './latest-wins.ts'
-import type { StepName } from '../events/report.ts'
+import { DRAINED } from './planned-stop.ts'
+import { type StepName, whyCancelled } from '../events/report.ts'
 import { hasStopSignal, SAME_SIGNAL_MS } from './stop-signal.ts'
 import { compilerAdvice } from './typescript-imports.ts'
 import { historyWriters } from '../../node/history/history-writer.ts'
@@ -64,6 +65,8 @@ export interface ActorExit {
   readonly kind: ExitKind
   /** The error for the child's callers and nursery. Missing if the child exited on request. */
   readonly death: ActorDied | undefined
+  /** Says why, if the child was drained or its host has left. That is no failure, even if callers get a `death`. */
+  readonly planned: string | undefined
 }
 
 /** Explains why a process or thread could not be created. */
@@ -112,6 +115,8 @@ export class ActorProcess implements Describable, Observable {
   #stoppingSince: number | undefined
   #signalTimer: LoopTimer | undefined
   #obeysSignal = false
+  #drainsForSignal = false
+  #planned: string | undefined
   #endedFor: Cancelled | undefined
   #killed: string | undefined
   /** Set when the child crashes, is lost or is killed on request. */
@@ -154,6 +159,7 @@ export class ActorProcess implements Describable, Observable {
       onError: (cause) => this.#failBoot(whyNotStarted(this.#carrier.noun, cause), { cause }),
       onExit: (how, code) => this.#onExit(how, code),
       onStep,
+      onPlanned: (why) => this.#plan(why),
       onLost: (how, cause) => this.#lose(how, cause),
     })
     this.#shutdown = this.#carrier.shutdown ?? new ShutdownEscalation(this.name, this.#carrier, graceMs, onStep)
@@ -224,6 +230,11 @@ export class ActorProcess implements Describable, Observable {
   /** When {@link end} was first called, by `performance.now()`. */
   get stoppingSince(): number | undefined {
     return this.#stoppingSince
+  }
+
+  /** Why the child is stopping as planned. It is set before `crashed` or `exited` resolves. */
+  get planned(): string | undefined {
+    return this.#planned
   }
 
   /** Who killed the child with {@link destroy}, and why. */
@@ -327,6 +338,7 @@ export class ActorProcess implements Describable, Observable {
           const reason = new Cancelled(message.by, message.why)
           this.history?.askedToEnd(reason)
           this.#events.onAskedToEnd(reason)
+          if (message.why.startsWith(DRAINED)) this.#plan(`it was asked to end by ${whyCancelled(reason)}`)
         }
         this.#isCancelled = true
         this.#shutdown.startGracePeriod()
@@ -340,9 +352,14 @@ export class ActorProcess implements Describable, Observable {
     this.#signalTimer ??= new LoopTimer(SAME_SIGNAL_MS, () => {
       if (hasStopSignal() || this.#events.isOwnerStopping?.() === true) return
       this.#obeysSignal = true
+      this.#drainsForSignal = drainMs > 0
       this.#carrier.send({ type: 'obeySignal' })
       this.#signalTimer = new LoopTimer(drainMs, () => this.#shutdown.startGracePeriod())
     })
+  }
+
+  #plan(why: string): void {
+    if (this.#death === undefined) this.#planned ??= why
   }
 
   #answered(request: number, answer: unknown): void {
@@ -353,6 +370,7 @@ export class ActorProcess implements Describable, Observable {
   /** The child is already cleaning up. Start the grace period in case it hangs. */
   #crash(thrown: unknown): void {
     if (this.#death !== undefined) return
+    this.#planned = undefined
     this.#death = new ActorDied(this.#ref(), `${describeError(thrown)} (uncaught)`, { cause: thrown })
     this.#crashed.resolve(this.#death)
     this.#shutdown.startGracePeriod()
@@ -360,7 +378,8 @@ export class ActorProcess implements Describable, Observable {
 
   /** The remote host is unreachable or has abandoned the actor, and stops it without the owner's request. */
   #lose(how: string, cause: unknown): void {
-    this.history?.lost(how, this.host)
+    if (this.#planned === undefined) this.history?.lost(how, this.host)
+    else this.history?.abandoned(how, this.host)
     this.#failBoot(how, { cause })
     if (this.#death !== undefined) return
     this.#death = new ActorDied(this.#ref(), how, { cause, lost: true })
@@ -384,18 +403,25 @@ export class ActorProcess implements Describable, Observable {
     this.#signalTimer?.stop()
     for (const { reject } of this.#requests.values()) reject(new GreenroomError('ACTOR_DIED', 'it has ended'))
     this.#requests.clear()
-    const death = this.#death
-    if (death !== undefined) this.history?.ended('failed', describeDeath(death, this.name))
+    // A child that has drained dies of the signal. Any other end is a crash during the drain.
+    if (this.#drainsForSignal && (code === 143 || how.endsWith('SIGTERM'))) this.#plan('it was drained after SIGTERM')
+    const [death, planned] = [this.#death, this.#planned]
+    if (planned !== undefined) this.history?.ended('cancelled', this.#isCancelled ? undefined : planned)
+    else if (death !== undefined) this.history?.ended('failed', describeDeath(death, this.name))
     else if (this.#isCancelled) this.history?.ended('cancelled')
     else this.history?.ended(code === 0 ? 'done' : 'failed', how)
     const crash = death === undefined ? '' : ` (${describeError(death.cause)})`
     this.#failBoot(`${how} before it was ready${crash}`, death === undefined ? {} : { cause: death.cause })
     if (death !== undefined) {
-      this.#exited.resolve({ kind: 'abnormal', death })
+      this.#exited.resolve({ kind: 'abnormal', death, planned })
     } else if (this.#isCancelled) {
-      this.#exited.resolve({ kind: 'shutdown', death: undefined })
+      this.#exited.resolve({ kind: 'shutdown', death: undefined, planned })
     } else {
-      this.#exited.resolve({ kind: code === 0 ? 'normal' : 'abnormal', death: new ActorDied(this.#ref(), how) })
+      this.#exited.resolve({
+        kind: code === 0 ? 'normal' : 'abnormal',
+        death: new ActorDied(this.#ref(), how),
+        planned,
+      })
     }
   }
 }

@@ -13,6 +13,8 @@ export interface CarrierEvents {
   onExit(how: string, code: number | null): void
   /** A remote host took a shutdown step. */
   onStep?(step: StepName, why: string): void
+  /** The end that is reported next was planned. */
+  onPlanned?(why: string): void
   /** The actor's remote host was lost. @param how the reason, for error messages */
   onLost?(how: string, cause?: unknown): void
 }

@@ -69,7 +69,7 @@ export function createRuntime(
     patterns: new PatternRegistry(),
     children,
     grants,
-    drain: new Drain(discovery, children, options.drainMs),
+    drain: new Drain(discovery, host, children, options),
     startedAt: stats.since,
     get relay() {
       return relayForChildren()

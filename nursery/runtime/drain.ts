@@ -1,6 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import type { Connection } from '@libp2p/interface'
 import { areaLog } from '../../node/actor/log.ts'
 import { type Cancelled, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
+import type { Host } from '../../node/network/host.ts'
 import { heldMs, HoldableTimer, SHUTDOWN } from '../../node/scopes/holds.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
@@ -9,16 +11,34 @@ import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
+import type { Refused } from '../../rpc/callee/callee.ts'
+import { untilDelivered } from '../../rpc/callee/delivery.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { ActorProcess } from '../process/actor-process.ts'
 import type { Children } from '../process/children.ts'
+import type { RuntimeOptions } from './runtime-options.ts'
 
 /** Milliseconds of an operator's drain, unless the operator or the actor gives a time. */
 export const DRAIN_MS = 30_000
 /** A drain polls, so that calls do no work for it. */
 const POLL_MS = 10
+
+/** A peer that has called exposed functions here, and may not have received their answers yet. */
+export interface ServedCaller {
+  readonly name: string
+  readonly connection: Connection
+  /** Set while a rate limit holds back what is sent to it. */
+  readonly paced?: Promise<void> | undefined
+}
+
+/** The guests of a gateway. The calls that it forwards for them count as this actor's own. */
+interface Guests {
+  forwardedCalls(): Task[]
+  callers(): ServedCaller[]
+  refuseCalls(): void
+}
 
 /**
  * Lets an actor finish its calls before it stops.
@@ -27,33 +47,41 @@ const POLL_MS = 10
  *    when the last of their calls has arrived.
  * 2. It waits for those callers, and for the calls in flight. It still takes new calls, on which these may depend.
  * 3. Its children do the same. They come second, because its calls may use them.
- * 4. It refuses new calls, and waits for those that began in the meantime.
+ * 4. It refuses new calls, waits for those that began in the meantime, and then until the callers have every answer.
+ * 5. Its children take steps 4 and 5.
  */
 export class Drain {
-  /** Added by services, pools and the gateway. Each stops calling a draining actor, and waits for its calls to it. */
-  readonly onMemberDraining = new Set<(peer: string) => Promise<void>>()
-  /** Set by a gateway. The calls that it forwards for guests count as this actor's own. */
-  gateway: { forwardedCalls(): Task[]; refuseCalls(): void } | undefined
+  /**
+   * Added by services, pools, supervisors and the gateway. Each stops calling a draining actor, and waits for its calls
+   * to it. `isLast` is set when that actor is about to refuse calls, which it tells only its parent or owner.
+   */
+  readonly onMemberDraining = new Set<(peer: string, isLast?: boolean) => Promise<void>>()
+  gateway: Guests | undefined
   /** The cancel that stopped this actor after an operator's drain. */
   stopReason: Cancelled | undefined
   readonly #discovery: Discovery
+  readonly #host: Host
   readonly #rpc: Rpc
   readonly #children: Children
-  readonly #ownMs: number | undefined
+  readonly #options: Pick<RuntimeOptions, 'drainMs' | 'parent' | 'owner'>
   /** Peer ids of the actors that call this one through a service or a pool. */
   readonly #callers = new Set<string>()
+  /** Children that have used up their time. */
+  readonly #overdue = new WeakSet<ActorProcess>()
   #askedMs: number | undefined
-  /** The part of the time that steps 1 and 2 have left for step 4. */
+  /** The rest of this actor's own time, which steps 1, 2 and 4 share. */
   #leftMs = 0
+  /** When the whole drain is over at the latest, by {@link drainClock}. */
+  #deadline = 0
   #preparing: Promise<boolean> | undefined
   #running: Promise<boolean> | undefined
 
-  /** @param ownMs the actor's `drainMs` option */
-  constructor(discovery: Discovery, children: Children, ownMs: number | undefined) {
+  constructor(discovery: Discovery, host: Host, children: Children, options: RuntimeOptions) {
     this.#discovery = discovery
+    this.#host = host
     this.#rpc = discovery.rpc
     this.#children = children
-    this.#ownMs = ownMs
+    this.#options = options
   }
 
   get hasBegun(): boolean {
@@ -63,6 +91,11 @@ export class Drain {
   /** Whether SIGTERM and `leave()` have to wait for a drain. */
   get isWanted(): boolean {
     return !this.#discovery.scope.cancelled && (this.hasBegun || (this.#configuredMs() ?? 0) > 0)
+  }
+
+  /** Whether pools must start no task, because the stop could cut it off and no call in flight can be waiting for it. */
+  get holdsTasks(): boolean {
+    return this.hasBegun && !this.#discovery.scope.cancelled && this.#rpc.userCalls().next().done === true
   }
 
   /** The longest time that a drain takes: this actor's own, and then that of its slowest child. */
@@ -82,86 +115,152 @@ export class Drain {
   }
 
   /**
-   * Takes all four steps, after which the caller must stop the actor. Later calls wait for the first one. A cancel of the
+   * Takes all steps, after which the caller must stop the actor. Later calls wait for the first one. A cancel of the
    * actor ends the drain at once. Never rejects.
    *
    * @param askedMs replaces the `drainMs` of this actor and its descendants
-   * @returns whether all calls have finished
+   * @param refused a tree that stops as a whole keeps serving itself, because its main functions and clean-up still run
+   * @returns whether all calls have finished, and their callers have the answers
    */
-  run(askedMs?: number): Promise<boolean> {
-    return (this.#running ??= this.prepare(askedMs).then(async (isComplete) => {
-      this.#rpc.refuseCalls()
-      this.gateway?.refuseCalls()
-      return (await this.#finishCalls(this.#leftMs, [])) && isComplete
-    }))
+  run(askedMs?: number, refused: Refused = 'all'): Promise<boolean> {
+    return (this.#running ??= this.prepare(askedMs).then(
+      async (isComplete) => (await this.#finish(refused, isComplete)) && isComplete,
+    ))
   }
 
-  /** Takes steps 1 to 3, which is all that a descendant of a draining actor does. */
+  /** Takes steps 1 to 3. */
   prepare(askedMs?: number): Promise<boolean> {
     return (this.#preparing ??= this.#prepare(askedMs))
   }
 
-  async #prepare(askedMs: number | undefined): Promise<boolean> {
-    this.#askedMs = askedMs
-    const ms = this.#ms()
-    const deadline = now() - heldMs(SHUTDOWN) + ms
-    this.#discovery.metadata.leaveAll()
-    const isComplete = await this.#finishCalls(ms, [...this.#callers])
-    this.#leftMs = Math.max(0, deadline + heldMs(SHUTDOWN) - now())
-    if (!isComplete && !this.#discovery.scope.cancelled) {
-      const running = [...new Set(this.#rpc.activeCalls().served.map(({ functionId }) => functionId))]
-      if (this.gateway?.forwardedCalls().length) running.push('calls of guests')
-      const what = running.length === 0 ? 'a caller has not answered' : `still running: ${running.join(', ')}`
-      areaLog('nursery').warn(`the drain time of ${ms} ms is over (drainMs extends it); ${what}`)
-    }
-    const ofChildren = await Promise.all(this.#children.list().map(async (child) => await this.#drainChild(child)))
-    return isComplete && !ofChildren.includes(false)
+  /**
+   * Drains one child, which the caller must then stop.
+   *
+   * @param stopCalling called before the child waits for its last calls
+   */
+  async drainChild(child: ActorProcess, stopCalling: () => void): Promise<void> {
+    const deadline = drainClock() + this.#msOf(child)
+    await this.#askChild(child, false, deadline)
+    stopCalling()
+    await this.#askChild(child, true, deadline)
   }
 
-  async #finishCalls(ms: number, callers: readonly string[]): Promise<boolean> {
-    const begun = performance.now()
-    const forwarded = new Set(this.gateway?.forwardedCalls())
-    const isDone = (): boolean =>
-      this.#rpc.activeCalls().served.every(({ since }) => since > begun) &&
-      !this.gateway?.forwardedCalls().some((call) => forwarded.has(call))
-    // A pool stops its worker after the last task. A cancel like that cuts nothing off.
-    let wasIdleAtCancel = false
-    const unlisten = this.#discovery.scope.onCancel(() => {
-      wasIdleAtCancel = this.#rpc.activeCalls().served.length === 0 && !this.gateway?.forwardedCalls().length
+  async #prepare(askedMs: number | undefined): Promise<boolean> {
+    this.#askedMs = askedMs
+    this.#leftMs = this.#ms()
+    this.#deadline = drainClock() + this.limitMs
+    this.#discovery.metadata.leaveAll()
+    const begun = this.#calls()
+    const silent = new Set(this.#callers)
+    const hasFinished = await this.#spend('draining its calls', async () => {
+      await Promise.all([...silent].map(async (id) => await this.#notify(id, false).then(() => silent.delete(id))))
+      await this.#untilAnswered(begun)
     })
-    const hasFinished = await this.#within(ms, 'draining its calls', async () => {
-      // A caller that cannot be reached sends no more calls either.
-      await Promise.allSettled(callers.map(async (id) => await this.#notify(id)))
-      await pollUntil(isDone)
-      return true
+    if (!hasFinished) this.#warnOfCalls([...silent])
+    return (await this.#askChildren(false)) && hasFinished
+  }
+
+  /** @param mayWarn false if the time was over before, and that has been logged */
+  async #finish(refused: Refused, mayWarn: boolean): Promise<boolean> {
+    const { parent, owner = parent } = this.#options
+    const silent = refused === 'all' && owner !== undefined && this.#rpc.hasServed(owner.id) ? [owner.id] : []
+    const unconfirmed = new Set<ServedCaller>()
+    const refuse = (): void => {
+      this.#rpc.refuseCalls(refused)
+      this.gateway?.refuseCalls()
+    }
+    const hasFinished = await this.#spend('draining its last calls', async () => {
+      // A supervisor keeps its new calls for the next incarnation.
+      if (silent.length > 0) await this.#notify(silent[0]!, true).then(() => silent.pop())
+      refuse()
+      await this.#untilAnswered(this.#calls())
+      for (const caller of this.#servedCallers()) unconfirmed.add(caller)
+      await Promise.all(
+        [...unconfirmed].map(async (caller) => {
+          await caller.paced
+          await untilDelivered(caller.connection)
+          unconfirmed.delete(caller)
+        }),
+      )
+    })
+    refuse()
+    if (!hasFinished && mayWarn) {
+      const names = [...new Set([...unconfirmed].map(({ name }) => name))]
+      if (names.length === 0) this.#warnOfCalls(silent)
+      else this.#warn(this.#ms(), `the last answers may not have reached ${showNames(names)}`)
+    }
+    return (await this.#askChildren(true)) && hasFinished
+  }
+
+  #calls(): Task[] {
+    return [...this.#rpc.userCalls(), ...(this.gateway?.forwardedCalls() ?? [])]
+  }
+
+  async #untilAnswered(calls: readonly Task[]): Promise<void> {
+    const awaited = new Set(calls)
+    await pollUntil(() => !this.#calls().some((call) => awaited.has(call)))
+  }
+
+  #servedCallers(): ServedCaller[] {
+    const callers = this.gateway?.callers() ?? []
+    const unlisten = this.#host.eachConnection((connection) => {
+      const id = connection.remotePeer.toString()
+      if (this.#rpc.hasServed(id)) callers.push({ name: this.#nameOf(id), connection })
     })
     unlisten()
+    return callers
+  }
+
+  /** A caller that cannot be reached sends no more calls either. */
+  async #notify(id: string, isLast: boolean): Promise<void> {
+    const { name = '', addrs: addresses = [] } = this.#discovery.state.registry.get(id) ?? {}
+    const portal = this.#rpc.portal({ name, id, addresses })
+    await portal.call(builtinId('memberDraining'), isLast).catch(() => currentScope().throwIfCancelled())
+  }
+
+  async #askChildren(isLast: boolean): Promise<boolean> {
+    const asked = this.#children.list().map(async (child) => await this.#askChild(child, isLast, this.#deadline))
+    return !(await Promise.all(asked)).includes(false)
+  }
+
+  /** Has a child take steps 1 to 3, or the rest. A child that has ended, or cannot drain, has nothing to finish. */
+  async #askChild(child: ActorProcess, isLast: boolean, deadline: number): Promise<boolean> {
+    const ms = this.#msOf(child)
+    if (ms === 0) return true
+    if (this.#overdue.has(child)) return false
+    let isComplete = true
+    const leftMs = Math.max(0, Math.min(ms, deadline - drainClock()))
+    const hasAnswered = await this.#within(leftMs, `draining ${child.name}`, async () => {
+      const portal = this.#rpc.portal(await child.ready)
+      isComplete = (await portal.call(builtinId('drainTree'), ms, isLast)) === true
+    })
+    if (!hasAnswered) this.#warn(ms, `${child.name} has not finished its calls`)
+    if (!hasAnswered || !isComplete) this.#overdue.add(child)
+    return hasAnswered && isComplete
+  }
+
+  /** Runs a step in this actor's own time. Returns whether it cut nothing off. */
+  async #spend(what: string, work: () => Promise<void>): Promise<boolean> {
+    const deadline = drainClock() + this.#leftMs
+    // A pool stops its worker after the last task. A cancel like that cuts nothing off.
+    let wasIdleAtCancel = false
+    const unlisten = this.#discovery.scope.onCancel(() => void (wasIdleAtCancel = this.#calls().length === 0))
+    const hasFinished = await this.#within(this.#leftMs, what, work)
+    unlisten()
+    this.#leftMs = Math.max(0, deadline - drainClock())
     return hasFinished || wasIdleAtCancel
   }
 
-  async #notify(id: string): Promise<void> {
-    const { name = '', addrs: addresses = [] } = this.#discovery.state.registry.get(id) ?? {}
-    await this.#rpc.portal({ name, id, addresses }).call(builtinId('memberDraining'))
-  }
-
-  async #drainChild(child: ActorProcess): Promise<boolean> {
-    const ms = this.#msOf(child)
-    if (ms === 0) return true
-    return await this.#within(ms, `draining ${child.name}`, async () => {
-      const portal = this.#rpc.portal(await child.ready)
-      return (await portal.call(builtinId('drainTree'), ms)) === true
-    })
-  }
-
-  /** Returns false after a timeout or a cancel. A child that has ended, or is of an older build, has nothing to drain. */
-  async #within(ms: number, what: string, work: () => Promise<boolean>): Promise<boolean> {
+  /** Returns false after a timeout or a cancel. An error of `work` means that there is nothing to wait for. */
+  async #within(ms: number, what: string, work: () => Promise<void>): Promise<boolean> {
     const scope = new CancelScope(this.#discovery.scope)
     const timer = new HoldableTimer(SHUTDOWN, ms, () => scope.cancel(`its ${ms} ms were over`))
     return await scope.run(async () => {
       const wait = beginWait(what)
       try {
         // A frozen peer would not acknowledge the cancel, so that is not awaited.
-        return await untilCancelled(scope, work())
+        await untilCancelled(scope, work())
+        return true
       } catch {
         return !scope.cancelled
       } finally {
@@ -172,10 +271,28 @@ export class Drain {
     })
   }
 
+  /** @param silent peer ids of the callers that have not confirmed the drain */
+  #warnOfCalls(silent: readonly string[]): void {
+    const running = [...new Set(this.#rpc.activeCalls().served.map(({ functionId }) => functionId))]
+    if (this.gateway?.forwardedCalls().length) running.push('calls of guests')
+    if (running.length > 0) this.#warn(this.#ms(), `still running: ${running.join(', ')}`)
+    else if (silent.length === 0) this.#warn(this.#ms(), 'an answer is still being sent')
+    else this.#warn(this.#ms(), `a caller has not answered: ${showNames(silent.map((id) => this.#nameOf(id)))}`)
+  }
+
+  #warn(ms: number, what: string): void {
+    if (this.#discovery.scope.cancelled) return
+    areaLog('nursery').warn(`the drain time of ${ms} ms is over (drainMs extends it); ${what}`)
+  }
+
+  #nameOf(id: string): string {
+    return this.#discovery.state.registry.get(id)?.name ?? `…${id.slice(-8)}`
+  }
+
   /** An actor without a `drainMs` takes the longest of its children, so that they drain when it is stopped. */
   #configuredMs(): number | undefined {
     const ofChildren = this.#children.list().flatMap(({ drainMs }) => drainMs ?? [])
-    return this.#ownMs ?? (Math.max(0, ...ofChildren) || undefined)
+    return this.#options.drainMs ?? (Math.max(0, ...ofChildren) || undefined)
   }
 
   #ms(): number {
@@ -185,6 +302,15 @@ export class Drain {
   #msOf({ drainMs }: ActorProcess): number {
     return drainMs === 0 ? 0 : (this.#askedMs ?? drainMs ?? this.#ms())
   }
+}
+
+function showNames([first, ...others]: readonly string[]): string {
+  return others.length === 0 ? first! : `${first} and ${others.length} more`
+}
+
+/** Milliseconds, without the time in which a debugger held the shutdown. */
+function drainClock(): number {
+  return now() - heldMs(SHUTDOWN)
 }
 
 /** Asks an actor to tell this one when it drains. Returns false if it drains already. @throws if it cannot be reached */

@@ -24,6 +24,11 @@ export const BACKOFF_MS = 50
 /** Default maximum delay before a restart. */
 export const BACKOFF_MAX_MS = 5_000
 
+/** Minimum time from a child's start to its restart after a planned stop, so that repeated stops cause no tight loop. */
+export const PLANNED_RESTART_MS = 500
+/** How long after a planned stop a restart may find no host without counting as a failure. */
+export const HOST_WAIT_MS = 30_000
+
 export function shouldRestart(restart: Restart, exit: ExitKind): boolean {
   return restart === 'permanent' || (restart === 'transient' && exit === 'abnormal')
 }

@@ -2,8 +2,10 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { copyValue } from '../../rpc/codec/codec.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
-import { ActorDied, describeDeath } from '../../node/errors/errors.ts'
+import { ActorDied, BootFailed, describeDeath } from '../../node/errors/errors.ts'
 import type { RestartState, Target } from '../../rpc/caller/target.ts'
+import { runsUserCode } from '../../rpc/callee/task.ts'
+import { pollUntil } from '../runtime/drain.ts'
 import type { ActorExit, ActorProcess } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
@@ -99,6 +101,22 @@ export class SupervisedActor implements Supervised, Target, RestartState {
     if (this.id === id) this.#next ??= deferred()
   }
 
+  foundNoHost(error: unknown): boolean {
+    return error instanceof BootFailed && this.#spec.on !== undefined && this.#process?.host === undefined
+  }
+
+  async drain(): Promise<void> {
+    const { id } = this
+    await this.#runtime.drain.drainChild(this.#process!, () => this.willEnd(id))
+  }
+
+  /** The actor is about to refuse calls, so new ones wait for the next incarnation. */
+  readonly #onDraining = async (peer: string, isLast = false): Promise<void> => {
+    if (!isLast || peer !== this.id) return
+    this.willEnd(peer)
+    await pollUntil(() => !this.#runtime.rpc.callsTo(peer).some(({ functionId }) => runsUserCode(functionId)))
+  }
+
   /** A remote actor's exit is certain only when its host reports it or has timed out. */
   #noticeMs({ host }: ActorProcess): number {
     if (host === undefined) return EXIT_NOTICE_MS
@@ -112,7 +130,9 @@ export class SupervisedActor implements Supervised, Target, RestartState {
     this.#process = process
     const target = await untilReady(this.#runtime, process, this.recorder)
     this.#target = target
+    this.#runtime.drain.onMemberDraining.add(this.#onDraining)
     void process.exited.then((exit) => {
+      this.#runtime.drain.onMemberDraining.delete(this.#onDraining)
       this.#next ??= deferred()
       this.#isDown = true
       this.#lostHost = exit.death?.lost === true ? process.host?.id : undefined
@@ -127,20 +147,21 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   async stop(reason: Cancelled): Promise<void> {
     this.#stopping = true
     const exit = await this.#process?.end(reason)
-    if (exit?.death !== undefined) throw exit.death
+    if (exit?.death !== undefined && exit.planned === undefined) throw exit.death
   }
 
   finished(exit: ChildExit): void {
-    const how = exit.kind === 'abnormal' ? describeDeath(exit.error, this.name) : 'it has ended'
+    const how = exit.kind === 'abnormal' ? (exit.planned ?? describeDeath(exit.error, this.name)) : 'it has ended'
     this.#next ??= deferred()
     this.#next.reject(new ActorDied(this, `${how}, and it is not restarted`, { cause: exit.error }))
-    if (exit.kind === 'abnormal') this.recorder.end('failed', how)
+    if (exit.planned !== undefined) this.recorder.stopped(exit.planned)
+    else if (exit.kind === 'abnormal') this.recorder.end('failed', how)
     else this.recorder.end(exit.kind === 'normal' ? 'done' : 'cancelled')
   }
 }
 
-function toExit({ kind, death }: ActorExit): ChildExit {
-  return kind === 'abnormal' && death !== undefined ? { kind, error: death } : { kind }
+function toExit({ kind, death, planned }: ActorExit): ChildExit {
+  return kind === 'abnormal' && death !== undefined ? { kind, error: death, planned } : { kind, planned }
 }
 
 /** A deferred promise that may reject without a handler. */

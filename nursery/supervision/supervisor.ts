@@ -7,7 +7,9 @@ import {
   affected,
   backoffMs,
   countRestart,
+  HOST_WAIT_MS,
   nextAttempt,
+  PLANNED_RESTART_MS,
   type Restart,
   type RestartLimits,
   type RestartStrategy,
@@ -20,6 +22,8 @@ export interface ChildExit {
   readonly kind: ExitKind
   /** The thrown value, for an abnormal exit. */
   readonly error?: unknown
+  /** Says why, if the child was drained or its host has left. `kind` still decides whether it is restarted. */
+  readonly planned?: string | undefined
 }
 
 /** An actor or task that a supervisor can restart. */
@@ -33,6 +37,10 @@ export interface Supervised {
   readonly isGivenUp?: boolean
   /** Resolves when the child is running. `onExit` is called once later, unless `stop` is called first. */
   start(onExit: (exit: ChildExit) => void): Promise<void>
+  /** Whether `start` threw this error because no host took the child. */
+  foundNoHost?(error: unknown): boolean
+  /** Lets a running child finish its calls. `stop` must follow. */
+  drain?(): Promise<void>
   /** Stops a running or starting child and waits for it. @throws any error from its shutdown */
   stop(reason: Cancelled): Promise<void>
   /** Called when the child has ended and will not be restarted. */
@@ -156,7 +164,7 @@ export class Supervisor {
     const { incarnation } = slot
     if (this.#reason !== undefined) {
       // The child exited during shutdown, before its turn.
-      if (exit.kind === 'abnormal') this.#failed(slot, exit.error)
+      if (isFailure(exit)) this.#failed(slot, exit.error)
       this.#finish(slot, exit)
       return
     }
@@ -172,34 +180,62 @@ export class Supervisor {
   /** Restarts a child and its group. Retries until all are running, the limit is reached or the nursery closes. */
   async #restart(ended: Slot, exit: ChildExit): Promise<void> {
     const { settings, actor } = this.#options
+    const hostDeadline = exit.planned === undefined ? -Infinity : now() + HOST_WAIT_MS
+    let isWaiting = false
     for (let failed: { slot: Slot; exit: ChildExit } | undefined = { slot: ended, exit }; failed !== undefined;) {
       const { slot, exit: how } = failed
       if (this.#reason !== undefined || this.#gaveUp) return
       if (!shouldRestart(slot.restart, how.kind)) {
-        if (how.kind === 'abnormal') log.warn(`${slot.child.name} is not restarted: ${describeError(how.error)}`)
+        if (isFailure(how)) log.warn(`${slot.child.name} is not restarted: ${describeError(how.error)}`)
         return this.#finish(slot, how)
       }
-      const at = now()
-      const counted = countRestart(this.#restarts, at, settings.maxRestarts, settings.withinMs)
-      if (counted === undefined) return this.#giveUp(slot, how)
-      this.#restarts = counted
-      slot.attempt = nextAttempt(slot.attempt, at - slot.startedAt, settings.withinMs)
-      const { firstMs, maxMs } = settings.backoff
-      const delayMs = backoffMs(slot.attempt, firstMs, maxMs, Math.random())
+      // A host that has left as planned is usually back soon.
+      const awaitsHost = now() < hostDeadline && slot.child.foundNoHost?.(how.error) === true
+      const isPlanned = how.planned !== undefined || awaitsHost
+      const delayMs = isPlanned ? this.#plannedDelay(slot) : this.#countFailure(slot)
+      if (delayMs === undefined) return this.#giveUp(slot, how)
       const why = whyRestarted(slot.child, how)
-      log.warn(`${slot.child.name} is restarted in ${Math.round(delayMs)} ms: ${why}`)
-      slot.child.recorder.restart(why, delayMs)
+      if (!awaitsHost || !isWaiting) {
+        log[how.planned === undefined ? 'warn' : 'info'](
+          `${slot.child.name} is restarted in ${Math.round(delayMs)} ms: ${why}`,
+        )
+        slot.child.recorder.restart(why, delayMs)
+      }
+      isWaiting = awaitsHost
       const known = this.#slots.filter(({ state }) => state !== 'new')
       const group = affected(settings.strategy, known, slot)
       const reason = new Cancelled(actor, `it is restarted with ${slot.child.name}`)
-      await this.#stopForRestart(group.stop, because(reason, causeOfExit(slot.child, how)), delayMs)
+      // The siblings have done nothing wrong while a host is awaited, and keep serving.
+      const stop = awaitsHost ? [] : group.stop
+      await this.#stopForRestart(stop, because(reason, causeOfExit(slot.child, how)), delayMs, isPlanned)
       await this.#pause(delayMs, slot.child.givenUp)
       failed = await this.#startInOrder(group.start)
     }
   }
 
-  async #stopForRestart(slots: readonly Slot[], reason: Cancelled, delayMs: number): Promise<void> {
+  /** Returns the backoff in milliseconds, or undefined if no more restarts are allowed. */
+  #countFailure(slot: Slot): number | undefined {
+    const { maxRestarts, withinMs, backoff } = this.#options.settings
+    const at = now()
+    const counted = countRestart(this.#restarts, at, maxRestarts, withinMs)
+    if (counted === undefined) return undefined
+    this.#restarts = counted
+    slot.attempt = nextAttempt(slot.attempt, at - slot.startedAt, withinMs)
+    return backoffMs(slot.attempt, backoff.firstMs, backoff.maxMs, Math.random())
+  }
+
+  /** A child that has run for long enough also starts its next backoff afresh. */
+  #plannedDelay(slot: Slot): number {
+    const livedMs = now() - slot.startedAt
+    if (livedMs > this.#options.settings.withinMs) slot.attempt = 0
+    return Math.max(0, PLANNED_RESTART_MS - livedMs)
+  }
+
+  /** @param drains whether each child first finishes its calls */
+  async #stopForRestart(slots: readonly Slot[], reason: Cancelled, delayMs: number, drains: boolean): Promise<void> {
     for (const slot of slots) {
+      if (drains && slot.state === 'up' && this.#reason === undefined)
+        await Promise.race([slot.child.drain?.(), this.#closing.promise])
       if (this.#reason !== undefined) return
       if (slot.state === 'up') {
         await slot.child.stop(reason).catch((error: unknown) => {
@@ -261,12 +297,20 @@ export class Supervisor {
   }
 }
 
-/** The child's error, or else its peer id. A task has none. */
-function causeOfExit({ recorder }: Supervised, { kind, error }: ChildExit): string | object | undefined {
-  return kind === 'abnormal' ? asCause(error) : recorder.read().id || undefined
+function isFailure({ kind, planned }: ChildExit): boolean {
+  return kind === 'abnormal' && planned === undefined
 }
 
-function whyRestarted({ name, recorder: { cancelReason: asked } }: Supervised, { kind, error }: ChildExit): string {
+/** The child's error, or else its peer id. A task has none. */
+function causeOfExit({ recorder }: Supervised, exit: ChildExit): string | object | undefined {
+  return isFailure(exit) ? asCause(exit.error) : recorder.read().id || undefined
+}
+
+function whyRestarted(
+  { name, recorder: { cancelReason: asked } }: Supervised,
+  { kind, error, planned }: ChildExit,
+): string {
+  if (planned !== undefined) return planned
   if (kind === 'abnormal') return describeDeath(error, name)
   return kind === 'shutdown' && asked !== undefined ? `it was asked to end by ${asked}` : `it ended (${kind})`
 }

@@ -29,7 +29,7 @@ import type { Violations } from '../wire/violations.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import { ServedLane } from './served-lane.ts'
 import type { Dispatcher, GuestLoad } from './dispatcher.ts'
-import { Task } from './task.ts'
+import { runsUserCode, Task } from './task.ts'
 import type { CallServed, CallCounter, CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
 import { StreamArrivals } from '../streams/stream-arrivals.ts'
 import { LatestCalls } from './time-slice.ts'
@@ -41,6 +41,9 @@ export const MAX_LANES_PER_PEER = 8
 
 /** Milliseconds that an ending actor waits for its peers to read the last replies, at most. */
 export const REPLIES_READ_MS = 500
+
+/** The callers that a draining actor refuses. */
+export type Refused = 'all' | 'other trees'
 
 export interface CalleeOptions {
   readonly self: ActorRef
@@ -72,7 +75,7 @@ export class Callee {
   #lastStats: { readonly at: BatchTime; readonly stats: ActorStats } | undefined
   #idle: PromiseWithResolvers<void> | undefined
   #silent: Cancelled | undefined
-  #isRefusing = false
+  #refused: Refused | undefined
 
   constructor(options: CalleeOptions) {
     this.#options = options
@@ -174,9 +177,20 @@ export class Callee {
     return [...(this.#lanes.get(peer) ?? [])].some((lane) => lane.sameTree)
   }
 
-  /** Refuses all further calls with `DRAINING`, except those of built-ins. */
-  refuseCalls(): void {
-    this.#isRefusing = true
+  /** Refuses further calls with `DRAINING`, except those of built-ins. */
+  refuseCalls(callers: Refused): void {
+    this.#refused = callers
+  }
+
+  /** The calls that run user code and have not sent their whole reply. */
+  *userCalls(): Generator<Task> {
+    for (const lanes of this.#lanes.values())
+      for (const lane of lanes) for (const task of lane.tasks()) if (runsUserCode(task.functionId)) yield task
+  }
+
+  /** Whether a connected peer has made such a call. */
+  hasServed(peer: string): boolean {
+    return [...(this.#lanes.get(peer) ?? [])].some((lane) => lane.hasUserCalls)
   }
 
   /** The calls that run here. */
@@ -278,7 +292,8 @@ export class Callee {
       if (lent === undefined) throw this.#notExposedError(functionId, peer)
       return lent
     }
-    if (this.#isRefusing && !isBuiltin(functionId)) throw this.#drainingError(functionId)
+    if (this.#refused !== undefined && !isBuiltin(functionId) && (this.#refused === 'all' || !this.isSameTree(peer)))
+      throw this.#drainingError(functionId)
     if ((kind === 'stream') === (exposed.kind === 'stream')) return debugHooks?.wrap(exposed) ?? exposed
     this.#options.stats.callsRefused += 1
     if (kind === 'stream')

@@ -33,7 +33,7 @@ import {
 import { Replies } from './replies.ts'
 import type { Dispatcher } from './dispatcher.ts'
 import { performStreaming, refuseStreaming } from './streaming-task.ts'
-import { Task } from './task.ts'
+import { runsUserCode, Task } from './task.ts'
 import { TimeSlice } from './time-slice.ts'
 import type { CallServed } from '../stats/stats.ts'
 import { Fifo } from '../queues/fifo.ts'
@@ -68,6 +68,8 @@ export class ServedLane {
     this.#dispatcher.budget.meter(this.#dispatcher.screen(this.#borrowerOf(functionId) ?? functionId, this.#peer))
   /** The grants that the peer has shown, not yet verified. */
   #grants: unknown
+  /** Whether the peer has called more than the built-ins that run no user code. */
+  hasUserCalls = false
 
   /** @param onClose called once, just before the peer's tasks are cancelled */
   constructor(
@@ -249,6 +251,7 @@ export class ServedLane {
     const span = tracing === undefined && trace === undefined ? undefined : this.#spanOf(functionId, kind, trace)
     const task = new Task(scope, id, functionId, this.#peer, span)
     if (timeoutMs > 0) task.arm(timeoutMs, this.#dispatcher.self)
+    this.hasUserCalls ||= runsUserCode(functionId)
     this.#dispatcher.began(task)
     return task
   }

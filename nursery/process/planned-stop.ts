@@ -1,0 +1,6 @@
+// Released builds send these reasons too, so parents and owners recognise a planned stop by them. Do not reword them.
+
+/** Begins the reason of the cancel that follows an operator's drain. */
+export const DRAINED = 'it was drained: '
+/** Begins the reason why a host stops its actors when it leaves. */
+export const HOST_LEAVING = 'its host is leaving '

@@ -1,0 +1,40 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Connection, Stream } from '@libp2p/interface'
+import { ping } from '../../node/network/libp2p-internals/connection-fields.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../wire/protocol.ts'
+
+const POLL_MS = 5
+
+/**
+ * Waits until a caller has received every reply and item that was sent to it so far, or its connection has closed.
+ * A cancel point.
+ *
+ * The multiplexer sends frames in order, so the answer to its ping confirms all earlier ones. Every release answers it.
+ */
+export async function untilDelivered(connection: Connection): Promise<void> {
+  const { signal } = currentScope()
+  const pollUntil = async (isDone: () => boolean): Promise<void> => {
+    do await delay(POLL_MS, undefined, { signal })
+    while (connection.status === 'open' && !isDone())
+  }
+  // A subscription may fill its stream again, so each stream has to be empty only once.
+  let unsent = connection.streams.filter(carriesReplies)
+  await pollUntil(() => (unsent = unsent.filter(hasUnsentBytes)).length === 0)
+  let isAnswered = false
+  // The first ping may join an earlier one that is still unanswered.
+  void ping(connection)
+    .then(async () => await ping(connection))
+    .catch(() => {})
+    .finally(() => (isAnswered = true))
+  await pollUntil(() => isAnswered)
+}
+
+function carriesReplies({ direction, protocol }: Stream): boolean {
+  return direction === 'inbound' && (protocol === LANE_PROTOCOL || protocol === STREAM_PROTOCOL)
+}
+
+/** An open stream that asks its sender to wait also has frames queued in that sender. */
+function hasUnsentBytes({ writeStatus, writeBufferLength, writableNeedsDrain }: Stream): boolean {
+  return writeStatus !== 'closed' && (writeBufferLength > 0 || writableNeedsDrain)
+}
