@@ -1,3 +1,5 @@
+import { LoopTimer } from './loop-timer.ts'
+
 /** A timer of a fake clock. */
 export interface ClockTimer {
   stop(): void
@@ -52,6 +54,11 @@ export function now(): number {
 
 export function startTimer(ms: number, due: () => void): NodeJS.Timeout | ClockTimer {
   return clock === undefined ? setTimeout(due, ms) : clock.start(ms, due)
+}
+
+/** Like {@link startTimer}, but on the real clock it leaves out the time in which this event loop was blocked. */
+export function startLoopTimer(ms: number, due: () => void): ClockTimer {
+  return clock === undefined ? new LoopTimer(ms, due) : clock.start(ms, due)
 }
 
 export function stopTimer(timer: NodeJS.Timeout | ClockTimer | undefined): void {

@@ -9,9 +9,11 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { PoolSettings } from './pool-settings.ts'
 import type { Worker } from './worker.ts'
 
-/** Milliseconds before a host is tried again after a failed start. It doubles with each failure in a row. */
+/** Milliseconds before a host is tried again after a failed start or a crash. It doubles with each one in a row. */
 export const POOL_BACKOFF_MS = 250
 export const POOL_BACKOFF_MAX_MS = 30_000
+/** The longest pause after a crash in a task while no other worker is ready. The inputs may be at fault. */
+export const POOL_LAST_WORKER_BACKOFF_MS = 4_000
 
 /** A place for workers: a host peer, or this actor's own machine. */
 export class PoolHost {
@@ -25,10 +27,17 @@ export class PoolHost {
   isAsked = false
   /** Failed starts in a row. */
   failures = 0
+  /** Workers in a row that died before they had finished a task. A successful start does not reset it. */
+  crashes = 0
+  /** Whether it is paused after a crash in a task. Its workers do start, so tasks wait for it beyond `waitMs`. */
+  isRecovering = false
+  readonly #onResume: () => void
   #pause: ReturnType<typeof startTimer> | undefined
 
-  constructor(id: string | undefined) {
+  /** @param onResume called when a pause ends */
+  constructor(id: string | undefined, onResume: () => void) {
     this.id = id
+    this.#onResume = onResume
   }
 
   get isStarting(): boolean {
@@ -37,18 +46,33 @@ export class PoolHost {
 
   /** After a failure, a host starts one worker at a time until one succeeds. */
   get acceptsWorker(): boolean {
-    return this.#pause === undefined && (this.failures === 0 || !this.isStarting)
+    return this.#pause === undefined && (this.failures + this.crashes === 0 || !this.isStarting)
   }
 
-  backOff(onResume: () => void): void {
-    this.#pause ??= startTimer(Math.min(POOL_BACKOFF_MAX_MS, POOL_BACKOFF_MS * 2 ** this.failures++), () => {
-      this.#pause = undefined
-      onResume()
-    })
+  onBootFailed(): void {
+    if (this.#pause === undefined) this.#backOff(this.failures++, POOL_BACKOFF_MAX_MS)
+  }
+
+  /** A worker died before it had finished a task. @param isLast whether the pool has no other worker that is ready */
+  onCrash({ wasUsed }: Worker, isLast: boolean): void {
+    if (this.#pause !== undefined) return
+    // The first crash in a task may be that task's fault.
+    const doublings = this.crashes++ - (wasUsed ? 1 : 0)
+    if (doublings < 0) return
+    this.isRecovering = wasUsed
+    this.#backOff(doublings, wasUsed && isLast ? POOL_LAST_WORKER_BACKOFF_MS : POOL_BACKOFF_MAX_MS)
   }
 
   close(): void {
     stopTimer(this.#pause)
+  }
+
+  #backOff(doublings: number, maxMs: number): void {
+    this.#pause = startTimer(Math.min(maxMs, POOL_BACKOFF_MS * 2 ** doublings), () => {
+      this.#pause = undefined
+      this.isRecovering = false
+      this.#onResume()
+    })
   }
 }
 
@@ -70,7 +94,7 @@ export class PoolHosts {
       for (const host of this.all) host.close()
     })
     if (settings.on === undefined) {
-      const here = new PoolHost(undefined)
+      const here = new PoolHost(undefined, onChange)
       here.weight = availableParallelism()
       this.all = [here]
       return
@@ -120,7 +144,7 @@ export class PoolHosts {
   }
 
   #add(record: ActorRecord): PoolHost {
-    const host = new PoolHost(record.peerId)
+    const host = new PoolHost(record.peerId, this.#onChange)
     if (this.#settings.max === undefined) void this.#askCores(host, record)
     return host
   }

@@ -19,9 +19,9 @@ export class PoolTask extends CancelListener {
   readonly functionId: string
   readonly args: readonly unknown[]
   readonly options: Layered<PoolTaskOptions>
-  /** Set for an `async function*`. It receives the stream, and the task ends when the producer does. */
+  /** Set for an `async function*`. It receives the stream of each attempt, and the task ends when the producer does. */
   readonly onStream: ((stream: RemoteStream<unknown>) => void) | undefined
-  /** A task with a streaming result or argument cannot be batched or sent again. */
+  /** A task with a streaming result or argument cannot be batched or run again. */
   readonly hasStreams: boolean
   /** Restores the submitter's trace, since the task is sent later from other code. */
   readonly inTrace = currentTracing() === undefined ? undefined : AsyncLocalStorage.snapshot()
@@ -30,10 +30,13 @@ export class PoolTask extends CancelListener {
   holder: TaskHolder | undefined
   /** Why the task was cancelled, and the error that its caller gets for that. */
   cancelled: { readonly reason: Cancelled; readonly error: unknown } | undefined
-  /** How often it met a dead worker after it may have started, and before. */
+  /** How often a worker died after it may have started, and how often it was sent and did not start. */
   lostRuns = 0
   lostSends = 0
-  /** Its neighbours in the queue. */
+  /** The workers that have refused this one task, such as for the size of its arguments. */
+  refusedBy: Set<object> | undefined
+  /** Its queue, and its neighbours there. */
+  queue: { remove(task: PoolTask): void } | undefined
   previous: PoolTask | undefined
   next: PoolTask | undefined
   #unsubscribe: (() => void) | undefined

@@ -1,11 +1,13 @@
-import { ActorDied, DeadlineExceeded, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
+import { ActorDied, type ActorRef, DeadlineExceeded, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { raiseAtCallSite } from '../../rpc/caller/pending-call.ts'
+import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { MAX_CALL_ATTEMPTS } from '../../rpc/caller/retry.ts'
 import { isPerCallError } from '../../rpc/codec/call-site.ts'
 import { leaveArguments } from '../../rpc/streams/argument-pumps.ts'
+import { isStream } from '../../rpc/streams/stream-sources.ts'
 import type { PoolFigures } from '../../telemetry/pattern-figures.ts'
 import { Batcher } from './batcher.ts'
 import type { PoolSettings } from './pool-settings.ts'
@@ -17,7 +19,7 @@ import type { Worker } from './worker.ts'
 
 /** Tasks that may wait for a worker. */
 export const MAX_POOL_QUEUE = 2_000_000
-/** Dead workers that one task may be offered to without having started. */
+/** Workers that may refuse one task, or die before they have started it. */
 export const MAX_POOL_SENDS = 64
 
 /** Keeps a pool's tasks in one queue, and hands them only to workers that are free. */
@@ -29,6 +31,8 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   readonly #settings: PoolSettings
   readonly #scope: CancelScope
   readonly #queue = new TaskQueue()
+  /** By function, the tasks that the free workers have refused or would refuse. Here they hold up no other function. */
+  readonly #parked = new Map<string, TaskQueue>()
   readonly #batcher = new Batcher()
   readonly #calls = new Set<WorkerCall>()
   /** The calls whose tasks an idle worker may take over, oldest first. */
@@ -44,14 +48,14 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     this.streams = new CancelScope(scope)
     scope.onCancel((reason) => {
       for (const call of this.#calls) call.cancel(reason)
-      while (this.#queue.first !== undefined) this.#queue.first.cancel(reason)
+      for (const queue of this.#queues) while (queue.first !== undefined) queue.first.cancel(reason)
     })
     this.workers = new WorkerSet(runtime, settings, scope, this)
   }
 
   get figures(): PoolFigures {
     const { ready, replaced } = this.workers
-    const queued = this.#queue.size
+    const queued = this.#queued
     const running = this.unfinished - queued
     return {
       kind: 'pool',
@@ -110,7 +114,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   }
 
   failQueued(error: Error): void {
-    while (this.#queue.first !== undefined) this.#drop(this.#queue.first, error)
+    for (const queue of this.#queues) while (queue.first !== undefined) this.#drop(queue.first, error)
   }
 
   onTaskCancelled(task: PoolTask): void {
@@ -138,22 +142,44 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     this.wake()
   }
 
+  refuse(task: PoolTask, worker: Worker, error: unknown): void {
+    if (refusesFunction(error)) worker.functions!.delete(task.functionId)
+    else (task.refusedBy ??= new Set()).add(worker)
+    if (countSend(task) && this.workers.provide(takerOf(task))) this.#retry(task)
+    else this.#failUnstarted(task, worker.portal, error)
+  }
+
   lose(task: PoolTask, death: ActorDied): void {
-    const again = death.mayHaveRun
-      ? ++task.lostRuns < MAX_CALL_ATTEMPTS && task.options.retry === 'idempotent'
-      : ++task.lostSends < MAX_POOL_SENDS && !task.hasStreams
-    if (again) {
-      this.#counts.retried++
-      this.requeue(task)
-    } else if (death.mayHaveRun || task.lostRuns === 0) this.fail(task, death)
-    else this.fail(task, new ActorDied(death.actor, 'an earlier attempt may have run', { cause: death }))
+    if (!death.mayHaveRun) return countSend(task) ? this.#retry(task) : this.#failUnstarted(task, death.actor, death)
+    if (++task.lostRuns < MAX_CALL_ATTEMPTS && task.options.retry === 'idempotent') this.#retry(task)
+    else this.fail(task, death)
+  }
+
+  #retry(task: PoolTask): void {
+    this.#counts.retried++
+    this.requeue(task)
+  }
+
+  /** The error says that the task has not run, which must also be true of its earlier attempts. */
+  #failUnstarted(task: PoolTask, actor: ActorRef, cause: unknown): void {
+    this.fail(task, task.lostRuns === 0 ? cause : new ActorDied(actor, 'an earlier attempt may have run', { cause }))
+  }
+
+  get #queues(): TaskQueue[] {
+    return [...this.#parked.values(), this.#queue]
+  }
+
+  get #queued(): number {
+    let size = this.#queue.size
+    for (const queue of this.#parked.values()) size += queue.size
+    return size
   }
 
   #admit({ hasStreams, options }: PoolTask): void {
     this.assertOpen()
     if (hasStreams && options.retry !== undefined)
       throw new InvalidArgument('a task with a streaming result or argument cannot be retried: run it without retry')
-    if (this.#queue.size >= MAX_POOL_QUEUE)
+    if (this.#queued >= MAX_POOL_QUEUE)
       throw new LimitExceeded(
         'MAX_POOL_QUEUE',
         `${MAX_POOL_QUEUE} tasks wait in pool '${this.#settings.name}': use pool.map, which reads its inputs lazily`,
@@ -161,7 +187,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   }
 
   #drop(task: PoolTask, error: unknown): void {
-    this.#queue.remove(task)
+    task.queue!.remove(task)
     if (task.hasStreams) leaveArguments(task.args).catch(() => {})
     this.fail(task, error)
   }
@@ -172,26 +198,53 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   }
 
   #dispatch(): void {
-    while (this.#queue.size > 0) {
-      const worker = this.workers.free()
-      if (worker === undefined) return this.workers.grow()
-      void this.#call(worker)
+    for (const [functionId, queue] of this.#parked) {
+      while (queue.first !== undefined && this.#sendFirst(queue));
+      if (queue.size === 0) this.#parked.delete(functionId)
     }
+    while (this.#queue.first !== undefined) {
+      if (this.#sendFirst(this.#queue)) continue
+      if (this.workers.free() === undefined) return this.workers.grow()
+      this.#park(this.#queue.first)
+    }
+    if (this.#parked.size > 0) this.workers.grow()
     // Any task of a batch may turn out to be long, so an idle worker takes over those that have not started.
     for (const call of this.#batches) {
       if (this.#queue.size > 0 || this.workers.free() === undefined) return
+      const task = call.lastTask
+      if (task !== undefined && this.workers.free(takerOf(task)) === undefined) continue
       this.#batches.delete(call)
       call.recall()
     }
   }
 
-  async #call(worker: Worker): Promise<void> {
+  /** Returns false if the first task has to wait. */
+  #sendFirst(queue: TaskQueue): boolean {
+    const accepts = takerOf(queue.first!)
+    let worker = this.workers.free(accepts)
+    if (worker === undefined) {
+      // If no worker will take it, any of them may refuse it. That gives the task its error, and notices a new grant.
+      worker = this.workers.free()
+      if (worker === undefined || this.workers.provide(accepts)) return false
+    }
+    void this.#call(worker, queue)
+    return true
+  }
+
+  #park(task: PoolTask): void {
+    const queue = this.#parked.get(task.functionId) ?? new TaskQueue()
+    this.#parked.set(task.functionId, queue)
+    this.#queue.remove(task)
+    queue.push(task)
+  }
+
+  async #call(worker: Worker, queue: TaskQueue): Promise<void> {
     const share = Math.ceil(this.unfinished / this.workers.slots)
-    const batch = worker.journal === undefined ? undefined : this.#batcher.plan(this.#queue.first!, share)
+    const batch = worker.journal === undefined ? undefined : this.#batcher.plan(queue.first!, share)
     const tasks: PoolTask[] = []
     while (tasks.length < (batch?.length ?? 1)) {
-      tasks.push(this.#queue.first!)
-      this.#queue.remove(this.#queue.first!)
+      tasks.push(queue.first!)
+      queue.remove(queue.first!)
     }
     const call = new WorkerCall(worker, tasks, batch, this, this.#settings.graceMs)
     this.#calls.add(call)
@@ -205,4 +258,14 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     this.workers.release(worker)
     this.wake()
   }
+}
+
+/** Tells the workers that may start a task from those that are known to refuse it. */
+function takerOf({ functionId, refusedBy }: PoolTask): (worker: Worker) => boolean {
+  return (worker) => worker.functions?.has(functionId) !== false && refusedBy?.has(worker) !== true
+}
+
+/** Counts a send that did not start the task, and returns whether another is allowed. A stream can be read only once. */
+function countSend(task: PoolTask): boolean {
+  return ++task.lostSends < MAX_POOL_SENDS && !task.args.some(isStream)
 }

@@ -9,18 +9,20 @@ export class TaskQueue {
   push(task: PoolTask): void {
     this.#join(this.#last, task)
     this.#join(task, undefined)
+    task.queue = this
     this.size++
   }
 
   unshift(task: PoolTask): void {
     this.#join(task, this.first)
     this.#join(undefined, task)
+    task.queue = this
     this.size++
   }
 
   remove(task: PoolTask): void {
     this.#join(task.previous, task.next)
-    task.previous = task.next = undefined
+    task.queue = task.previous = task.next = undefined
     this.size--
   }
 

@@ -1,16 +1,26 @@
 import { Cancelled } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { wasRefused } from '../../rpc/caller/refusals.ts'
 import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
 import { addObservableInterop } from '../../rpc/streams/observable.ts'
 import { PoolTask } from './pool-task.ts'
 import type { Scheduler } from './scheduler.ts'
 
+/** The stream from one worker. Another attempt follows only if that worker did not start the task. */
+interface Attempt {
+  readonly stream: RemoteStream<unknown>
+  /** Resolves with `undefined` when the task has ended. */
+  readonly next: Promise<Attempt | undefined>
+}
+
 /** The values of an `async function*` that runs as a task of a pool. */
 export class TaskStream implements AsyncIterableIterator<unknown, undefined>, AsyncDisposable {
   readonly #task: PoolTask
-  /** Resolves with `undefined` if the task ends before it gets a worker. */
-  readonly #opened = Promise.withResolvers<RemoteStream<unknown> | undefined>()
   readonly #outcome: Promise<unknown>
+  #upcoming = Promise.withResolvers<Attempt | undefined>()
+  /** The attempt that is read. */
+  #attempt = this.#upcoming.promise
+  #latest: RemoteStream<unknown> | undefined
   #isDone = false
 
   static {
@@ -18,12 +28,17 @@ export class TaskStream implements AsyncIterableIterator<unknown, undefined>, As
   }
 
   constructor(scheduler: Scheduler, functionId: string, args: readonly unknown[], options: PoolTask['options']) {
-    this.#task = new PoolTask(functionId, args, options, this.#opened.resolve)
+    this.#task = new PoolTask(functionId, args, options, (stream) => {
+      const { resolve } = this.#upcoming
+      this.#upcoming = Promise.withResolvers()
+      this.#latest = stream
+      resolve({ stream, next: this.#upcoming.promise })
+    })
     this.#outcome = scheduler.submit(this.#task)
     const unlink = scheduler.streams.onCancel((reason) => this.#task.cancel(reason))
     const onEnd = (): void => {
       unlink()
-      this.#opened.resolve(undefined)
+      this.#upcoming.resolve(undefined)
     }
     this.#outcome.then(onEnd, onEnd)
   }
@@ -32,8 +47,14 @@ export class TaskStream implements AsyncIterableIterator<unknown, undefined>, As
     if (this.#isDone) return { done: true, value: undefined }
     const unlink = currentScope().onCancel((reason) => this.#task.cancel(reason))
     try {
-      const next = await (await this.#opened.promise)?.next()
-      if (next !== undefined) return next
+      for (let attempt = await this.#attempt; attempt !== undefined; attempt = await (this.#attempt = attempt.next)) {
+        try {
+          const step = await attempt.stream.next()
+          if (step.done !== true) return step
+        } catch (error) {
+          if ((await attempt.next) === undefined) throw error
+        }
+      }
       await this.#outcome
     } catch (error) {
       if (!this.#isDone) {
@@ -53,7 +74,9 @@ export class TaskStream implements AsyncIterableIterator<unknown, undefined>, As
       this.#isDone = true
       this.#task.cancel(new Cancelled('the consumer', 'it left the stream'))
       // This waits for the producer, and throws if its clean-up does.
-      await (await this.#opened.promise)?.cancel(this.#task.cancelled!.reason)
+      await this.#latest?.cancel(this.#task.cancelled!.reason).catch((error: unknown) => {
+        if (!wasRefused(error)) throw error
+      })
     }
     return { done: true, value: undefined }
   }

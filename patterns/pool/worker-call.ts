@@ -6,6 +6,7 @@ import {
   RemoteActorError,
 } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { startLoopTimer } from '../../node/scopes/clock.ts'
 import { HoldableTimer, isHeld } from '../../node/scopes/holds.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { BatchEntry, BatchReply } from '../../nursery/child/serve-batches.ts'
@@ -25,6 +26,8 @@ export interface TaskSink {
   fail(task: PoolTask, error: unknown): void
   /** The task never started. */
   requeue(task: PoolTask): void
+  /** The worker is alive, but would not start the task. */
+  refuse(task: PoolTask, worker: Worker, error: unknown): void
   lose(task: PoolTask, death: ActorDied): void
 }
 
@@ -70,13 +73,16 @@ export class WorkerCall implements TaskHolder {
     this.#timeout?.stop()
     const task = this.#tasks[this.#current]
     if (task !== undefined) {
-      if (reply === 'draining') this.#onDraining(task)
-      else if ('error' in reply) await this.#fail(task, reply.error)
+      if ('error' in reply) await this.#fail(task, reply.error)
       else if (reply.length === 1) this.#succeed(task, reply[0])
       else this.#sink.requeue(task)
     }
     this.#killTimer?.stop()
     return this.#tasks
+  }
+
+  get lastTask(): PoolTask | undefined {
+    return this.#tasks.at(-1)
   }
 
   /** Cancels all of its tasks. */
@@ -109,7 +115,13 @@ export class WorkerCall implements TaskHolder {
     if (onStream === undefined) return [await portal.call(functionId, ...args)]
     const stream = portal.stream(functionId, ...args)
     onStream(stream)
-    return [await stream.finished()]
+    try {
+      return [await stream.finished()]
+    } catch (error) {
+      // A worker that refuses the call may never end its data stream.
+      if (wasRefused(error)) await stream.return().catch(() => {})
+      throw error
+    }
   }
 
   /** Reduces a batch to the one task that may be running: delivers the results before it and requeues the rest. */
@@ -138,11 +150,12 @@ export class WorkerCall implements TaskHolder {
       const late = new DeadlineExceeded(ms, `running ${task.functionId} in ${this.#worker.portal.name}`)
       task.cancel(new Cancelled('the caller', `its ${ms} ms were over`), late)
     }
-    // If this process was busy, the result may have arrived in time. Let the sockets be read first.
-    this.#timeout ??= new HoldableTimer(this.#scope, ms, () => setImmediate(expire))
+    // A large result or a stream moves only while this process reads. A small one may have arrived already.
+    this.#timeout ??= new HoldableTimer(this.#scope, ms, () => setImmediate(expire), startLoopTimer)
   }
 
   #succeed(task: PoolTask, value: unknown): void {
+    this.#worker.onServed(task.functionId)
     if (this.#isTimedOut) this.#sink.fail(task, task.cancelled!.error)
     else this.#sink.succeed(task, value)
   }
@@ -151,10 +164,16 @@ export class WorkerCall implements TaskHolder {
     if (wasRefused(error) && ((error as Error).cause as GreenroomError | undefined)?.code === 'DRAINING')
       return this.#onDraining(task)
     const death = await this.#deathBehind(error)
-    if (death === undefined)
-      return this.#sink.fail(task, error === task.cancelled?.reason ? task.cancelled?.error : error)
-    this.#worker.lose(death)
-    this.#sink.lose(task, death)
+    if (death !== undefined) {
+      this.#worker.lose(death)
+      return this.#sink.lose(task, death)
+    }
+    if (wasRefused(error)) {
+      this.#tasks.pop()
+      return this.#sink.refuse(task, this.#worker, error)
+    }
+    if (error instanceof RemoteActorError) this.#worker.onServed(task.functionId)
+    this.#sink.fail(task, error === task.cancelled?.reason ? task.cancelled?.error : error)
   }
 
   /** The worker finishes its other tasks and then exits, upon which it is replaced. */

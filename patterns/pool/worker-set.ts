@@ -4,7 +4,7 @@ import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { noHost } from '../../nursery/placement/host-choice.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { type PoolHost, PoolHosts } from './pool-hosts.ts'
+import { POOL_BACKOFF_MAX_MS, type PoolHost, PoolHosts } from './pool-hosts.ts'
 import { MAX_POOL_SIZE, type PoolSettings } from './pool-settings.ts'
 import { Worker } from './worker.ts'
 
@@ -12,7 +12,7 @@ import { Worker } from './worker.ts'
 export interface Demand {
   /** Tasks that are queued or running. */
   readonly unfinished: number
-  /** A worker may have become free. */
+  /** A worker may have become free, or the workers have changed. */
   wake(): void
   /** No worker can be started. */
   failQueued(error: Error): void
@@ -31,6 +31,10 @@ export class WorkerSet {
   readonly #all = new Set<Worker>()
   readonly #log = areaLog('nursery')
   readonly #adjust = (): void => this.#scope.run(() => this.#reconcile())
+  readonly #onChange = (): void => {
+    this.#adjust()
+    this.#demand.wake()
+  }
   #max = 0
   /** Workers that are starting or ready. */
   #live = 0
@@ -45,7 +49,7 @@ export class WorkerSet {
     this.#settings = settings
     this.#scope = scope
     this.#demand = demand
-    this.#hosts = new PoolHosts(runtime, settings, scope, this.#adjust)
+    this.#hosts = new PoolHosts(runtime, settings, scope, this.#onChange)
     scope.onCancel((reason) => {
       stopTimer(this.#idleTimer)
       stopTimer(this.#waitTimer)
@@ -76,14 +80,27 @@ export class WorkerSet {
   }
 
   /** The least loaded worker with room for a call. Older ones are preferred, so that surplus workers stay idle. */
-  free(): Worker | undefined {
+  free(accepts?: (worker: Worker) => boolean): Worker | undefined {
     let best: Worker | undefined
     for (const worker of this.#all) {
       if (worker.state !== 'ready' || worker.isSuspect || worker.isDraining) continue
+      if (worker.load >= (best?.load ?? this.#settings.concurrency) || accepts?.(worker) === false) continue
       if (worker.load === 0) return worker
-      if (worker.load < (best?.load ?? this.#settings.concurrency)) best = worker
+      best = worker
     }
     return best
+  }
+
+  /** Whether a worker that `accepts` exists or is expected. If none does, this tries the hosts that have no worker. */
+  provide(accepts: (worker: Worker) => boolean): boolean {
+    const hosts = this.#hosts.all
+    const isExpected = (): boolean => hosts.some((host) => host.isRecovering || host.workers.values().some(accepts))
+    if (isExpected()) return true
+    for (const host of hosts) {
+      const isUntried = host.workers.size === 0 && host.failures + host.crashes === 0
+      if (isUntried && this.#live < this.#max && !this.#scope.cancelled) this.#scope.run(() => this.#start(host))
+    }
+    return isExpected()
   }
 
   /** Called when tasks wait and no worker is free. */
@@ -129,17 +146,19 @@ export class WorkerSet {
         this.#stopWaiting()
         const [spare] = [...(donor?.workers ?? [])].sort((a, b) => a.load - b.load)
         if (spare !== undefined) this.#retire(spare)
-        this.#adjust()
-        this.#demand.wake()
+        this.#onChange()
       },
+      onHealthy: () => void (host.crashes = 0),
+      // A new grant may apply to the other workers too. Those that still refuse will say so.
+      onGained: (functionId) => this.#all.forEach(({ functions }) => functions?.add(functionId)),
       onBootFailed: (error) => {
         // If the pool fails to open here, it throws the error instead.
         if (host.failures === 0 && (this.#opening === undefined || host.id !== undefined))
           this.#warn(describeError(error))
         this.#bootError = error
         host.workers.delete(worker)
-        host.backOff(this.#adjust)
-        this.#adjust()
+        host.onBootFailed()
+        this.#onChange()
       },
       onLost: (death) => this.#onLost(host, worker, death),
     })
@@ -152,11 +171,13 @@ export class WorkerSet {
   #onLost(host: PoolHost, worker: Worker, death: ActorDied): void {
     this.replaced++
     this.#scope.run(() => this.#warn(`replacing a worker: ${death.message}`))
-    // A worker that dies without any task would otherwise restart in a tight loop.
-    if (host.workers.delete(worker) && !worker.wasUsed) host.backOff(this.#adjust)
+    // Without a pause, a worker that dies at once would restart in a tight loop, and fail one task after another.
+    if (now() - worker.readySince >= POOL_BACKOFF_MAX_MS) host.crashes = 0
+    const hasCrashed = !worker.hasWorked && !worker.wasKilled
+    if (host.workers.delete(worker) && hasCrashed) host.onCrash(worker, this.ready.length === 0)
     // The whole host may be gone, and a retried task must not use up its attempts there.
     if (host.id !== undefined) for (const other of host.workers) void this.#verify(other)
-    this.#adjust()
+    this.#onChange()
   }
 
   async #verify(worker: Worker): Promise<void> {
@@ -199,6 +220,7 @@ export class WorkerSet {
       return
     }
     if (this.#opening === undefined && this.#demand.unfinished === 0) return this.#stopWaiting()
+    if (this.#hosts.all.some(({ isRecovering }) => isRecovering)) return this.#stopWaiting()
     // Once the pool is open, a host may be rebooting, so a failed start there is not final.
     const hasFailed = this.#bootError !== undefined && (this.#opening !== undefined || on === undefined)
     if ((hasFailed || this.#hasWaited) && !isStarting) return this.#giveUp()

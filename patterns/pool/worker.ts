@@ -14,6 +14,10 @@ import type { PoolSettings } from './pool-settings.ts'
 /** Callbacks to a worker's owner. After `onBootFailed` or `onLost` there are no more. */
 export interface WorkerEvents {
   onReady(): void
+  /** It has finished its first task. */
+  onHealthy(): void
+  /** It has run a function that it was thought to lack. */
+  onGained(functionId: string): void
   onBootFailed(error: unknown): void
   onLost(death: ActorDied): void
 }
@@ -33,7 +37,14 @@ export class Worker {
   /** Calls in flight. */
   load = 0
   wasUsed = false
+  /** Whether it has finished a task, with a result or an error. */
+  hasWorked = false
+  /** Whether its pool killed it, for a task that ignored its cancel. */
+  wasKilled = false
+  readySince = 0
   idleSince = 0
+  /** The ids of the functions that it serves to this actor. Unknown while it starts. */
+  functions: Set<string> | undefined
   /** Set if the worker takes batches. */
   journal: JournalReader | undefined
   readonly #runtime: ActorRuntime
@@ -83,6 +94,14 @@ export class Worker {
     else if (this.state === 'stopped') this.#callsEnded.resolve()
   }
 
+  /** Called when a function has returned or thrown here. */
+  onServed(functionId: string): void {
+    if (!this.functions!.has(functionId)) this.#events.onGained(functionId)
+    if (this.hasWorked || this.state === 'stopped') return
+    this.hasWorked = true
+    this.#events.onHealthy()
+  }
+
   retire(): void {
     if (this.state === 'stopped') return
     this.state = 'retiring'
@@ -100,6 +119,7 @@ export class Worker {
 
   kill(why: string): void {
     if (this.state === 'stopped') return
+    this.wasKilled = true
     void this.#process!.destroy('its pool', why)
     this.lose(new ActorDied(this.portal, `it was killed by its pool: ${why}`))
   }
@@ -151,12 +171,14 @@ export class Worker {
     void process.crashed.then((death) => this.lose(death))
     void process.exited.then(({ death }) => this.lose(death ?? new ActorDied(portal, 'it was cancelled')))
     // This also connects, so that no task's timeout includes the handshake.
-    if (!(await registerCaller(portal)) && !this.#runtime.drain.hasBegun) this.isDraining = true
+    const [isRegistered, functions] = await Promise.all([registerCaller(portal), portal.describe()])
+    if (!isRegistered && !this.#runtime.drain.hasBegun) this.isDraining = true
+    this.functions = new Set(functions.map(({ id }) => id))
     if (hostId === undefined && concurrency === 1 && this.#runtime.options.sharesProcess !== true)
       await this.#openJournal()
     if (this.state !== 'starting') return
     this.state = 'ready'
-    this.idleSince = now()
+    this.readySince = this.idleSince = now()
     this.#events.onReady()
   }
 

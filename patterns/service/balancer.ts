@@ -6,6 +6,8 @@ export const FAILURES_TO_AVOID = 5
 /** Milliseconds for which a failing member is avoided. The time doubles while it keeps failing. */
 export const AVOID_MS = 1_000
 export const MAX_AVOID_MS = 30_000
+/** Functions that a caller remembers a member to lack, each for {@link MAX_AVOID_MS}. */
+const MAX_LACKING = 256
 /** Latencies count only if they differ by this factor and these milliseconds. Smaller differences are noise. */
 const SLOW_FACTOR = 2
 const SLOW_MS = 1
@@ -29,6 +31,8 @@ export class MemberLoad {
   avoidedUntil = 0
   /** Whether it is avoided because it cannot be reached, rather than for its function's errors. */
   isUnreachable = false
+  /** By function id, the mesh time until which it is taken to refuse that function. */
+  #lacking: Map<string, number> | undefined
   #sampledAt = 0
   #lostChoices = 0
   #probeAfter = PROBE_AFTER
@@ -42,6 +46,17 @@ export class MemberLoad {
   get isAvoided(): boolean {
     if (this.avoidedUntil !== 0 && meshTime() >= this.avoidedUntil) this.avoidedUntil = 0
     return this.avoidedUntil !== 0
+  }
+
+  lacks(functionId: string): boolean {
+    const until = this.#lacking?.get(functionId)
+    return until !== undefined && meshTime() < until
+  }
+
+  /** Records that it does not serve a function to this caller. That says nothing of its other functions. */
+  refused(functionId: string): void {
+    if (this.#lacking === undefined || this.#lacking.size >= MAX_LACKING) this.#lacking = new Map()
+    this.#lacking.set(functionId, meshTime() + MAX_AVOID_MS)
   }
 
   /** Records the duration of a call that ends now. A quick failure must not make the member look fast. */
@@ -84,6 +99,13 @@ export class MemberLoad {
     this.latencyMs = 0
     this.#probeAfter = Math.min(MAX_PROBE_AFTER, PROBE_AFTER * this.#probeAfter)
   }
+}
+
+/** Leaves out the members that lack a function, unless all do. They answer at once, and so would attract the calls. */
+export function serving<T extends MemberLoad>(members: readonly T[], functionId: string): readonly T[] {
+  if (!members.some((member) => member.lacks(functionId))) return members
+  const others = members.filter((member) => !member.lacks(functionId))
+  return others.length > 0 ? others : members
 }
 
 /** Chooses a member, by key or by load. An avoided member is chosen only if all are avoided. */

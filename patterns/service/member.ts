@@ -20,6 +20,8 @@ export class Member extends MemberLoad {
   /** The router's handler of results, shared by all calls to this member. */
   onResult: ((value: unknown) => unknown) | undefined
   #isTiming = false
+  /** The ids in its last list of functions. */
+  #functions: ReadonlySet<string> | undefined
   readonly #runtime: ActorRuntime
   #request: Promise<void> | undefined
   #wait: Promise<void> | undefined
@@ -48,6 +50,13 @@ export class Member extends MemberLoad {
       this.#isTiming = false
       this.sample(since, hasFailed)
     }
+  }
+
+  /** Finds out whether it serves a function, ahead of a call that could not be sent a second time. */
+  async check(functionId: string): Promise<void> {
+    if (this.#functions?.has(functionId) === true) return
+    this.#functions = new Set((await this.portal.describe()).map(({ id }) => id))
+    if (!this.#functions.has(functionId)) this.refused(functionId)
   }
 
   update(record: ActorRecord): void {

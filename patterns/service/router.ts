@@ -17,10 +17,10 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { CallScope } from '../../rpc/caller/call-scope.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'
-import { wasRefused } from '../../rpc/caller/refusals.ts'
+import { confirmRefusal, refusesFunction, wasRefused } from '../../rpc/caller/refusals.ts'
 import { MAX_CALL_ATTEMPTS } from '../../rpc/caller/retry.ts'
 import type { ServiceFigures } from '../../telemetry/pattern-figures.ts'
-import { choose } from './balancer.ts'
+import { choose, serving } from './balancer.ts'
 import type { Member } from './member.ts'
 import { MemberList } from './member-list.ts'
 import { MEMBER_WAIT_MS, type ServiceOptions } from './service-options.ts'
@@ -32,6 +32,7 @@ const NEXT_ROUND_MS = 250
 
 /** A call or stream that may have to wait for a member, or try several. */
 export interface RoutedCall {
+  readonly functionId: string
   readonly options: ServiceOptions
   readonly scope: CallScope
   /** Makes the call, and settles when it has ended. */
@@ -68,8 +69,8 @@ export class Router {
   }
 
   /** Chooses a member that can be called at once. Without one, use {@link send}. */
-  chooseNow({ where, key }: ServiceOptions): Member | undefined {
-    const member = choose(this.members.select(where), key?.toString())
+  chooseNow(functionId: string, { where, key }: ServiceOptions): Member | undefined {
+    const member = choose(serving(this.members.select(where), functionId), key?.toString())
     return member?.isRegistered === true && !member.isDraining ? member : undefined
   }
 
@@ -81,9 +82,12 @@ export class Router {
   }
 
   /** Ends an attempt that has failed. */
-  fail(member: Member, error: unknown): void {
+  async fail(member: Member, functionId: string, error: unknown): Promise<void> {
+    const confirming = confirmRefusal(error, functionId, member.portal)
+    if (confirming !== undefined) await confirming
     member.running -= 1
-    this.#blame(member, error)
+    if (refusesFunction(error)) member.refused(functionId)
+    else this.#blame(member, error)
   }
 
   /** Counts a call's final error, and returns it. */
@@ -94,7 +98,7 @@ export class Router {
 
   /** Tries members until one has taken the call. */
   async send(call: RoutedCall): Promise<unknown> {
-    const { options, scope, failures } = call
+    const { functionId, options, scope, failures } = call
     let lost: Error | undefined
     this.#sending += 1
     try {
@@ -105,7 +109,7 @@ export class Router {
           const outcome = call.attempt(member.portal)
           return this.#succeed(member, await (call.isStream ? outcome : member.time(outcome)))
         } catch (error) {
-          this.fail(member, scope.explain(error))
+          await scope.run(async () => await this.fail(member, functionId, scope.explain(error)))
           if (!call.isRepeatable) throw error
           failures.set(member, error)
           if (wasRefused(error)) continue
@@ -126,18 +130,19 @@ export class Router {
 
   /** Returns a registered member with the call counted in its load, so that a burst spreads and a drain waits for it. */
   async #reserve(call: RoutedCall): Promise<Member> {
-    const { options, scope, failures } = call
+    const { functionId, options, scope, failures } = call
     for (;;) {
       if (scope.cancelled) await scope.checkpoint()
       const untried = this.members.select(options.where).filter((member) => !failures.has(member))
-      const member = choose(untried, options.key?.toString())
+      const member = choose(serving(untried, functionId), options.key?.toString())
       if (member === undefined) {
         await this.#waitForMember(call)
         continue
       }
       member.running += 1
       if (!member.isRegistered) await this.#register(member, call)
-      if (member.isRegistered && !member.isDraining) return member
+      const isPassed = !call.isRepeatable && untried.length > 1 && (await this.#turnsOutToLack(member, call))
+      if (member.isRegistered && !member.isDraining && !isPassed) return member
       member.running -= 1
       if (member.isDraining) this.members.changed()
     }
@@ -152,6 +157,20 @@ export class Router {
       if (scope.cancelled) return this.#blame(member, scope.explain(error))
       member.avoid(true)
       failures.set(member, error)
+    }
+  }
+
+  async #turnsOutToLack(member: Member, { functionId, scope, failures }: RoutedCall): Promise<boolean> {
+    if (!member.isRegistered || member.lacks(functionId)) return false
+    try {
+      await scope.run(async () => await member.check(functionId))
+      return member.lacks(functionId)
+    } catch (error) {
+      // The call itself reports any other error, such as a cancel.
+      if (!(error instanceof ActorDied)) return false
+      this.#blame(member, error)
+      failures.set(member, error)
+      return true
     }
   }
 

@@ -95,7 +95,7 @@ export class Service {
     const scope = this.#open(functionId)
     return new ServiceStream(scope, async (attempt) => {
       const open: Invoke = async (portal, values) => await attempt(portal.stream(functionId, ...values))
-      return await this.#route({ scope, isStream: true, failures: new Map() }, args, open)
+      return await this.#route({ functionId, scope, isStream: true, failures: new Map() }, args, open)
     })
   }
 
@@ -103,19 +103,19 @@ export class Service {
   #callNow(fn: AnyFunction, functionId: string, args: unknown[]): Promise<unknown> | undefined {
     const options = this.#options
     const { retry, signals, timeout } = options
-    if (retry !== undefined) return undefined
+    if (retry !== undefined || args.some(isStream)) return undefined
     try {
       const router = routersOfActors.get(currentRuntime())?.of(this.group)
-      const member = router?.chooseNow(options)
+      const member = router?.chooseNow(functionId, options)
       if (router === undefined || member === undefined) return undefined
       const hasLimits = signals.length > 0 || timeout !== undefined
       const portal = hasLimits ? member.portal[WITH_OPTIONS](options) : member.portal
       const deadline = timeout === undefined ? undefined : now() + timeout
-      return router.follow(member, portal.run(fn, ...args) as Promise<unknown>, (error) => {
-        router.fail(member, error)
-        if (!wasRefused(error) || args.some(isStream)) throw router.count(error)
+      return router.follow(member, portal.run(fn, ...args) as Promise<unknown>, async (error) => {
+        await router.fail(member, functionId, error)
+        if (!wasRefused(error)) throw router.count(error)
         const rest = deadline === undefined ? this : this.with({ timeout: Math.max(0, Math.ceil(deadline - now())) })
-        return rest.#callInSteps(functionId, args, new Map([[member, error]]))
+        return await rest.#callInSteps(functionId, args, new Map([[member, error]]))
       })
     } catch (error) {
       return Promise.reject(error)
@@ -129,11 +129,11 @@ export class Service {
   ): Promise<unknown> {
     if (this.#options.retry !== undefined && args.some(isStream)) throw noRetryError('a call whose arguments stream')
     const call: Invoke = async (portal, values) => await portal.call(functionId, ...values)
-    return await this.#route({ scope: this.#open(functionId), isStream: false, failures }, args, call)
+    return await this.#route({ functionId, scope: this.#open(functionId), isStream: false, failures }, args, call)
   }
 
   async #route(
-    call: Pick<RoutedCall, 'scope' | 'isStream' | 'failures'>,
+    call: Pick<RoutedCall, 'functionId' | 'scope' | 'isStream' | 'failures'>,
     args: unknown[],
     invoke: Invoke,
   ): Promise<unknown> {

@@ -17,7 +17,7 @@ import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { type Job, pop, tasks, work } from './fixtures/tasks.ts'
+import { count, hold, type Job, pop, tasks, work } from './fixtures/tasks.ts'
 
 const folder = useRuntimeDir()
 expectNothingLeft()
@@ -97,6 +97,24 @@ test.each(['process', 'thread'] as const)(
     expect(runs()).toEqual(ALL)
   },
 )
+
+test('a timeout leaves out the time in which the caller was blocked, and still ends a task that overruns', async () => {
+  await run(() =>
+    openPool({ modules: [tasks], size: 1, concurrency: 4 }, async (pool) => {
+      const timeout = deadline(400)
+      const limited = pool.with({ timeout })
+      const outcomes = Promise.all([
+        limited.run(work, { n: 1 }),
+        limited.run(work, { n: 2, act: 'large' }).then((text) => (text as string).length),
+        Array.fromAsync(limited.run(count, 3)),
+        limited.run(hold, 'for ever').catch((error: unknown) => error),
+      ])
+      await new Promise(setImmediate)
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, timeout + 100)
+      expect(await outcomes).toEqual([1, 1_000_000, [0, 1, 2], expect.any(DeadlineExceeded)])
+    }),
+  )
+})
 
 test('tasks of one batch share no errors and no objects', async () => {
   await withBatchingPool({ size: 1 }, async (pool) => {

@@ -18,6 +18,7 @@ import {
   sleep,
   TaskFailed,
 } from '../../../index.ts'
+import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
@@ -186,6 +187,32 @@ describe('pool.run', () => {
       seen.released.add('again')
       expect(await again).not.toBe(worker!.id)
       expect(seen.started).toEqual(['once', 'again', 'again'])
+    })
+  })
+
+  test('waits ever longer to replace workers that die in their first task, until one finishes a task', async () => {
+    await withPool({ size: 1, waitMs: 0 }, async (pool) => {
+      using clock = fakeClock()
+      const crash = async (): Promise<void> => {
+        const outcome = failureOf(pool.run(hold, 'poison'))
+        await untilStarted(seen.ended.length + 1)
+        const { id } = pool.workers[0]!
+        await findActors('pool')
+          .find((worker) => worker.id === id)!
+          .cancelActor()
+        expect(await outcome).toBeInstanceOf(ActorDied)
+      }
+      await crash()
+      for (const pauseMs of [250, 500]) {
+        await crash()
+        await clock.advance(pauseMs - 1)
+        await eventually('no worker is starting', () => currentRuntime().children.list().length === 0)
+        await clock.advance(1)
+      }
+      expect(await pool.run(echo, 'healthy')).toBe('healthy')
+      await crash()
+      await crash()
+      expect(await pool.run(echo, 'without a pause')).toBe('without a pause')
     })
   })
 })

@@ -14,6 +14,7 @@ import { fakeClock, openTestMesh, type TestActor, type TestActorOptions } from '
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
+import { pop, tasks, sum as total } from '../pool/fixtures/tasks.ts'
 import {
   echo,
   enter,
@@ -133,6 +134,19 @@ describe('a service', () => {
       await start('b')
       expect(await failureOf(shops.run(passOnRefusal))).toMatchObject({ cause: { code: 'NOT_EXPOSED' } })
       expect(state.started).toHaveLength(1)
+    }),
+  )
+
+  test(
+    'asks members that lack a function only once, and keeps calling their other functions',
+    inMesh(async (start) => {
+      await start('a', { modules: [shop, tasks] })
+      for (const name of ['b', 'c']) await start(name)
+      await eventually('all have joined', () => members('shop').length === 3)
+      for (let key = 0; key < 60; key++) await shops.with({ key }).run(pop, [key])
+      expect(await figures()).toMatchObject({ retried: 2, avoided: 0 })
+      expect(await times(6, () => shops.run(total, Readable.from([1, 2])))).toEqual([3, 3, 3, 3, 3, 3])
+      expect(new Set(await times(60, (key) => shops.with({ key }).run(who))).size).toBe(3)
     }),
   )
 
