@@ -98,7 +98,7 @@ export interface ActorDiedOptions extends ErrorOptions {
  */
 export class ActorDied extends GreenroomError {
   readonly actor: ActorRef
-  /** False when the call certainly was never sent; true when it may have run, wholly or in part. */
+  /** False when the call certainly did not start; true when it may have run, wholly or in part. */
   readonly mayHaveRun: boolean
   /** True when only the connection is known to be lost. The actor may become reachable again. */
   readonly lost: boolean

@@ -68,6 +68,9 @@ export class ServedLane {
     this.#dispatcher.budget.meter(this.#dispatcher.screen(this.#borrowerOf(functionId) ?? functionId, this.#peer))
   /** The grants that the peer has shown, not yet verified. */
   #grants: unknown
+  /** The highest id of a call that has arrived. */
+  #lastId = 0
+  #unlink: (() => void) | undefined
   /** Whether the peer has called more than the built-ins that run no user code. */
   hasUserCalls = false
 
@@ -89,6 +92,7 @@ export class ServedLane {
       onFrame: (frame) => this.#onFrame(frame),
       onViolation: (error) => frames.sendControl([REFUSAL, 0, describeError(error).slice(0, MAX_REASON_CHARS)]),
       onClose: () => {
+        this.#unlink?.()
         onClose(this)
         const gone = because(new Cancelled(peer.slice(-8), 'the caller is gone'), peer)
         for (const task of this.#tasks.values()) task.cancel(gone)
@@ -101,6 +105,7 @@ export class ServedLane {
       dispatcher.latest,
       () => this.#startWaiting(),
     )
+    if (!frames.closed) this.#unlink = dispatcher.scope.onCancel(() => this.#sendStopping())
   }
 
   /** Resolves when the peer stops sending. After {@link close}, this means that it has read the replies. */
@@ -132,6 +137,12 @@ export class ServedLane {
 
   abort(error: Error): void {
     this.#frames.abort(error)
+  }
+
+  /** Tells the caller which calls will never start, since the actor may end without a reply to them. */
+  #sendStopping(): void {
+    const unstarted = [...this.#tasks.values()].flatMap(({ id, started }) => (started ? [] : id))
+    this.#frames.sendControl([FAILURE, 0, this.#lastId, unstarted])
   }
 
   #onBytes(bytes: Uint8Array, start: number, end: number): boolean {
@@ -244,6 +255,7 @@ export class ServedLane {
 
   #begin(id: number, functionId: string, timeoutMs: number, kind: CallKind, trace: unknown): Task {
     if (this.#tasks.has(id)) throw new ProtocolError(`request id ${id} is in use`)
+    if (id > this.#lastId) this.#lastId = id
     if (this.#traffic !== undefined) this.#traffic.calls += 1
     let { scope } = this.#dispatcher
     // The debugger also works in an actor that is shutting down.
@@ -355,12 +367,15 @@ export class ServedLane {
   async #performReady(task: Task, request: ReadyRequest): Promise<unknown> {
     const dispatcher = this.#dispatcher
     if (request.kind === 'relay') {
+      task.throwIfCancelled()
       // The targets see this root as their caller.
       dispatcher.guard?.admitRelay(task, request.functionId)
       task.started = true
       return await dispatcher.relays.perform(this.#peer, request, task, this.#peerAuth.seesStacks)
     }
     const admit = ({ functionId, kind }: CallRequest): ExposedFunction => {
+      // The caller may have been told by now that this call will not start.
+      task.throwIfCancelled()
       dispatcher.guard?.admit(task, functionId, request.args)
       const exposed = dispatcher.admit(functionId, kind, this.#peer)
       task.started = true

@@ -4,6 +4,7 @@ import {
   ActorDied,
   type ActorRef,
   Cancelled,
+  describeDeath,
   LimitExceeded,
   ProtocolError,
   type RemoteActorError,
@@ -23,7 +24,7 @@ import { CallsInFlight } from './calls-in-flight.ts'
 import { type CallLane, PendingCall } from './pending-call.ts'
 import { fetchLargeOutcome, type OpenPart, sendLargeArguments, type Upload } from '../streams/large-values.ts'
 import { cutError, reportsCut } from '../streams/stream-cut.ts'
-import { builtinId } from '../functions/builtins.ts'
+import { builtinId, isDebugBuiltin } from '../functions/builtins.ts'
 import { Semaphore } from '../queues/semaphore.ts'
 import {
   CALL,
@@ -42,6 +43,7 @@ import {
   REFUSAL,
   RESULT,
   STATS,
+  STOPPING,
   type StreamArgument,
 } from '../wire/protocol.ts'
 import { noteRefusal } from './refusals.ts'
@@ -102,6 +104,8 @@ export class Lane implements CallLane {
   #closed = false
   #draining = false
   #refusal: ProtocolError | undefined
+  /** Set once the callee is stopping. It starts no call above `lastId`, and none of `unstarted`. */
+  #stopping: { readonly lastId: number; readonly unstarted: ReadonlySet<unknown> } | undefined
   /** A newer lane shares the semaphores, so closing this one must not wake their waiters. */
   #replaced = false
   #retired = false
@@ -345,6 +349,9 @@ export class Lane implements CallLane {
         if (call !== undefined) this.#fetch(call)
         return
       }
+      case STOPPING:
+        this.#stopping = { lastId: reply.lastId, unstarted: new Set(reply.unstarted) }
+        return
       case KINSHIP_BACK:
         this.#peerAuth.verify(reply.proof)
         return
@@ -398,6 +405,12 @@ export class Lane implements CallLane {
     return this.#uploads.get(call)?.withhold() === true
   }
 
+  /** A stopping actor still serves control requests and the debugger. */
+  #cameTooLate({ id, kind, functionId }: PendingCall): boolean {
+    if (this.#stopping === undefined || kind === undefined || isDebugBuiltin(functionId)) return false
+    return id > this.#stopping.lastId || this.#stopping.unstarted.has(id)
+  }
+
   /** Removes the call that a reply is for, and sends queued calls into the free slot. */
   #take(id: number): PendingCall | undefined {
     const call = this.#inFlight.take(id)
@@ -420,6 +433,7 @@ export class Lane implements CallLane {
   #rejectAll(death: ActorDied | undefined, unsent: number, cause: Error | undefined): void {
     for (const call of this.#inFlight.clear()) {
       if (this.#withholdArguments(call)) call.reject(this.#refusal ?? this.#withheldError(death, cause))
+      else if (this.#cameTooLate(call)) call.reject(this.#tooLateError(death, cause))
       else call.reject(death ?? this.#refusal ?? this.#lostError(cause, call.batch < unsent))
     }
     for (const call of this.#queue.clear()) call.reject(this.#lostError(death ?? cause, false))
@@ -428,6 +442,12 @@ export class Lane implements CallLane {
 
   #withheldError(death: ActorDied | undefined, cause: Error | undefined): ActorDied {
     return death === undefined ? this.#lostError(cause, false) : actorEndedError(this.peer, death, death)
+  }
+
+  #tooLateError(death: ActorDied | undefined, cause: Error | undefined): ActorDied {
+    const how = death === undefined ? 'it was stopping' : describeDeath(death, this.peer.name)
+    const options = { cause: death?.cause ?? cause, mayHaveRun: false, lost: death?.lost ?? true }
+    return new ActorDied(this.peer, `${how}; the call did not start`, options)
   }
 
   #queueFullError(): LimitExceeded {

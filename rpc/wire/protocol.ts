@@ -19,6 +19,8 @@ export const FAILURE = 17
 export const LARGE_OUTCOME = 18
 export const KINSHIP_BACK = 20
 export const REFUSAL = 19
+/** Travels as a FAILURE of id 0. Released builds ignore that, but abort a lane for a type that they do not know. */
+export const STOPPING = 'stopping'
 
 /** Frame types of a call's own stream. */
 export const HELLO = 1
@@ -105,6 +107,7 @@ export type LaneReply =
       /** Whether the function was not started. */
       readonly refused: boolean
     }
+  | { readonly type: typeof STOPPING; readonly id: 0; readonly lastId: number; readonly unstarted: readonly unknown[] }
   | { readonly type: typeof KINSHIP_BACK; readonly id: number; readonly proof: unknown }
   | { readonly type: typeof REFUSAL; readonly id: number; readonly why: string }
 
@@ -157,6 +160,8 @@ export function parseReply(frame: unknown): LaneReply {
   if (!isCount(id)) throw new ProtocolError('a lane frame has no request id')
   if (type === RESULT) return { type, id, value: a }
   if (type === LARGE_OUTCOME) return { type, id }
+  if (type === FAILURE && id === 0 && isCount(a) && Array.isArray(b))
+    return { type: STOPPING, id, lastId: a, unstarted: b }
   if (type === FAILURE)
     return { type, id, failure: a as EncodedFailure, source: isCount(b) ? b : undefined, refused: c === true }
   if (type === KINSHIP_BACK) return { type, id, proof: a }

@@ -17,7 +17,7 @@ import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { count, hold, type Job, pop, tasks, work } from './fixtures/tasks.ts'
+import { count, hold, type Job, pop, tasks, work, workAsStream } from './fixtures/tasks.ts'
 
 const folder = useRuntimeDir()
 expectNothingLeft()
@@ -82,6 +82,22 @@ test('a task that kills its worker fails alone, and runs three times only if it 
     expect(runs()).toEqual([...ALL, 100, 100, 100])
     expect((await readVitals()).patterns).toMatchObject([{ failed: 2, retried: 2, replaced: 4 }])
   })
+})
+
+test.each([
+  { startMethod: 'process', concurrency: 1 },
+  { startMethod: 'thread', concurrency: 4 },
+] as const)('tasks that a crashing worker has not started run elsewhere, once each: %j', async (options) => {
+  await run(() =>
+    openPool({ modules: [tasks], size: 1, ...options }, async (pool) => {
+      const inputs = jobs({ 0: { act: 'reject' }, 50: { act: 'reject' } })
+      expect(await outcomes(pool, inputs)).toEqual(ALL)
+      const crashing = pool.run(work, { ...inputs[0]!, n: 100 })
+      const streamed = Array.fromAsync(pool.run(workAsStream, { ...inputs[1]!, n: 101 }))
+      expect(await Promise.all([crashing, streamed])).toEqual([100, [101]])
+    }),
+  )
+  expect(runs()).toEqual([...ALL, 100, 101])
 })
 
 test.each(['process', 'thread'] as const)(
