@@ -1,0 +1,148 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Stream } from '@libp2p/interface'
+import { beforeEach, describe, expect, test } from 'vitest'
+import { ActorDied, Cancelled, type Context, expose, type Portal } from '../../../index.ts'
+import { STREAM_PROTOCOL } from '../../../rpc/wire/protocol.ts'
+import { fakeClock } from '../../../testing/index.ts'
+import { eventually } from '../../support/eventually.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { failureOf } from '../../support/failure-of.ts'
+import { type InProcessActor, meshInProcess } from '../../support/mesh-in-process.ts'
+import { within } from '../../support/within.ts'
+
+const LARGE = new Uint8Array(16 * 1024 * 1024)
+const UNDER_WAY_BYTES = 200_000
+
+/** What the callee's functions have seen. */
+let runs: number
+let thrownInCallee: unknown[]
+beforeEach(() => {
+  runs = 0
+  thrownInCallee = []
+})
+
+async function watched<T>(work: Promise<T>): Promise<T> {
+  runs += 1
+  return await work.catch((error: unknown) => {
+    thrownInCallee.push(error)
+    throw error
+  })
+}
+
+const take = async (bytes: Uint8Array): Promise<number> => await watched(Promise.resolve(bytes.length))
+const give = async (): Promise<Uint8Array> => await watched(Promise.resolve(LARGE))
+const read = async (items: AsyncIterable<Uint8Array>): Promise<void> => void (await watched(Array.fromAsync(items)))
+const listen = async (context: Context<never, Uint8Array>): Promise<void> => await read(context.stream())
+async function talk(context: Context<Uint8Array, never>): Promise<void> {
+  await watched(context.stream().send(LARGE))
+}
+async function* items(): AsyncGenerator<Uint8Array> {
+  yield LARGE
+}
+const transfers = expose(import.meta, { take, give, read, listen, talk, items }, 'stream-cut')
+
+const CALLS: Record<string, (portal: Portal) => Promise<unknown>> = {
+  'a large argument': async (portal) => await portal.run(take, LARGE),
+  'a large result': async (portal) => await portal.run(give),
+  'a large stream item': async (portal) => await Array.fromAsync(portal.run(items)),
+  'a streamed argument': async (portal) => await portal.run(read, items()),
+  'a value to a context': async (portal) => {
+    await using context = await portal.openContext(listen)
+    await context.stream().send(LARGE)
+  },
+  'a value from a context': async (portal) => {
+    await using context = await portal.openContext(talk)
+    await Array.fromAsync(context.stream())
+  },
+}
+
+/** A sender yields after each piece, so no transfer can end between two looks. */
+async function untilUnderWay(...actors: InProcessActor[]): Promise<void> {
+  const received = (): number => actors.reduce((sum, { rpc }) => sum + rpc.stats(true).bytes.received, 0)
+  const start = received()
+  for (const end = performance.now() + 10_000; received() - start < UNDER_WAY_BYTES; await nextTurn())
+    if (performance.now() > end) throw new Error('the transfer did not begin')
+}
+
+async function dataStream(from: InProcessActor, to: InProcessActor): Promise<Stream> {
+  return (await from.host.connect(to.id, [])).streams.find(({ protocol }) => protocol === STREAM_PROTOCOL)!
+}
+
+async function stop(actor: InProcessActor, reason: Cancelled): Promise<void> {
+  actor.scope.cancel(reason)
+  await actor.rpc.close(0)
+  await actor.die()
+}
+
+type Event = (caller: InProcessActor, callee: InProcessActor) => Promise<unknown>
+const LOSSES: Record<string, Event> = {
+  'a cut connection': async (a, b) => (await a.host.connect(b.id, [])).abort(new Error('ECONNRESET')),
+  'a stream that the caller resets': async (a, b) => (await dataStream(a, b)).abort(new Error('reset')),
+  'a stream that the callee resets': async (a, b) => (await dataStream(b, a)).abort(new Error('reset')),
+}
+
+expectNothingLeft()
+
+describe.each(Object.entries(CALLS))('while %s is in transit', (value, call) => {
+  /** Returns the call's error, once the callee's task has ended. */
+  async function interrupted(event: Event, portalOf = (portal: Portal): Portal => portal): Promise<unknown> {
+    await using mesh = await meshInProcess([transfers])
+    const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
+    const failure = failureOf(call(portalOf(a.portalTo(b))))
+    await untilUnderWay(a, b)
+    const [error] = await Promise.all([failure, event(a, b)])
+    await within('the end of the task', b.rpc.idle())
+    expect(thrownInCallee.filter((thrown) => !(thrown instanceof Cancelled))).toEqual([])
+    if (value === 'a large argument') expect(runs).toBe(0)
+    return error
+  }
+
+  test('a timeout is DeadlineExceeded', async () => {
+    using clock = fakeClock()
+    const expire: Event = async () => await clock.advance(1_000)
+    expect(await interrupted(expire, (portal) => portal.with({ timeout: 1_000 }))).toMatchObject({
+      code: 'DEADLINE_EXCEEDED',
+    })
+  })
+
+  test('a stop of the callee is its Cancelled', async () => {
+    const error = await interrupted(async (_, b) => await stop(b, new Cancelled('the operator', 'closing time')))
+    expect(error).toMatchObject({ code: 'REMOTE_ACTOR_ERROR', cause: { code: 'CANCELLED', why: 'closing time' } })
+  })
+
+  test("a SIGTERM of the callee is its parent's report of the death", async () => {
+    let death: ActorDied | undefined
+    const error = await interrupted(async (a, b) => {
+      const reason = new Cancelled('the operating system', 'SIGTERM was received')
+      b.rpc.silence(reason)
+      death = new ActorDied(b, 'SIGTERM')
+      a.rpc.explainDeath(
+        b.id,
+        stop(b, reason).then(() => death),
+      )
+    })
+    if (value === 'a large argument') expect(error).toMatchObject({ mayHaveRun: false, lost: false, cause: death })
+    else expect(error).toBe(death)
+  })
+
+  test.each(Object.entries(LOSSES))('%s is ActorDied, which says whether the call may have run', async (_, lose) => {
+    const mayHaveRun = value !== 'a large argument'
+    expect(await interrupted(lose)).toMatchObject({ code: 'ACTOR_DIED', lost: true, mayHaveRun })
+  })
+})
+
+describe.each(Object.entries(LOSSES))("after %s, retry: 'idempotent' sends again", (_, lose) => {
+  test.each([
+    ['a large argument', 1],
+    ['a large result', 2],
+  ])('a call with %s', async (value, expectedRuns) => {
+    await using mesh = await meshInProcess([transfers])
+    const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
+    const outcome = CALLS[value]!(a.portalTo(b).with({ retry: 'idempotent' }))
+    await untilUnderWay(a, b)
+    await lose(a, b)
+    await within('the second attempt', outcome)
+    expect(runs).toBe(expectedRuns)
+    await eventually('no stream is open', () => a.rpc.stats(true).streams.open === 0)
+  })
+})
