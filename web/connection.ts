@@ -117,7 +117,12 @@ export class Connection implements CallOpener {
     return this.#lane
   }
 
+  /** Opens the data stream of a stream or context call, which cannot start without it. */
   async openWire(target: Target, protocol: string, scope: CancelScope = this.#life): Promise<Wire> {
+    return await this.#openWire(target, protocol, scope, false)
+  }
+
+  async #openWire(target: Target, protocol: string, scope: CancelScope, mayHaveRun: boolean): Promise<Wire> {
     scope.throwIfCancelled()
     const opening = newStream(this.#muxer, protocol, this.#life.signal)
     try {
@@ -125,14 +130,14 @@ export class Connection implements CallOpener {
     } catch (cause) {
       opening.then(async (unused) => await unused.close()).catch(() => {})
       scope.throwIfCancelled()
-      throw new ActorDied(target, 'a stream of the call could not be opened', { cause, lost: true })
+      throw new ActorDied(target, 'a stream of the call could not be opened', { cause, mayHaveRun, lost: true })
     }
   }
 
   async openPart(target: Target, scope: CancelScope): Promise<PartWire> {
     await this.#lane.openings.acquire(scope)
     try {
-      return { wire: await this.openWire(target, STREAM_PROTOCOL, scope), peer: this.#lane }
+      return { wire: await this.#openWire(target, STREAM_PROTOCOL, scope, true), peer: this.#lane }
     } finally {
       this.#lane.openings.release()
     }

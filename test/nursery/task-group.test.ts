@@ -49,6 +49,19 @@ describe('failures', () => {
     expect(() => all.throwFailures()).toThrow(failure)
   })
 
+  test('a death and a call that it left unsent count as that death, in either order', () => {
+    const death = new ActorDied(actor, 'it was killed')
+    const unsent = new ActorDied(actor, 'the call was not sent', { cause: death, mayHaveRun: false })
+    for (const errors of [
+      [death, unsent],
+      [unsent, death],
+    ]) {
+      const { family: all } = family()
+      for (const error of errors) all.fail(error)
+      expect(() => all.throwFailures()).toThrow(death)
+    }
+  })
+
   test('what is thrown may be nothing at all', () => {
     const { family: all } = family()
     all.fail(undefined)

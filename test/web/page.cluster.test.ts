@@ -92,4 +92,16 @@ describe.skipIf(!hasChromium)('a page in Chromium (needs chromium)', () => {
     expect(Shop.seen.echoed).toEqual(['retried', { cups: 1 }, { cups: 2 }, 'last'])
     await untilEvents('reconnecting', 'connected')
   })
+
+  test('knows that a call has not run if its large argument or its stream never reached the gateway', async () => {
+    await join()
+    site.silence()
+    const calls = await page.evaluateHandle(() => [
+      failure(shop.call('shop#echo', new Uint8Array(1_000_000))),
+      failure(shop.stream('shop#count', 3).next()),
+    ])
+    await goOffline()
+    const notRun = { name: 'ActorDied', mayHaveRun: false }
+    expect(await calls.evaluate((all) => Promise.all(all))).toMatchObject([notRun, notRun])
+  })
 })

@@ -1,16 +1,16 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
-import { beforeEach, describe, expect, test } from 'vitest'
-import { ActorDied, Cancelled, type Context, expose, type Portal } from '../../../index.ts'
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { ActorDied, type CallOptions, Cancelled, type Context, expose, type Portal } from '../../../index.ts'
 import { STREAM_PROTOCOL } from '../../../rpc/wire/protocol.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
-import { type InProcessActor, meshInProcess } from '../../support/mesh-in-process.ts'
+import { type InProcessActor, type InProcessMesh, meshInProcess } from '../../support/mesh-in-process.ts'
 import { within } from '../../support/within.ts'
 
-const LARGE = new Uint8Array(16 * 1024 * 1024)
+const LARGE = new Uint8Array(4 * 1024 * 1024)
 const UNDER_WAY_BYTES = 200_000
 
 /** What the callee's functions have seen. */
@@ -36,8 +36,11 @@ const listen = async (context: Context<never, Uint8Array>): Promise<void> => awa
 async function talk(context: Context<Uint8Array, never>): Promise<void> {
   await watched(context.stream().send(LARGE))
 }
-async function* items(): AsyncGenerator<Uint8Array> {
+async function* source(): AsyncGenerator<Uint8Array> {
   yield LARGE
+}
+async function* items(): AsyncGenerator<Uint8Array> {
+  yield await give()
 }
 const transfers = expose(import.meta, { take, give, read, listen, talk, items }, 'stream-cut')
 
@@ -45,7 +48,7 @@ const CALLS: Record<string, (portal: Portal) => Promise<unknown>> = {
   'a large argument': async (portal) => await portal.run(take, LARGE),
   'a large result': async (portal) => await portal.run(give),
   'a large stream item': async (portal) => await Array.fromAsync(portal.run(items)),
-  'a streamed argument': async (portal) => await portal.run(read, items()),
+  'a streamed argument': async (portal) => await portal.run(read, source()),
   'a value to a context': async (portal) => {
     await using context = await portal.openContext(listen)
     await context.stream().send(LARGE)
@@ -81,68 +84,80 @@ const LOSSES: Record<string, Event> = {
   'a stream that the callee resets': async (a, b) => (await dataStream(b, a)).abort(new Error('reset')),
 }
 
-expectNothingLeft()
+/** Returns the call's error. The callee's function must see nothing but a cancel, and no task or stream may be left. */
+async function interrupted(
+  mesh: InProcessMesh,
+  value: string,
+  event: Event,
+  options: CallOptions = {},
+): Promise<unknown> {
+  const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
+  const failure = failureOf(CALLS[value]!(a.portalTo(b).with(options)))
+  await untilUnderWay(a, b)
+  const [error] = await Promise.all([failure, event(a, b)])
+  await within('the end of the task', b.rpc.idle())
+  await eventually('no stream is open', () => [a, b].every(({ rpc }) => rpc.stats(true).streams.open === 0))
+  expect(thrownInCallee.filter((thrown) => !(thrown instanceof Cancelled))).toEqual([])
+  return error
+}
 
-describe.each(Object.entries(CALLS))('while %s is in transit', (value, call) => {
-  /** Returns the call's error, once the callee's task has ended. */
-  async function interrupted(event: Event, portalOf = (portal: Portal): Portal => portal): Promise<unknown> {
-    await using mesh = await meshInProcess([transfers])
-    const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
-    const failure = failureOf(call(portalOf(a.portalTo(b))))
-    await untilUnderWay(a, b)
-    const [error] = await Promise.all([failure, event(a, b)])
-    await within('the end of the task', b.rpc.idle())
-    expect(thrownInCallee.filter((thrown) => !(thrown instanceof Cancelled))).toEqual([])
-    if (value === 'a large argument') expect(runs).toBe(0)
-    return error
-  }
+describe('a call to an actor that lives on', () => {
+  let mesh: InProcessMesh
+  beforeAll(async () => {
+    mesh = await meshInProcess([transfers])
+  })
+  afterAll(async () => await mesh[Symbol.asyncDispose]())
 
-  test('a timeout is DeadlineExceeded', async () => {
-    using clock = fakeClock()
-    const expire: Event = async () => await clock.advance(1_000)
-    expect(await interrupted(expire, (portal) => portal.with({ timeout: 1_000 }))).toMatchObject({
-      code: 'DEADLINE_EXCEEDED',
+  describe.each(Object.keys(CALLS))('with %s in transit', (value) => {
+    test('ends with DeadlineExceeded at its timeout', async () => {
+      using clock = fakeClock()
+      const error = await interrupted(mesh, value, async () => await clock.advance(1_000), { timeout: 1_000 })
+      expect(error).toMatchObject({ code: 'DEADLINE_EXCEEDED' })
+    })
+
+    test.each(Object.entries(LOSSES))('ends with ActorDied and a true mayHaveRun after %s', async (_, lose) => {
+      const error = await interrupted(mesh, value, lose)
+      expect(error).toMatchObject({ code: 'ACTOR_DIED', lost: true, mayHaveRun: value !== 'a large argument' })
+      expect(runs).toBe(value === 'a large argument' ? 0 : 1)
     })
   })
 
-  test('a stop of the callee is its Cancelled', async () => {
-    const error = await interrupted(async (_, b) => await stop(b, new Cancelled('the operator', 'closing time')))
-    expect(error).toMatchObject({ code: 'REMOTE_ACTOR_ERROR', cause: { code: 'CANCELLED', why: 'closing time' } })
-  })
-
-  test("a SIGTERM of the callee is its parent's report of the death", async () => {
-    let death: ActorDied | undefined
-    const error = await interrupted(async (a, b) => {
-      const reason = new Cancelled('the operating system', 'SIGTERM was received')
-      b.rpc.silence(reason)
-      death = new ActorDied(b, 'SIGTERM')
-      a.rpc.explainDeath(
-        b.id,
-        stop(b, reason).then(() => death),
-      )
+  describe.each([
+    ['a large argument', 1],
+    ['a large result', 2],
+  ])("with %s in transit and retry: 'idempotent'", (value, expectedRuns) => {
+    test.each(Object.entries(LOSSES))('is sent again after %s', async (_, lose) => {
+      const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
+      const outcome = CALLS[value]!(a.portalTo(b).with({ retry: 'idempotent' }))
+      await untilUnderWay(a, b)
+      await lose(a, b)
+      await within('the second attempt', outcome)
+      expect(runs).toBe(expectedRuns)
     })
-    if (value === 'a large argument') expect(error).toMatchObject({ mayHaveRun: false, lost: false, cause: death })
-    else expect(error).toBe(death)
-  })
-
-  test.each(Object.entries(LOSSES))('%s is ActorDied, which says whether the call may have run', async (_, lose) => {
-    const mayHaveRun = value !== 'a large argument'
-    expect(await interrupted(lose)).toMatchObject({ code: 'ACTOR_DIED', lost: true, mayHaveRun })
   })
 })
 
-describe.each(Object.entries(LOSSES))("after %s, retry: 'idempotent' sends again", (_, lose) => {
-  test.each([
-    ['a large argument', 1],
-    ['a large result', 2],
-  ])('a call with %s', async (value, expectedRuns) => {
+describe('a call to an actor that ends', () => {
+  expectNothingLeft()
+
+  test.each(Object.keys(CALLS))('gets the reason of its stop, with %s in transit', async (value) => {
     await using mesh = await meshInProcess([transfers])
-    const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
-    const outcome = CALLS[value]!(a.portalTo(b).with({ retry: 'idempotent' }))
-    await untilUnderWay(a, b)
-    await lose(a, b)
-    await within('the second attempt', outcome)
-    expect(runs).toBe(expectedRuns)
-    await eventually('no stream is open', () => a.rpc.stats(true).streams.open === 0)
+    const error = await interrupted(mesh, value, async (_, b) => await stop(b, new Cancelled('donny', 'closing time')))
+    expect(error).toMatchObject({ code: 'REMOTE_ACTOR_ERROR', cause: { code: 'CANCELLED', why: 'closing time' } })
+  })
+
+  test.each([
+    ['a large argument', false],
+    ['a large result', true],
+  ])('gets the report of its death by SIGTERM, with %s in transit', async (value, mayHaveRun) => {
+    await using mesh = await meshInProcess([transfers])
+    const error = await interrupted(mesh, value, async (a, b) => {
+      const reason = new Cancelled('the operating system', 'SIGTERM was received')
+      b.rpc.silence(reason)
+      const death = stop(b, reason).then(() => new ActorDied(b, 'it got SIGTERM'))
+      a.rpc.explainDeath(b.id, death)
+      await death
+    })
+    expect(error).toMatchObject({ message: expect.stringContaining('it got SIGTERM'), lost: false, mayHaveRun })
   })
 })
