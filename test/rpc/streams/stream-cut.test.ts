@@ -146,6 +146,19 @@ describe('a call to an actor that ends', () => {
     expect(error).toMatchObject({ code: 'REMOTE_ACTOR_ERROR', cause: { code: 'CANCELLED', why: 'closing time' } })
   })
 
+  test.each(['a large argument', 'a large result'])(
+    'gets that reason even if the stream of %s breaks first',
+    async (value) => {
+      await using mesh = await meshInProcess([transfers])
+      const error = await interrupted(mesh, value, async (a, b) => {
+        const stream = await dataStream(a, b)
+        stream.abort(new Error('reset'))
+        await stop(b, new Cancelled('donny', 'closing time'))
+      })
+      expect(error).toMatchObject({ code: 'REMOTE_ACTOR_ERROR', cause: { code: 'CANCELLED', why: 'closing time' } })
+    },
+  )
+
   test.each([
     ['a large argument', false],
     ['a large result', true],
