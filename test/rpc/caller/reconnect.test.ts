@@ -276,28 +276,31 @@ describe('the error of an undelivered call', () => {
     })
   })
 
-  test.each<[string, (portal: Portal) => Promise<unknown>]>([
-    ['an argument that streams', async (portal) => await portal.run(sum, endless())],
-    ['a large argument', async (portal) => await portal.run(note, 3, 0, new Uint8Array(2 * MAX_PIECE_BYTES))],
-    ['a large result', async (portal) => await portal.run(giveBytes, 2 * MAX_PIECE_BYTES)],
-  ])('a call that was sent, but whose stream for %s cannot be opened, may have run', async (_part, call) => {
-    const [mesh, a, b] = await two()
-    await using _ = mesh
-    const portal = a.portalTo(b)
-    expect(await portal.run(note, 1, 0)).toBe(1)
-    const connection = await a.host.connect(b.id, b.target.addresses)
-    const open = connection.newStream.bind(connection)
-    connection.newStream = async (protocol, options) => {
-      if (protocol === STREAM_PROTOCOL) throw new Error('no more streams')
-      return await open(protocol, options)
-    }
-    await expect(within('the call', call(portal))).rejects.toMatchObject({
-      code: 'ACTOR_DIED',
-      mayHaveRun: true,
-      message: expect.stringMatching(/: a stream of the call could not be opened; the call may have run$/),
-    })
-    expect(await portal.run(note, 2, 0)).toBe(2)
-  })
+  test.each<[string, boolean, (portal: Portal) => Promise<unknown>]>([
+    ['an argument that streams', true, async (portal) => await portal.run(sum, endless())],
+    ['a large argument', false, async (portal) => await portal.run(note, 3, 0, new Uint8Array(2 * MAX_PIECE_BYTES))],
+    ['a large result', true, async (portal) => await portal.run(giveBytes, 2 * MAX_PIECE_BYTES)],
+  ])(
+    'a call that was sent, but whose stream for %s cannot be opened, has mayHaveRun %s',
+    async (_part, mayHaveRun, call) => {
+      const [mesh, a, b] = await two()
+      await using _ = mesh
+      const portal = a.portalTo(b)
+      expect(await portal.run(note, 1, 0)).toBe(1)
+      const connection = await a.host.connect(b.id, b.target.addresses)
+      const open = connection.newStream.bind(connection)
+      connection.newStream = async (protocol, options) => {
+        if (protocol === STREAM_PROTOCOL) throw new Error('no more streams')
+        return await open(protocol, options)
+      }
+      await expect(within('the call', call(portal))).rejects.toMatchObject({
+        code: 'ACTOR_DIED',
+        mayHaveRun,
+        message: expect.stringContaining(mayHaveRun ? 'the call may have run' : 'the call has not run'),
+      })
+      expect(await portal.run(note, 2, 0)).toBe(2)
+    },
+  )
 
   test('says that a queued call was not sent', async () => {
     const [mesh, a, b] = await two()
