@@ -1,6 +1,6 @@
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { Condition } from '../../rpc/queues/condition.ts'
+import { Fifo } from '../../rpc/queues/fifo.ts'
 import type { Source } from './open-source.ts'
 import { type Input, type Next, Operator } from './operator.ts'
 
@@ -15,9 +15,11 @@ export interface CollectorSettings<T, R> {
 /** Reads several sources at a time, and groups their items into results. */
 export class Collector<T, R> extends Operator<T, R> {
   readonly #settings: CollectorSettings<T, R>
-  readonly #items: T[] = []
+  /** Complete groups: at most one from each source. */
+  readonly #full = new Fifo<T[]>()
   readonly #room = new Condition()
-  readonly #result = new Condition()
+  /** The group that is being filled. */
+  #items: T[] = []
   #timer: ReturnType<typeof startTimer> | undefined
   #isDue = false
 
@@ -26,20 +28,15 @@ export class Collector<T, R> extends Operator<T, R> {
     this.#settings = settings
   }
 
-  async next(): Promise<Next<R>> {
-    this.start()
-    const { size, toResult } = this.#settings
-    const isReady = (): boolean => this.#items.length >= size || this.#isDue || this.isEnding
-    const unlink = currentScope().onCancel(this.abort)
-    // A concurrent `next()` may take the result first.
-    while (!isReady()) await this.#result.until(isReady)
-    unlink()
-    if (this.#items.length === 0) return await this.last()
-    const items = this.#items.splice(0, size)
-    stopTimer(this.#timer)
-    this.#isDue = false
-    if (this.#items.length < size) this.#room.notify()
-    return { done: false, value: toResult(items) }
+  protected take(): Next<R> | undefined {
+    const items =
+      this.#full.shift() ?? (this.#items.length > 0 && (this.#isDue || this.isEnding) ? this.#cut() : undefined)
+    return items === undefined ? undefined : { done: false, value: this.#settings.toResult(items) }
+  }
+
+  protected advance(): void {
+    this.deliver()
+    if (this.#full.size === 0) this.#room.notify()
   }
 
   protected onStart(): void {
@@ -49,17 +46,18 @@ export class Collector<T, R> extends Operator<T, R> {
   protected onEnd(): undefined {
     stopTimer(this.#timer)
     this.#room.notify()
-    this.#result.notify()
+    this.deliver()
   }
 
   protected dropResults(): void {
-    this.#items.length = 0
+    this.#full.clear()
+    this.#items = []
   }
 
   async #read(input: Input<T>): Promise<void> {
     try {
       for (;;) {
-        await this.#room.until(() => this.#items.length < this.#settings.size || this.isEnding)
+        await this.#room.until(() => this.#full.size === 0 || this.isEnding)
         if (this.isEnding) return
         input.state = 'reading'
         const item = await input.reader.next()
@@ -76,11 +74,22 @@ export class Collector<T, R> extends Operator<T, R> {
 
   #add(item: T): void {
     const { size, ms } = this.#settings
-    if (this.#items.push(item) >= size) this.#result.notify()
-    else if (this.#items.length === 1 && ms !== undefined)
+    if (this.#items.push(item) >= size) {
+      this.#full.push(this.#cut())
+      this.advance()
+    } else if (this.#items.length === 1 && ms !== undefined)
       this.#timer = startTimer(ms, () => {
         this.#isDue = true
-        this.#result.notify()
+        this.advance()
       })
+  }
+
+  /** Ends the group that is being filled, and returns it. */
+  #cut(): T[] {
+    const items = this.#items
+    this.#items = []
+    this.#isDue = false
+    stopTimer(this.#timer)
+    return items
   }
 }

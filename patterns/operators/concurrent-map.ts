@@ -1,4 +1,3 @@
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { Source } from './open-source.ts'
 import { type Input, type Next, Operator } from './operator.ts'
 
@@ -18,7 +17,6 @@ export class ConcurrentMap<T, R> extends Operator<T, R> {
   readonly #settings: ConcurrentMapSettings
   /** Undelivered results, by their position in the output. */
   readonly #results = new Map<number, R>()
-  readonly #consumers: { resolve: (next: Next<R> | Promise<Next<R>>) => void; unlink: () => void }[] = []
   readonly #idle = Promise.withResolvers<void>()
   #cleanUp: (() => void) | undefined
   #read = 0
@@ -32,27 +30,12 @@ export class ConcurrentMap<T, R> extends Operator<T, R> {
     this.#settings = settings
   }
 
-  next(): Promise<Next<R>> {
-    this.start()
-    const scope = currentScope()
-    if (scope.cancelled) this.abort(scope.reason)
-    if (this.#results.has(this.#delivered)) {
-      const next = this.#take()
-      this.#advance()
-      return Promise.resolve(next)
-    }
-    return new Promise((resolve) => {
-      this.#consumers.push({ resolve, unlink: scope.onCancel(this.abort) })
-      this.#advance()
-    })
-  }
-
   protected onStart(): void {
     this.#cleanUp = this.#settings.onStart?.(this.abort)
   }
 
   protected async onEnd(): Promise<void> {
-    this.#advance()
+    this.advance()
     await this.#idle.promise
     this.#cleanUp?.()
   }
@@ -65,20 +48,15 @@ export class ConcurrentMap<T, R> extends Operator<T, R> {
     return this.inputs[0]!
   }
 
-  #take(): Next<R> {
+  protected take(): Next<R> | undefined {
+    if (!this.#results.has(this.#delivered)) return undefined
     const value = this.#results.get(this.#delivered) as R
     this.#results.delete(this.#delivered++)
     return { done: false, value }
   }
 
-  #advance(): void {
-    while (this.#consumers.length > 0) {
-      const hasResult = this.#results.has(this.#delivered)
-      if (!hasResult && !this.isEnding) break
-      const { resolve, unlink } = this.#consumers.shift()!
-      unlink()
-      resolve(hasResult ? this.#take() : this.last())
-    }
+  protected advance(): void {
+    this.deliver()
     if (this.#mayRead()) this.scope.run(this.#fill)
     if (this.#running > 0) return
     if (this.isEnding) this.#idle.resolve()
@@ -89,7 +67,7 @@ export class ConcurrentMap<T, R> extends Operator<T, R> {
     if (this.isEnding || this.#input.state !== 'idle') return false
     const held = this.#read - this.#delivered
     // Finished results make room only while the consumer waits. A slow consumer gains nothing from more of them.
-    const busy = this.#consumers.length > 0 ? this.#running : held
+    const busy = this.isAwaited ? this.#running : held
     return busy < this.#settings.concurrency() && held < this.#settings.readAhead()
   }
 
@@ -112,7 +90,7 @@ export class ConcurrentMap<T, R> extends Operator<T, R> {
     } catch (error) {
       this.#onSourceError(error)
     }
-    this.#advance()
+    this.advance()
   }
 
   #onItem(item: IteratorResult<T, unknown>): void {
@@ -136,6 +114,6 @@ export class ConcurrentMap<T, R> extends Operator<T, R> {
       this.end('its map failed')
     }
     this.#running--
-    this.#advance()
+    this.advance()
   }
 }

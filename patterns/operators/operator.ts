@@ -1,4 +1,5 @@
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { Fifo } from '../../rpc/queues/fifo.ts'
 import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
 import { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
 import { addObservableInterop } from '../../rpc/streams/observable.ts'
@@ -11,6 +12,12 @@ export type Next<R> = IteratorResult<R, undefined>
 export interface Input<T> {
   readonly reader: SourceReader<T>
   state: 'idle' | 'reading' | 'failed' | 'done'
+}
+
+/** A pending `next()`. */
+interface Consumer<R> {
+  readonly resolve: (next: Next<R> | Promise<Next<R>>) => void
+  readonly unlink: () => void
 }
 
 /**
@@ -28,6 +35,7 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   readonly #sources: readonly Source<T>[]
   readonly #parent = currentScope()
   readonly #ended = Promise.withResolvers<void>()
+  readonly #consumers = new Fifo<Consumer<R>>()
   #scope: CancelScope | undefined
   #failure: { readonly error: unknown } | undefined
 
@@ -35,21 +43,36 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     this.#sources = sources
   }
 
-  /** Calls {@link start} first, and returns {@link last} after the last result. */
-  abstract next(): Promise<Next<R>>
+  /** Removes and returns the next result, if it is ready. */
+  protected abstract take(): Next<R> | undefined
+  /** Calls {@link deliver}, and reads on if there is room. Runs after each `next()`. */
+  protected abstract advance(): void
   /** Runs in the operator's scope, once the sources are open. */
   protected abstract onStart(): void
   /** Wakes whatever waits. The sources are closed when the result settles. */
   protected abstract onEnd(): Promise<void> | undefined
   protected abstract dropResults(): void
 
+  next(): Promise<Next<R>> {
+    this.#start()
+    const scope = currentScope()
+    if (scope.cancelled) this.abort(scope.reason)
+    const next = this.isAwaited ? undefined : this.take()
+    const result =
+      next === undefined
+        ? new Promise<Next<R>>((resolve) => this.#consumers.push({ resolve, unlink: scope.onCancel(this.abort) }))
+        : Promise.resolve(next)
+    this.advance()
+    return result
+  }
+
   /** Cancels the work in progress, waits for it and closes the sources. Rejects if the clean-up of one throws. */
   async return(): Promise<Next<R>> {
-    this.start()
+    this.#start()
     this.dropResults()
     this.#failure = undefined
     this.end('the consumer left the stream')
-    return await this.last()
+    return await this.#last()
   }
 
   [Symbol.asyncIterator](): this {
@@ -60,12 +83,29 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     await this.return()
   }
 
-  /** Available after {@link start}. */
+  /** Available from {@link onStart} on. */
   protected get scope(): CancelScope {
     return this.#scope!
   }
 
-  protected start(): void {
+  /** Whether a `next()` is pending. */
+  protected get isAwaited(): boolean {
+    return this.#consumers.size > 0
+  }
+
+  /** Hands the ready results, and then the end, to the pending `next()` calls in their order. */
+  protected deliver(): void {
+    while (this.isAwaited) {
+      const next = this.take()
+      if (next === undefined && !this.isEnding) return
+      const { resolve, unlink } = this.#consumers.shift()!
+      unlink()
+      // The delay lets a `return()` that has caused the end get the error of the clean-up.
+      resolve(next ?? Promise.resolve().then(() => this.#last()))
+    }
+  }
+
+  #start(): void {
     if (this.#scope !== undefined) return
     const scope = (this.#scope = new CancelScope(this.#parent))
     const attempt = (step: () => unknown): void => {
@@ -104,7 +144,7 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   }
 
   /** Waits for the shutdown. Throws the failure once, as a generator does. */
-  protected async last(): Promise<Next<R>> {
+  async #last(): Promise<Next<R>> {
     await this.#ended.promise
     const failure = this.#failure
     this.#failure = undefined

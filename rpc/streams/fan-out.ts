@@ -89,6 +89,8 @@ interface Slot<T> {
   value: T | undefined
   /** Subscribers that have yet to take the value. At 0 the value is released. */
   left: number
+  /** Those of them for which the source waits. */
+  holders: number
 }
 
 class BufferedFanOut<T> implements FanOut<T> {
@@ -104,6 +106,8 @@ class BufferedFanOut<T> implements FanOut<T> {
   #iterator: AsyncIterator<T, unknown, undefined> | undefined
   /** How many items were read. */
   #head = 0
+  /** The subscribers for which the source waits. */
+  #holders = 0
   #reading: Promise<void> | undefined
   #ending: { readonly error?: unknown } | undefined
   #stopping: Promise<void> | undefined
@@ -143,6 +147,7 @@ class BufferedFanOut<T> implements FanOut<T> {
       onLag === 'wait',
     )
     this.#subscribers.add(subscriber)
+    if (subscriber.holdsUp) this.#holders += 1
     return subscriber
   }
 
@@ -158,7 +163,7 @@ class BufferedFanOut<T> implements FanOut<T> {
       throw new Lagged(lost, this.#buffer)
     }
     if (subscriber.at < this.#head) {
-      const value = this.#release(subscriber.at) as T
+      const value = this.#release(subscriber, subscriber.at) as T
       subscriber.at += 1
       if (subscriber.holdsUp) this.#read()
       return { done: false, value }
@@ -169,9 +174,10 @@ class BufferedFanOut<T> implements FanOut<T> {
     return { done: true, value: undefined }
   }
 
-  #release(at: number): T | undefined {
+  #release({ holdsUp }: Subscriber<T>, at: number): T | undefined {
     const slot = this.#ring[at % this.#buffer]!
     const { value } = slot
+    if (holdsUp) slot.holders -= 1
     if (--slot.left === 0) slot.value = undefined
     return value
   }
@@ -201,15 +207,15 @@ class BufferedFanOut<T> implements FanOut<T> {
       this.#end({})
       return
     }
-    this.#ring[this.#head % this.#buffer] = { value, left: this.#subscribers.size }
+    this.#ring[this.#head % this.#buffer] = { value, left: this.#subscribers.size, holders: this.#holders }
     this.#head += 1
     for (const subscriber of this.#waiting) subscriber.wake()
   }
 
   #wanted(): boolean {
     if (this.#ending !== undefined || this.#waiting.size === 0) return false
-    for (const { at, holdsUp } of this.#subscribers) if (holdsUp && this.#head - at >= this.#buffer) return false
-    return true
+    // The next item replaces this one.
+    return (this.#ring[this.#head % this.#buffer]?.holders ?? 0) === 0
   }
 
   #end(ending: { readonly error?: unknown }): void {
@@ -220,7 +226,9 @@ class BufferedFanOut<T> implements FanOut<T> {
 
   async #leave(subscriber: Subscriber<T>): Promise<void> {
     if (this.#subscribers.delete(subscriber)) {
-      for (let at = Math.max(subscriber.at, this.#head - this.#buffer); at < this.#head; at++) this.#release(at)
+      if (subscriber.holdsUp) this.#holders -= 1
+      for (let at = Math.max(subscriber.at, this.#head - this.#buffer); at < this.#head; at++)
+        this.#release(subscriber, at)
       if (this.#subscribers.size === 0 && this.#ending === undefined)
         await this.#stop(new Cancelled('the consumer', 'the last subscriber left the stream'))
       else if (subscriber.holdsUp) this.#read()

@@ -27,6 +27,13 @@ describe('merge', () => {
     expect(await Array.fromAsync(merge())).toEqual([])
   })
 
+  test('answers pending reads in their order, from many sources', async () => {
+    const numbers = Array.from({ length: 2_000 }, (_, i) => i)
+    const merged = merge(...numbers.map((number) => [number]))
+    const reads = await Promise.all([...numbers, 'end'].map(async () => await merged.next()))
+    expect(reads.map(({ value }) => value)).toEqual([...numbers, undefined])
+  })
+
   test('reads one item ahead', async () => {
     const next = vi.fn(() => ({ done: false, value: 1 }))
     await using merged = merge({ [Symbol.iterator]: () => ({ next }) })
