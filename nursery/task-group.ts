@@ -7,9 +7,9 @@ import {
   InvalidArgument,
   LimitExceeded,
   RemoteActorError,
-  TooManyRestarts,
 } from '../node/errors/errors.ts'
-import { type Failure, failureTree } from './failure-tree.ts'
+import { FailureList } from './failure-list.ts'
+import { failureTree } from './failure-tree.ts'
 import { asCause, because } from '../node/history/causes.ts'
 
 /** Maximum promises that one nursery waits for. A task uses one, an actor three (process, record and main task). */
@@ -20,9 +20,7 @@ export class TaskGroup {
   readonly #actor: string
   readonly #scope: CancelScope
   readonly #children = new Set<Promise<unknown>>()
-  readonly #failures: Failure[] = []
-  /** Thrown primitives that were passed to a waiter, which may rethrow them. */
-  readonly #shared = new Set<unknown>()
+  readonly #failures = new FailureList()
   /** Ids of actors that exited because the nursery was cancelled. */
   readonly #cancelledActors = new Set<string>()
   readonly #endedFor: (id: string) => Cancelled | undefined
@@ -57,32 +55,16 @@ export class TaskGroup {
 
   /** Passes a child's outcome to a waiter. If the waiter rethrows the error, it counts only once. */
   share<T>(outcome: Promise<T>): Promise<T> {
-    outcome.catch((error: unknown) => {
-      if (!isObject(error) && this.#failures.some((failure) => failure.error === error)) this.#shared.add(error)
-    })
+    outcome.catch((error: unknown) => this.#failures.share(error))
     return outcome
   }
 
   /** Records a failure and cancels the nursery. Ignores duplicates and the nursery's own cancellation errors. */
   fail(error: unknown, by?: string): void {
-    if (this.isCancellationError(error) || this.#failures.some((failure) => this.#isPartOf(error, failure.error)))
-      return
-    // A caller may report a child's death before the supervisor wraps it in TooManyRestarts.
-    const part = this.#failures.findIndex((failure) => this.#isPartOf(failure.error, error))
-    if (part >= 0) this.#failures[part] = { error, by }
-    else this.#failures.push({ error, by })
+    if (this.isCancellationError(error) || !this.#failures.add({ error, by })) return
     this.#scope.cancel(
       because(new Cancelled(this.#actor, `its nursery failed (${describeError(error)})`), asCause(error)),
     )
-  }
-
-  /** Whether `error` is `other`, the cause of `other` if that is a TooManyRestarts, or a call that `other` left unsent. */
-  #isPartOf(error: unknown, other: unknown): boolean {
-    if (other instanceof TooManyRestarts && other.cause === error) return true
-    if (error instanceof ActorDied && !error.mayHaveRun && error.cause instanceof ActorDied)
-      return error === other || this.#isPartOf(error.cause, other)
-    // Two tasks may independently throw equal strings or numbers.
-    return error === other && (isObject(error) || this.#shared.has(error))
   }
 
   /** Records that an actor exited on request. */
@@ -118,18 +100,15 @@ export class TaskGroup {
 
   /** @throws the only failure, or an AggregateError of several in order of occurrence */
   throwFailures(): void {
-    const [first, ...others] = this.#failures
+    const failures = this.#failures.all
+    const [first, ...others] = failures
     if (first === undefined) return
     if (others.length === 0) throw first.error
     throw new AggregateError(
-      this.#failures.map(({ error }) => error),
-      failureTree(this.#actor, this.#failures),
+      failures.map(({ error }) => error),
+      failureTree(this.#actor, failures),
     )
   }
-}
-
-function isObject(value: unknown): boolean {
-  return (typeof value === 'object' && value !== null) || typeof value === 'function'
 }
 
 /** Waits for a child's result as a cancel point. The promise may be ignored: the nursery reports any failure. */

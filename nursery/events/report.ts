@@ -1,9 +1,10 @@
 import { type ActorFact, eventText } from '../../node/actor/actor-events.ts'
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
+import { Fifo } from '../../rpc/queues/fifo.ts'
 import type { Describable } from './actor-tree.ts'
 import type { StartMethod } from './start-method.ts'
 
-/** Maximum children in a report. Beyond it the oldest ended child is dropped. */
+/** Maximum children in a report. Beyond it the child that ended first is dropped. */
 export const MAX_REPORTED_CHILDREN = 1_000
 /** Maximum shutdown steps and restarts kept per child, each. The latest are kept. */
 export const MAX_REPORTED_STEPS = 32
@@ -96,8 +97,10 @@ export class ChildRecorder {
   #error: string | undefined
   #asked: string | undefined
   readonly #emit: Emit
+  readonly #onEnd: (() => void) | undefined
 
-  constructor(kind: ChildReport['kind'], name: string, emit: Emit = () => {}) {
+  constructor(kind: ChildReport['kind'], name: string, emit: Emit = () => {}, onEnd?: () => void) {
+    this.#onEnd = onEnd
     this.#kind = kind
     this.#name = name
     this.#emit = emit
@@ -191,6 +194,7 @@ export class ChildRecorder {
     this.#process = undefined
     this.#outcome = outcome
     this.#error = error === undefined ? undefined : truncate(error)
+    this.#onEnd?.()
     // Tasks are too numerous to emit an event for each.
     if (this.#kind === 'task' && outcome !== 'failed') return
     this.#emit({ type: 'ended', child: this.#child, kind: this.#kind, outcome, why: this.why })
@@ -226,6 +230,8 @@ export class NurseryRecorder {
   readonly #actor: string
   readonly startedAt = Date.now()
   readonly #children = new Set<ChildRecorder>()
+  /** Those of them that have ended, in that order. */
+  readonly #ended = new Fifo<ChildRecorder>()
   readonly #emit: Emit
   #forgotten = 0
   #endedAt: number | undefined
@@ -236,14 +242,14 @@ export class NurseryRecorder {
   }
 
   open(kind: ChildReport['kind'], name: string): ChildRecorder {
-    const child = new ChildRecorder(kind, name, this.#emit)
     if (this.#children.size >= MAX_REPORTED_CHILDREN) {
-      const oldest = this.#children.values().find(({ ended }) => ended)
+      const oldest = this.#ended.shift()
       this.#forgotten += 1
       // The report is full of live children, so omit the new one.
-      if (oldest === undefined) return child
+      if (oldest === undefined) return new ChildRecorder(kind, name, this.#emit)
       this.#children.delete(oldest)
     }
+    const child: ChildRecorder = new ChildRecorder(kind, name, this.#emit, () => this.#ended.push(child))
     this.#children.add(child)
     return child
   }

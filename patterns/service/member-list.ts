@@ -37,11 +37,17 @@ export class MemberList {
 
   /** Call it when the registry has changed, or a member has begun to drain. */
   changed(): void {
+    const listed = this.#current
     this.#current = undefined
+    if (this.#waiters.size === 0) return
+    // Most changes concern other groups, and must not cost time for each waiting call.
+    const before = listed?.map(({ record }) => record)
+    const after = this.select()
+    if (before?.length === after.length && after.every(({ record }, i) => record === before[i])) return
     for (const wake of this.#waiters) wake()
   }
 
-  /** Waits for the next change, for at most `ms`. @throws Cancelled if the scope is cancelled or the actor has ended */
+  /** Waits for the next change of the members, for at most `ms`. @throws Cancelled if the scope is cancelled or the actor has ended */
   async untilChanged(ms: number, scope: CancelScope): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const timer = startTimer(ms, resolve)

@@ -1,14 +1,19 @@
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { pollUntil } from '../../nursery/runtime/drain.ts'
+import { Fifo } from '../../rpc/queues/fifo.ts'
 import { Router } from './router.ts'
 
-/** Groups whose load and figures an actor keeps. Above that, it forgets the oldest one that has no calls. */
+/** Groups whose load and figures an actor keeps. Above that, it forgets old ones that have no calls. */
 export const MAX_SERVICES = 1_024
+/** Routers with calls that one search for an idle router passes, so that many busy groups do not slow a new one. */
+const BUSY_PASSED = 2
 
 /** The routers of one actor: one for each group that it calls. */
 export class Routers {
   readonly #runtime: ActorRuntime
   readonly #routers = new Map<string, Router>()
+  /** The same routers, in the order in which they are considered for removal. */
+  readonly #order = new Fifo<{ readonly group: string; readonly router: Router }>()
 
   constructor(runtime: ActorRuntime) {
     this.#runtime = runtime
@@ -21,14 +26,19 @@ export class Routers {
   }
 
   #add(group: string): Router {
-    for (const [name, old] of this.#routers) {
-      if (this.#routers.size < MAX_SERVICES) break
-      if (!old.isIdle) continue
-      old.close()
-      this.#routers.delete(name)
+    for (let busy = 0; this.#routers.size >= MAX_SERVICES && busy < BUSY_PASSED;) {
+      const old = this.#order.shift()!
+      if (old.router.isIdle) {
+        old.router.close()
+        this.#routers.delete(old.group)
+      } else {
+        this.#order.push(old)
+        busy++
+      }
     }
     const router = new Router(this.#runtime, group)
     this.#routers.set(group, router)
+    this.#order.push({ group, router })
     return router
   }
 

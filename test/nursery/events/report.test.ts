@@ -24,6 +24,15 @@ describe('a report', () => {
     expect(books.read().children[0]?.outcome).toBe('cancelled')
   })
 
+  test('keeps a long-lived child that has just ended', () => {
+    const books = new NurseryRecorder('root')
+    const first = books.open('actor', 'first')
+    for (let i = 1; i < MAX_REPORTED_CHILDREN; i++) books.open('task', `task ${i}`).end('done')
+    first.end('failed', 'it broke')
+    books.open('task', 'next')
+    expect(books.read().children.slice(0, 2)).toMatchObject([{ name: 'first' }, { name: 'task 2' }])
+  })
+
   test('tells nothing of a child that is too many while all the others are alive', () => {
     const books = new NurseryRecorder('root')
     for (let i = 0; i <= MAX_REPORTED_CHILDREN; i++) books.open('task', `task ${i}`)
