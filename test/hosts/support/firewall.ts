@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process'
+import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
 import type { Host } from './network.ts'
 
 /** Timeout for a system command. */
@@ -59,6 +59,21 @@ export function resetConnections(router: readonly string[], host: Host): Disposa
   return filterForwarded(router, rulesForOpen(host, 'reject with tcp reset'))
 }
 
+/**
+ * Makes a router drop a host's large packets after some bytes of them, until disposal. TCP then sends them again, so the
+ * data is only late. Connections that carry little, such as probes, go on.
+ */
+export function stallData(
+  router: readonly string[],
+  from: Host,
+  afterBytes: number,
+): Disposable & { readonly hasBegun: () => boolean } {
+  const filter = filterForwarded(router, [
+    `ip saddr ${from.address} meta length > 1400 quota over ${afterBytes} bytes counter drop`,
+  ])
+  return { ...filter, hasBegun: () => /counter packets [1-9]/.test(filter.list()) }
+}
+
 /** What a firewall does with a packet. Both kinds of `reject` make a dial fail with ECONNREFUSED. */
 export type Verdict = 'drop' | 'reject' | 'reject with tcp reset'
 
@@ -76,11 +91,12 @@ function rulesForOpen(host: Host, verdict: Verdict, exceptPid?: number): string[
 let tables = 0
 
 /** Adds rules to a router until disposal. Each call has a table of its own, so faults may overlap. */
-function filterForwarded(router: readonly string[], rules: readonly string[]): Disposable {
+function filterForwarded(router: readonly string[], rules: readonly string[]): Disposable & { list(): string } {
   const table = `table inet fault${++tables}`
-  const apply = (script: string): void => {
-    const { status, stderr } = nft({ command: router }, script)
+  const apply = (script: string): string => {
+    const { status, stdout, stderr } = nft({ command: router }, script)
     if (status !== 0) throw new Error(`nft on the router: ${stderr.trim()}`)
+    return stdout
   }
   apply(`${table} {
     chain forward {
@@ -88,7 +104,7 @@ function filterForwarded(router: readonly string[], rules: readonly string[]): D
       ${rules.join('\n')}
     }
   }\n`)
-  return { [Symbol.dispose]: () => apply(`delete ${table}\n`) }
+  return { list: () => apply(`list ${table}\n`), [Symbol.dispose]: () => void apply(`delete ${table}\n`) }
 }
 
 export interface Translation {
@@ -128,7 +144,7 @@ export function translate(router: Host, { strangers = 'drop', ports = 'kept', op
   if (status !== 0) throw new Error(`nft on host ${router.number}: ${stderr.trim()}`)
 }
 
-function nft(host: Pick<Host, 'command'>, rules: string): { error?: Error; status: number | null; stderr: string } {
+function nft(host: Pick<Host, 'command'>, rules: string): SpawnSyncReturns<string> {
   const [ip = '', ...inHost] = host.command
   const path = `${process.env['PATH']}:/usr/sbin:/sbin`
   return spawnSync(ip, [...inHost, 'nft', '-f', '-'], {

@@ -52,6 +52,8 @@ export interface Network extends Disposable {
   split(side: readonly Host[], other: readonly Host[]): void
   /** Sets a host's link down or up. Connections are not closed, and the router reports the host as unreachable. */
   plug(host: Host, state: 'up' | 'down'): void
+  /** The ids of a host's processes. */
+  pidsOn(host: Host): number[]
   /** Sends SIGKILL to every process of a host. */
   killProcesses(host: Host): void
   /** Moves a host to another address in its subnet, as a new DHCP lease would. */
@@ -154,6 +156,10 @@ class Namespaces implements Network {
     if (state === 'up') this.#unplugged.delete(host)
     else this.#unplugged.add(host)
     run('ip', ['-n', this.#router, 'link', 'set', `h${host.number}`, state])
+  }
+
+  pidsOn(host: Host): number[] {
+    return pidsIn(this.#names[host.number] ?? '')
   }
 
   killProcesses(host: Host): void {
@@ -304,9 +310,13 @@ function removeLeftovers(): void {
   }
 }
 
-function killProcesses(name: string): void {
+function pidsIn(name: string): number[] {
   const pids = spawnSync('ip', ['netns', 'pids', name], { encoding: 'utf8', timeout: COMMAND_MS }).stdout ?? ''
-  for (const pid of pids.split('\n').filter(Boolean).map(Number)) {
+  return pids.split('\n').filter(Boolean).map(Number)
+}
+
+function killProcesses(name: string): void {
+  for (const pid of pidsIn(name)) {
     try {
       if (isAlive(pid)) process.kill(pid, 'SIGKILL')
     } catch {
