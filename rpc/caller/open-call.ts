@@ -1,5 +1,5 @@
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { Cancelled } from '../../node/errors/errors.ts'
+import { ActorDied, Cancelled } from '../../node/errors/errors.ts'
 import { type RunningCall, startCall } from '../streams/argument-pumps.ts'
 import { assembling } from '../streams/assembly-budget.ts'
 import type { Caller } from './caller.ts'
@@ -65,6 +65,10 @@ async function openOnce(
     channel.hello(call.id)
     // The caller sends no items. Ending its side now lets the stream close after the last item.
     if (kind === 'stream') channel.end()
+    // The request may be lost with one connection, while the stream is on the next. No call would ever claim it there.
+    call.outcome.catch((error: unknown) => {
+      if (error instanceof ActorDied && channel.bytesReceived === 0) channel.abort(error)
+    })
     return { call, channel }
   } catch (error) {
     call?.cancel(scope.reason ?? new Cancelled('the caller', 'its stream could not be opened'))
