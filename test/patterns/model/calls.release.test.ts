@@ -9,5 +9,7 @@ const seed = modelSeed()
 
 describe.skipIf(reason !== undefined)(`a call ends as documented, seed ${seed}${reason ? `: ${reason}` : ''}`, () => {
   expectNothingLeft()
-  for (const one of allCombinations()) test(titleOf(one), () => expectLawsHold(drawScenario(one, seed)))
+  test.for(allCombinations().map((one) => [titleOf(one), one] as const))('%s', ([, one], { skip }) =>
+    expectLawsHold(drawScenario(one, seed), skip),
+  )
 })

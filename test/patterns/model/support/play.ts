@@ -1,7 +1,7 @@
 // Plays one scenario on two hosts: brings a call to its moment, causes the event, and collects the facts.
+import assert from 'node:assert/strict'
 import { setTimeout as delay } from 'node:timers/promises'
-import { expect } from 'vitest'
-import { resetConnections, stallData } from '../../../hosts/support/firewall.ts'
+import { resetConnections, stallData, whyNoFirewall } from '../../../hosts/support/firewall.ts'
 import { type Machines, startMachines } from '../../../hosts/support/machines.ts'
 import type { Host } from '../../../hosts/support/network.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -26,11 +26,13 @@ interface Stage {
   readonly callee: Identity
 }
 
-export async function expectLawsHold(scenario: Scenario): Promise<void> {
+export async function expectLawsHold(scenario: Scenario, skip: (why: string) => never): Promise<void> {
   using machines = startMachines(2)
+  const noFirewall = whyNoFirewall(machines.hosts[0]!)
+  if (noFirewall !== undefined) skip(noFirewall)
   const facts = await play(await setUp(scenario, machines))
   const broken = brokenLaws(scenario, facts)
-  expect(broken, JSON.stringify({ broken, scenario, ...facts }, undefined, 1)).toEqual([])
+  assert.ok(broken.length === 0, JSON.stringify({ broken, scenario, ...facts }, undefined, 1))
   await eventually('no process is left', () =>
     machines.hosts.every((host) => machines.network.pidsOn(host).length === 0),
   )
@@ -60,7 +62,7 @@ async function play(stage: Stage): Promise<Facts> {
   board.raise('go on')
   const endings = { first: await read<Ending>(caller, 'first'), second: await read<Ending>(caller, 'second') }
   caller.endInput()
-  expect(await caller.waitForExit(END_MS), caller.stderr.join('\n')).toEqual({ code: 0, signal: null })
+  assert.equal((await caller.waitForExit(END_MS)).code, 0, caller.stderr.join('\n'))
   server.endInput()
   await server.waitForExit(END_MS)
   // The steps are read last, because a call might start after its caller has given up.
