@@ -2,6 +2,7 @@ import { ActorDied, type ActorRef, DeadlineExceeded, InvalidArgument, LimitExcee
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { type Drain, pollUntil } from '../../nursery/runtime/drain.ts'
 import { raiseAtCallSite } from '../../rpc/caller/pending-call.ts'
 import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { MAX_CALL_ATTEMPTS } from '../../rpc/caller/retry.ts'
@@ -30,6 +31,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   unfinished = 0
   readonly #settings: PoolSettings
   readonly #scope: CancelScope
+  readonly #actorDrain: Drain
   readonly #queue = new TaskQueue()
   /** By function, the tasks that the free workers have refused or would refuse. Here they hold up no other function. */
   readonly #parked = new Map<string, TaskQueue>()
@@ -39,12 +41,14 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   readonly #batches = new Set<WorkerCall>()
   readonly #counts = { succeeded: 0, failed: 0, retried: 0 }
   #isWaking = false
+  #isHeld = false
   #drained: PromiseWithResolvers<void> | undefined
 
   /** @param scope its cancel ends all tasks and workers */
   constructor(runtime: ActorRuntime, settings: PoolSettings, scope: CancelScope) {
     this.#settings = settings
     this.#scope = scope
+    this.#actorDrain = runtime.drain
     this.streams = new CancelScope(scope)
     scope.onCancel((reason) => {
       for (const call of this.#calls) call.cancel(reason)
@@ -197,7 +201,19 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     if (--this.unfinished === 0) this.#drained?.resolve()
   }
 
+  /** Keeps the tasks queued while this actor drains. A new call to it may need them, or its stop cancels them. */
+  #hold(): void {
+    if (this.#isHeld || this.#scope.cancelled) return
+    this.#isHeld = true
+    const released = (): void => {
+      this.#isHeld = false
+      this.wake()
+    }
+    this.#scope.run(async () => await pollUntil(() => !this.#actorDrain.holdsTasks)).then(released, () => {})
+  }
+
   #dispatch(): void {
+    if (this.#actorDrain.holdsTasks) return this.#hold()
     for (const [functionId, queue] of this.#parked) {
       while (queue.first !== undefined && this.#sendFirst(queue));
       if (queue.size === 0) this.#parked.delete(functionId)

@@ -161,6 +161,11 @@ export class WorkerSet {
         this.#onChange()
       },
       onLost: (death) => this.#onLost(host, worker, death),
+      onDrained: (why) => {
+        this.#scope.run(() => this.#log.info(`pool '${this.#settings.name}': replacing a worker: ${why}`))
+        host.workers.delete(worker)
+        this.#onChange()
+      },
     })
     host.workers.add(worker)
     this.#live++

@@ -11,7 +11,7 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { PoolSettings } from './pool-settings.ts'
 
-/** Callbacks to a worker's owner. After `onBootFailed` or `onLost` there are no more. */
+/** Callbacks to a worker's owner. After `onBootFailed`, `onLost` or `onDrained` there are no more. */
 export interface WorkerEvents {
   onReady(): void
   /** It has finished its first task. */
@@ -20,6 +20,8 @@ export interface WorkerEvents {
   onGained(functionId: string): void
   onBootFailed(error: unknown): void
   onLost(death: ActorDied): void
+  /** It was drained, or its host has left. */
+  onDrained(why: string): void
 }
 
 /** One worker actor. It has a nursery of its own, so that its death cancels nothing else. */
@@ -108,12 +110,15 @@ export class Worker {
     if (this.load === 0) this.scope.cancel('its pool no longer needs it')
   }
 
-  /** Stops using a worker that has died or cannot be reached. */
+  /** Stops using a worker that has ended or cannot be reached. */
   lose(death: ActorDied): void {
     if (this.state === 'stopped') return
     const wasStarting = this.state === 'starting'
-    this.scope.cancel(`its pool replaces it (${death.message})`)
-    if (wasStarting) this.#events.onBootFailed(new BootFailed(this.#settings.name, death.message, { cause: death }))
+    const planned = this.#process?.planned
+    this.scope.cancel(`its pool replaces it (${planned ?? death.message})`)
+    if (planned !== undefined) this.#events.onDrained(planned)
+    else if (wasStarting)
+      this.#events.onBootFailed(new BootFailed(this.#settings.name, death.message, { cause: death }))
     else this.#events.onLost(death)
   }
 
