@@ -108,6 +108,7 @@ export type { ActorLimits } from './nursery/process/limits.ts'
 export type { HostChoice } from './nursery/placement/host-choice.ts'
 export type { HostingOptions } from './nursery/placement/hosting-options.ts'
 export type { ActorOptions, NurseryOptions, OneShotOptions, TaskOptions } from './nursery/nursery-options.ts'
+export type { SetupOptions } from './nursery/setup/setup-options.ts'
 export { openNursery, type LocalTask, type Nursery } from './nursery/nursery.ts'
 export { readVitals, type VitalsOptions } from './nursery/observe/read-vitals.ts'
 export {

@@ -26,6 +26,7 @@ import {
 } from './supervision/restart-policy.ts'
 import { type StartMethod, startMethodType } from './events/start-method.ts'
 import type { ActorSpec } from './process/actor-spec.ts'
+import { type AnyArguments, readSetup, SETUP_OPTIONS, type SetupOptions } from './setup/setup-options.ts'
 
 /** Default grace period of a root's child: the time from cancel to SIGTERM. */
 export const CANCEL_GRACE_MS = 1_000
@@ -60,13 +61,13 @@ export interface NurseryOptions {
   readonly graceMs?: number
   /**
    * Milliseconds that a child may take to start, 1 to 2^31-1. Default 60,000, because many children may boot at once on
-   * few cores.
+   * few cores. A child's `setup` comes afterwards, and has its own timeout.
    */
   readonly bootTimeoutMs?: number
 }
 
 /** Options for `nursery.startActor`. */
-export interface ActorOptions extends MetadataOptions {
+export interface ActorOptions<Args extends unknown[] = AnyArguments> extends MetadataOptions, SetupOptions<Args> {
   /**
    * The modules that the actor serves, as returned by `expose`. No other function can be called. With `on`, a string
    * names a module on the host, by package (`some-package/worker.js`) or relative to the host's directory
@@ -124,7 +125,7 @@ export interface ActorOptions extends MetadataOptions {
 }
 
 /** Options for `nursery.runInActor`: the actor's name, plus options as for `startActor`. */
-export interface OneShotOptions extends Omit<ActorOptions, 'modules' | 'restart'> {
+export interface OneShotOptions extends Omit<ActorOptions, 'modules' | 'restart' | keyof SetupOptions> {
   /** The actor's name, 1 to 256 bytes. */
   readonly name: string
 }
@@ -168,6 +169,7 @@ export const ACTOR_OPTIONS: OptionTypes<ActorOptions> = {
   ),
   ...TASK_OPTIONS,
   ...CHILD_OPTIONS,
+  ...SETUP_OPTIONS,
 }
 /** A one-shot serves the module of its main task, and is never restarted. */
 const ONE_SHOT_OPTIONS: OptionTypes<OneShotOptions> = { name: option.checkedBy(checkActorName), ...CHILD_OPTIONS }
@@ -221,11 +223,14 @@ export function actorSpec(
   const { startMethod = on === undefined ? defaultMethod : 'process', stdio = 'inherit', limits = {} } = options
   checkStdio(stdio, startMethod)
   checkLimits(limits, startMethod)
+  const metadata = checkMetadata(options)
+  const setup = readSetup(options, modules, metadata.groups)
   return {
     name,
     modules: [...new Map(modules.map((one) => [typeof one === 'string' ? `./${one}` : one.namespace, one])).values()],
     statespace,
-    metadata: checkMetadata(options),
+    metadata: setup === undefined ? metadata : { ...metadata, groups: [] },
+    setup,
     logLevel: level,
     graceMs: shutdownMs === Number.POSITIVE_INFINITY ? MAX_TIMEOUT_MS : shutdownMs,
     drainMs: options.drainMs,

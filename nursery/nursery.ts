@@ -32,6 +32,7 @@ import {
   type TaskOptions,
 } from './nursery-options.ts'
 import { attachReport, NurseryRecorder, type ChildRecorder, type NurseryReport } from './events/report.ts'
+import type { AnyArguments } from './setup/setup-options.ts'
 import { throwIfStopped, loadPlacement, spawnActor, untilReady } from './spawn.ts'
 import { SupervisedActor } from './supervision/supervised-actor.ts'
 import { SupervisedTask } from './supervision/supervised-task.ts'
@@ -83,9 +84,11 @@ export interface Nursery {
    * A cancel point. Cancelling the start, for example with `failAfter`, stops the new process.
    *
    * @param name 1 to 256 bytes; need not be unique
-   * @throws BootFailed if the actor fails to start; the first start is never retried
+   * @returns a portal, once the actor is running and its `setup` has returned
+   * @throws BootFailed if the actor fails to start, or its `setup` fails; the first start is never retried
+   * @throws NotExposed if `setup` was not exposed
    */
-  startActor(name: string, options?: ActorOptions): Promise<Portal<never>>
+  startActor<Args extends unknown[] = AnyArguments>(name: string, options?: ActorOptions<Args>): Promise<Portal<never>>
   /**
    * Starts a task in this process. As with an actor, the nursery waits for it and fails if it fails.
    *
@@ -319,7 +322,7 @@ class NurseryBlock implements Nursery, LiveNursery {
     this.#group.track(process.exited.then(unlink))
     const unlinkCaller = currentScope().onCancel(end)
     try {
-      const target = await untilReady(this.#runtime, process, recorder)
+      const target = await untilReady(this.#runtime, process, recorder, spec.setup)
       this.#group.track(process.exited.then((exit) => this.#onActorExit(target.id, exit)))
       // Fail at once, without waiting for the crashed actor's clean-up.
       void process.crashed.then((death) => this.#group.fail(death))

@@ -16,6 +16,8 @@ import type { PlacedCarrier } from './placement/placed-carrier.ts'
 import { type ChildRecorder, whyCancelled } from './events/report.ts'
 import { endWithBoot, spawnSpan } from './runtime/telemetry.ts'
 import { debuggerOf } from './debug/load-debugger.ts'
+import { setUpChild } from './setup/run-setup.ts'
+import type { Setup } from './setup/setup-options.ts'
 
 let placing: { readonly PlacedCarrier: typeof PlacedCarrier } | undefined
 
@@ -133,6 +135,7 @@ function requestFrom(runtime: ActorRuntime, spec: ActorSpec): BootRequest {
     debug: debuggerOf(runtime)?.hasTerminal,
     statespace,
     metadata: { ...inherited(own.metadata), ...metadata },
+    hasSetup: spec.setup === undefined ? undefined : true,
     logLevel,
     graceMs,
     drainMs,
@@ -153,7 +156,7 @@ function inherited({ version }: Metadata): Metadata {
 }
 
 /**
- * Waits until the actor is ready for calls.
+ * Waits until the actor has booted and run its set-up.
  *
  * @throws BootFailed or Cancelled, only after the process has exited
  */
@@ -161,6 +164,7 @@ export async function untilReady(
   runtime: ActorRuntime,
   process: ActorProcess,
   recorder: ChildRecorder,
+  setup: Setup | undefined,
 ): Promise<Target> {
   const wait = beginWait(`starting ${process.name}`)
   const target = await process.ready
@@ -172,12 +176,16 @@ export async function untilReady(
     .finally(() => endWait(wait))
   // A warm actor reports ready before its parent has its record.
   if (process.startMethod === 'warm') await Promise.race([runtime.discovery.whenRegistered(target.id), process.exited])
-  recorder.up(target.id)
   runtime.rpc.explainDeath(
     target.id,
     process.exited.then(({ death }) => death),
   )
   if (process.expectsTerminal) await debuggerOf(runtime)?.enrolChild(target, process)
+  if (setup !== undefined) {
+    const settingUp = beginWait(`setting up ${process.name}`)
+    await setUpChild(runtime, process, target, setup).finally(() => endWait(settingUp))
+  }
+  recorder.up(target.id)
   return target
 }
 

@@ -103,6 +103,9 @@ export interface Rpc {
   silence(reason: Cancelled): void
   /** Refuses further calls with `DRAINING`, except those of built-ins. */
   refuseCalls(callers: Refused): void
+  /** Makes calls wait for {@link releaseCalls}, except those of built-ins. */
+  holdCalls(): void
+  releaseCalls(): void
   /** The calls that run user code here and have not sent their whole reply. */
   userCalls(): Generator<Task>
   /** Whether a connected peer has made such a call. */
@@ -191,6 +194,8 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     roundTrips: async (peers, withinMs) => await caller.roundTrips(peers, withinMs),
     silence: (reason) => callee.silence(reason),
     refuseCalls: (callers) => callee.refuseCalls(callers),
+    holdCalls: () => callee.holdCalls(),
+    releaseCalls: () => callee.releaseCalls(),
     userCalls: () => callee.userCalls(),
     hasServed: (peer) => callee.hasServed(peer),
     idle: async () => await callee.idle(),

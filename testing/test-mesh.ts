@@ -11,6 +11,8 @@ import { HOSTS_GROUP } from '../nursery/placement/host-choice.ts'
 import { hostingSettings } from '../nursery/placement/hosting-options.ts'
 import { startRoot } from '../nursery/root/start-root.ts'
 import { ignoreUnhandledCancellations } from '../nursery/root/unhandled-cancellations.ts'
+import { callSetup, setupFailure } from '../nursery/setup/run-setup.ts'
+import { type AnyArguments, readSetup, type Setup } from '../nursery/setup/setup-options.ts'
 import { isGuestInvitation } from '../rpc/guest/guest-invitation.ts'
 import { eventually } from './eventually.ts'
 import { InProcessCarriers } from './in-process-carriers.ts'
@@ -31,10 +33,11 @@ export interface TestMesh extends AsyncDisposable {
   /** The running actors that {@link startActor} has started. */
   readonly actors: readonly TestActor[]
   /**
-   * Starts a root, with the options of `joinMesh`. Resolves when all other roots have seen it.
+   * Starts a root, with the options of `joinMesh` and `setup`. Resolves when all other roots have seen it.
    *
    * @param name 1 to 256 bytes; need not be unique
    * @throws InvalidArgument when the name or an option is invalid, or has no meaning in one process
+   * @throws BootFailed when its `setup` fails
    * @throws LimitExceeded when 16 are already running
    * @example
    * ```ts
@@ -44,7 +47,7 @@ export interface TestMesh extends AsyncDisposable {
    * const guest = await mesh.startActor('guest', { join: invitation })
    * ```
    */
-  startActor(name: string, options?: TestActorOptions): Promise<TestActor>
+  startActor<Args extends unknown[] = AnyArguments>(name: string, options?: TestActorOptions<Args>): Promise<TestActor>
   /** Runs a function as the test's own actor, a root named `test`. */
   act<T>(body: () => T | Promise<T>): Promise<T>
 }
@@ -139,19 +142,34 @@ class InProcessMesh implements TestMesh {
   async #start(name: string, options: TestActorOptions): Promise<LiveActor> {
     if (this.#actors.length + this.#booting.size > MAX_TEST_ACTORS)
       throw new LimitExceeded('MAX_TEST_ACTORS', `a test mesh allows at most ${MAX_TEST_ACTORS} actors: stop one first`)
+    const setup = readSetup(options, options.modules ?? [], options.groups)
     if (options.logLevel !== undefined) this.#levelBefore ??= permanentLogLevel()
     // The new root must not inherit the caller's scope, which may end first or belong to another actor.
     return await outsideScopes(async () => {
       const booting = this.#boot(name, options)
       this.#booting.add(booting)
       const actor = await booting.finally(() => this.#booting.delete(booting))
+      if (setup !== undefined) await this.#setUp(actor, setup)
       const isHost = hostingSettings(options.allowSpawn) !== undefined
       await this.#untilAllKnow(`that '${name}' is there`, (known) => {
         if (!this.#members().includes(actor.runtime)) return true
-        return isHost ? known(actor.id)?.meta.groups?.includes(HOSTS_GROUP) === true : known(actor.id) !== undefined
+        const record = known(actor.id)
+        const groups = [...(isHost ? [HOSTS_GROUP] : []), ...(setup === undefined ? [] : actor.runtime.actor.groups)]
+        return record !== undefined && groups.every((group) => record.meta.groups?.includes(group))
       })
       return actor
     })
+  }
+
+  async #setUp(actor: LiveActor, setup: Setup): Promise<void> {
+    const { runtime } = actor
+    try {
+      await runtime.scope.run(callSetup, runtime, runtime.self, setup)
+    } catch (error) {
+      await runtime.stop('its set-up failed')
+      await this.#forget(actor)
+      throw setupFailure(actor.name, setup, error)
+    }
   }
 
   async #boot(name: string, options: TestActorOptions): Promise<LiveActor> {
@@ -166,7 +184,7 @@ class InProcessMesh implements TestMesh {
       const carriers = new InProcessCarriers()
       carriers.parent = await startRoot({
         ...config,
-        actor: { ...config.actor, sharesProcess: true, carriers },
+        actor: { ...config.actor, sharesProcess: true, carriers, hasSetup: options.setup !== undefined },
         network: { ...config.network, listen: [`/memory/${randomUUID()}`], transport: memoryTransport },
         privateMesh: isGuest ? undefined : this.#private,
         join: isInvited ? config.join : seeds.map(({ self }) => self.addresses[0]!),

@@ -5,6 +5,7 @@ import { type OptionTypes, readOptions } from '../node/input/read-options.ts'
 import { gatewayType } from '../nursery/gateway/gateway-options.ts'
 import { MESH_OPTIONS, type MeshOptions } from '../nursery/root/mesh-options.ts'
 import { loadRootConfig, type RootConfig } from '../nursery/root/root-config.ts'
+import { type AnyArguments, SETUP_OPTIONS, type SetupOptions } from '../nursery/setup/setup-options.ts'
 import { copyValue } from '../rpc/codec/codec.ts'
 
 const NO_NETWORK = 'its roots connect in memory. Leave it out, or test the network with run() or joinMesh()'
@@ -37,8 +38,8 @@ export interface TestMeshOptions extends Omit<MeshOptions, keyof typeof REFUSED 
   readonly machine?: string
 }
 
-/** The options of a root that a test starts. */
-export interface TestActorOptions extends TestMeshOptions {
+/** The options of a root that a test starts. It takes a `setup` as a nursery's actor does. */
+export interface TestActorOptions<Args extends unknown[] = AnyArguments> extends TestMeshOptions, SetupOptions<Args> {
   /** An invitation from `invite`, for a member or a guest. Default: the root is a member without one. */
   readonly join?: string
 }
@@ -53,6 +54,7 @@ const TEST_OPTIONS: OptionTypes<TestActorOptions> = {
   },
   gateway: (value, path) => (typeof value === 'boolean' ? value : gatewayType(value, path)),
   machine: option.string(),
+  ...SETUP_OPTIONS,
 }
 
 /** @throws InvalidArgument */
@@ -62,6 +64,8 @@ export function readTestOptions(taker: 'openTestMesh' | 'startActor', options: T
   const read = readOptions(taker, options, TEST_OPTIONS)
   if (taker === 'openTestMesh' && read.join !== undefined)
     throw new InvalidArgument("a test mesh cannot join another mesh: give 'join' to startActor")
+  if (taker === 'openTestMesh' && read.setup !== undefined)
+    throw new InvalidArgument("the test's own actor has no set-up: give 'setup' to startActor")
   return read
 }
 
@@ -73,7 +77,7 @@ export function readTestOptions(taker: 'openTestMesh' | 'startActor', options: T
  */
 export async function loadTestConfig(
   name: string,
-  { gateway, machine: _machine, ...options }: TestActorOptions,
+  { gateway, machine: _machine, setup, ...options }: TestActorOptions,
   gatewayAddress: string,
 ): Promise<RootConfig> {
   if (options.join !== undefined && options.mesh === undefined)
@@ -82,6 +86,7 @@ export async function loadTestConfig(
     const config = await loadRootConfig({
       ...options,
       name,
+      ...(setup && { groups: [] }),
       statespace: copyValue(options.statespace ?? {}, 'statespace'),
       startMethod: options.startMethod ?? 'thread',
       allowChaos: options.allowChaos ?? true,

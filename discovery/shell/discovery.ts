@@ -105,8 +105,8 @@ export interface Discovery {
   secretChanged(): void
   /** The registry for a new child; undefined if it does not fit into one message. */
   initialSync(): InitialSync | undefined
-  /** Resolves when a descendant is in the registry, or after a short timeout. */
-  whenRegistered(peerId: string): Promise<void>
+  /** Resolves when a descendant is in the registry, with these groups, or after a short timeout. */
+  whenRegistered(peerId: string, groups?: readonly string[]): Promise<void>
   /** Reports that a child of this process has exited. */
   childEnded(peerId: string): void
   /** Reports that another root's process has certainly exited. This ends its leases. */

@@ -245,8 +245,11 @@ class Shell implements Discovery {
     return encodeInitialSync(this.state, this.now())
   }
 
-  async whenRegistered(peerId: string): Promise<void> {
-    const isKnown = (): boolean => this.state.registry.stored(peerId) !== undefined
+  async whenRegistered(peerId: string, groups: readonly string[] = []): Promise<void> {
+    const isKnown = (): boolean => {
+      const record = this.state.registry.stored(peerId)?.record
+      return record !== undefined && groups.every((group) => record.meta.groups?.includes(group))
+    }
     if (isKnown()) return
     const heard = Promise.withResolvers<void>()
     const unlisten = this.onEvent(() => {

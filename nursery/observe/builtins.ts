@@ -36,6 +36,7 @@ import { grantBuiltins } from '../grants/grant-builtins.ts'
 import { historyBuiltins } from '../history/history-builtins.ts'
 import { debugBuiltins } from '../debug/load-debugger.ts'
 import { vouchingBuiltins } from '../placement/vouching.ts'
+import { setupBuiltins } from '../setup/serve-setup.ts'
 
 /** Default timeout for descendants to return their history. */
 const RECALL_TIMEOUT_MS = 1_000
@@ -75,6 +76,7 @@ export function serveBuiltins(runtime: ActorRuntime): void {
     look: (_peer, options) => takeSnapshot(discovery, (options ?? {}) as SnapshotOptions),
     bans: () => runtime.options.files?.ledger.banned.map(bannedMemberOf) ?? [],
     observe: (_peer, request) => observe(runtime, readRequest(request), news?.recent() ?? []),
+    ...setupBuiltins(runtime),
     ...batchBuiltins(runtime),
     setLogLevel: (peer, level, forMs, as) => {
       checkLogLevel(level as LogLevel)

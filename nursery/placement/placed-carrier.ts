@@ -287,6 +287,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
       modules: moduleNames(spec.modules),
       statespace: transferable(decode(boot.statespace), 'statespace') as Record<string, unknown>,
       metadata: boot.metadata,
+      hasSetup: boot.hasSetup,
       logLevel: boot.logLevel,
       graceMs: spec.cancelGraceMs ?? boot.graceMs,
       normalGraceMs: boot.graceMs,

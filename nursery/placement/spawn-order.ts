@@ -57,6 +57,7 @@ export function checkOrder(wire: unknown): SpawnOrder {
     stacks: stackPolicyType(stacks, 'stacks'),
     startMethod: startMethodType(startMethod, 'startMethod'),
     warmActors: warmActorsType(warmActors, 'warmActors'),
+    ...(order.hasSetup === true && { hasSetup: true }),
     ...(order.debug === true && { debug: true }),
     ...(order.grants !== undefined && { grants: readPolicy(order.grants) }),
     trace: order.trace === undefined ? undefined : text('trace', order.trace),

@@ -69,6 +69,8 @@ export interface SpawnOrder {
   readonly warmActors: number
   /** Trace context of the spawn. */
   readonly trace: string | undefined
+  /** Whether the owner will run a set-up function. An older host ignores this, and its actor lacks the built-in. */
+  readonly hasSetup?: boolean | undefined
   /** Whether the owner will attach its terminal to the actor. */
   readonly debug?: boolean | undefined
   /** Set if the owner's tree requires grants. */

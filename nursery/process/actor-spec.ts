@@ -3,6 +3,7 @@ import type { ActorRecord } from '../../discovery/records/record.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
 import type { StartMethod } from '../events/start-method.ts'
+import type { Setup } from '../setup/setup-options.ts'
 import type { ActorStdio } from './actor-output.ts'
 import type { ActorLimits } from './limits.ts'
 
@@ -12,6 +13,7 @@ export interface ActorSpec {
   readonly modules: readonly (ExposedModule | string)[]
   readonly statespace: Record<string, unknown>
   readonly metadata: Metadata
+  readonly setup?: Setup | undefined
   readonly logLevel: LogLevel
   readonly graceMs: number
   /** The grace period after a cancel, if shorter than the one after a normal end. */

@@ -53,6 +53,8 @@ export interface BootMessage {
   readonly statespace: Uint8Array
   /** Its tags, groups and version. */
   readonly metadata: Metadata
+  /** Whether the owner will run a set-up function. Calls wait for that. */
+  readonly hasSetup?: boolean | undefined
   readonly logLevel: LogLevel
   readonly profile: ProfileName
   /** The declared electorate of the mesh. */

@@ -25,6 +25,7 @@ export interface RootConfig extends JoinTarget {
     | 'modules'
     | 'statespace'
     | 'metadata'
+    | 'hasSetup'
     | 'profile'
     | 'stacks'
     | 'startMethod'

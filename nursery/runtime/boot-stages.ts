@@ -160,6 +160,7 @@ export async function serveCalls({ options, scope, teardown }: Boot, local: Loca
     onCancelActor: (request, peer) => cancels.receive(rpc, request, peer),
   })
   teardown.add(() => rpc.close())
+  if (options.hasSetup === true) rpc.holdCalls()
   grants.loaded?.showOn(rpc)
   const guest =
     options.guest === undefined

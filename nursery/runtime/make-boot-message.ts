@@ -8,7 +8,7 @@ import type { BootMessage } from '../process/boot-message.ts'
 /** The settings of one child. The rest of its boot message comes from the parent. */
 export type BootRequest = Pick<
   BootMessage,
-  'name' | 'modules' | 'metadata' | 'logLevel' | 'graceMs' | 'drainMs' | 'limits'
+  'name' | 'modules' | 'metadata' | 'hasSetup' | 'logLevel' | 'graceMs' | 'drainMs' | 'limits'
 > & {
   readonly statespace: Record<string, unknown>
   /** The policy of a hosted actor's owner. */
@@ -39,6 +39,7 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): Bo
     // Copied, because a thread would be sent all of the encoder's memory.
     statespace: new Uint8Array(encode(transferable(statespace, 'statespace'))),
     metadata,
+    hasSetup: request.hasSetup,
     logLevel,
     profile: own.profile,
     quorum: own.quorum,

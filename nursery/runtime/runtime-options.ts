@@ -50,6 +50,8 @@ export interface RuntimeOptions {
   readonly statespace: Record<string, unknown>
   /** The initial tags, groups and version. */
   readonly metadata: Metadata
+  /** Whether calls wait until the actor has been set up. */
+  readonly hasSetup?: boolean | undefined
   readonly profile: ProfileName
   readonly stacks: StackPolicy
   /** Whether every member may debug this actor. */

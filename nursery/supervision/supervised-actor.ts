@@ -1,8 +1,7 @@
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { copyValue } from '../../rpc/codec/codec.ts'
 import { profiles } from '../../discovery/records/profile.ts'
-import type { Cancelled } from '../../node/errors/errors.ts'
-import { ActorDied, BootFailed, describeDeath } from '../../node/errors/errors.ts'
+import { ActorDied, BootFailed, Cancelled, describeDeath } from '../../node/errors/errors.ts'
 import type { RestartState, Target } from '../../rpc/caller/target.ts'
 import { runsUserCode } from '../../rpc/callee/task.ts'
 import { pollUntil } from '../runtime/drain.ts'
@@ -10,7 +9,8 @@ import type { ActorExit, ActorProcess } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
 import { goneAfterMs, placementTimes } from '../placement/placement-times.ts'
-import type { ChildRecorder } from '../events/report.ts'
+import { type ChildRecorder, whyCancelled } from '../events/report.ts'
+import { DRAINED } from '../process/planned-stop.ts'
 import type { Restart } from './restart-policy.ts'
 import { throwIfStopped, spawnActor, untilReady } from '../spawn.ts'
 import type { ChildExit, Supervised } from './supervisor.ts'
@@ -34,7 +34,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   #isDown = false
   readonly #givenUp = Promise.withResolvers<void>()
   isGivenUp = false
-  /** Peer id of the host whose loss ended the last incarnation. */
+  /** Peer id of the host whose loss ended the last incarnation, or on which its set-up failed. */
   #lostHost: string | undefined
 
   /** @param onGone called when each incarnation exits */
@@ -90,10 +90,13 @@ export class SupervisedActor implements Supervised, Target, RestartState {
 
   /** Cancels a pending restart, unless the actor is permanent. Returns whether the actor was down. */
   giveUp(): boolean {
-    if (!this.#isDown) return false
+    // A set-up can take minutes, so the cancel does not wait for it.
+    const isSettingUp = this.#spec.setup !== undefined && this.#process?.id !== this.id
+    if (!this.#isDown && !isSettingUp) return false
     if (this.restart === 'permanent') return true
     this.isGivenUp = true
     this.#givenUp.resolve()
+    if (isSettingUp) void this.#process?.end(new Cancelled(this.#runtime.self.name, 'its restart was cancelled'))
     return true
   }
 
@@ -128,7 +131,17 @@ export class SupervisedActor implements Supervised, Target, RestartState {
     this.#isDown = false
     const process = spawnActor(this.#runtime, this.#spec, this.recorder, this.#lostHost)
     this.#process = process
-    const target = await untilReady(this.#runtime, process, this.recorder)
+    let target: Target
+    try {
+      target = await untilReady(this.#runtime, process, this.recorder, this.#spec.setup)
+    } catch (error) {
+      if (this.#spec.setup === undefined) throw error
+      this.#lostHost = process.host?.id
+      const isRestart = this.#target !== undefined && !this.#stopping
+      const exit = isRestart ? this.#stopOnRequest(await process.exited, error) : undefined
+      if (exit === undefined) throw error
+      return onExit(exit)
+    }
     this.#target = target
     this.#runtime.drain.onMemberDraining.add(this.#onDraining)
     void process.exited.then((exit) => {
@@ -142,6 +155,16 @@ export class SupervisedActor implements Supervised, Target, RestartState {
     await throwIfStopped(process)
     this.#next?.resolve()
     this.#next = undefined
+  }
+
+  /** A restart that is drained or given up during its set-up has not failed. */
+  #stopOnRequest(exit: ActorExit, error: unknown): ChildExit | undefined {
+    if (this.isGivenUp) return { kind: 'shutdown' }
+    if (exit.planned !== undefined) return toExit(exit)
+    // The set-up's reply can overtake the process's own report.
+    const cause = error instanceof BootFailed ? error.cause : undefined
+    if (!(cause instanceof Cancelled && cause.why.startsWith(DRAINED))) return undefined
+    return { kind: 'shutdown', planned: `it was asked to end by ${whyCancelled(cause)}` }
   }
 
   async stop(reason: Cancelled): Promise<void> {

@@ -1,4 +1,5 @@
 import { checkBody } from '../../node/scopes/timeouts.ts'
+import type { AnyArguments } from '../../nursery/setup/setup-options.ts'
 import type { Pool, PoolOptions } from './pool-types.ts'
 
 /**
@@ -17,7 +18,10 @@ import type { Pool, PoolOptions } from './pool-types.ts'
  * })
  * ```
  */
-export async function openPool<T>(options: PoolOptions, body: (pool: Pool) => T | Promise<T>): Promise<T> {
+export async function openPool<T, Args extends unknown[] = AnyArguments>(
+  options: PoolOptions<Args>,
+  body: (pool: Pool) => T | Promise<T>,
+): Promise<T> {
   checkBody('openPool', body)
   const { runPool } = await import('./run-pool.ts')
   return await runPool(options, body)

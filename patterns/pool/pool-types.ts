@@ -1,5 +1,6 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { ActorOptions } from '../../nursery/nursery-options.ts'
+import type { AnyArguments } from '../../nursery/setup/setup-options.ts'
 import type { AnyFunction } from '../../rpc/functions/exposed.ts'
 import type { Source } from '../operators/open-source.ts'
 
@@ -14,7 +15,7 @@ export interface PoolSize {
 }
 
 /** Options for `openPool`. Those of `startActor` apply to each worker. */
-export interface PoolOptions extends Omit<ActorOptions, 'restart'> {
+export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit<ActorOptions<Args>, 'restart'> {
   readonly modules: NonNullable<ActorOptions['modules']>
   /** The name of the pool and of its workers. Default `pool`. */
   readonly name?: string

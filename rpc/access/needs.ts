@@ -35,6 +35,7 @@ export const BUILTIN_NEEDS: Readonly<Record<BuiltinName, Need | ((args: readonly
   look: 'membership or see',
   bans: 'membership or see',
   observe: ([request]) => needsOfObserver(request),
+  setUp: 'own tree',
   openJournal: 'own tree',
   batch: 'own tree',
   setLogLevel: 'level',

@@ -29,6 +29,7 @@ import type { Violations } from '../wire/violations.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import { ServedLane } from './served-lane.ts'
 import type { Dispatcher, GuestLoad } from './dispatcher.ts'
+import { heldUntil } from './held-call.ts'
 import { runsUserCode, Task } from './task.ts'
 import type { CallServed, CallCounter, CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
 import { StreamArrivals } from '../streams/stream-arrivals.ts'
@@ -76,6 +77,7 @@ export class Callee {
   #idle: PromiseWithResolvers<void> | undefined
   #silent: Cancelled | undefined
   #refused: Refused | undefined
+  #held: PromiseWithResolvers<void> | undefined
 
   constructor(options: CalleeOptions) {
     this.#options = options
@@ -193,6 +195,15 @@ export class Callee {
     return [...(this.#lanes.get(peer) ?? [])].some((lane) => lane.hasUserCalls)
   }
 
+  holdCalls(): void {
+    this.#held ??= Promise.withResolvers()
+  }
+
+  releaseCalls(): void {
+    this.#held?.resolve()
+    this.#held = undefined
+  }
+
   /** The calls that run here. */
   activeCalls(): CallServed[] {
     const invoked = [...this.#invoked].flatMap(([{ functionId, began }, peer]) =>
@@ -294,7 +305,10 @@ export class Callee {
     }
     if (this.#refused !== undefined && !isBuiltin(functionId) && (this.#refused === 'all' || !this.isSameTree(peer)))
       throw this.#drainingError(functionId)
-    if ((kind === 'stream') === (exposed.kind === 'stream')) return debugHooks?.wrap(exposed) ?? exposed
+    if ((kind === 'stream') === (exposed.kind === 'stream')) {
+      const wrapped = debugHooks?.wrap(exposed) ?? exposed
+      return this.#held === undefined || isBuiltin(functionId) ? wrapped : heldUntil(this.#held.promise, wrapped)
+    }
     this.#options.stats.callsRefused += 1
     if (kind === 'stream')
       throw new InvalidArgument(`${exposed.id} is not an async function*: call it as a function, not as a stream`)

@@ -16,6 +16,7 @@ export const BUILTINS = {
   look: 'value',
   bans: 'value',
   observe: 'stream',
+  setUp: 'value',
   openJournal: 'value',
   batch: 'value',
   setLogLevel: 'value',

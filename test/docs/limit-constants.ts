@@ -217,6 +217,7 @@ export {
 } from '../../nursery/placement/spawn-protocol.ts'
 export { MAX_OUTPUT_LINE, OUTPUT_REST_MS } from '../../nursery/process/actor-output.ts'
 export { BOOT_TIMEOUT_MS, MAX_DESCRIPTIONS } from '../../nursery/process/actor-process.ts'
+export { SETUP_TIMEOUT_MS } from '../../nursery/setup/setup-options.ts'
 export { SAY_AGAIN_MS } from '../../nursery/process/latest-wins.ts'
 export { LIMIT_CHECK_MS, MIN_MEMORY_MB } from '../../nursery/process/limits.ts'
 export { ORPHAN_GRACE_MS, MAX_DEPTH } from '../../nursery/process/orphan-guard.ts'
