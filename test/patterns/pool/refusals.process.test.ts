@@ -7,7 +7,7 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import type { Job } from './fixtures/tasks.ts'
-import { added, addedStream, old, passOnRefusal, uneven } from './fixtures/uneven.ts'
+import { added, addedStream, changed, old, passOnRefusal, uneven } from './fixtures/uneven.ts'
 
 const folder = useRuntimeDir()
 expectNothingLeft()
@@ -50,6 +50,13 @@ test('a worker that lacks a function gets none of its tasks, and still runs its 
     const nested = await failureOf(pool.run(passOnRefusal, job(100), currentActor().name))
     expect(nested).toMatchObject({ cause: { functionName: 'uneven#passOnRefusal' } })
     expect(runs().slice(NUMBERS.length)).toEqual([100])
+  })
+})
+
+test('a worker that refuses every task at once fails none of them', async () => {
+  await withUnevenPool(2, async (pool) => {
+    expect(new Set(await Promise.all(NUMBERS.map((n) => pool.run(changed, job(n))))).size).toBe(1)
+    expect(runs().toSorted((a, b) => a - b)).toEqual(NUMBERS)
   })
 })
 
