@@ -36,7 +36,7 @@ export interface PoolTaskOptions {
   readonly signal?: AbortSignal
   /**
    * Milliseconds that each task may run before it is cancelled and fails with `DeadlineExceeded`. Time in the queue does
-   * not count. Default: no timeout.
+   * not count, nor does time in which the caller's event loop is blocked. Default: no timeout.
    */
   readonly timeout?: number
   /**
@@ -92,7 +92,7 @@ export interface Pool {
    * Runs a function on the next free worker, as `portal.run` does on one actor. The arguments are copied when the task
    * is sent, so do not change them before it ends. A stream occupies its worker until it ends.
    *
-   * @throws RemoteActorError if the function threw; `cause` is its error
+   * @throws RemoteActorError if the function threw; `cause` is its error, or `NotExposed` if no worker serves it
    * @throws ActorDied if the worker died during the task
    * @throws GreenroomError `NO_WORKER` if no worker can be started
    * @throws LimitExceeded if 2,000,000 tasks are waiting already

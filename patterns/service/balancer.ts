@@ -7,7 +7,7 @@ export const FAILURES_TO_AVOID = 5
 export const AVOID_MS = 1_000
 export const MAX_AVOID_MS = 30_000
 /** Functions that a caller remembers a member to lack, each for {@link MAX_AVOID_MS}. */
-const MAX_LACKING = 256
+export const MAX_LACKING = 256
 /** Latencies count only if they differ by this factor and these milliseconds. Smaller differences are noise. */
 const SLOW_FACTOR = 2
 const SLOW_MS = 1

@@ -125,7 +125,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    * @throws NotExposed if the function was not exposed in this process
    * @throws RemoteActorError if the function threw; `cause` is its error, or `NotExposed` if the actor does not serve
    *   it
-   * @throws ActorDied if the actor is gone; `mayHaveRun` is false if the call was certainly not sent
+   * @throws ActorDied if the actor is gone; `mayHaveRun` is false if the call certainly did not start
    * @throws Cancelled if the current scope is cancelled, once the remote task has stopped or the wait for it has timed
    *   out
    */
