@@ -67,8 +67,9 @@ export function countRestart(
   max: number,
   withinMs: number,
 ): readonly number[] | undefined {
-  const recent = past.filter((at) => now - at <= withinMs)
-  return recent.length >= max ? undefined : [...recent, now]
+  const first = past.findIndex((at) => now - at <= withinMs)
+  const recent = first < 0 ? [] : past.slice(first)
+  return recent.push(now) > max ? undefined : recent
 }
 
 /** How often and how soon a supervisor may restart its children. */

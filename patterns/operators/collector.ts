@@ -1,5 +1,4 @@
 import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
-import { Condition } from '../../rpc/queues/condition.ts'
 import { Fifo } from '../../rpc/queues/fifo.ts'
 import type { Source } from './open-source.ts'
 import { type Input, type Next, Operator } from './operator.ts'
@@ -17,7 +16,8 @@ export class Collector<T, R> extends Operator<T, R> {
   readonly #settings: CollectorSettings<T, R>
   /** Complete groups: at most one from each source. */
   readonly #full = new Fifo<T[]>()
-  readonly #room = new Condition()
+  /** Resolves when the complete groups have been taken. All paused sources share it. */
+  #room: PromiseWithResolvers<void> | undefined
   /** The group that is being filled. */
   #items: T[] = []
   #timer: ReturnType<typeof startTimer> | undefined
@@ -36,7 +36,7 @@ export class Collector<T, R> extends Operator<T, R> {
 
   protected advance(): void {
     this.deliver()
-    if (this.#full.size === 0) this.#room.notify()
+    if (this.#full.size === 0) this.#resume()
   }
 
   protected onStart(): void {
@@ -45,7 +45,7 @@ export class Collector<T, R> extends Operator<T, R> {
 
   protected onEnd(): undefined {
     stopTimer(this.#timer)
-    this.#room.notify()
+    this.#resume()
     this.deliver()
   }
 
@@ -57,7 +57,7 @@ export class Collector<T, R> extends Operator<T, R> {
   async #read(input: Input<T>): Promise<void> {
     try {
       for (;;) {
-        await this.#room.until(() => this.#full.size === 0 || this.isEnding)
+        if (this.#full.size > 0 && !this.isEnding) await (this.#room ??= Promise.withResolvers()).promise
         if (this.isEnding) return
         input.state = 'reading'
         const item = await input.reader.next()
@@ -70,6 +70,11 @@ export class Collector<T, R> extends Operator<T, R> {
       this.noteError(error)
       this.end('another source failed')
     }
+  }
+
+  #resume(): void {
+    this.#room?.resolve()
+    this.#room = undefined
   }
 
   #add(item: T): void {
