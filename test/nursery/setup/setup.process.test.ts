@@ -1,9 +1,19 @@
 import { expect, test } from 'vitest'
-import { Cancelled, joinMesh, members, openNursery, openPool, service, waitForActor } from '../../../index.ts'
+import {
+  Cancelled,
+  join,
+  joinMesh,
+  members,
+  openNursery,
+  openPool,
+  run,
+  service,
+  waitForActor,
+} from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { isAlive } from '../../support/process-watcher.ts'
-import { judge, model, predict } from './fixtures/model.ts'
+import { judge, load, model, predict } from './fixtures/model.ts'
 import { nextSetup, ready, REPLICA, SWIFT, useControl } from './support/set-ups.ts'
 
 expectNothingLeft()
@@ -85,4 +95,15 @@ test('a killed replica is set up again before it rejoins, and so is the worker o
     await killAndSetUp(pool.run(predict))
     expect(await ready(pool.with({ retry: 'idempotent' }).run(predict))).toBe(7)
   })
+})
+
+test('under run(), the option groups joins before main, and join() only after the set-up', async () => {
+  const main = async (): Promise<void> => {
+    await expect(service('eager').run(predict)).rejects.toThrow('test is not ready')
+    const call = service('models').run(predict)
+    await ready(load({ size: 2 }))
+    join('models')
+    expect(await call).toBe(2)
+  }
+  await run(main, { ...ROOT, modules: [judge, model], groups: ['eager'] })
 })
