@@ -337,8 +337,9 @@ class NurseryBlock implements Nursery, LiveNursery {
   }
 
   async #superviseDaemon(process: ActorProcess, recorder: ChildRecorder): Promise<void> {
-    const { death } = await process.exited
-    this.#recordEnd(recorder, death)
+    const { death, planned } = await process.exited
+    if (planned === undefined) this.#recordEnd(recorder, death)
+    else recorder.stopped(planned)
     if (death !== undefined) throw death
   }
 

@@ -36,6 +36,7 @@ import { grantBuiltins } from '../grants/grant-builtins.ts'
 import { historyBuiltins } from '../history/history-builtins.ts'
 import { debugBuiltins } from '../debug/load-debugger.ts'
 import { vouchingBuiltins } from '../placement/vouching.ts'
+import { DRAINED } from '../process/planned-stop.ts'
 import { setupBuiltins } from '../setup/serve-setup.ts'
 
 /** Default timeout for descendants to return their history. */
@@ -114,19 +115,24 @@ export function serveBuiltins(runtime: ActorRuntime): void {
       const act = note('drain', by, { why: reason })
       const audited = runtime.options.parent === undefined ? sendAuditCopies(rpc, discovery, act) : undefined
       const [isComplete] = await Promise.all([runtime.drain.run(drainMs), audited, delay(EVENT_FLUSH_MS)])
-      runtime.drain.stopReason ??= because(new Cancelled(showRequester(by), `it was drained: ${reason}`), act)
+      runtime.drain.stopReason ??= because(new Cancelled(showRequester(by), DRAINED + reason), act)
       runtime.scope.cancel(runtime.drain.stopReason)
       return isComplete
     },
-    drainTree: async (peer, ms) => {
+    drainTree: async (peer, ms, isLast) => {
       const { parent, owner } = runtime.options
       if (peer !== parent?.id && peer !== owner?.id)
         throw new InvalidArgument(`only the parent or owner of ${actor.name} may call drainTree`)
-      return await runtime.drain.prepare(DRAIN_OPTIONS.drainMs(ms, 'drainMs'))
+      const drainMs = DRAIN_OPTIONS.drainMs(ms, 'drainMs')
+      if (isLast !== true) return await runtime.drain.prepare(drainMs)
+      // When its host drains, the owner's tree stays, and has to call elsewhere like everyone else.
+      return await runtime.drain.run(drainMs, owner !== undefined && peer !== owner.id ? 'all' : 'other trees')
     },
     useService: (peer) => runtime.drain.addCaller(peer),
-    memberDraining: async (peer) =>
-      void (await Promise.all(runtime.drain.onMemberDraining.values().map((release) => release(peer)))),
+    memberDraining: async (peer, isLast) =>
+      void (await Promise.all(
+        runtime.drain.onMemberDraining.values().map((release) => release(peer, isLast === true)),
+      )),
     ...vouchingBuiltins(runtime),
     ...debugBuiltins(runtime),
     witness: (peer, act) => events.keep(readAuditCopy(peer, act)),

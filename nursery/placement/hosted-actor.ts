@@ -8,7 +8,7 @@ import { ActorProcess, whyNotStarted } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ChildMessage, ParentRequest } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents } from '../process/carrier.ts'
-import { HOST_LEAVING } from '../process/planned-stop.ts'
+import { isHostLeaving } from '../process/planned-stop.ts'
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
 import { guardedOnOpenHost, hostedOwners } from '../grants/hosted-owners.ts'
 import { makeBootMessage } from '../runtime/make-boot-message.ts'
@@ -180,9 +180,7 @@ export class HostedActor {
     if (this.#exited) return
     const { runtime, order } = this.#options
     if (!this.#events.some(({ type }) => type === 'givenUp')) {
-      log[why.startsWith(HOST_LEAVING) ? 'info' : 'warn'](
-        `stopping '${order.name}', hosted for ${order.owner.name}: ${why}`,
-      )
+      log[isHostLeaving(why) ? 'info' : 'warn'](`stopping '${order.name}', hosted for ${order.owner.name}: ${why}`)
       this.#emit({ type: 'givenUp', why })
     }
     void this.#process.end(because(new Cancelled(runtime.actor.name, why), cause), Math.min(order.graceMs, maxGraceMs))

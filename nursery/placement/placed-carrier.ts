@@ -21,7 +21,7 @@ import { passOutput } from '../process/actor-output.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { type BootMessage, isParentRequest, type ParentMessage } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents, Shutdown } from '../process/carrier.ts'
-import { HOST_LEAVING } from '../process/planned-stop.ts'
+import { isHostLeaving } from '../process/planned-stop.ts'
 import type { ActorSpec, HostSelection } from '../process/actor-spec.ts'
 import { noHost, rankHosts } from './host-choice.ts'
 import { HostLink, openSpawnWire } from './host-link.ts'
@@ -232,7 +232,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
         return
       case 'givenUp': {
         const how = `its host ${host} is stopping it: ${event.why}`
-        if (event.why.startsWith(HOST_LEAVING)) this.#events.onPlanned?.(how)
+        if (isHostLeaving(event.why)) this.#events.onPlanned?.(how)
         this.#events.onLost?.(how)
         return
       }

@@ -4,3 +4,8 @@
 export const DRAINED = 'it was drained: '
 /** Begins the reason why a host stops its actors when it leaves. */
 export const HOST_LEAVING = 'its host is leaving '
+
+/** Whether a host stops an actor because it leaves. Version 0.1.0 has other words for that. */
+export function isHostLeaving(why: string): boolean {
+  return why.startsWith(HOST_LEAVING) || why.startsWith('its host leaves ')
+}

@@ -226,7 +226,7 @@ export class Supervisor {
 
   /** A child that has run for long enough also starts its next backoff afresh. */
   #plannedDelay(slot: Slot): number {
-    const livedMs = now() - slot.startedAt
+    const livedMs = Math.max(0, now() - slot.startedAt)
     if (livedMs > this.#options.settings.withinMs) slot.attempt = 0
     return Math.max(0, PLANNED_RESTART_MS - livedMs)
   }
