@@ -78,7 +78,7 @@ const isStarting = ({ state }: Slot): boolean => state === 'starting' || state =
 export class Supervisor {
   readonly #options: SupervisorOptions
   /** In start order. */
-  readonly #slots: Slot[] = []
+  readonly #slots = new Set<Slot>()
   readonly #closing = Promise.withResolvers<void>()
   #restarts: readonly number[] = []
   #queue = Promise.resolve()
@@ -105,7 +105,7 @@ export class Supervisor {
       attempt: 0,
       queue: Promise.resolve(),
     }
-    this.#slots.push(slot)
+    this.#slots.add(slot)
     try {
       await this.#start(slot)
     } catch (error) {
@@ -120,7 +120,7 @@ export class Supervisor {
     if (this.#reason !== undefined) return
     this.#reason = reason
     this.#closing.resolve()
-    const all = this.#slots.toReversed()
+    const all = [...this.#slots].reverse()
     // Children that are still starting have nothing to clean up, so stop them at once.
     const starting = new Map(all.filter(isStarting).map((slot) => [slot, this.#stopFinally(slot, reason)]))
     for (const slot of all) await (starting.get(slot) ?? this.#stopFinally(slot, reason))
@@ -202,7 +202,8 @@ export class Supervisor {
         slot.child.recorder.restart(why, delayMs)
       }
       isWaiting = awaitsHost
-      const known = this.#slots.filter(({ state }) => state !== 'new')
+      const known =
+        settings.strategy === 'one-for-one' ? [slot] : [...this.#slots].filter(({ state }) => state !== 'new')
       const group = affected(settings.strategy, known, slot)
       const reason = new Cancelled(actor, `it is restarted with ${slot.child.name}`)
       // The siblings have done nothing wrong while a host is awaited, and keep serving.
@@ -290,8 +291,7 @@ export class Supervisor {
   #finish(slot: Slot, exit: ChildExit): void {
     if (slot.state === 'finished') return
     slot.state = 'finished'
-    const at = this.#slots.indexOf(slot)
-    if (at >= 0) this.#slots.splice(at, 1)
+    this.#slots.delete(slot)
     slot.child.finished(exit)
     slot.done.resolve()
   }
