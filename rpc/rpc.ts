@@ -135,14 +135,10 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   })
   const builtins = new Builtins()
   const borrow = (id: string, loan: Borrowing): Portal =>
-    new Portal(
-      caller,
-      { name: `the lender of ${loan.name}`, id, addresses: [] },
-      undefined,
-      undefined,
-      {},
-      { can: ['call *'], loan },
-    )
+    new Portal(caller, { name: `the lender of ${loan.name}`, id, addresses: [] }, undefined, undefined, undefined, {
+      can: ['call *'],
+      loan,
+    })
   const callee: Callee = new Callee({ ...options, treeAuth, violations, stats, relays, builtins, isAlive, borrow })
   if (options.guard !== undefined) callee.setGuard(options.guard)
   for (const namespace of options.namespaces) callee.allow(namespace)

@@ -89,16 +89,15 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     target: Target,
     result?: () => Result,
     shared?: Portal<Result>,
-    options?: Partial<Layered<CallOptions>>,
+    options: Layered<CallOptions> = NO_OPTIONS,
     restriction?: Restriction,
   ) {
     this.#restriction = restriction
     this.#caller = caller
     this.#target = target
     this.#result = result
-    this.#options = { ...NO_OPTIONS, ...options }
-    const { signals, timeout } = this.#options
-    this.#limits = signals.length === 0 && timeout === undefined ? undefined : this.#options
+    this.#options = options
+    this.#limits = options.signals.length === 0 && options.timeout === undefined ? undefined : options
     this.#calls = shared === undefined ? new CallGroup() : shared.#calls
   }
 
