@@ -4,8 +4,8 @@ import { type OptionTypes, readOptions, showGiven } from '../node/input/read-opt
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
 import { type Batch, BatchWriter } from '../patterns/topic/batch.ts'
+import { ReadTurns } from '../patterns/topic/read-turns.ts'
 import { TOPIC_SUBSCRIBE_OPTIONS, TopicSubscription } from '../patterns/topic/subscription.ts'
-import { TurnBudget } from '../patterns/topic/turn-budget.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
 import { encodeInPlace } from '../rpc/codec/codec.ts'
 import { transferable } from '../rpc/codec/transferable.ts'
@@ -36,7 +36,7 @@ export async function subscribe(
   const { signal, onResubscribe, ...buffering } = readOptions('topic.subscribe', options, OPTIONS)
   const reading = new CancelScope()
   const counters = { name, delivered: 0, lost: 0 }
-  const subscription = new TopicSubscription(counters, buffering, new TurnBudget(), () => reading.cancel())
+  const subscription = new TopicSubscription(counters, buffering, new ReadTurns(), () => reading.cancel())
   const { reader } = subscription
   reader.closeWith(reading)
   const scope = new CallScope(session.scope, reading, { signals: signal ? [signal] : [] }, `subscribing to ${name}`)
@@ -44,10 +44,16 @@ export async function subscribe(
   const subscribed = Promise.withResolvers<void>()
   let hasSubscribed = false
 
+  // A read does not throw here, because a page's loop must outlast reconnects.
+  const reportGap = (): void => {
+    if (onResubscribe !== undefined) queueMicrotask(onResubscribe)
+    else if (typeof buffering.onLag === 'function') subscription.push(Infinity)
+    else console.warn(`messages of topic '${name}' may have been lost in a reconnect: pass onResubscribe`)
+  }
   const receive = async (): Promise<void> => {
     for await (const item of gateway.stream(builtinId('subscribe'), name) as AsyncIterable<[unknown] | number>) {
       if (item !== 0) subscription.push(typeof item === 'number' ? item : batchOf(item[0]))
-      else if (hasSubscribed) queueMicrotask(() => onResubscribe?.())
+      else if (hasSubscribed) reportGap()
       else subscribed.resolve()
       hasSubscribed = true
     }

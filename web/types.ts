@@ -91,7 +91,10 @@ export interface WebPortal extends AsyncDisposable {
 export interface WebSubscribeOptions extends TopicSubscribeOptions {
   /** Aborting it ends the subscription, whose reads reject with the signal's reason. */
   readonly signal?: AbortSignal
-  /** Called when the subscription works again after a reconnect. An unknown number of messages was missed. */
+  /**
+   * Called when the subscription works again after a reconnect. An unknown number of messages was missed. Default: an
+   * `onLag` function is called with `Infinity`, or else a warning is logged.
+   */
   readonly onResubscribe?: () => void
 }
 

@@ -71,7 +71,9 @@ export async function subscribe(topic: string, options: SubscribeCommandOptions)
         for await (const item of root.stream(builtinId('subscribe'), name) as AsyncIterable<[unknown] | number>) {
           if (item === 0) output.note(`subscribed to ${visible(name)}`)
           else if (typeof item === 'number') {
-            output.note(`${item} messages were lost`)
+            output.note(
+              item === Infinity ? 'an unknown number of messages may have been lost' : `${item} messages were lost`,
+            )
             code = EXIT.failed
           } else if (output.json) await output.item(toJson(item[0]))
           else await output.line(printable(item[0], true))

@@ -46,10 +46,11 @@ export class Backlog {
     while (this.#weight > MAX_TOPIC_BUFFER_BYTES) this.#drop(Infinity)
   }
 
+  /** @param count Infinity if it is unknown */
   pushGap(count: number): void {
     if (this.#batch === undefined) this.#gapAtFront += count
     else this.#gapAtEnd += count
-    this.#onLoss(count)
+    if (count !== Infinity) this.#onLoss(count)
   }
 
   /** Removes and returns the number of messages lost before the next one. Call it before each {@link shift}. */

@@ -1,5 +1,5 @@
 import { areaLog } from '../../node/actor/log.ts'
-import { Lagged, LimitExceeded } from '../../node/errors/errors.ts'
+import { LimitExceeded } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Subscription } from '../../rpc/streams/fan-out.ts'
@@ -9,11 +9,11 @@ import { receiveDeliveries, TOPIC_PROTOCOL } from './delivery-stream.ts'
 import { LocalTopics } from './local-topics.ts'
 import { readPublications } from './messages.ts'
 import { Outbox } from './outbox.ts'
+import { ReadTurns } from './read-turns.ts'
 import { RootRouter } from './root-router.ts'
 import type { Router } from './router.ts'
 import { MAX_TOPIC_BUFFER, type TopicSubscribeOptions, TopicSubscription } from './subscription.ts'
 import { readTopicName } from './topic-name.ts'
-import { TurnBudget } from './turn-budget.ts'
 
 /** Open subscriptions of one actor, over all topics. */
 export const MAX_TOPIC_SUBSCRIPTIONS = 10_000
@@ -21,15 +21,17 @@ export const MAX_TOPIC_SUBSCRIPTIONS = 10_000
 /** One actor's publishing and subscribing. */
 export class Endpoint {
   readonly router: Router
+  readonly #self: string
   readonly #actorScope: CancelScope
   readonly #scope: CancelScope
   readonly #topics: LocalTopics
   readonly #outbox: Outbox
-  readonly #readBudget = new TurnBudget()
+  readonly #readTurns = new ReadTurns()
   #subscriptions = 0
 
   /** @param scope the scope of background work, which is cancelled after the actor's clean-up */
   constructor(runtime: ActorRuntime, scope: CancelScope) {
+    this.#self = runtime.self.id
     this.#actorScope = runtime.scope
     this.#scope = scope
     this.#topics = new LocalTopics(runtime.patterns)
@@ -38,7 +40,7 @@ export class Endpoint {
     if (!scope.cancelled) scope.onCancel(() => this.#warnOfUnsent())
     this.router = new (runtime.root === runtime.self.id ? RootRouter : ChildRouter)(runtime, scope, deliver)
     this.#outbox = new Outbox(
-      (publications) => this.router.publish(publications),
+      (publications) => this.router.publish(publications, this.#self),
       this.router.windowOf?.bind(this.router),
     )
     runtime.host
@@ -55,24 +57,24 @@ export class Endpoint {
     const room = this.#outbox.add(name, message)
     this.#topics.get(name).published += 1
     // The flush at exit may be over already.
-    return this.#actorScope.cancelled ? this.flush() : room
+    return this.#actorScope.cancelled ? this.#flushLate() : room
   }
 
   async flush(): Promise<void> {
     await this.#outbox.flush()
-    await this.router.flush()
+    await this.router.flush(this.#self)
   }
 
   /** A child's root sends on what it has received, so only a root waits for the subscribers. */
   async flushAtExit(): Promise<void> {
     await this.#outbox.sent()
-    if (this.router instanceof RootRouter) await this.router.flush()
+    if (this.router instanceof RootRouter) await this.router.flushAtExit()
   }
 
   async subscribe(
     name: string,
     options: TopicSubscribeOptions,
-    open?: (batch: Batch) => Messages,
+    relay?: (batch: Batch) => Messages,
   ): Promise<Subscription<unknown>> {
     const scope = currentScope()
     // This actor's earlier messages must not reach the new subscription.
@@ -88,13 +90,13 @@ export class Endpoint {
     const subscription: TopicSubscription = new TopicSubscription(
       topic,
       options,
-      this.#readBudget,
+      this.#readTurns,
       () => {
         this.#subscriptions -= 1
         this.#topics.remove(topic, subscription)
         this.router.release(name)
       },
-      open,
+      relay,
     )
     subscription.reader.closeWith(scope)
     subscription.reader.closeWith(this.#scope)
@@ -110,9 +112,9 @@ export class Endpoint {
   }
 
   /** Serves the built-in `publish`, for descendants and the command. */
-  async publishForPeer(publications: unknown, flush: unknown): Promise<void> {
-    await untilCancelled(currentScope(), this.router.publish(readPublications(publications)))
-    if (flush === true) await untilCancelled(currentScope(), this.router.flush())
+  async publishForPeer(peer: string, publications: unknown, flush: unknown): Promise<void> {
+    await untilCancelled(currentScope(), this.router.publish(readPublications(publications), peer))
+    if (flush === true) await untilCancelled(currentScope(), this.router.flush(peer))
   }
 
   /** Serves the built-in `subscribe`. Yields 0 once subscribed, then each encoded `[message]` or number of lost messages. */
@@ -120,17 +122,15 @@ export class Endpoint {
     const subscription = await this.subscribe(readTopicName(name), { buffer: MAX_TOPIC_BUFFER }, splitBatch)
     try {
       yield 0
-      for (;;) {
-        try {
-          yield (await subscription.next()).value
-        } catch (error) {
-          if (!(error instanceof Lagged)) throw error
-          yield error.missed
-        }
-      }
+      for (;;) yield (await subscription.next()).value
     } finally {
       await subscription.return()
     }
+  }
+
+  async #flushLate(): Promise<void> {
+    await this.#outbox.flush()
+    await (this.router instanceof RootRouter ? this.router.flushAtExit() : this.router.flush())
   }
 
   #warnOfUnsent(): void {

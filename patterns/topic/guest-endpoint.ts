@@ -10,8 +10,8 @@ import type { Subscription } from '../../rpc/streams/fan-out.ts'
 import { type Batch, BatchWriter } from './batch.ts'
 import { LocalTopics } from './local-topics.ts'
 import { Outbox } from './outbox.ts'
+import { ReadTurns } from './read-turns.ts'
 import { type TopicSubscribeOptions, TopicSubscription } from './subscription.ts'
-import { TurnBudget } from './turn-budget.ts'
 
 /** A guest's publishing and subscribing. The gateway's root does both on its behalf. */
 export class GuestEndpoint {
@@ -21,7 +21,7 @@ export class GuestEndpoint {
   readonly #gateway: Portal
   readonly #topics: LocalTopics
   readonly #outbox: Outbox
-  readonly #readBudget = new TurnBudget()
+  readonly #readTurns = new ReadTurns()
 
   /** @param scope the scope of background work, which is cancelled after the actor's clean-up */
   constructor(runtime: ActorRuntime, link: GatewayLink, scope: CancelScope) {
@@ -58,7 +58,7 @@ export class GuestEndpoint {
     await untilCancelled(scope, this.#outbox.sent())
     const topic = this.#topics.get(name)
     const reading = CancelScope.beside(this.#scope)
-    const subscription: TopicSubscription = new TopicSubscription(topic, options, this.#readBudget, () => {
+    const subscription: TopicSubscription = new TopicSubscription(topic, options, this.#readTurns, () => {
       this.#topics.remove(topic, subscription)
       reading.cancel('the subscription was closed')
     })

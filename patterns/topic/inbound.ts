@@ -31,9 +31,12 @@ export class Inbound {
   readonly #announce: Announce
   readonly #withdraw: (topic: string, id: number) => void
   readonly #wanted = new Map<string, WantedTopic>()
+  /** The topics for which each sender has a cursor. */
+  readonly #topicsBySender = new Map<string, Set<string>>()
   /** Their cursors are kept, to count the loss when a partition heals. */
   readonly #goneSenders = new IdleKeys((sender) => {
-    for (const { cursors } of this.#wanted.values()) cursors.delete(sender)
+    for (const topic of this.topicsFrom(sender)) this.#wanted.get(topic)!.cursors.delete(sender)
+    this.#topicsBySender.delete(sender)
   })
   /** Starts at the time, so that a root which keeps its identity does not reuse an id after a restart. */
   #nextId = Date.now() * 1_000
@@ -66,6 +69,7 @@ export class Inbound {
     const wanted = this.#wanted.get(topic)!
     if (--wanted.subscribers > 0) return
     this.#wanted.delete(topic)
+    for (const sender of wanted.cursors.keys()) this.#topicsBySender.get(sender)!.delete(topic)
     this.#withdraw(topic, wanted.id)
   }
 
@@ -82,10 +86,11 @@ export class Inbound {
 
   /** The wanted topics on which a sender has published. */
   topicsFrom(sender: string): string[] {
-    return [...this.#wanted].filter(([, { cursors }]) => cursors.has(sender)).map(([topic]) => topic)
+    return [...(this.#topicsBySender.get(sender) ?? [])]
   }
 
-  receive(sender: string, [topic, interestId, epoch, start, oldest, end, batches, startKind]: Delivery): Receipt {
+  receive(sender: string, delivery: Delivery): Receipt {
+    const [topic, interestId, epoch, start, oldest, end, batches, startKind, hasUncountedLoss] = delivery
     const wanted = this.#wanted.get(topic)
     if (wanted?.id !== interestId) return null
     this.#goneSenders.delete(sender)
@@ -95,8 +100,11 @@ export class Inbound {
         return [this.ageOf(topic)!]
       if (cursor !== undefined) this.#skipTo(topic, cursor, cursor.end)
       wanted.cursors.set(sender, (cursor = { epoch, next: start, end }))
+      this.#topicsBySender.set(sender, (this.#topicsBySender.get(sender) ?? new Set<string>()).add(topic))
     }
-    cursor.end = end
+    // The last ends of a stopping sender overtake its other deliveries.
+    cursor.end = Math.max(cursor.end, end)
+    if (hasUncountedLoss === true) this.#deliver(topic, Infinity)
     this.#skipTo(topic, cursor, oldest)
     for (const [position, batch] of batches) {
       this.#skipTo(topic, cursor, position)
@@ -115,12 +123,11 @@ export class Inbound {
 
   /** Reports the messages that a departed sender is known to have had left. */
   senderGone(sender: string): void {
-    for (const [topic, { cursors }] of this.#wanted) {
-      const cursor = cursors.get(sender)
-      if (cursor === undefined) continue
-      this.#skipTo(topic, cursor, cursor.end)
-      this.#goneSenders.add(sender)
+    for (const topic of this.topicsFrom(sender)) {
+      const cursor = this.#wanted.get(topic)?.cursors.get(sender)
+      if (cursor !== undefined) this.#skipTo(topic, cursor, cursor.end)
     }
+    if (this.#topicsBySender.has(sender)) this.#goneSenders.add(sender)
   }
 
   #take(topic: string, cursor: Cursor, position: number, batch: Batch): void {

@@ -4,32 +4,53 @@ import { CallWindow, type Load } from './call-window.ts'
 import { type DeliveryStream, fitsStream } from './delivery-stream.ts'
 import { Condition } from '../../rpc/queues/condition.ts'
 import { type Delivery, type NumberedBatch, readReceipts, type StartKind } from './messages.ts'
+import { Pace } from './pace.ts'
 import { isStopping, type Peer } from './peer.ts'
 import type { Timeline } from './timeline.ts'
 
-/** Unconfirmed bytes that a root keeps for one peer. Beyond that it drops the oldest of the busiest topic. */
+/** Unconfirmed bytes that a root keeps for one peer. Beyond that it drops the oldest of the busiest topics. */
 export const MAX_TOPIC_LINK_BYTES = 16 * 1024 * 1024
-/** Unconfirmed bytes for one peer at which publishers wait, or two requests if that is more. */
-export const TOPIC_WINDOW_BYTES = 256 * 1024
+/** Unconfirmed bytes for one peer at which publishers wait, unless that peer is slow. */
+export const TOPIC_WINDOW_BYTES = 8 * 1024 * 1024
 /** Milliseconds after which a peer is asked whether gossip or a post has reached it. */
 const CONFIRM_MS = 50
 /** The weight of a delivery without its batches. */
 const DELIVERY_WEIGHT = 320
+/** Deliveries without batches in one call. All of a link's feeds fit into the built-in calls that a peer allows. */
+const ENDS_PER_CALL = 2_000
 
 /** The numbering of one topic's messages. */
 export interface Sequence {
   readonly topic: string
   readonly epoch: number
   readonly timeline: Timeline
+  /** Messages up to this time may have been sent in an earlier epoch, whose numbering is forgotten. */
+  readonly forgottenUntil: number
   /** The position of the next message. */
   end: number
+}
+
+/** A batch that waits for confirmations. The links of a topic share it. */
+export interface Queued {
+  readonly numbered: NumberedBatch
+  readonly weight: number
+  /** The peer id of the actor that gave it to this root, unless another root has sent it. */
+  readonly publisher: string | undefined
+}
+
+/** Milliseconds that a link allows its peer. */
+export interface LinkTimes {
+  /** For each `TOPIC_PACE_BYTES` of a backlog, before publishers stop waiting. */
+  readonly paceMs: number
+  /** For any confirmation, before a flush stops waiting. */
+  readonly stallMs: number
 }
 
 /** One topic's unconfirmed messages for one peer. */
 export interface Feed {
   readonly sequence: Sequence
   readonly interestId: number
-  readonly batches: NumberedBatch[]
+  readonly batches: Queued[]
   weight: number
   confirmed: number
   startKind: StartKind
@@ -37,6 +58,8 @@ export interface Feed {
   carrier?: DeliveryStream | undefined
   /** Whether something has not gone out yet, or has to be repeated. */
   hasUnsent: boolean
+  /** Losses without a count of which the peer has yet to be told. */
+  uncountedLosses: number
 }
 
 /** Sends topics to one peer, one call at a time. It keeps each batch until the peer confirms it. */
@@ -49,17 +72,16 @@ export class Link {
   readonly #pending = new Set<Feed>()
   readonly #progress = new Condition()
   readonly #window = new CallWindow()
+  readonly #pace: Pace
   #weight = 0
   #confirmTimer: NodeJS.Timeout | undefined
   #isDue = false
   #isSending = false
   #isStalled = false
 
-  /**
-   * @param stallMs publishers stop waiting for a peer that confirms nothing for this long
-   * @param onRefused called for a feed that the peer no longer wants
-   */
-  constructor(peer: Peer, stallMs: number, onRefused: (feed: Feed) => void) {
+  /** @param onRefused called for a feed that the peer no longer wants */
+  constructor(peer: Peer, { paceMs, stallMs }: LinkTimes, onRefused: (feed: Feed) => void) {
+    this.#pace = new Pace(paceMs, () => this.#progress.notify())
     this.peer = peer
     this.#stallMs = stallMs
     this.#onRefused = onRefused
@@ -80,7 +102,7 @@ export class Link {
   }
 
   get isCongested(): boolean {
-    return this.#weight >= TOPIC_WINDOW_BYTES && this.#weight >= 2 * this.window && !this.#isStalled
+    return this.#weight >= TOPIC_WINDOW_BYTES && !this.#pace.isSlow && !this.peer.isClosed
   }
 
   /** Gossip and posts have no flow control, so they are used only while the peer keeps up. */
@@ -90,7 +112,8 @@ export class Link {
 
   /** @param isLate whether the peer's `subscribe()` had resolved before it sent the interest */
   add(sequence: Sequence, interestId: number, isLate: boolean): Feed {
-    const startKind = sequence.end === 0 ? 'final' : isLate ? 'late' : 'assumed'
+    const hasPast = sequence.end > 0 || sequence.forgottenUntil > -Infinity
+    const startKind = hasPast ? (isLate ? 'late' : 'assumed') : 'final'
     const feed: Feed = {
       sequence,
       interestId,
@@ -99,31 +122,33 @@ export class Link {
       confirmed: sequence.end,
       startKind,
       hasUnsent: true,
+      uncountedLosses: 0,
     }
     this.feeds.set(sequence.topic, feed)
     // A peer that was cut off learns now what it has missed.
-    if (sequence.end > 0) this.push(feed, undefined, false)
+    if (hasPast) this.push(feed, undefined, false)
     return feed
   }
 
   remove(feed: Feed): void {
     this.#discard(feed, () => true)
+    this.#pace.update(this.#weight)
     this.feeds.delete(feed.sequence.topic)
     this.#pending.delete(feed)
     this.#progress.notify()
   }
 
-  /** @param numbered undefined if the sequence has only skipped lost messages */
-  push(feed: Feed, numbered: NumberedBatch | undefined, isGossiped: boolean): void {
-    const isPosted = !isGossiped && numbered !== undefined && this.#post(feed, numbered)
+  /** @param queued undefined if the sequence has only skipped lost messages */
+  push(feed: Feed, queued: Queued | undefined, isGossiped: boolean): void {
+    const isPosted = !isGossiped && queued !== undefined && this.#post(feed, queued)
     if (!isPosted) feed.carrier = undefined
     this.#pending.add(feed)
-    if (numbered !== undefined) {
-      const weight = weightOf(numbered[1])
-      feed.batches.push(numbered)
-      feed.weight += weight
-      this.#weight += weight
-      while (this.#weight > MAX_TOPIC_LINK_BYTES) this.#shed()
+    if (queued !== undefined) {
+      feed.batches.push(queued)
+      feed.weight += queued.weight
+      this.#weight += queued.weight
+      if (this.#weight > MAX_TOPIC_LINK_BYTES) this.#shed()
+      this.#pace.update(this.#weight)
     }
     if (isGossiped || isPosted) this.#confirmTimer ??= setTimeout(() => this.#send(), CONFIRM_MS)
     else {
@@ -136,20 +161,35 @@ export class Link {
     await this.#progress.until(() => !this.isCongested)
   }
 
-  /** Waits until the peer has confirmed the messages so far, or has stalled. */
-  async flush(): Promise<void> {
-    const ends = Array.from(this.#pending, (feed) => [feed, feed.sequence.end] as const)
+  /** Waits until the peer has confirmed the messages so far, of one publisher or of all, or has stalled. */
+  async flush(publisher?: string): Promise<void> {
+    const ends: [Feed, number][] = []
+    for (const feed of this.#pending) {
+      const end = publisher === undefined ? feed.sequence.end : endOf(feed, publisher)
+      if (end !== undefined) ends.push([feed, end])
+    }
     if (ends.length > 0) this.#send()
-    await this.#progress.until(
-      () => this.#isStalled || ends.every(([feed, end]) => feed.confirmed >= end || !this.#pending.has(feed)),
-    )
+    for (const [feed, end] of ends) {
+      if (this.#isStalled) return
+      await this.#progress.until(() => this.#isStalled || feed.confirmed >= end || !this.#pending.has(feed))
+    }
+  }
+
+  /** Tells the peer where each topic ends, ahead of the queue, so that it can count what never arrives. */
+  sendEnds(): void {
+    const ends = Array.from(this.#pending, (feed): Delivery => {
+      const { sequence, interestId, confirmed, startKind } = feed
+      return [sequence.topic, interestId, sequence.epoch, confirmed, confirmed, sequence.end, [], startKind]
+    })
+    // The actor warns of unconfirmed messages when it ends.
+    while (ends.length > 0) this.peer.call('topicDeliver', ends.splice(-ENDS_PER_CALL)).catch(() => {})
   }
 
   /** Sends a batch at once, unless it could overtake an earlier one: the peer would count that one as lost. */
-  #post(feed: Feed, numbered: NumberedBatch): boolean {
+  #post(feed: Feed, { numbered, weight }: Queued): boolean {
     const stream = this.peer.stream.current
-    if (stream === undefined || feed.startKind !== 'final' || !this.keepsUp(feed, weightOf(numbered[1]))) return false
-    if (feed.carrier !== stream && this.#pending.has(feed)) return false
+    if (stream === undefined || feed.startKind !== 'final' || !this.keepsUp(feed, weight)) return false
+    if (feed.uncountedLosses > 0 || (feed.carrier !== stream && this.#pending.has(feed))) return false
     feed.carrier = stream
     stream.post(deliveryOf(feed, [numbered]))
     return true
@@ -194,14 +234,20 @@ export class Link {
       let count = 0
       if (feed.hasUnsent) {
         while (count < batches.length && left > 0 && messages < BURST_MESSAGES) {
-          const [, batch] = batches[count++]!
-          left -= weightOf(batch)
-          messages += countOf(batch)
+          const { numbered, weight } = batches[count++]!
+          left -= weight
+          messages += countOf(numbered[1])
         }
         feed.hasUnsent = count < batches.length
       }
       left -= DELIVERY_WEIGHT
-      deliveries.set(feed, deliveryOf(feed, batches.slice(0, count)))
+      deliveries.set(
+        feed,
+        deliveryOf(
+          feed,
+          batches.slice(0, count).map(({ numbered }) => numbered),
+        ),
+      )
     }
     if (deliveries.size < this.#pending.size) this.#isDue = true
     return { deliveries, load: left <= 0 ? 'full' : messages >= BURST_MESSAGES ? 'burst' : 'light' }
@@ -219,7 +265,7 @@ export class Link {
       if (!this.#pending.delete(feed)) continue
       const receipt = receipts[i] ?? null
       if (receipt === null) this.#onRefused(feed)
-      else if (typeof receipt === 'number') this.#confirm(feed, receipt, delivery[5])
+      else if (typeof receipt === 'number') this.#confirm(feed, receipt, delivery)
       else this.#startAt(feed, sentAt - receipt[0])
       feed.startKind = 'final'
     }
@@ -227,16 +273,24 @@ export class Link {
     this.#progress.notify()
   }
 
-  #confirm(feed: Feed, position: number, expected: number): void {
+  #confirm(feed: Feed, position: number, { 5: expected, 6: sent, 8: hasUncountedLoss }: Delivery): void {
     feed.confirmed = position
-    this.#discard(feed, ([first]) => first < position)
-    if (position < feed.sequence.end) this.#pending.add(feed)
+    this.#discard(feed, ({ numbered }) => numbered[0] < position)
+    // These count even if they were dropped from the queue meanwhile.
+    this.#pace.update(
+      this.#weight,
+      sent.reduce((sum, [, batch]) => sum + weightOf(batch), 0),
+    )
+    // Further ones may have come up since the delivery was sent. One more report covers them all.
+    if (hasUncountedLoss === true) feed.uncountedLosses = Math.min(feed.uncountedLosses - 1, 1)
+    if (position < feed.sequence.end || feed.uncountedLosses > 0) this.#pending.add(feed)
     if (position < expected) feed.hasUnsent = this.#isDue = true
   }
 
   /** Moves a feed's start back to the time of its subscription. The peer counts the messages in between as lost. */
   #startAt(feed: Feed, time: number): void {
     feed.confirmed = Math.min(feed.confirmed, feed.sequence.timeline.firstSince(time))
+    if (time <= feed.sequence.forgottenUntil) feed.uncountedLosses += 1
     this.push(feed, undefined, false)
   }
 
@@ -245,21 +299,30 @@ export class Link {
     this.#progress.notify()
   }
 
-  /** Drops an eighth of the largest feed, so that this search is rare. The peer sees the gap in the positions. */
+  /**
+   * Drops an eighth of the queue, so that this search is rare. It cuts the largest feeds down to one level, which spares
+   * quiet topics. The peer sees the gaps in the positions.
+   */
   #shed(): void {
-    const largest = this.#pending.values().reduce((a, b) => (b.weight > a.weight ? b : a))
-    const kept = (largest.weight * 7) / 8
-    this.#discard(largest, () => largest.weight > kept)
+    const kept = (MAX_TOPIC_LINK_BYTES * 7) / 8
+    const feeds = [...this.#pending].sort((a, b) => b.weight - a.weight)
+    let level = 0
+    let others = this.#weight
+    for (const [i, { weight }] of feeds.entries()) {
+      others -= weight
+      level = (kept - others) / (i + 1)
+      if (level >= (feeds[i + 1]?.weight ?? 0)) break
+    }
+    for (const feed of feeds) this.#discard(feed, () => feed.weight > level && this.#weight > kept)
   }
 
   /** Removes a feed's oldest batches while `test` holds. */
-  #discard(feed: Feed, test: (numbered: NumberedBatch) => boolean): void {
+  #discard(feed: Feed, test: (queued: Queued) => boolean): void {
     let count = 0
-    for (const numbered of feed.batches) {
-      if (!test(numbered)) break
-      const weight = weightOf(numbered[1])
-      feed.weight -= weight
-      this.#weight -= weight
+    for (const queued of feed.batches) {
+      if (!test(queued)) break
+      feed.weight -= queued.weight
+      this.#weight -= queued.weight
       count += 1
     }
     feed.batches.splice(0, count)
@@ -268,6 +331,12 @@ export class Link {
 
 function deliveryOf(feed: Feed, batches: readonly NumberedBatch[]): Delivery {
   const { topic, epoch, end } = feed.sequence
-  const oldest = (feed.batches[0] ?? batches[0])?.[0] ?? end
-  return [topic, feed.interestId, epoch, feed.confirmed, oldest, end, batches, feed.startKind]
+  const oldest = (feed.batches[0]?.numbered ?? batches[0])?.[0] ?? end
+  return [topic, feed.interestId, epoch, feed.confirmed, oldest, end, batches, feed.startKind, feed.uncountedLosses > 0]
+}
+
+/** The position after a publisher's newest unconfirmed message. */
+function endOf(feed: Feed, publisher: string): number | undefined {
+  const last = feed.batches.findLast((queued) => queued.publisher === publisher)?.numbered
+  return last && last[0] + countOf(last[1])
 }

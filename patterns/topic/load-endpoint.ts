@@ -73,7 +73,8 @@ function start<E extends OwnEndpoint>(
 }
 
 provideTopicBuiltins((runtime) => ({
-  publish: async (_peer, batches, flush) => await (await loadEndpoint(runtime).ready).publishForPeer(batches, flush),
+  publish: async (peer, batches, flush) =>
+    await (await loadEndpoint(runtime).ready).publishForPeer(peer, batches, flush),
   async *subscribe(peer, name) {
     for await (const item of (await loadEndpoint(runtime).ready).subscribeForPeer(name)) {
       // An open root may have received its first grant since the call began.

@@ -34,6 +34,8 @@ export type Delivery = readonly [
   end: number,
   batches: readonly NumberedBatch[],
   startKind: StartKind,
+  /** Whether messages were lost that nobody could count. Version 0.2.0 neither sends nor reads it. */
+  hasUncountedLoss?: boolean,
 ]
 
 export type Gossiped = readonly [sender: string, epoch: number, position: number, batch: Batch, forward: boolean]

@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto'
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { type Batch, countOf, weightOf } from './batch.ts'
 import { IdleKeys } from './idle-keys.ts'
-import { type Feed, Link, type Sequence } from './link.ts'
+import { type Feed, Link, type LinkTimes, type Queued, type Sequence } from './link.ts'
 import type { Interest, NumberedBatch } from './messages.ts'
 import type { Peer } from './peer.ts'
 import { Timeline } from './timeline.ts'
@@ -10,21 +10,27 @@ import { DIRECT_ROOTS } from './topic-gossip.ts'
 
 /** Topics that a root sends to one peer. */
 export const MAX_TOPICS_PER_PEER = 100_000
+/** Topics without subscribers whose messages a root still numbers, for a subscriber that it has yet to hear of. */
+export const MAX_NUMBERED_TOPICS = 32_000
 /** Batches per second above which a topic is busy. Gossipsub and calls cost several times as much as a stream. */
 export const BUSY_TOPIC_BATCHES_PER_S = 32
 
 interface SentTopic extends Sequence {
   /** A leaky bucket of recent batches: the time at which it is empty. */
   quietAt: number
-  readonly feeds: Map<Link, Feed>
+  /** Shared while it is empty, because most numbered topics never have a subscriber. */
+  feeds: Map<Link, Feed>
 }
 
-export interface OutboundOptions {
-  /** Milliseconds without a confirmation after which publishers stop waiting for a peer. */
-  readonly stallMs: number
+const NO_FEEDS = new Map<Link, Feed>()
+
+export interface OutboundOptions extends LinkTimes {
+  /** Whether a peer may have subscribed long before its interest arrives. A descendant waits for its root instead. */
+  readonly hasLatePeers: boolean
   readonly connect: (peerId: string) => Peer
   /** Tries to send a batch to all these peers at once. */
   readonly gossip?: (sequence: Sequence, numbered: NumberedBatch, peerIds: readonly string[]) => boolean
+  readonly onClose?: (peerId: string) => void
   readonly onSubscribe?: (topic: string) => void
   readonly onUnsubscribe?: (topic: string) => void
 }
@@ -34,8 +40,12 @@ export class Outbound {
   readonly #options: OutboundOptions
   readonly #links = new Map<string, Link>()
   readonly #topics = new Map<string, SentTopic>()
-  /** Topics without subscribers are still numbered, because a subscriber may only be cut off. */
-  readonly #idle = new IdleKeys((topic) => this.#topics.delete(topic))
+  /** Topics without subscribers are still numbered, because one may subscribe while it is cut off. */
+  readonly #idle = new IdleKeys((name) => this.#evict(name), MAX_NUMBERED_TOPICS)
+  /** The topics of peers that were cut off. They have their own limit, so that other topics cannot displace them. */
+  readonly #awaited = new IdleKeys((name) => this.#evict(name), MAX_TOPICS_PER_PEER)
+  /** The time of the newest message of an evicted topic. */
+  #forgottenUntil = -Infinity
 
   constructor(options: OutboundOptions) {
     this.#options = options
@@ -60,24 +70,31 @@ export class Outbound {
     }
   }
 
-  forget(peerId: string): void {
-    this.#links.get(peerId)?.peer.close()
+  /** @param mayReturn whether the peer may only be cut off */
+  forget(peerId: string, mayReturn: boolean): void {
+    const link = this.#links.get(peerId)
+    if (mayReturn) for (const name of link?.feeds.keys() ?? []) this.#awaited.add(name)
+    link?.peer.close()
   }
 
-  /** @param item a batch, or a number of lost messages */
-  send(name: string, item: Batch | number): void {
-    const topic = this.#topic(name)
-    const numbered = typeof item === 'number' ? undefined : ([topic.end, item] as const)
+  /** @param item a batch, or a number of lost messages, which is Infinity if it is unknown */
+  send(name: string, item: Batch | number, publisher?: string): void {
+    const topic = this.#options.hasLatePeers ? this.#topic(name) : this.#topics.get(name)
+    if (topic === undefined) return
+    if (topic.feeds.size === 0) this.#idle.add(name)
+    const queued: Queued | undefined =
+      typeof item === 'number' ? undefined : { numbered: [topic.end, item], weight: weightOf(item), publisher }
     const now = performance.now()
     topic.quietAt = Math.min(now + 2_000, Math.max(now, topic.quietAt) + 1_000 / BUSY_TOPIC_BATCHES_PER_S)
     const isBusy = topic.quietAt > now + 1_000
     topic.timeline.add(topic.end, now)
-    topic.end += typeof item === 'number' ? item : countOf(item)
+    if (item !== Infinity) topic.end += typeof item === 'number' ? item : countOf(item)
     const isDirect = isBusy && topic.feeds.size <= DIRECT_ROOTS
-    const isGossiped = numbered !== undefined && !isDirect && this.#gossip(topic, numbered)
+    const isGossiped = queued !== undefined && !isDirect && this.#gossip(topic, queued)
     for (const [link, feed] of topic.feeds) {
       if (isBusy && !isGossiped) link.peer.stream.want()
-      link.push(feed, numbered, isGossiped)
+      if (item === Infinity) feed.uncountedLosses += 1
+      link.push(feed, queued, isGossiped)
     }
   }
 
@@ -99,14 +116,17 @@ export class Outbound {
     )
   }
 
-  async flush(): Promise<void> {
-    await Promise.all(this.#links.values().map((link) => link.flush()))
+  async flush(publisher?: string): Promise<void> {
+    await Promise.all(this.#links.values().map((link) => link.flush(publisher)))
   }
 
-  #gossip(topic: SentTopic, numbered: NumberedBatch): boolean {
+  sendEnds(): void {
+    for (const link of this.#links.values()) link.sendEnds()
+  }
+
+  #gossip(topic: SentTopic, { numbered, weight }: Queued): boolean {
     const { gossip } = this.#options
     if (gossip === undefined || topic.feeds.size === 0) return false
-    const weight = weightOf(numbered[1])
     for (const [link, feed] of topic.feeds) if (!link.keepsUp(feed, weight)) return false
     return gossip(
       topic,
@@ -117,11 +137,12 @@ export class Outbound {
 
   #open(peerId: string): Link {
     const peer = this.#options.connect(peerId)
-    const link: Link = new Link(peer, this.#options.stallMs, (feed) => this.#unsubscribe(link, feed))
+    const link: Link = new Link(peer, this.#options, (feed) => this.#unsubscribe(link, feed))
     this.#links.set(peerId, link)
     peer.onClose(() => {
       this.#links.delete(peerId)
       for (const feed of link.feeds.values()) this.#unsubscribe(link, feed)
+      this.#options.onClose?.(peerId)
     })
     return link
   }
@@ -129,27 +150,46 @@ export class Outbound {
   #topic(name: string): SentTopic {
     let topic = this.#topics.get(name)
     if (topic === undefined) {
-      topic = { topic: name, epoch: randomInt(2 ** 32), end: 0, quietAt: 0, timeline: new Timeline(), feeds: new Map() }
+      topic = {
+        topic: name,
+        epoch: randomInt(2 ** 32),
+        end: 0,
+        quietAt: 0,
+        timeline: new Timeline(),
+        forgottenUntil: this.#forgottenUntil,
+        feeds: NO_FEEDS,
+      }
       this.#topics.set(name, topic)
-      this.#idle.add(name)
     }
     return topic
+  }
+
+  #evict(name: string): void {
+    const { feeds, timeline } = this.#topics.get(name)!
+    if (feeds.size > 0 || this.#idle.has(name) || this.#awaited.has(name)) return
+    this.#topics.delete(name)
+    if (this.#options.hasLatePeers) this.#forgottenUntil = Math.max(this.#forgottenUntil, timeline.lastAt)
   }
 
   #subscribe(link: Link, name: string, id: number, ageMs: number): void {
     if (link.feeds.size >= MAX_TOPICS_PER_PEER)
       throw new LimitExceeded('MAX_TOPICS_PER_PEER', `${link.peer.name} already receives ${link.feeds.size} topics`)
     const topic = this.#topic(name)
+    if (topic.feeds === NO_FEEDS) topic.feeds = new Map()
     topic.feeds.set(link, link.add(topic, id, ageMs > 0))
     this.#idle.delete(name)
     this.#options.onSubscribe?.(name)
   }
 
   #unsubscribe(link: Link, feed: Feed): void {
-    const { topic: name, feeds } = this.#topic(feed.sequence.topic)
+    const name = feed.sequence.topic
+    const topic = this.#topic(name)
     link.remove(feed)
-    feeds.delete(link)
-    if (feeds.size === 0) this.#idle.add(name)
+    topic.feeds.delete(link)
+    if (topic.feeds.size === 0) {
+      topic.feeds = NO_FEEDS
+      this.#idle.add(name)
+    }
     this.#options.onUnsubscribe?.(name)
   }
 }

@@ -4,6 +4,7 @@ import { type CancelScope, currentScope, untilCancelled } from '../../node/scope
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Right } from '../../rpc/access/rights.ts'
 import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
+import type { Batch } from './batch.ts'
 import { Inbound } from './inbound.ts'
 import { InterestFilter } from './interest-filter.ts'
 import { type Interest, type Publication, readDeliveries, readInterests, type Receipt } from './messages.ts'
@@ -14,9 +15,13 @@ import { RootDirectory } from './root-directory.ts'
 import type { Deliver, Router } from './router.ts'
 import { TopicGossip } from './topic-gossip.ts'
 
-/** Milliseconds that publishers wait for a child that confirms nothing. */
-export const TOPIC_CHILD_STALL_MS = 1_000
+/** Milliseconds in which a child with a backlog must confirm `TOPIC_PACE_BYTES`, or publishers stop waiting for it. */
+export const TOPIC_CHILD_PACE_MS = 500
 /** The same for a root. It is longer, because that root may itself be waiting for a child. */
+export const TOPIC_ROOT_PACE_MS = 1_500
+/** Milliseconds that a flush waits for children. Their root keeps the messages anyway. */
+export const TOPIC_CHILD_STALL_MS = 1_000
+/** Milliseconds that a flush waits for a root that confirms nothing. */
 export const TOPIC_ROOT_STALL_MS = 3_000
 
 /** Routes the topics of a whole tree: to and from other roots, and down to the descendants that subscribe. */
@@ -27,7 +32,7 @@ export class RootRouter implements Router {
   readonly #directory: RootDirectory
   readonly #toRoots: Outbound
   readonly #toChildren: Outbound
-  readonly #deliverInTree: Deliver
+  readonly #deliverInTree: (topic: string, item: Batch | number, publisher?: string) => void
   readonly #runtime: ActorRuntime
   readonly #rootInterests: InterestFilter
   /** For children that do not have the tree key, such as hosted actors. */
@@ -50,9 +55,9 @@ export class RootRouter implements Router {
       this.#inbound.receiveGossip(topic, message),
     )
     scope.onCancel(() => gossip.close())
-    this.#deliverInTree = (topic, item) => {
+    this.#deliverInTree = (topic, item, publisher) => {
       deliver(topic, item)
-      this.#toChildren.send(topic, item)
+      this.#toChildren.send(topic, item, publisher)
     }
     this.#inbound = new Inbound(
       this.#deliverInTree,
@@ -72,12 +77,18 @@ export class RootRouter implements Router {
       if (interests.length > 0) host.introduce(peerId)
     })
     this.#toRoots = new Outbound({
+      paceMs: TOPIC_ROOT_PACE_MS,
       stallMs: TOPIC_ROOT_STALL_MS,
+      hasLatePeers: true,
       connect,
+      // Its interests went with the link. Only a new greeting brings them back.
+      onClose: (peerId) => this.#directory.forget(peerId),
       gossip: (...args) => !grants.isRequired && gossip.publish(...args),
     })
     this.#toChildren = new Outbound({
+      paceMs: TOPIC_CHILD_PACE_MS,
       stallMs: TOPIC_CHILD_STALL_MS,
+      hasLatePeers: false,
       connect,
       onSubscribe: (topic) => this.#inbound.acquire(topic),
       onUnsubscribe: (topic) => this.#inbound.release(topic),
@@ -90,10 +101,10 @@ export class RootRouter implements Router {
     return this.#toRoots.unconfirmed
   }
 
-  async publish(publications: readonly Publication[]): Promise<void> {
+  async publish(publications: readonly Publication[], publisher: string): Promise<void> {
     for (const [topic, batch] of publications) {
-      this.#toRoots.send(topic, batch)
-      this.#deliverInTree(topic, batch)
+      this.#toRoots.send(topic, batch, publisher)
+      this.#deliverInTree(topic, batch, publisher)
     }
     const topics = publications.map(([topic]) => topic)
     for (const link of [...this.#toRoots.congested(topics), ...this.#toChildren.congested(topics)]) await link.room()
@@ -103,8 +114,17 @@ export class RootRouter implements Router {
     return Math.min(this.#toRoots.windowOf(topic), this.#toChildren.windowOf(topic))
   }
 
-  async flush(): Promise<void> {
-    await Promise.all([this.#toRoots.flush(), this.#toChildren.flush()])
+  async flush(publisher?: string): Promise<void> {
+    await Promise.all([
+      this.#toRoots.flush(publisher),
+      waitAtMost(TOPIC_CHILD_STALL_MS, this.#toChildren.flush(publisher)),
+    ])
+  }
+
+  /** Waits for the other roots when this one ends. They count as lost what does not reach them in time. */
+  async flushAtExit(): Promise<void> {
+    this.#toRoots.sendEnds()
+    await this.#toRoots.flush()
   }
 
   async acquire(topic: string): Promise<void> {
@@ -140,9 +160,9 @@ export class RootRouter implements Router {
     const positions = deliveries.map((delivery) =>
       this.#mayPublish(peer, delivery[0]) ? this.#inbound.receive(peer, delivery) : delivery[5],
     )
-    // A late reply slows the sender to the pace of the children.
+    // A late reply slows a flood to the pace of the children, unless they are slow.
     const congested = this.#toChildren.congested(deliveries.map(([topic]) => topic))
-    if (congested.length > 0) await waitAtMost(TOPIC_CHILD_STALL_MS, Promise.all(congested.map((link) => link.room())))
+    if (congested.length > 0) await waitAtMost(TOPIC_CHILD_PACE_MS, Promise.all(congested.map((link) => link.room())))
     return positions
   }
 
@@ -170,13 +190,13 @@ export class RootRouter implements Router {
 
   #followMembers({ discovery, host, self }: ActorRuntime, scope: CancelScope): void {
     const { registry } = discovery.state
-    const forget = (peerId: string): void => {
+    const forget = (peerId: string, mayReturn: boolean): void => {
       this.#directory.forget(peerId)
       this.#refusals.forget(peerId)
       this.#rootInterests.forget(peerId)
       this.#childInterests.forget(peerId)
-      this.#toRoots.forget(peerId)
-      this.#toChildren.forget(peerId)
+      this.#toRoots.forget(peerId, mayReturn)
+      this.#toChildren.forget(peerId, false)
       // A root that has announced its leave may still be sending.
       if (!host.isConnected(peerId)) this.#inbound.senderGone(peerId)
     }
@@ -185,11 +205,11 @@ export class RootRouter implements Router {
     }
     const stopEvents = discovery.onEvent((event) => {
       if (event.type === 'down' && event.why !== 'left') this.#warnOfLoss(event.record)
-      if (event.type === 'down') forget(event.record.peerId)
+      if (event.type === 'down') forget(event.record.peerId, event.why !== 'left')
       else if (event.type === 'up' && isRoot(event.record)) greet(event.record.peerId)
     })
     const stopDisconnects = host.onDisconnect((peerId) => {
-      if (registry.get(peerId) === undefined) forget(peerId)
+      if (registry.get(peerId) === undefined) forget(peerId, true)
     })
     scope.onCancel(stopEvents)
     scope.onCancel(stopDisconnects)

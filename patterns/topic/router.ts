@@ -1,7 +1,7 @@
 import type { Batch } from './batch.ts'
 import type { Interest, Publication, Receipt } from './messages.ts'
 
-/** Passes on a batch, or the number of messages that were lost at this place. */
+/** Passes on a batch, or the number of messages that were lost at this place: Infinity if it is unknown. */
 export type Deliver = (topic: string, item: Batch | number) => void
 
 /** Connects an actor's topics to the mesh. A child's router talks only to its root. */
@@ -11,10 +11,11 @@ export interface Router {
   /** The most messages that another root has yet to confirm. */
   readonly unconfirmed: number
   /** Sends batches to all subscribers. Resolves when there is room for more. */
-  publish(publications: readonly Publication[]): Promise<void>
+  publish(publications: readonly Publication[], publisher: string): Promise<void>
   /** The weight that a topic's slowest link takes at once. Only a root knows it. */
   windowOf?(topic: string): number
-  flush(): Promise<void>
+  /** Waits until the peers have what one actor has published, or all that is queued. */
+  flush(publisher?: string): Promise<void>
   /** Counts a subscriber. Resolves when publishers know that this actor wants the topic. */
   acquire(topic: string): Promise<void>
   release(topic: string): void

@@ -5,7 +5,7 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { Subscriber } from '../../rpc/streams/subscriber.ts'
 import { Backlog, MAX_TOPIC_BUFFER_BYTES } from './backlog.ts'
 import { type Batch, decodeBatch, type Messages } from './batch.ts'
-import type { TurnBudget } from './turn-budget.ts'
+import type { ReadTurns } from './read-turns.ts'
 
 /** Default number of unread messages in a subscription. */
 export const TOPIC_BUFFER = 100_000
@@ -16,7 +16,8 @@ export interface TopicSubscribeOptions {
   readonly buffer?: number
   /**
    * What a read does where messages were lost. `raise` (the default) throws `Lagged`, after which you can read on. A
-   * function is called with the number of lost messages, and the read continues.
+   * function is called with the number of lost messages, and the read continues. The number is
+   * `Infinity` if messages may have been lost that nobody could count.
    */
   readonly onLag?: 'raise' | ((missed: number) => void)
 }
@@ -39,27 +40,32 @@ interface Counters {
 export class TopicSubscription {
   readonly reader: Subscriber<unknown>
   readonly #topic: Counters
-  readonly #budget: TurnBudget
+  readonly #turns: ReadTurns
+  readonly #isRelay: boolean
   readonly #backlog: Backlog
   readonly #buffer: number
   #failure: Error | undefined
   readonly #onLag: NonNullable<TopicSubscribeOptions['onLag']>
   readonly #scope = currentScope()
 
-  /** @throws InvalidArgument naming the invalid option */
+  /**
+   * @param relay opens the batches of a subscription that is read for a peer, whose reads return each loss as a number
+   * @throws InvalidArgument naming the invalid option
+   */
   constructor(
     topic: Counters,
     options: TopicSubscribeOptions,
-    budget: TurnBudget,
+    turns: ReadTurns,
     onClose: () => void,
-    open: (batch: Batch) => Messages = decodeBatch,
+    relay?: (batch: Batch) => Messages,
   ) {
     const { buffer = TOPIC_BUFFER, onLag = 'raise' } = readOptions('topic.subscribe', options, TOPIC_SUBSCRIBE_OPTIONS)
     this.#topic = topic
-    this.#budget = budget
+    this.#turns = turns
+    this.#isRelay = relay !== undefined
     this.#buffer = buffer
     this.#onLag = onLag
-    this.#backlog = new Backlog(buffer, (count) => (topic.lost += count), open)
+    this.#backlog = new Backlog(buffer, (count) => (topic.lost += count), relay ?? decodeBatch)
     const leave = async (): Promise<void> => {
       this.#backlog.clear()
       onClose()
@@ -86,12 +92,9 @@ export class TopicSubscription {
   }
 
   #take(): IteratorResult<unknown, undefined> | undefined {
-    const turn = this.#budget.check()
-    if (turn !== undefined) {
-      void turn.then(() => this.reader.wake())
-      return undefined
-    }
+    if (!this.#turns.admits(this.reader)) return undefined
     const missed = this.#backlog.takeGap()
+    if (missed > 0 && this.#isRelay) return { done: false, value: missed }
     if (missed > 0) this.#report(missed)
     if (this.#backlog.size === 0 && this.#failure !== undefined) throw this.#failure
     if (this.#backlog.size === 0) return undefined
@@ -101,12 +104,12 @@ export class TopicSubscription {
 
   #report(missed: number): void {
     if (this.#onLag !== 'raise') return this.#scope.run(this.#onLag, missed)
-    throw new Lagged(
-      missed,
-      this.#buffer,
-      `${missed} messages of topic '${this.#topic.name}' were lost, because this subscriber was too slow or cut off: ` +
-        `it keeps ${this.#buffer} unread messages (buffer), within ${MAX_TOPIC_BUFFER_BYTES / 2 ** 20} MiB. ` +
-        'To read on after a loss, subscribe with an onLag function',
-    )
+    const { name } = this.#topic
+    const loss =
+      missed === Infinity
+        ? `an unknown number of messages of topic '${name}' may have been lost while this subscriber was cut off`
+        : `${missed} messages of topic '${name}' were lost, because this subscriber was too slow or cut off: ` +
+          `it keeps ${this.#buffer} unread messages (buffer), within ${MAX_TOPIC_BUFFER_BYTES / 2 ** 20} MiB`
+    throw new Lagged(missed, this.#buffer, `${loss}. To read on after a loss, subscribe with an onLag function`)
   }
 }

@@ -2,38 +2,43 @@
 const PRECISION = 1 / 8
 const MERGE_EVERY = 32
 
-interface Period {
-  /** The position and the time of its first message. */
-  readonly position: number
-  readonly from: number
-  /** The time of its last message. */
-  to: number
-}
+/** The position and the time of a period's first message, and the time of its last. */
+const [POSITION, FROM, TO, FIELDS] = [0, 1, 2, 3]
 
 /** Remembers when a topic's messages were sent, older ones less exactly. Times are in milliseconds. */
 export class Timeline {
-  #periods: Period[] = []
+  /** A flat list, because a root keeps a timeline for each of many topics. */
+  #periods: number[] = []
   #added = 0
 
+  /** The time of the newest message. */
+  get lastAt(): number {
+    return this.#periods.at(TO - FIELDS) ?? -Infinity
+  }
+
   add(position: number, time: number): void {
-    const last = this.#periods.at(-1)
-    if (last !== undefined && time - last.from < 1) return void (last.to = time)
-    this.#periods.push({ position, from: time, to: time })
+    const periods = this.#periods
+    if (periods.length === 0) this.#periods = [position, time, time]
+    else if (time - periods.at(FROM - FIELDS)! < 1) return void (periods[periods.length - FIELDS + TO] = time)
+    else periods.push(position, time, time)
     if (++this.#added % MERGE_EVERY === 0) this.#merge(time)
   }
 
   /** The position of the first message since a time, or a slightly earlier one. Infinity if there was none. */
   firstSince(time: number): number {
-    return this.#periods.find(({ to }) => to >= time)?.position ?? Infinity
+    const periods = this.#periods
+    for (let i = 0; i < periods.length; i += FIELDS) if (periods[i + TO]! >= time) return periods[i + POSITION]!
+    return Infinity
   }
 
   #merge(now: number): void {
-    const merged: Period[] = []
-    for (const period of this.#periods) {
-      const last = merged.at(-1)
-      if (last !== undefined && period.to - last.from <= PRECISION * (now - period.to)) last.to = period.to
-      else merged.push(period)
+    const periods = this.#periods
+    let last = 0
+    for (let i = FIELDS; i < periods.length; i += FIELDS) {
+      const to = periods[i + TO]!
+      if (to - periods[last + FROM]! <= PRECISION * (now - to)) periods[last + TO] = to
+      else periods.copyWithin((last += FIELDS), i, i + FIELDS)
     }
-    this.#periods = merged
+    periods.length = last + FIELDS
   }
 }

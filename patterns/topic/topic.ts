@@ -10,8 +10,8 @@ import { readTopicName } from './topic-name.ts'
 export interface Topic<T> {
   readonly name: string
   /**
-   * Queues a copy of a message for all current subscribers. Waits while the network is behind, but never for a slow
-   * reader. A cancel point; a message that was already queued is still sent.
+   * Queues a copy of a message for all current subscribers. A flood waits for subscribers that keep up, but not for
+   * one that is slow, frozen or behind a narrow link. A cancel point; a message that was already queued is still sent.
    *
    * @param message any value that a call can carry, except a stream; at most 1 MiB when encoded
    * @throws InvalidArgument with the path to a part that cannot be sent
@@ -21,14 +21,15 @@ export interface Topic<T> {
   publish(message: T): Promise<void>
   /**
    * Waits until the subscribers' roots have all that this actor has published, or have stopped answering. An actor
-   * that ends does this by itself, for one second at most. A cancel point.
+   * that ends does this by itself, for 10 seconds at most, or one after a cancel. A cancel point.
    *
    * @throws GreenroomError `NOT_PUBLISHED` if messages did not reach this actor's root
    */
   flush(): Promise<void>
   /**
    * Subscribes, and resolves once the mesh knows. The subscription ends when you leave its loop or dispose of it, or
-   * when the current scope is cancelled. Where messages were lost, a read throws `Lagged` with their number.
+   * when the current scope is cancelled. Where messages were lost, a read throws `Lagged` with their number,
+   * which is `Infinity` if nobody could count them.
    *
    * @throws InvalidArgument naming the invalid option
    * @throws LimitExceeded if this actor already has 10,000 subscriptions

@@ -7,7 +7,7 @@ import { encodeFailure } from '../codec/error-codec.ts'
 import { HeapAccount, type HeapMeter, SMALL_VALUE_BYTES, tooLarge } from '../codec/heap-budget.ts'
 import { type CallFrame, decodeCallFrame, isCallFrame, MAX_FIELDS_BYTES } from '../wire/call-frame.ts'
 import { withArguments } from '../streams/argument-streams.ts'
-import { isBuiltin, isDebugBuiltin } from '../functions/builtins.ts'
+import { builtinId, isBuiltin, isDebugBuiltin } from '../functions/builtins.ts'
 import { servedSpan } from '../tracing/call-span.ts'
 import type { ExposedFunction } from '../functions/exposed.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
@@ -258,8 +258,12 @@ export class ServedLane {
     if (id > this.#lastId) this.#lastId = id
     if (this.#traffic !== undefined) this.#traffic.calls += 1
     let { scope } = this.#dispatcher
-    // The debugger also works in an actor that is shutting down.
-    if (scope.cancelled && isDebugBuiltin(functionId)) scope = CancelScope.beside(scope)
+    // An actor that is shutting down still serves the debugger, and takes the last topic messages of its children.
+    if (
+      scope.cancelled &&
+      (isDebugBuiltin(functionId) || (functionId === builtinId('publish') && this.#peerAuth.sameTree))
+    )
+      scope = CancelScope.beside(scope)
     const span = tracing === undefined && trace === undefined ? undefined : this.#spanOf(functionId, kind, trace)
     const task = new Task(scope, id, functionId, this.#peer, span)
     if (timeoutMs > 0) task.arm(timeoutMs, this.#dispatcher.self)

@@ -263,11 +263,17 @@ export { MAX_IDLE_TOPIC_ENTRIES } from '../../patterns/topic/idle-keys.ts'
 export { TOPIC_WINDOW_BYTES, MAX_TOPIC_LINK_BYTES } from '../../patterns/topic/link.ts'
 export { MAX_TOPIC_REQUEST_BYTES } from '../../patterns/topic/call-window.ts'
 export { TOPIC_STREAM_IDLE_MS } from '../../patterns/topic/stream-keeper.ts'
-export { BUSY_TOPIC_BATCHES_PER_S, MAX_TOPICS_PER_PEER } from '../../patterns/topic/outbound.ts'
+export { BUSY_TOPIC_BATCHES_PER_S, MAX_NUMBERED_TOPICS, MAX_TOPICS_PER_PEER } from '../../patterns/topic/outbound.ts'
 export { MAX_UNSENT_TOPIC_BYTES } from '../../patterns/topic/outbox.ts'
 export { MAX_TOPIC_RETRY_MS } from '../../patterns/topic/peer.ts'
 export { TOPIC_ANNOUNCE_MS } from '../../patterns/topic/root-directory.ts'
-export { TOPIC_CHILD_STALL_MS, TOPIC_ROOT_STALL_MS } from '../../patterns/topic/root-router.ts'
+export { TOPIC_PACE_BYTES } from '../../patterns/topic/pace.ts'
+export {
+  TOPIC_CHILD_PACE_MS,
+  TOPIC_ROOT_PACE_MS,
+  TOPIC_CHILD_STALL_MS,
+  TOPIC_ROOT_STALL_MS,
+} from '../../patterns/topic/root-router.ts'
 export { TOPIC_BUFFER, MAX_TOPIC_BUFFER } from '../../patterns/topic/subscription.ts'
 export { TOPIC_GOSSIP_BYTES_PER_S, MAX_GOSSIP_TOPICS } from '../../patterns/topic/topic-gossip.ts'
 export { MAX_TOPIC_NAME_BYTES } from '../../patterns/topic/topic-name.ts'

@@ -133,6 +133,19 @@ describe.skipIf(!hasChromium)('a page in Chromium (needs chromium)', () => {
     expect(Shop.seen.echoed).toEqual([])
   })
 
+  test('reports a reconnect to onLag as an unknown loss, if there is no onResubscribe', async () => {
+    await join()
+    await page.evaluate(async () => {
+      const news = await mesh.topic('news').subscribe({ onLag: (missed) => events.push(missed) })
+      void news.next().then(({ value }) => events.push(value))
+    })
+    await goOffline()
+    site.gatewayPort = port
+    await untilEvents(Infinity)
+    await topic('news').publish('back')
+    await untilEvents(Infinity, 'back')
+  })
+
   test('keeps its portals and subscriptions when the gateway restarts', async () => {
     await join()
     await subscribe()

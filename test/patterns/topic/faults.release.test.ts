@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { mkdirSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { openNursery, run, type RunOptions } from '../../../index.ts'
@@ -69,6 +69,41 @@ test(
   INSTALL_MS,
 )
 
+test(
+  'version 0.2.0 and this one receive each other, and count their losses',
+  async () => {
+    const index = join(await releasedBuild('0.2.0'), 'index.ts')
+    for (const name of ['member', 'news']) {
+      const source = readFileSync(new URL(`fixtures/${name}.ts`, import.meta.url), 'utf8')
+      const moved = source.replace('../../../../index.ts', index).replace('./news.ts', './news.mts')
+      writeFileSync(join(runtimeDir.path, `${name}.mts`), moved)
+    }
+    await using old = await startMember({}, { fromModules: true }, join(runtimeDir.path, 'member.mts'))
+    await using current = await startMember({})
+    for (const [name, writer, reader] of [
+      ['up', old, current],
+      ['down', current, old],
+    ] as const) {
+      for (const [count, bytes] of [
+        [1, 0],
+        [20_000, 100],
+        [5, 900_000],
+      ] as const) {
+        await reader.ask('listen', name, count)
+        await writer.ask('send', name, count, bytes)
+        expect(await reader.ask('tally')).toEqual(complete(count))
+      }
+      await reader.ask('listen', name, 3_000)
+      reader.program.kill('SIGSTOP')
+      await writer.ask('send', name, 3_000, 10_000)
+      reader.program.kill('SIGCONT')
+      const { received, missed, misplaced } = (await reader.ask('tally')) as Tally
+      expect([received + missed, missed > 0, misplaced]).toEqual([3_000, true, 0])
+    }
+  },
+  INSTALL_MS,
+)
+
 const reason = whyNoNetwork()
 
 describe.skipIf(reason !== undefined)(
@@ -122,6 +157,41 @@ describe.skipIf(reason !== undefined)(
       const { received, missed } = (await reader.ask('tally')) as Tally
       expect(received + missed).toBe(30)
     })
+
+    const limitRate = (network: Network, rate: string): void => {
+      const [program, ...prefix] = network.hosts[0]!.command
+      execFileSync(program!, [...prefix, ...`tc qdisc add dev eth0 root tbf rate ${rate} burst 8k limit 4m`.split(' ')])
+    }
+
+    test('a slow link holds back no publisher, and its subscriber counts what was left at the end', async () => {
+      using network = makeNetwork(2)
+      const writer = await startOn(network, 0, { profile: 'lan' })
+      await using reader = await startOn(network, 1, { profile: 'lan', join: writer.addresses })
+      await reader.ask('listen', 'flood', 40_000)
+      limitRate(network, '1mbit')
+      // The link would need over five minutes.
+      await writer.ask('send', 'flood', 40_000, 1_000)
+      writer.program.endInput()
+      await writer.program.waitForLine('topic messages had not reached all subscribers', 20_000)
+      await writer.program.waitForExit()
+      const { received, missed, misplaced } = (await reader.ask('tally')) as Tally
+      expect([received + missed, misplaced]).toEqual([40_000, 0])
+    })
+
+    test.each(['main returns', 'it is drained'])(
+      'a publisher sends its queue over a slow link when %s',
+      async (how) => {
+        using network = makeNetwork(2)
+        await using writer = await startOn(network, 0, { profile: 'lan', drainMs: 30_000 })
+        await using reader = await startOn(network, 1, { profile: 'lan', join: writer.addresses })
+        await reader.ask('listen', 'last', 1_500)
+        limitRate(network, '4mbit')
+        await writer.ask('send', 'last', 1_500, 1_000)
+        if (how === 'main returns') writer.program.endInput()
+        else writer.program.kill('SIGTERM')
+        expect(await reader.ask('tally')).toEqual(complete(1_500))
+      },
+    )
 
     test('a flood loses nothing and raises no suspicion, on a fast link and on one of 1 Mbit/s', async () => {
       using network = makeNetwork(2)

@@ -14,7 +14,8 @@ import {
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
-import { keepChild, listen, news, send, take, tally } from './fixtures/news.ts'
+import { holdNursery } from '../../support/hold-nursery.ts'
+import { compute, computed, keepChild, listen, news, send, sendAtExit, take, tally } from './fixtures/news.ts'
 
 let mesh: TestMesh
 let a: TestActor
@@ -158,6 +159,18 @@ test('a slow subscriber is told how many it missed, reads on, and does not affec
   expect(onLag.mock.calls).toEqual([[8]])
 })
 
+test('a reader that computes does not set the pace of another in the same actor', async () => {
+  const actor = await mesh.startActor('computer')
+  await actor.act(async () => {
+    await compute('shared', 25)
+    await listen('shared', 500)
+    await send('shared', 500)
+    expect(await tally()).toEqual(complete(500))
+    expect(computed()).toBeLessThan(20)
+  })
+  await actor.leave()
+})
+
 test('unread and unsent messages are limited in bytes', async () => {
   await a.act(async () => {
     await using messages = await topic('large').subscribe()
@@ -209,6 +222,16 @@ test('an actor that ends sends its last messages, also those of its exit handler
   })
   await brief.leave()
   expect((await take(messages, 5)).map(([from]) => from)).toEqual(['one-shot', 'one-shot', 'brief', 'brief', 'bye'])
+})
+
+test('a root that is stopping still sends the last messages of its children', async () => {
+  await using messages = await b.act(() => topic('farewell').subscribe())
+  const parent = await mesh.startActor('parent')
+  const nursery = await holdNursery(parent)
+  await parent.act(async () => (await nursery.startActor('child', { modules: [news] })).run(sendAtExit, 'farewell'))
+  await parent.leave()
+  await b.act(() => topic('farewell').publish('later'))
+  expect(await take(messages, 1)).toEqual([['child', 0, '']])
 })
 
 test('publishing goes on when a subscriber dies', async () => {

@@ -2,11 +2,13 @@ import { type RunOptions } from '../../../../index.ts'
 import { type ProgramOptions, startProgram } from '../../../support/program.ts'
 import { type Tally } from '../fixtures/news.ts'
 
+const MEMBER = new URL('../fixtures/member.ts', import.meta.url)
+
 export const complete = (received: number): Tally => ({ received, missed: 0, misplaced: 0 })
 
-export async function startMember(options: RunOptions, where: ProgramOptions = {}) {
+export async function startMember(options: RunOptions, where: ProgramOptions = {}, file: string | URL = MEMBER) {
   const args = [JSON.stringify({ mesh: 'news', ...options })]
-  const program = await startProgram(new URL('../fixtures/member.ts', import.meta.url), { ...where, args })
+  const program = await startProgram(file, { ...where, args })
   const after = async (start: string): Promise<unknown> =>
     JSON.parse((await program.waitForLine(start, 40_000)).slice(start.length))
   let asked = 0

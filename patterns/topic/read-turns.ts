@@ -1,0 +1,34 @@
+import { Fifo } from '../../rpc/queues/fifo.ts'
+import { TurnBudget } from './turn-budget.ts'
+
+/** Waiting readers that are woken in one turn of the event loop. */
+const WAKES_PER_TURN = 256
+
+interface Reader {
+  wake(): void
+}
+
+/** Shares one time budget among an actor's subscriptions. They take turns, so one that computes starves no other. */
+export class ReadTurns {
+  readonly #budget = new TurnBudget()
+  readonly #waiting = new Fifo<Reader>()
+  #scheduled = 0
+
+  /** Whether a reader may take a message now. If not, it is woken when it may. */
+  admits(reader: Reader): boolean {
+    if (this.#budget.check() === undefined) return true
+    this.#waiting.push(reader)
+    this.#schedule()
+    return false
+  }
+
+  /** Each reader has its own callback, so its loop runs before the next one starts. */
+  #schedule(): void {
+    for (; this.#scheduled < Math.min(this.#waiting.size, WAKES_PER_TURN); this.#scheduled++)
+      setImmediate(() => {
+        this.#scheduled -= 1
+        if (this.#budget.check() === undefined) this.#waiting.shift()?.wake()
+        this.#schedule()
+      })
+  }
+}
