@@ -58,7 +58,8 @@ export class LiveActor implements TestActor {
   }
 
   async leave(): Promise<void> {
-    if (this.runtime.drain.isWanted) await this.runtime.drain.run()
+    const { drain } = this.runtime
+    await (drain.isWanted ? drain.run() : drain.flush())
     await this.runtime.stop('the test called leave()')
     await this.#onEnd(this)
   }

@@ -41,7 +41,7 @@ export async function joinMesh(options: MeshOptions = {}): Promise<JoinedMesh> {
   // `leave()`.
   scope.onCancel((reason) => queueMicrotask(() => left.resolve(runtime.stop(reason).then(() => reason))))
   const leave = async (): Promise<void> => {
-    if (runtime.drain.isWanted) await runtime.drain.run()
+    await (runtime.drain.isWanted ? runtime.drain.run() : runtime.drain.flush())
     await runtime.stop('the service left the mesh')
   }
   return { actor, leave, left: left.promise, [Symbol.asyncDispose]: leave }

@@ -82,6 +82,7 @@ export async function runChecked<T>(main: () => T | Promise<T>, options: RunOpti
   } finally {
     // A main function with its own SIGTERM handler may return during the drain.
     if (runtime?.drain.hasBegun === true) await runtime.drain.run()
+    else if (thrown === undefined) await runtime?.drain.flush()
     const cause = thrown === undefined ? undefined : asCause(thrown)
     await runtime?.stop(because(new Cancelled(runtime.actor.name, 'main() has ended'), cause))
     unlisten()

@@ -22,6 +22,8 @@ import type { RuntimeOptions } from './runtime-options.ts'
 
 /** Milliseconds of an operator's drain, unless the operator or the actor gives a time. */
 export const DRAIN_MS = 30_000
+/** Milliseconds that an actor which ends by itself, without a drain, waits for its topic messages to be sent. */
+export const TOPIC_EXIT_MS = 10_000
 /** A drain polls, so that calls do no work for it. */
 const POLL_MS = 10
 
@@ -48,7 +50,8 @@ interface Guests {
  * 2. It waits for those callers, and for the calls in flight. It still takes new calls, on which these may depend.
  * 3. Its children do the same. They come second, because its calls may use them.
  * 4. It refuses new calls, waits for those that began in the meantime, and then until the callers have every answer.
- * 5. Its children take steps 4 and 5.
+ * 5. Its children take steps 4 to 6.
+ * 6. It waits until the topic messages that it has queued are sent.
  */
 export class Drain {
   /**
@@ -57,6 +60,8 @@ export class Drain {
    */
   readonly onMemberDraining = new Set<(peer: string, isLast?: boolean) => Promise<void>>()
   gateway: Guests | undefined
+  /** Set by topics. Waits until the queued messages are sent, or their receivers are silent. */
+  sendQueued: (() => Promise<void>) | undefined
   /** The cancel that stopped this actor after an operator's drain. */
   stopReason: Cancelled | undefined
   readonly #discovery: Discovery
@@ -128,6 +133,11 @@ export class Drain {
     ))
   }
 
+  /** Takes only step 6, before a stop without a drain. A cancel of the actor ends it at once. Never rejects. */
+  async flush(): Promise<void> {
+    if (this.sendQueued !== undefined) await this.#within(TOPIC_EXIT_MS, 'sending topic messages', this.sendQueued)
+  }
+
   /** Takes steps 1 to 3. */
   prepare(askedMs?: number): Promise<boolean> {
     return (this.#preparing ??= this.#prepare(askedMs))
@@ -189,7 +199,11 @@ export class Drain {
       if (names.length === 0) this.#warnOfCalls(silent)
       else this.#warn(this.#ms(), `the last answers may not have reached ${showNames(names)}`)
     }
-    return (await this.#askChildren(true)) && hasFinished
+    const isComplete = (await this.#askChildren(true)) && hasFinished
+    // The actor warns of unsent messages when it ends.
+    return (
+      (this.sendQueued === undefined || (await this.#spend('sending topic messages', this.sendQueued))) && isComplete
+    )
   }
 
   #calls(): Task[] {

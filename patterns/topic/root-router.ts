@@ -121,10 +121,15 @@ export class RootRouter implements Router {
     ])
   }
 
-  /** Waits for the other roots when this one ends. They count as lost what does not reach them in time. */
+  /** Waits for the other roots, whichever actor of this tree has published. */
+  async sendQueued(): Promise<void> {
+    await this.#toRoots.flush()
+  }
+
+  /** The same with little time left. The other roots count as lost what does not reach them. */
   async flushAtExit(): Promise<void> {
     this.#toRoots.sendEnds()
-    await this.#toRoots.flush()
+    await this.sendQueued()
   }
 
   async acquire(topic: string): Promise<void> {
