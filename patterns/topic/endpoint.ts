@@ -66,11 +66,6 @@ export class Endpoint {
   }
 
   /** A child's root sends on what it has received, so only a root waits for the subscribers. */
-  async sendQueued(): Promise<void> {
-    await this.#outbox.sent()
-    if (this.router instanceof RootRouter) await this.router.sendQueued()
-  }
-
   async flushAtExit(): Promise<void> {
     await this.#outbox.sent()
     if (this.router instanceof RootRouter) await this.router.flushAtExit()

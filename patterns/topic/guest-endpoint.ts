@@ -47,10 +47,6 @@ export class GuestEndpoint {
     await this.#send([], true)
   }
 
-  async sendQueued(): Promise<void> {
-    await this.#outbox.sent()
-  }
-
   async flushAtExit(): Promise<void> {
     await this.#outbox.flush().catch((error: Error) => areaLog('actor').warn(error.message))
   }

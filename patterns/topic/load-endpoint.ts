@@ -18,8 +18,7 @@ const endpoints = new WeakMap<ActorRuntime, LazyEndpoint>()
 const guestEndpoints = new WeakMap<ActorRuntime, LazyEndpoint<OwnEndpoint>>()
 
 /** The part of an endpoint that an actor uses for its own messages. */
-type OwnEndpoint = Pick<Endpoint, 'publish' | 'flush' | 'sendQueued' | 'flushAtExit' | 'subscribe'> &
-  Partial<Pick<Endpoint, 'router'>>
+type OwnEndpoint = Pick<Endpoint, 'publish' | 'flush' | 'flushAtExit' | 'subscribe'> & Partial<Pick<Endpoint, 'router'>>
 
 export function loadOwnEndpoint(runtime: ActorRuntime): LazyEndpoint<OwnEndpoint> {
   if (runtime.gatewayLink === undefined) return loadEndpoint(runtime)
@@ -52,7 +51,7 @@ function start<E extends OwnEndpoint>(
   // A stopping actor may have run its exit handlers. Its endpoint flushes every message instead.
   const flush = async (): Promise<void> => await (await ready).flushAtExit()
   const unregister = runtime.scope.cancelled ? undefined : runtime.actor.onExit(flush)
-  runtime.drain.sendQueued = async () => await (await ready).sendQueued()
+  runtime.drain.sendQueued = flush
   // Sending goes on during the actor's clean-up.
   const scope = CancelScope.beside(runtime.scope)
   const unlink = runtime.discovery.life.onCancel((reason) => scope.cancel(reason))

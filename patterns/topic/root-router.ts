@@ -121,15 +121,10 @@ export class RootRouter implements Router {
     ])
   }
 
-  /** Waits for the other roots, whichever actor of this tree has published. */
-  async sendQueued(): Promise<void> {
-    await this.#toRoots.flush()
-  }
-
-  /** The same with little time left. The other roots count as lost what does not reach them. */
+  /** Waits for the other roots when this one is about to end. They count as lost what does not reach them in time. */
   async flushAtExit(): Promise<void> {
     this.#toRoots.sendEnds()
-    await this.sendQueued()
+    await this.#toRoots.flush()
   }
 
   async acquire(topic: string): Promise<void> {

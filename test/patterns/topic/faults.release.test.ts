@@ -73,12 +73,12 @@ test(
   'version 0.2.0 and this one receive each other, and count their losses',
   async () => {
     const index = join(await releasedBuild('0.2.0'), 'index.ts')
+    writeFileSync(join(runtimeDir.path, 'package.json'), '{ "name": "news", "type": "module" }')
     for (const name of ['member', 'news']) {
       const source = readFileSync(new URL(`fixtures/${name}.ts`, import.meta.url), 'utf8')
-      const moved = source.replace('../../../../index.ts', index).replace('./news.ts', './news.mts')
-      writeFileSync(join(runtimeDir.path, `${name}.mts`), moved)
+      writeFileSync(join(runtimeDir.path, `${name}.ts`), source.replace('../../../../index.ts', index))
     }
-    await using old = await startMember({}, { fromModules: true }, join(runtimeDir.path, 'member.mts'))
+    await using old = await startMember({}, { fromModules: true }, join(runtimeDir.path, 'member.ts'))
     await using current = await startMember({})
     for (const [name, writer, reader] of [
       ['up', old, current],
