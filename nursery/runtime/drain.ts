@@ -180,6 +180,11 @@ export class Drain {
       this.gateway?.refuseCalls()
     }
     const hasFinished = await this.#spend('draining its last calls', async () => {
+      // A round trip lets in the calls that are on their way. A frozen caller must leave time for those of the others.
+      await this.#within(this.#leftMs / 2, 'waiting for calls in transit', async () => {
+        await Promise.all(this.#servedCallers().map(async ({ connection }) => await untilDelivered(connection)))
+      })
+      currentScope().throwIfCancelled()
       // A supervisor keeps its new calls for the next incarnation.
       if (silent.length > 0) await this.#notify(silent[0]!, true).then(() => silent.pop())
       refuse()

@@ -32,15 +32,15 @@ const LIBRARY = { mesh: 'library' }
 
 /** Each takes about a second on the slow link, and returns the size of what it has received. */
 const ANSWERS: Record<string, { calls: number; ask: (portal: Portal) => Promise<number> }> = {
-  small: { calls: 10, ask: async (portal) => (await portal.run(page, 15_000)).length },
+  small: { calls: 10, ask: async (portal) => (await portal.run(page, 50_000)).length },
   errors: {
     calls: 10,
-    ask: async (portal) => ((await failureOf(portal.run(fail, 15_000))) as { cause: Error }).cause.message.length,
+    ask: async (portal) => ((await failureOf(portal.run(fail, 50_000))) as { cause: Error }).cause.message.length,
   },
-  large: { calls: 1, ask: async (portal) => (await portal.run(page, 150_000)).length },
+  large: { calls: 1, ask: async (portal) => (await portal.run(page, 500_000)).length },
   streamed: {
     calls: 2,
-    ask: async (portal) => Buffer.concat(await Array.fromAsync(portal.run(pages, 5, 15_000))).length,
+    ask: async (portal) => Buffer.concat(await Array.fromAsync(portal.run(pages, 5, 50_000))).length,
   },
 }
 
@@ -50,11 +50,11 @@ async function startArchive(): Promise<Program> {
   return program
 }
 
-/** A link of 1 Mbit/s to the first TCP address of a list, and the address that leads through it. */
+/** A link of 4 Mbit/s to the first TCP address of a list, and the address that leads through it. */
 async function slowLinkTo(addresses: readonly string[]): Promise<SlowLink & { address: string }> {
   const direct = addresses.find((address) => address.startsWith('/ip4/127.0.0.1/tcp/'))!
   const port = Number(direct.split('/')[4])
-  const link = await startSlowLink({ roundTripMs: 20, megabits: 1 }, () => ({ host: '127.0.0.1', port }))
+  const link = await startSlowLink({ roundTripMs: 20, megabits: 4 }, () => ({ host: '127.0.0.1', port }))
   return { ...link, address: direct.replace(`/tcp/${port}`, `/tcp/${link.port}`) }
 }
 
@@ -83,7 +83,7 @@ describe('a drain waits until the answers have arrived', () => {
       const sizes = Promise.all(Array.from({ length: calls }, async () => await ask(far)))
       await untilCalled(near, calls)
       program.kill('SIGTERM')
-      expect(await sizes).toEqual(Array(calls).fill(150_000 / calls))
+      expect(await sizes).toEqual(Array(calls).fill(500_000 / calls))
       expect([await program.waitForExit(), program.stderr]).toEqual([{ code: 143, signal: null }, []])
     } finally {
       await rpc.close()
@@ -97,10 +97,10 @@ describe('a drain waits until the answers have arrived', () => {
     using link = await slowLinkTo(invitation.addresses)
     await using guest = await observeMesh({ join: encodeGuestInvitation({ ...invitation, addresses: [link.address] }) })
     const far = guest.portal((await guest.members())[0]!)
-    const sizes = Promise.all(Array.from({ length: 10 }, async () => await ANSWERS['small']!.ask(far)))
-    await untilCalled(await waitForActor(mesh.actor.name), 10)
+    const sizes = Promise.all(Array.from({ length: 20 }, async () => await ANSWERS['small']!.ask(far)))
+    await untilCalled(await waitForActor(mesh.actor.name), 20)
     await mesh.leave()
-    expect(await sizes).toEqual(Array(10).fill(15_000))
+    expect(await sizes).toEqual(Array(20).fill(50_000))
   })
 
   test('but for a frozen caller only until its time is over, and then names it', async () => {

@@ -67,6 +67,7 @@ describe('a planned stop', () => {
 
   test('right after a start delays the restart, and leaves the restart limit to other ends', async () => {
     await using mesh = await openTestMesh()
+    let wasRestarted = false
     const supervising = mesh.act(async () => {
       await openNursery(
         async (nursery) => {
@@ -75,12 +76,14 @@ describe('a planned stop', () => {
           await replica.ping()
           expect(Date.now() - nursery.report.startedAt).toBeGreaterThan(PLANNED_RESTART_MS - 10)
           expect(warnings).toEqual([])
+          wasRestarted = true
           await replica.cancelActor()
         },
         { strategy: 'one-for-one', maxRestarts: 0 },
       )
     })
     expect(await failureOf(supervising, 30_000)).toMatchObject({ code: 'TOO_MANY_RESTARTS' })
+    expect(wasRestarted).toBe(true)
   })
 
   test("of a pool's worker or its host replaces the worker without a warning or a count", async () => {
