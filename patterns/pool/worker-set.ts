@@ -161,9 +161,11 @@ export class WorkerSet {
         this.#onChange()
       },
       onLost: (death) => this.#onLost(host, worker, death),
-      onDrained: (why) => {
+      onDrained: (why, isHostLeaving) => {
         this.#scope.run(() => this.#log.info(`pool '${this.#settings.name}': replacing a worker: ${why}`))
         host.workers.delete(worker)
+        // The registry may still list the host, which would refuse the next worker.
+        if (isHostLeaving) host.onBootFailed()
         this.#onChange()
       },
     })

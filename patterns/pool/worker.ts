@@ -21,7 +21,7 @@ export interface WorkerEvents {
   onBootFailed(error: unknown): void
   onLost(death: ActorDied): void
   /** It was drained, or its host has left. */
-  onDrained(why: string): void
+  onDrained(why: string, isHostLeaving: boolean): void
 }
 
 /** One worker actor. It has a nursery of its own, so that its death cancels nothing else. */
@@ -116,7 +116,7 @@ export class Worker {
     const wasStarting = this.state === 'starting'
     const planned = this.#process?.planned
     this.scope.cancel(`its pool replaces it (${planned ?? death.message})`)
-    if (planned !== undefined) this.#events.onDrained(planned)
+    if (planned !== undefined) this.#events.onDrained(planned, death.lost)
     else if (wasStarting)
       this.#events.onBootFailed(new BootFailed(this.#settings.name, death.message, { cause: death }))
     else this.#events.onLost(death)
