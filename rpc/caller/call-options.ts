@@ -28,11 +28,17 @@ export type Layered<Options> = Omit<Options, 'signal'> & { readonly signals: rea
 
 export const NO_OPTIONS: Layered<object> = { signals: [] }
 
-/** Lays checked options over earlier ones. A signal applies beside the earlier signals; any other option replaces its own. */
+/**
+ * Lays checked options over earlier ones. A signal applies beside the earlier signals; any other option replaces its own.
+ * An explicit `undefined` removes an option, and all signals too, which released programs may rely on for clean-up.
+ */
 export function layerOptions<Options extends CallOptions>(
   earlier: Layered<Partial<NoInfer<Options>>>,
-  { signal, ...others }: Options,
+  options: Options,
 ): Layered<Options> {
-  const isNew = signal !== undefined && !earlier.signals.includes(signal)
-  return { ...earlier, ...others, signals: isNew ? [...earlier.signals, signal] : earlier.signals }
+  const { signal, ...others } = options
+  let { signals } = earlier
+  if (signal === undefined && 'signal' in options) signals = []
+  else if (signal !== undefined && !signals.includes(signal)) signals = [...signals, signal]
+  return { ...earlier, ...others, signals }
 }

@@ -72,9 +72,17 @@ test('calls that succeed leave no listener, and the signal still cancels later o
     const waiters = service('waiters', limit(outer))
     for (let i = 0; i < 20; i++) await waiters.with(limit(new AbortController())).run(echo, i)
     expect(listeners(outer)).toBe(0)
-    const late = failureOf(waiters.with({ signal: undefined as never }).run(hang))
+    const late = failureOf(waiters.with({}).run(hang))
     outer.abort('enough')
     expect(await late).toBe('enough')
+  })
+})
+
+test('an explicit undefined removes the earlier signals, as in the releases', async () => {
+  await mesh.act(async () => {
+    const [aborted, removed] = [{ signal: AbortSignal.abort() }, { signal: undefined as never }]
+    expect(await service('waiters', aborted).with(removed).run(echo, 1)).toBe(1)
+    expect(await (await waitForActor('waiter')).with(aborted).with(removed).run(echo, 2)).toBe(2)
   })
 })
 
