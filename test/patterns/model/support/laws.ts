@@ -60,6 +60,7 @@ function* lawsOfCall(scenario: Scenario, name: 'first' | 'second', { ending, ste
     scenario.target === 'actor'
   )
     if (runs === 0 && !isSaidUnstarted) yield 'it never started, and its error does not say so'
+  if (scenario.event === 'drain' && ending.kind !== 'result' && runs > 0) yield 'a drain has cut it off'
   for (const step of steps)
     if (step.startsWith('failed with ') && !INTERRUPTED.some((code) => step.endsWith(` ${code}`)))
       yield `its function ${step}`
@@ -75,7 +76,10 @@ function allowedEndings(scenario: Scenario, name: 'first' | 'second'): string[] 
     // A result that was on its way may still be delivered.
     return ['result', event === 'cancel' ? 'the cancel' : 'DEADLINE_EXCEEDED']
   }
-  if (event === 'drain' && (name === 'first' || hasSpare(scenario))) return ['result']
+  // An actor cannot wait for a guest's direct call that has not reached the gateway yet.
+  const isUnseen =
+    way === 'guest' && scenario.target === 'actor' && moment === 'argument in transit' && scenario.value === 'small'
+  if (event === 'drain' && (hasSpare(scenario) || (name === 'first' && !isUnseen))) return ['result']
   if (retries && (hasSpare(scenario) || event === 'cut link')) return ['result']
   // A guest's service has no member while the gateway is gone.
   const ofService = scenario.usesService && !hasSpare(scenario) ? ['NO_MEMBER'] : []
