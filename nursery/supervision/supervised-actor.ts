@@ -34,6 +34,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   #isDown = false
   readonly #givenUp = Promise.withResolvers<void>()
   isGivenUp = false
+  isDraining = false
   /** Peer id of the host whose loss ended the last incarnation, or on which its set-up failed. */
   #lostHost: string | undefined
 
@@ -101,7 +102,15 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   }
 
   willEnd(id: string): void {
-    if (this.id === id) this.#next ??= deferred()
+    if (this.id !== id) return
+    this.#next ??= deferred()
+    this.isDraining = false
+  }
+
+  #stopCalling(id: string): void {
+    if (this.id !== id || this.#next !== undefined) return
+    this.#next = deferred()
+    this.isDraining = true
   }
 
   foundNoHost(error: unknown): boolean {
@@ -110,13 +119,13 @@ export class SupervisedActor implements Supervised, Target, RestartState {
 
   async drain(): Promise<void> {
     const { id } = this
-    await this.#runtime.drain.drainChild(this.#process!, () => this.willEnd(id))
+    await this.#runtime.drain.drainChild(this.#process!, () => this.#stopCalling(id))
   }
 
   /** The actor is about to refuse calls, so new ones wait for the next incarnation. */
   readonly #onDraining = async (peer: string, isLast = false): Promise<void> => {
     if (!isLast || peer !== this.id) return
-    this.willEnd(peer)
+    this.#stopCalling(peer)
     await pollUntil(() => !this.#runtime.rpc.callsTo(peer).some(({ functionId }) => runsUserCode(functionId)))
   }
 
@@ -146,7 +155,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
     this.#runtime.drain.onMemberDraining.add(this.#onDraining)
     void process.exited.then((exit) => {
       this.#runtime.drain.onMemberDraining.delete(this.#onDraining)
-      this.#next ??= deferred()
+      this.willEnd(this.id)
       this.#isDown = true
       this.#lostHost = exit.death?.lost === true ? process.host?.id : undefined
       this.#onGone(target.id, exit)

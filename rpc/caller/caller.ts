@@ -289,7 +289,9 @@ export class Caller {
 
   /** Returns a lane for requests that need no ordering, and so need not wait for a lane migration. */
   async #openLaneTo(target: Target, scope: CancelScope): Promise<Lane> {
-    const isUp = target.restartState?.pending() === undefined
+    const { name, id, addresses, restartState } = target
+    if (restartState?.isDraining === true) return await this.#laneTo({ name, id, addresses }, scope)
+    const isUp = restartState?.pending() === undefined
     return (isUp ? this.#lanes.leaving(target.id) : undefined) ?? (await this.laneTo(target, scope))
   }
 

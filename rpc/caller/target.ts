@@ -13,6 +13,8 @@ export interface RestartState {
   pending(): Promise<void> | undefined
   /** Whether the incarnation that could not be reached is known, after a short wait, to have ended. */
   hasEnded(id: string): Promise<boolean>
+  /** Whether calls wait for the next incarnation while the present one still finishes its drain. */
+  readonly isDraining: boolean
   /** Cancels a pending restart. Returns whether there was one. */
   giveUp(): boolean
   /** Marks an incarnation as ending, so that new calls wait for the next one. */

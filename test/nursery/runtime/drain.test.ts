@@ -1,11 +1,21 @@
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
-import { members, openNursery, openPool, type Portal, readVitals, sleep, waitForActor } from '../../../index.ts'
+import {
+  members,
+  moveOnAfter,
+  openNursery,
+  openPool,
+  type Portal,
+  readVitals,
+  sleep,
+  waitForActor,
+} from '../../../index.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { PLANNED_RESTART_MS } from '../../../nursery/supervision/restart-policy.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
+import { within } from '../../support/within.ts'
 import { archive, hold, holdThenUsePool, state, work } from './fixtures/archive.ts'
 
 expectNothingLeft()
@@ -86,6 +96,33 @@ describe('a planned stop', () => {
     expect(wasRestarted).toBe(true)
   })
 
+  test('ends at once on a cancel through the supervised portal, also in its last step', async () => {
+    await using mesh = await openTestMesh()
+    await mesh.act(async () => {
+      await openNursery(
+        async (nursery) => {
+          const replica = await nursery.startActor('replica', { modules, groups: ['replicas'], restart: 'transient' })
+          const first = replica.run(hold)
+          await eventually('the first call runs', () => state.started === 1)
+          const drained = Promise.allSettled([replica.drainActor({ drainMs: 600_000 })])
+          await eventually('the drain has begun', () => members('replicas').length === 0)
+          const last = failureOf(replica.run(work, 600_000), 30_000)
+          await eventually('the last call runs', () => state.started === 2)
+          state.isOpen = true
+          await first
+          await eventually(
+            'new calls wait for the restart',
+            async () => (await moveOnAfter(50, () => replica.ping())).cancelled,
+          )
+          await within('the cancel', replica.cancelActor())
+          expect(await last).toMatchObject({ cause: { code: 'CANCELLED' } })
+          await drained
+        },
+        { strategy: 'one-for-one' },
+      )
+    })
+  })
+
   test("of a pool's worker or its host replaces the worker without a warning or a count", async () => {
     await using mesh = await openTestMesh()
     const old = await mesh.startActor('old', { allowSpawn: true })
@@ -137,6 +174,16 @@ describe('a draining program', () => {
     state.isOpen = true
     expect(await call).toBeTypeOf('string')
     await Promise.all([left, end])
+  })
+
+  test('finishes the main task of a one-shot child', async () => {
+    await using mesh = await openTestMesh()
+    const program = await mesh.startActor('program', { drainMs: 60_000 })
+    const main = program.act(() => openNursery((nursery) => nursery.runInActor('job', work, 200)))
+    const end = Promise.allSettled([main])
+    await eventually('the task runs', () => state.started === 1)
+    await Promise.all([program.leave(), end])
+    expect([state.ended, warnings]).toEqual([1, []])
   })
 
   test('cuts off no call that another program makes to its child', async () => {
