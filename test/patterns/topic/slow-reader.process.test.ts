@@ -12,10 +12,10 @@ test('a child that computes for each message holds back neither the publisher no
   await run(() =>
     openNursery(async (nursery) => {
       const slow = await nursery.startActor('slow', { modules: [news], shutdownMs: 0 })
-      await Promise.all([slow.run(compute, 'flood', 40), listen('flood', 3_000)])
+      await Promise.all([slow.run(compute, 'flood', 200), listen('flood', 3_000)])
       await send('flood', 3_000, 10_000)
       expect(await tally()).toEqual(complete(3_000))
-      expect(await slow.run(computed)).toBeLessThan(500)
+      expect(await slow.run(computed)).toBeLessThan(200)
       nursery.cancel()
     }),
   )
