@@ -19,6 +19,8 @@ const REPLACED = new Map([
   ['node:util', shim('util')],
   [join(root, 'node/actor/log.ts'), shim('absent')],
   [join(root, 'node/history/history-writer.ts'), shim('absent')],
+  [join(root, 'node/scopes/holds.ts'), shim('holds')],
+  [join(root, 'node/scopes/waits.ts'), shim('absent')],
   [join(root, 'node/system/early-gc.ts'), shim('absent')],
   [join(root, 'node/system/heap-size.ts'), shim('absent')],
   [join(root, 'rpc/stats/stats.ts'), shim('stats')],

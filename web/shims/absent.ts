@@ -1,4 +1,4 @@
-// What a page lacks: Node streams, a history, an actor's log and control of the garbage collector.
+// What a page lacks: Node streams, a history, an actor's log, its list of waits, and control of the garbage collector.
 
 /** Used only with `instanceof`. */
 export class Readable {}
@@ -10,6 +10,10 @@ export function areaLog(): Console {
 }
 
 export function noteBuffer(): void {}
+
+export function beginWait(): void {}
+
+export function endWait(): void {}
 
 /** Browsers do not tell. This is the usual limit of a tab. */
 export function heapSize(): number {
