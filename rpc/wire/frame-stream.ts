@@ -154,6 +154,8 @@ export class FrameStream implements Stallable {
     if (writer.length > maxQueued + this.#creditBytes) {
       const error = new LimitExceeded('MAX_QUEUED_BYTES', `${writer.length} bytes wait for a peer that does not read`)
       if (this.#creditBytes === 0) throw error
+      // The peer has granted credit that it does not use. That is no fault of the transport.
+      this.#handler.onViolation?.(error)
       this.abort(error)
     }
     writer.open()
