@@ -26,6 +26,8 @@ export const BACKOFF_MAX_MS = 5_000
 
 /** Minimum time from a child's start to its restart after a planned stop, so that repeated stops cause no tight loop. */
 export const PLANNED_RESTART_MS = 500
+/** Children of one supervisor that boot at a time after planned stops. A host that leaves stops all of its actors at once. */
+export const MAX_PLANNED_BOOTS = 4
 /** How long after a planned stop a restart may find no host without counting as a failure. */
 export const HOST_WAIT_MS = 30_000
 

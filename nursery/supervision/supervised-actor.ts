@@ -113,6 +113,10 @@ export class SupervisedActor implements Supervised, Target, RestartState {
     this.isDraining = true
   }
 
+  get booted(): Promise<unknown> | undefined {
+    return this.#process?.ready
+  }
+
   foundNoHost(error: unknown): boolean {
     return error instanceof BootFailed && this.#spec.on !== undefined && this.#process?.host === undefined
   }

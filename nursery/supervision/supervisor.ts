@@ -1,6 +1,8 @@
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { Cancelled, describeDeath, describeError, TooManyRestarts } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { Semaphore } from '../../rpc/queues/semaphore.ts'
 import type { ExitKind } from '../process/actor-process.ts'
 import type { ChildRecorder } from '../events/report.ts'
 import {
@@ -8,6 +10,7 @@ import {
   backoffMs,
   countRestart,
   HOST_WAIT_MS,
+  MAX_PLANNED_BOOTS,
   nextAttempt,
   PLANNED_RESTART_MS,
   type Restart,
@@ -37,6 +40,8 @@ export interface Supervised {
   readonly isGivenUp?: boolean
   /** Resolves when the child is running. `onExit` is called once later, unless `stop` is called first. */
   start(onExit: (exit: ChildExit) => void): Promise<void>
+  /** Settles when the process of the latest `start` has booted. Its set-up comes afterwards. */
+  readonly booted?: Promise<unknown> | undefined
   /** Whether `start` threw this error because no host took the child. */
   foundNoHost?(error: unknown): boolean
   /** Lets a running child finish its calls. `stop` must follow. */
@@ -80,6 +85,8 @@ export class Supervisor {
   /** In start order. */
   readonly #slots = new Set<Slot>()
   readonly #closing = Promise.withResolvers<void>()
+  /** Each child waits at most once, so the nursery's limit bounds this queue. */
+  readonly #plannedBoots = new Semaphore(MAX_PLANNED_BOOTS, Infinity, () => new RangeError('too many restarts wait'))
   #restarts: readonly number[] = []
   #queue = Promise.resolve()
   #reason: Cancelled | undefined
@@ -210,7 +217,12 @@ export class Supervisor {
       const stop = awaitsHost ? [] : group.stop
       await this.#stopForRestart(stop, because(reason, causeOfExit(slot.child, how)), delayMs, isPlanned)
       await this.#pause(delayMs, slot.child.givenUp)
-      failed = await this.#startInOrder(group.start)
+      // Many boots at once would starve the next host, until it counts as dead with its healthy actors.
+      if (isPlanned) await this.#plannedBoots.acquire(new CancelScope())
+      const starting = this.#startInOrder(group.start)
+      const release = (): void => this.#plannedBoots.release()
+      if (isPlanned) void Promise.race([starting, slot.child.booted ?? starting]).then(release, release)
+      failed = await starting
     }
   }
 

@@ -228,7 +228,12 @@ export { SIGNAL_GRACE_MS, DEAF_ROOT_MS } from '../../nursery/root/stop-deadline.
 export { MAX_WITNESSES, WITNESS_MS } from '../../nursery/runtime/audit-copies.ts'
 export { MAX_REASON, MAX_OBSERVER_NAME } from '../../nursery/runtime/requester.ts'
 export { SLOW_STOP_MS } from '../../nursery/runtime/unfinished-work.ts'
-export { HOST_WAIT_MS, PLANNED_RESTART_MS, RESTARTS_BOUND } from '../../nursery/supervision/restart-policy.ts'
+export {
+  HOST_WAIT_MS,
+  MAX_PLANNED_BOOTS,
+  PLANNED_RESTART_MS,
+  RESTARTS_BOUND,
+} from '../../nursery/supervision/restart-policy.ts'
 export { EXIT_NOTICE_MS } from '../../nursery/supervision/supervised-actor.ts'
 export { MAX_CHILDREN } from '../../nursery/task-group.ts'
 export { MAX_LANES_PER_PEER, REPLIES_READ_MS } from '../../rpc/callee/callee.ts'
