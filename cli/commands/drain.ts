@@ -21,7 +21,7 @@ export async function drain(given: string, options: DrainCommandOptions): Promis
     const how = { ...(reason === undefined ? {} : { reason }), ...(within === undefined ? {} : { drainMs: within }) }
     const { complete } = await failAfter(timeout, async () => await meshView.observer.drain(member, how))
     if (!complete) {
-      const message = `${showRef(member)} is stopping, but not all calls had finished: --within gives them more time`
+      const message = `${showRef(member)} is stopping, but not all calls had finished or been confirmed (its log says which): --within gives them more time`
       throw new CommandError('DRAIN_INCOMPLETE', EXIT.timeOver, message, { actor: { name, id } })
     }
     if (output.json) await output.document({ name, id, act: 'drain', reason: reason ?? null } satisfies EndReport)

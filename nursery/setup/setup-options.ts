@@ -9,6 +9,7 @@ import {
   exposedFunction,
   type ExposedModule,
 } from '../../rpc/functions/exposed.ts'
+import { isStream } from '../../rpc/streams/stream-sources.ts'
 
 /** Default `setupTimeoutMs`. Loading a model can take minutes. */
 export const SETUP_TIMEOUT_MS = 600_000
@@ -53,6 +54,10 @@ export const SETUP_OPTIONS: OptionTypes<SetupOptions> = {
     const [fn, ...args] = Array.isArray(value) ? (value as unknown[]) : [value]
     if (typeof fn !== 'function')
       throw new InvalidArgument(`${path} must be an exposed function, or [fn, ...args], got ${showGiven(value)}`)
+    if (args.some(isStream))
+      throw new InvalidArgument(
+        `${path} cannot take a stream, because each restart needs its arguments again: pass a path or a value`,
+      )
     // Restarts, and a pool's later workers, get the original values.
     return [fn as AnyFunction, ...copyValue(args, `${path} args`)]
   },

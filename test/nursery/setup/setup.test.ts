@@ -162,6 +162,7 @@ describe('an actor with a set-up', () => {
         [predictions, /cannot be the generator model#predictions/],
         [steps, /cannot be the generator model#steps/],
         [[keep, () => {}], /setup.*function/],
+        [[keep, ReadableStream.from([1])], /setup cannot take a stream/],
         ['model#load' as never, /setup must be an exposed function, or \[fn, \.\.\.args\], got 'model#load'/],
       ]
       for (const [setup, message] of refused)
