@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from 'vitest'
 import { discovery, openNursery, service } from '../../../index.ts'
+import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { isAlive } from '../../support/process-watcher.ts'
@@ -48,7 +49,10 @@ test('the loss of its host during a set-up fails a first start, and moves a rest
     const replica = await ready(nursery.startActor('second', { ...REPLICA, on: ['beta', 'gamma'] }))
     await replica.cancelActor()
     const { id } = await nextSetup()
-    const { parent } = discovery.snapshot().members.find((member) => member.id === id)!
+    const parent = await eventually(
+      'its record has arrived',
+      () => discovery.snapshot().members.find((member) => member.id === id)?.parent,
+    )
     ;(parent === beta.id ? beta : gamma).kill('SIGTERM')
     expect(await ready(service('models', { waitMs: 30_000 }).run(predict))).toBe(7)
     nursery.cancel()
