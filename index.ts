@@ -72,8 +72,8 @@ export {
   type CancelScopeHandle,
   type ScopeResult,
 } from './node/scopes/timeouts.ts'
-export { breakpoint } from './nursery/debug/breakpoint.ts'
-export { acceptInvitation } from './nursery/joining/accept-invitation.ts'
+export { breakpoint } from './features/debug/breakpoint.ts'
+export { acceptInvitation } from './features/invitations/accept-invitation.ts'
 export type { ActorStdio } from './nursery/process/actor-output.ts'
 export type {
   ActorTree,
@@ -90,27 +90,27 @@ export type { ServiceStream } from './patterns/service/service-stream.ts'
 export type { DrainOptions, DrainOutcome } from './rpc/caller/drain-options.ts'
 export type { PatternFigures, PoolFigures, ServiceFigures, TopicFigures } from './telemetry/pattern-figures.ts'
 export type { ActorVitals, ConnectionVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
-export { describeTree, type TreeOptions } from './nursery/observe/describe-tree.ts'
+export { describeTree, type TreeOptions } from './nursery/inspect/describe-tree.ts'
 export type { HistoryEntry } from './node/history/history-entry.ts'
-export { explainActor, readHistory, recordHistory, verifyHistory } from './nursery/history/history.ts'
+export { explainActor, readHistory, recordHistory, verifyHistory } from './features/history/history.ts'
 export type {
   Explanation,
   HistoryGap,
   HistoryOptions,
   HistorySourceOptions,
   HistoryVerification,
-} from './nursery/history/history-types.ts'
-export { hostPeerOf, runHostPeer, type HostPeer } from './nursery/root/host-peer.ts'
-export { invite, type InviteOptions } from './nursery/joining/invite.ts'
-export { joinMesh, type JoinedMesh } from './nursery/root/join-mesh.ts'
-export { leaveMesh } from './nursery/root/leave-mesh.ts'
+} from './features/history/history-types.ts'
+export { hostPeerOf, runHostPeer, type HostPeer } from './startup/root/host-peer.ts'
+export { invite, type InviteOptions } from './features/invitations/invite.ts'
+export { joinMesh, type JoinedMesh } from './startup/root/join-mesh.ts'
+export { leaveMesh } from './startup/root/leave-mesh.ts'
 export type { ActorLimits } from './nursery/process/limits.ts'
 export type { HostChoice } from './nursery/placement/host-choice.ts'
-export type { HostingOptions } from './nursery/placement/hosting-options.ts'
+export type { HostingOptions } from './features/hosting/hosting-options.ts'
 export type { ActorOptions, NurseryOptions, OneShotOptions, TaskOptions } from './nursery/nursery-options.ts'
-export type { SetupOptions } from './nursery/setup/setup-options.ts'
+export type { SetupOptions } from './nursery/process/setup-options.ts'
 export { openNursery, type LocalTask, type Nursery } from './nursery/nursery.ts'
-export { readVitals, type VitalsOptions } from './nursery/observe/read-vitals.ts'
+export { readVitals, type VitalsOptions } from './nursery/inspect/read-vitals.ts'
 export {
   nurseryReports,
   type ChildReport,
@@ -129,16 +129,16 @@ export type {
   MeshObserver,
   MeshTrees,
   Silence,
-} from './nursery/observe/mesh-observer.ts'
-export { acceptGrant, issueGrant, listGrants, machineId, revokeGrant } from './nursery/grants/grants.ts'
-export type { GrantInfo } from './nursery/grants/grant-info.ts'
-export type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokedGrants } from './nursery/grants/grant-options.ts'
-export { observeMesh, type ObserveOptions } from './nursery/observe/observe-mesh.ts'
-export type { MeshOptions } from './nursery/root/mesh-options.ts'
-export { run, type RunOptions } from './nursery/root/run.ts'
+} from './features/observer/mesh-observer.ts'
+export { acceptGrant, issueGrant, listGrants, machineId, revokeGrant } from './features/grants/grants.ts'
+export type { GrantInfo } from './features/grants/grant-info.ts'
+export type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokedGrants } from './features/grants/grant-options.ts'
+export { observeMesh, type ObserveOptions } from './features/observer/observe-mesh.ts'
+export type { MeshOptions } from './startup/root/mesh-options.ts'
+export { run, type RunOptions } from './startup/root/run.ts'
 export { runOnArbiter, type RunOnArbiterOptions } from './nursery/run-on-arbiter.ts'
-export { setLogLevel, type LogLevelOptions } from './nursery/observe/set-log-level.ts'
-export { showTree } from './nursery/observe/show-tree.ts'
+export { setLogLevel, type LogLevelOptions } from './features/observer/set-log-level.ts'
+export { showTree } from './nursery/inspect/show-tree.ts'
 export type { StartMethod } from './nursery/events/start-method.ts'
 export { batch, type BatchOptions } from './patterns/operators/batch.ts'
 export { mapConcurrent, type MapConcurrentOptions } from './patterns/operators/map-concurrent.ts'
@@ -174,4 +174,4 @@ export type { Portal } from './rpc/caller/portal.ts'
 export type { FunctionDescription } from './rpc/wire/protocol.ts'
 export type { RemoteContext } from './rpc/caller/remote-context.ts'
 export type { RemoteStream } from './rpc/caller/remote-stream.ts'
-export type { GatewayOptions, GuestLimits } from './nursery/gateway/gateway-options.ts'
+export type { GatewayOptions, GuestLimits } from './features/gateway/gateway-options.ts'

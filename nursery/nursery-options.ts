@@ -26,7 +26,7 @@ import {
 } from './supervision/restart-policy.ts'
 import { type StartMethod, startMethodType } from './events/start-method.ts'
 import type { ActorSpec } from './process/actor-spec.ts'
-import { type AnyArguments, readSetup, SETUP_OPTIONS, type SetupOptions } from './setup/setup-options.ts'
+import { type AnyArguments, readSetup, SETUP_OPTIONS, type SetupOptions } from './process/setup-options.ts'
 
 /** Default grace period of a root's child: the time from cancel to SIGTERM. */
 export const CANCEL_GRACE_MS = 1_000

@@ -32,8 +32,8 @@ import {
   type TaskOptions,
 } from './nursery-options.ts'
 import { attachReport, NurseryRecorder, type ChildRecorder, type NurseryReport } from './events/report.ts'
-import type { AnyArguments } from './setup/setup-options.ts'
-import { throwIfStopped, loadPlacement, spawnActor, untilReady } from './spawn.ts'
+import type { AnyArguments } from './process/setup-options.ts'
+import { throwIfStopped, loadPlacement, spawnActor, untilReady } from './spawn/spawn.ts'
 import { SupervisedActor } from './supervision/supervised-actor.ts'
 import { SupervisedTask } from './supervision/supervised-task.ts'
 import { Supervisor } from './supervision/supervisor.ts'

@@ -10,9 +10,11 @@ import { packageList } from './bundle/package-list.ts'
 import { runtimeCode } from './bundle/runtime-code.ts'
 
 /** The modules that a child may import. */
-const LIBRARY = ['index', '{node,rpc,discovery,telemetry,nursery,patterns}/**/*']
+const LIBRARY = ['index', '{node,rpc,discovery,telemetry,nursery,features,patterns,startup}/**/*']
 /** The command's entry point. Its lazy imports become separate files. */
 const COMMAND = 'cli/main'
+/** The command's own modules, and those that features add to it. */
+const OF_COMMAND = /^[\\/](features[\\/][^\\/]+[\\/])?cli[\\/]/
 /** Packages that only the command uses. They stay out of the library's chunk, so the command starts without it. */
 const COMMAND_PACKAGES = /[\\/]node_modules[\\/]commander[\\/]/
 /** Packages for traces and metrics. prom-client has a global registry, which the program may use too. */
@@ -45,24 +47,24 @@ const KEEP_COMPILED = 'keep-compiled'
  * @param to the output folder
  */
 export async function writeBootBundle(from: string, extension: '.ts' | '.js', to: string): Promise<void> {
-  const modules = LIBRARY.flatMap((pattern) => globSync(`${pattern}${extension}`, { cwd: from })).map((file) =>
-    file.slice(0, -extension.length).replaceAll('\\', '/'),
-  )
+  const modules = LIBRARY.flatMap((pattern) => globSync(`${pattern}${extension}`, { cwd: from }))
+    .map((file) => file.slice(0, -extension.length).replaceAll('\\', '/'))
+    .filter((name) => !OF_COMMAND.test(`/${name}`))
   const sources = realpathSync(from)
-  const command = join(sources, 'cli', sep)
   // Importing this module turns a process into a child, so it must stay out of the shared chunk.
-  const child = join(sources, 'nursery', 'child', `child${extension}`)
+  const child = join(sources, 'startup', 'child', `child${extension}`)
   const telemetry = join(sources, 'telemetry', sep)
   // Needed only by the command's demo.
   const testing = join(sources, 'testing', sep)
   // Only the files that index.ts imports statically join the library's chunk.
   const patterns = join(sources, 'patterns', sep)
-  const debug = join(sources, 'nursery', 'debug', sep)
-  const history = join(sources, 'nursery', 'history', sep)
-  const chaos = [join(sources, 'nursery', 'chaos', sep), join(sources, 'node/network/libp2p-internals/delay-input')]
-  const guests = ['gateway', 'guest'].map((folder) => join(sources, 'nursery', folder, sep))
+  const debug = join(sources, 'features', 'debug', sep)
+  const history = join(sources, 'features', 'history', sep)
+  const chaos = [join(sources, 'features', 'chaos', sep), join(sources, 'node/network/libp2p-internals/delay-input')]
+  const guests = ['gateway', 'guest'].map((folder) => join(sources, 'features', folder, sep))
   const apart = [...guests, ...chaos, history, debug, telemetry, testing, patterns]
-  const ofCommand = (id: string): boolean => id.startsWith(command) || COMMAND_PACKAGES.test(id)
+  const ofCommand = (id: string): boolean =>
+    (id.startsWith(sources) && OF_COMMAND.test(id.slice(sources.length))) || COMMAND_PACKAGES.test(id)
   const bundle = await rolldown({
     input: Object.fromEntries([...modules, COMMAND].map((name) => [name, join(from, name + extension)])),
     platform: 'node',
@@ -111,7 +113,7 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
 const BOOT = `import './redirect.mjs'
 // Load the library before the actor's modules: on Node 24.2, require() fails on a module that is still loading.
 await import('./index.mjs')
-await import('./nursery/child/child.mjs')
+await import('./startup/child/child.mjs')
 `
 
 /** `greenroom/bundled`. It does nothing when the installed packages differ from the bundled ones. */

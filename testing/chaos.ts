@@ -7,8 +7,8 @@ import { type OptionTypes, readOptions, showGiven } from '../node/input/read-opt
 import { currentScope, currentSignal, untilCancelled } from '../node/scopes/cancel-scope.ts'
 import { failAfterLoopTime } from '../node/scopes/fail-after-loop-time.ts'
 import { cancelScope } from '../node/scopes/timeouts.ts'
-import { ChaosMesh } from '../nursery/chaos/chaos-mesh.ts'
-import { ChaosRun, RECOVER_MS } from '../nursery/chaos/chaos-run.ts'
+import { ChaosMesh } from '../features/chaos/chaos-mesh.ts'
+import { ChaosRun, RECOVER_MS } from '../features/chaos/chaos-run.ts'
 import {
   type ChaosReport,
   type Fault,
@@ -17,9 +17,9 @@ import {
   MAX_FAULT_MS,
   MAX_FAULTS,
   showFault,
-} from '../nursery/chaos/fault.ts'
-import { planFaults, randomSeed } from '../nursery/chaos/plan-faults.ts'
-import { observeMesh, runtimeHere } from '../nursery/observe/observe-mesh.ts'
+} from '../features/chaos/fault.ts'
+import { planFaults, randomSeed } from '../features/chaos/plan-faults.ts'
+import { observeMesh, runtimeHere } from '../features/observer/observe-mesh.ts'
 
 /** Milliseconds between two checks of the invariant. */
 const CHECK_MS = 20

@@ -1,7 +1,7 @@
 import '../node/system/check-node-version.ts'
 import '../node/system/check-launcher.ts'
 
-export type { ChaosReport, Fault, FaultKind, FaultResult } from '../nursery/chaos/fault.ts'
+export type { ChaosReport, Fault, FaultKind, FaultResult } from '../features/chaos/fault.ts'
 export { ChaosFailed, type ChaosOptions, runChaos } from './chaos.ts'
 export { cutOff } from './cut-off.ts'
 export { eventually } from './eventually.ts'

@@ -8,7 +8,7 @@ import { foundMembership, readMembership } from '../discovery/rendezvous/members
 import { meshPaths } from '../discovery/rendezvous/mesh-paths.ts'
 import { GreenroomError } from '../node/errors/errors.ts'
 import { type SimulatedMachine, simulateMachine } from '../node/scopes/cancel-scope.ts'
-import type { RootConfig } from '../nursery/root/root-config.ts'
+import type { RootConfig } from '../startup/root/root-config.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
 
 /** A developer's own settings must not lead a test to a real mesh. */

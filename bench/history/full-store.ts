@@ -1,9 +1,9 @@
 import { readHistory } from '../../index.ts'
 import { HistoryWriter } from '../../node/history/history-writer.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { EMPTY_CHAIN, headOf, sealBatch } from '../../nursery/history/store/batch.ts'
-import { historyDirectory, makeDirectory, openLogKey } from '../../nursery/history/store/history-files.ts'
-import { SEGMENT_BYTES, SegmentLog } from '../../nursery/history/store/segment-log.ts'
+import { EMPTY_CHAIN, headOf, sealBatch } from '../../features/history/store/batch.ts'
+import { historyDirectory, makeDirectory, openLogKey } from '../../features/history/store/history-files.ts'
+import { SEGMENT_BYTES, SegmentLog } from '../../features/history/store/segment-log.ts'
 import type { Reading } from '../driver.ts'
 
 const MESH = 'bench'

@@ -1,5 +1,5 @@
 import type { MemberSnapshot } from '../../index.ts'
-import { type Answer, askAll } from '../../nursery/observe/ask-all.ts'
+import { type Answer, askAll } from '../../features/observer/ask-all.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { roundTrip } from '../mesh/measure.ts'

@@ -1,5 +1,5 @@
 import { sleep } from '../../index.ts'
-import { ANSWER_MS, askAll } from '../../nursery/observe/ask-all.ts'
+import { ANSWER_MS, askAll } from '../../features/observer/ask-all.ts'
 import { EXIT } from '../exit-code.ts'
 import { findEach } from '../mesh/find-one.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'

@@ -1,5 +1,5 @@
 import { type ActorTree, describeTree, showTree } from '../../index.ts'
-import { askAll } from '../../nursery/observe/ask-all.ts'
+import { askAll } from '../../features/observer/ask-all.ts'
 import { EXIT } from '../exit-code.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'

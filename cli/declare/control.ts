@@ -92,7 +92,7 @@ export function declareControl(declaration: Declaration): void {
     .option('--max-fault <time>', 'longest fault, at most 10m; default --for / 5, up to 15s', readTimeout)
     .option('--recover-within <time>', 'how long to wait for each recovery; default 30s', readTimeout)
     .option('--dry-run', 'prints the schedule and injects nothing')
-    .action(act(async (options) => await (await import('../commands/chaos.ts')).chaos(options)))
+    .action(act(async (options) => await (await import('../../features/chaos/cli/chaos.ts')).chaos(options)))
   declaration
     .ofMesh('level', 'sets the log level of all actors, or of the given actors and their descendants', [
       'greenroom level debug gretchen --for 5m',

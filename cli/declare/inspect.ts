@@ -102,14 +102,18 @@ export function declareInspect(declaration: Declaration): void {
       ).conflicts(['since', 'actor', 'type', 'follow']),
     )
     .option(...TIMEOUT)
-    .action(act(async (options) => await (await import('../commands/history.ts')).history(options)))
+    .action(act(async (options) => await (await import('../../features/history/cli/history.ts')).history(options)))
   look('why', 'explains from the history why an actor ended, back to the first error, signal or act', [
     'greenroom why gretchen',
     'greenroom why GBRWcoNn --json',
   ])
     .argument('<actor>', 'actor name, id or id suffix; of several, the last that ended')
     .option(...TIMEOUT)
-    .action(act(async (actor: string, options) => await (await import('../commands/why.ts')).why(actor, options)))
+    .action(
+      act(
+        async (actor: string, options) => await (await import('../../features/history/cli/why.ts')).why(actor, options),
+      ),
+    )
   declaration
     .screenOf('watch', 'shows a live, interactive dashboard of the mesh', [
       'greenroom watch --demo',

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { type MemberSnapshot, type Portal, readVitals } from '../../index.ts'
-import { askAll } from '../../nursery/observe/ask-all.ts'
+import { askAll } from '../../features/observer/ask-all.ts'
 import { dialFailure } from '../mesh/dial-failure.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { isOutward, type MeshFacts, type RootFacts } from './mesh.ts'

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { notWritten } from '../../discovery/rendezvous/private-files.ts'
+import { notWritten } from '../../node/files/private-files.ts'
 import { decodeText } from '../../node/input/decode-text.ts'
 import { configDirectory, isOwn, othersMay } from '../../node/system/platform.ts'
 import { CommandError } from '../command-error.ts'

@@ -6,7 +6,7 @@ import {
   observeMesh,
   type Portal,
 } from '../../index.ts'
-import { guestInvitationOf, readJoinTarget } from '../../nursery/joining/find-seeds.ts'
+import { guestInvitationOf, readJoinTarget } from '../../features/joining/find-seeds.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { findOne } from './find-one.ts'

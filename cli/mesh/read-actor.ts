@@ -6,7 +6,7 @@ import {
   readVitals,
   sleep,
 } from '../../index.ts'
-import { askAll } from '../../nursery/observe/ask-all.ts'
+import { askAll } from '../../features/observer/ask-all.ts'
 import type { MeshView } from './mesh-view.ts'
 import { roundTrip } from './measure.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'

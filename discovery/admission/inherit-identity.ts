@@ -10,7 +10,7 @@ import { decodeIdentity, openIdentity } from '../../node/network/security/identi
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
-import { namesIn, readPrivateFile, replacePrivateFile } from '../rendezvous/private-files.ts'
+import { namesIn, readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
 import { sameStrings } from '../core/registry/version.ts'
 import { rendezvousLimits } from '../rendezvous/rendezvous-entry.ts'
 import { type MeshFiles, openMesh } from './mesh-files.ts'

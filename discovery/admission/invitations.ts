@@ -12,7 +12,7 @@ import {
   notWritten,
   openPrivateDirectory,
   syncDirectory,
-} from '../rendezvous/private-files.ts'
+} from '../../node/files/private-files.ts'
 
 /** Maximum open invitations with a use limit, per mesh and machine. */
 export const MAX_COUNTED_INVITATIONS = 256

@@ -4,7 +4,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { shortageOf } from '../../node/system/shortage.ts'
 import { type SignedBan, openBan } from '../records/ban.ts'
 import { type FormerSecret, Ledger, type LedgerContent, MAX_FORMER_SECRETS, type Sighting } from './ledger.ts'
-import { readPrivateFile, replacePrivateFile } from '../rendezvous/private-files.ts'
+import { readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
 import { MAX_ROSTER, openRotation, type SignedRotation } from './rotation.ts'
 
 export const MAX_LEDGER_FILE_BYTES: number = 12 * 1024 * 1024

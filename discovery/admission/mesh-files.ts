@@ -26,7 +26,7 @@ import {
   namesIn,
   openPrivateDirectory,
   readPrivateFile,
-} from '../rendezvous/private-files.ts'
+} from '../../node/files/private-files.ts'
 import { openRendezvousFolder } from '../rendezvous/rendezvous-directory.ts'
 import { rendezvousLimits } from '../rendezvous/rendezvous-entry.ts'
 import { Rendezvous } from '../rendezvous/rendezvous.ts'

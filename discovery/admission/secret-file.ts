@@ -6,7 +6,7 @@ import { decodeText } from '../../node/input/decode-text.ts'
 import { readEnv } from '../../node/input/environment.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { isOwn, othersMay } from '../../node/system/platform.ts'
-import { isDenied, readOrCreate, readPrivateFile, replacePrivateFile } from '../rendezvous/private-files.ts'
+import { isDenied, readOrCreate, readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
 
 export const SECRET_BYTES = 32
 const MAX_SECRET_FILE_BYTES = 1024

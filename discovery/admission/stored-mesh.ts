@@ -4,7 +4,7 @@ import { mergeLedger, readLedger } from './ledger-file.ts'
 import { type Ledger, newLedger } from './ledger.ts'
 import { beganWith, isFounder, type Membership, readMembership } from '../rendezvous/membership.ts'
 import { type MeshPaths, meshPaths } from '../rendezvous/mesh-paths.ts'
-import { isPrivateDirectory } from '../rendezvous/private-files.ts'
+import { isPrivateDirectory } from '../../node/files/private-files.ts'
 import { readGivenSecret, readRuntimeSecret } from './secret-file.ts'
 
 /** What the state and runtime directories hold under one mesh name. */

@@ -11,7 +11,7 @@ import {
   openPrivateDirectory,
   readPrivateFile,
   replacePrivateFile,
-} from './private-files.ts'
+} from '../../node/files/private-files.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
 import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 

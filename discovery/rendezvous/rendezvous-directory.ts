@@ -12,7 +12,7 @@ import {
   openPrivateDirectory,
   renameOver,
   writeBeside,
-} from './private-files.ts'
+} from '../../node/files/private-files.ts'
 import { readEntry, rendezvousLimits, type Announcement, type Entry } from './rendezvous-entry.ts'
 
 /**

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import { describeError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { isDenied } from './private-files.ts'
+import { isDenied } from '../../node/files/private-files.ts'
 import { openRendezvousFolder, RendezvousDirectory } from './rendezvous-directory.ts'
 import type { Announcement, Entry, HostPeerOffer } from './rendezvous-entry.ts'
 import { watchEntries } from './watch-entries.ts'

@@ -5,7 +5,7 @@ import { ipOf } from '../../node/network/connections/local-interfaces.ts'
 import { isExternalAddress, isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import type { Observation } from '../shell/observation.ts'
-import { readPrivateFile, replacePrivateFile } from '../rendezvous/private-files.ts'
+import { readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 
 /** Maximum remote roots whose addresses are saved. */

@@ -11,8 +11,8 @@ import {
   openPrivateDirectory,
   readPrivateFile,
   replacePrivateFile,
-} from '../rendezvous/private-files.ts'
-import { lockForProcess, type ProcessLock } from '../rendezvous/process-lock.ts'
+} from '../../node/files/private-files.ts'
+import { lockForProcess, type ProcessLock } from '../../node/files/process-lock.ts'
 import { isCount } from '../records/untrusted-values.ts'
 
 export const MAX_VOTE_FILE_BYTES = 64 * 1024

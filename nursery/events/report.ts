@@ -1,6 +1,6 @@
 import { type ActorFact, eventText } from '../../node/actor/actor-events.ts'
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
-import { Fifo } from '../../rpc/queues/fifo.ts'
+import { Fifo } from '../../node/async/fifo.ts'
 import type { Describable } from './actor-tree.ts'
 import type { StartMethod } from './start-method.ts'
 

@@ -173,7 +173,8 @@ export class PlacedCarrier implements Carrier, Shutdown {
         order,
         dialMs: profiles[runtime.options.profile].dialTimeout,
         openWire: async (signal) => {
-          if (host.id === runtime.self.id) return await (await import('./hosting.ts')).wireToOwnHosting(runtime)
+          if (host.id === runtime.self.id)
+            return await (await import('../../features/hosting/hosting.ts')).wireToOwnHosting(runtime)
           if (this.#host?.id !== host.id) await exchangeGrants(runtime, host, signal)
           return await openSpawnWire(runtime.host, host, signal, (error) => runtime.rpc.reportViolation(host.id, error))
         },

@@ -28,7 +28,7 @@ import { type StepName, whyCancelled } from '../events/report.ts'
 import { hasStopSignal, SAME_SIGNAL_MS } from './stop-signal.ts'
 import { compilerAdvice } from './typescript-imports.ts'
 import { historyWriters } from '../../node/history/history-writer.ts'
-import { ProcessHistory } from '../history/process-history.ts'
+import { ProcessHistory } from './process-history.ts'
 
 /** Default boot timeout. It is generous because many children may boot at once on few cores. */
 export const BOOT_TIMEOUT_MS = 60_000

@@ -3,7 +3,7 @@ import type { ActorRecord } from '../../discovery/records/record.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
 import type { StartMethod } from '../events/start-method.ts'
-import type { Setup } from '../setup/setup-options.ts'
+import type { Setup } from './setup-options.ts'
 import type { ActorStdio } from './actor-output.ts'
 import type { ActorLimits } from './limits.ts'
 

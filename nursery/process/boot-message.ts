@@ -1,5 +1,5 @@
-import type { GrantState } from '../grants/grant-state.ts'
-import type { LinkRule } from '../chaos/fault.ts'
+import type { GrantState } from '../../features/grants/grant-state.ts'
+import type { LinkRule } from '../../features/chaos/fault.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
 import type { Observed, RecallBounds, ObserveFilter } from '../events/observed.ts'
 import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'

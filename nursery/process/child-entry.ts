@@ -24,7 +24,7 @@ let entry: string | undefined
  */
 export function childEntry(): string {
   if (entry !== undefined) return entry
-  const file = fileURLToPath(new URL(`../child/child${extname(import.meta.url)}`, import.meta.url))
+  const file = fileURLToPath(new URL(`../../startup/child/child${extname(import.meta.url)}`, import.meta.url))
   if (existsSync(file)) return file
   throw new GreenroomError(
     'NO_CHILD_ENTRY',
@@ -114,7 +114,7 @@ function fingerprint(library: string): string {
         'package-lock.json',
         'scripts/boot-bundle.ts',
         'scripts/bundle/*.ts',
-        '{node,rpc,discovery,telemetry,nursery,patterns,cli}/**/*.ts',
+        '{node,rpc,discovery,telemetry,nursery,features,patterns,startup,cli}/**/*.ts',
       ],
       { cwd: library },
     )

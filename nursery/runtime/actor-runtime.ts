@@ -14,11 +14,11 @@ import type { CarrierStarter } from '../process/carriers.ts'
 import type { Children } from '../process/children.ts'
 import type { Observation } from '../events/observation.ts'
 import type { NurseryRecorder } from '../events/report.ts'
-import type { LazyGrants } from '../grants/lazy-grants.ts'
+import type { LazyGrants } from '../../features/grants/lazy-grants.ts'
 import type { Drain } from './drain.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
-import type { GatewayLink } from '../guest/gateway-link.ts'
+import type { GatewayLink } from '../../features/guest/gateway-link.ts'
 
 /** An open nursery. */
 export interface LiveNursery {

@@ -1,7 +1,7 @@
 import { encode } from '../../rpc/codec/codec.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
-import { linkRuleOf } from '../chaos/chaos-builtins.ts'
-import { type GrantPolicy, hostedState } from '../grants/grant-state.ts'
+import { linkRuleOf } from '../../features/chaos/chaos-builtins.ts'
+import { type GrantPolicy, hostedState } from '../../features/grants/grant-state.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import type { BootMessage } from '../process/boot-message.ts'
 

@@ -12,7 +12,7 @@ import { goneAfterMs, placementTimes } from '../placement/placement-times.ts'
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
 import { DRAINED } from '../process/planned-stop.ts'
 import type { Restart } from './restart-policy.ts'
-import { throwIfStopped, spawnActor, untilReady } from '../spawn.ts'
+import { throwIfStopped, spawnActor, untilReady } from '../spawn/spawn.ts'
 import type { ChildExit, Supervised } from './supervisor.ts'
 
 /** How long to wait for an unreachable local process to exit. Its connection breaks just before the exit is seen. */

@@ -2,7 +2,7 @@ import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { Cancelled, describeDeath, describeError, TooManyRestarts } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { Semaphore } from '../../rpc/queues/semaphore.ts'
+import { Semaphore } from '../../node/async/semaphore.ts'
 import type { ExitKind } from '../process/actor-process.ts'
 import type { ChildRecorder } from '../events/report.ts'
 import {

@@ -1,5 +1,5 @@
 import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
-import { Fifo } from '../../rpc/queues/fifo.ts'
+import { Fifo } from '../../node/async/fifo.ts'
 import type { Source } from './open-source.ts'
 import { type Input, type Next, Operator } from './operator.ts'
 

@@ -1,6 +1,6 @@
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
-import { Fifo } from '../../rpc/queues/fifo.ts'
-import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
+import { Fifo } from '../../node/async/fifo.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
 import { addObservableInterop } from '../../rpc/streams/observable.ts'
 import { isClosingError } from './closing-error.ts'

@@ -2,7 +2,7 @@ import { readOptions } from '../../node/input/read-options.ts'
 import { CancelScope, currentScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { checkBody } from '../../node/scopes/timeouts.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
 import {
   FAN_OUT_OPTIONS,

@@ -1,5 +1,5 @@
 import { checkBody } from '../../node/scopes/timeouts.ts'
-import type { AnyArguments } from '../../nursery/setup/setup-options.ts'
+import type { AnyArguments } from '../../nursery/process/setup-options.ts'
 import type { Pool, PoolOptions } from './pool-types.ts'
 
 /**

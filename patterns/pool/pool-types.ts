@@ -1,6 +1,6 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { ActorOptions } from '../../nursery/nursery-options.ts'
-import type { AnyArguments } from '../../nursery/setup/setup-options.ts'
+import type { AnyArguments } from '../../nursery/process/setup-options.ts'
 import type { AnyFunction } from '../../rpc/functions/exposed.ts'
 import type { Source } from '../operators/open-source.ts'
 

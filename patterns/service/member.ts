@@ -4,7 +4,7 @@ import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { registerCaller } from '../../nursery/runtime/drain.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { MemberLoad } from './balancer.ts'
 
 /** Milliseconds that calls wait for a member's first answer before they choose again. */

@@ -1,6 +1,6 @@
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { pollUntil } from '../../nursery/runtime/drain.ts'
-import { Fifo } from '../../rpc/queues/fifo.ts'
+import { Fifo } from '../../node/async/fifo.ts'
 import { Router } from './router.ts'
 
 /** Groups whose load and figures an actor keeps. Above that, it forgets old ones that have no calls. */

@@ -1,4 +1,4 @@
-import { Condition } from '../../rpc/queues/condition.ts'
+import { Condition } from '../../node/async/condition.ts'
 import type { Inbound } from './inbound.ts'
 import type { Interest } from './messages.ts'
 import type { Peer } from './peer.ts'

@@ -1,4 +1,4 @@
-import { Fifo } from '../../rpc/queues/fifo.ts'
+import { Fifo } from '../../node/async/fifo.ts'
 import { type Batch, countOf, type Messages, weightOf } from './batch.ts'
 
 /** Bytes of unread messages in one subscription. */

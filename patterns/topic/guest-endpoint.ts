@@ -1,6 +1,6 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
-import type { GatewayLink } from '../../nursery/guest/gateway-link.ts'
+import type { GatewayLink } from '../../features/guest/gateway-link.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { encodeInPlace } from '../../rpc/codec/codec.ts'

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describeError, GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { encodeInPlace } from '../../rpc/codec/codec.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
-import { Fifo } from '../../rpc/queues/fifo.ts'
+import { Fifo } from '../../node/async/fifo.ts'
 import {
   BATCH_WEIGHT,
   BatchWriter,
@@ -13,7 +13,7 @@ import {
   MAX_TOPIC_MESSAGE_BYTES,
 } from './batch.ts'
 import { MAX_TOPIC_REQUEST_BYTES } from './call-window.ts'
-import { Condition } from '../../rpc/queues/condition.ts'
+import { Condition } from '../../node/async/condition.ts'
 import type { Publication } from './messages.ts'
 import { TurnBudget } from './turn-budget.ts'
 

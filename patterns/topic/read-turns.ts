@@ -1,4 +1,4 @@
-import { Fifo } from '../../rpc/queues/fifo.ts'
+import { Fifo } from '../../node/async/fifo.ts'
 import { TurnBudget } from './turn-budget.ts'
 
 /** Waiting readers that are woken in one turn of the event loop. */

@@ -1,5 +1,5 @@
 import { areaLog } from '../../node/actor/log.ts'
-import { waitAtMost } from '../../rpc/queues/wait-at-most.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { Announcer } from './announcer.ts'
 import type { Inbound } from './inbound.ts'
 import { type Interest, readInterests } from './messages.ts'

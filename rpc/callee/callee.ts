@@ -14,7 +14,7 @@ import type { Guard } from '../access/guard.ts'
 import { findLent } from '../access/loans.ts'
 import { isInvoke, needsArguments } from '../access/needs.ts'
 import { MAX_UNCHECKED_BYTES, valueBudget } from '../codec/heap-budget.ts'
-import { waitAtMost } from '../queues/wait-at-most.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { BroadcastRelay } from './broadcast-relay.ts'
 import { type Builtins, isBuiltin } from '../functions/builtins.ts'
 import {

@@ -16,7 +16,7 @@ import type { CallOutcome } from '../stats/stats.ts'
 import { isStream } from '../streams/stream-sources.ts'
 import type { Task } from './task.ts'
 import { transferable } from '../codec/transferable.ts'
-import type { TransientMap } from '../queues/transient-map.ts'
+import type { TransientMap } from '../../node/async/transient-map.ts'
 
 /** Estimated heap bytes of a failed call with its error, without the function's id. */
 const FAILURE_BYTES = 4 * 1024

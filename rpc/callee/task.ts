@@ -7,7 +7,7 @@ import type { HeapAccount } from '../codec/heap-budget.ts'
 import { isInvoke, type Need } from '../access/needs.ts'
 import { builtinId, isBuiltin } from '../functions/builtins.ts'
 import { postpone } from '../../node/scopes/holds.ts'
-import type { TransientMap } from '../queues/transient-map.ts'
+import type { TransientMap } from '../../node/async/transient-map.ts'
 
 /** Whether a call runs an exposed function, by itself or inside a built-in. A guest's id may end in `@` and an actor. */
 export function runsUserCode(functionId: string): boolean {

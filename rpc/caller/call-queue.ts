@@ -1,5 +1,5 @@
 import type { PendingCall } from './pending-call.ts'
-import { Fifo } from '../queues/fifo.ts'
+import { Fifo } from '../../node/async/fifo.ts'
 
 /** Calls to one actor that may wait whatever their size. Further calls count against {@link MAX_WAITING_BYTES}. */
 export const MAX_CALLS_WAITING = 65_536

@@ -1,5 +1,5 @@
 import type { PendingCall } from './pending-call.ts'
-import { TransientMap } from '../queues/transient-map.ts'
+import { TransientMap } from '../../node/async/transient-map.ts'
 
 /** Concurrent calls from one actor to another. Further calls are queued. */
 export const MAX_CALLS_IN_FLIGHT = 4_096

@@ -1,5 +1,5 @@
 import { ActorDied, type ActorRef } from '../../node/errors/errors.ts'
-import { waitAtMost } from '../queues/wait-at-most.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 
 /** Milliseconds that a closed lane waits for an exit report, and that `of` still returns it after the exit. */
 const EXIT_REPORT_MS = 500

@@ -25,7 +25,7 @@ import { type CallLane, PendingCall } from './pending-call.ts'
 import { fetchLargeOutcome, type OpenPart, sendLargeArguments, type Upload } from '../streams/large-values.ts'
 import { cutError, reportsCut } from '../streams/stream-cut.ts'
 import { builtinId, isDebugBuiltin } from '../functions/builtins.ts'
-import { Semaphore } from '../queues/semaphore.ts'
+import { Semaphore } from '../../node/async/semaphore.ts'
 import {
   CALL,
   type CallKind,

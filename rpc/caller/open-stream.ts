@@ -4,7 +4,7 @@ import { LimitExceeded } from '../../node/errors/errors.ts'
 import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { MAX_CALLS_WAITING } from './call-queue.ts'
 import { MAX_STREAMS_OPENING } from './lane.ts'
-import { Semaphore } from '../queues/semaphore.ts'
+import { Semaphore } from '../../node/async/semaphore.ts'
 
 /** Milliseconds in which a peer that is not known to be alive has to accept a stream. libp2p gives the opener as long. */
 export const NEGOTIATION_TIMEOUT_MS = 10_000

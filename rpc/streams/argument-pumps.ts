@@ -1,7 +1,7 @@
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { type ActorRef, Cancelled, type RemoteActorError } from '../../node/errors/errors.ts'
-import { waitAtMost } from '../queues/wait-at-most.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { Channel } from './channel.ts'
 import { encodeFailure } from '../codec/error-codec.ts'
 import { PART_FIRST_ARGUMENT, type StreamArgument } from '../wire/protocol.ts'

@@ -1,4 +1,4 @@
-import { Fifo } from '../queues/fifo.ts'
+import { Fifo } from '../../node/async/fifo.ts'
 
 const MIN_CHUNK_BYTES = 1024
 const MAX_CHUNK_BYTES = 64 * 1024

@@ -15,7 +15,7 @@ import {
   parseStreamFrame,
   PIECE_BYTES,
 } from '../wire/protocol.ts'
-import { streamWaitQueue } from '../queues/wait-queue.ts'
+import { streamWaitQueue } from '../../node/async/wait-queue.ts'
 
 /** In the queue, this stands for an item whose frame is not decoded yet. */
 const ENCODED = Symbol('encoded')

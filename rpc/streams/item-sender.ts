@@ -7,7 +7,7 @@ import { Encoded } from '../codec/value-writer.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
 import { ITEM, ITEMS, MAX_PIECE_BYTES, MAX_VALUE_BYTES, PIECE, PIECE_BYTES } from '../wire/protocol.ts'
 import { isPlain, transferable } from '../codec/transferable.ts'
-import { streamWaitQueue } from '../queues/wait-queue.ts'
+import { streamWaitQueue } from '../../node/async/wait-queue.ts'
 import { WINDOW_BYTES, WINDOW_ITEMS, MAX_WINDOW_BYTES, MAX_WINDOW_ITEMS } from '../flow/receive-window.ts'
 import type { SendGate } from '../flow/send-gate.ts'
 

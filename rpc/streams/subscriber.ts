@@ -1,7 +1,7 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { MAX_WAITERS } from '../queues/wait-queue.ts'
+import { MAX_WAITERS } from '../../node/async/wait-queue.ts'
 import { addObservableInterop } from './observable.ts'
 
 /** Milliseconds for which a subscription to a topic or shared stream waits for another read after an error. */

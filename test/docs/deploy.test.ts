@@ -9,7 +9,7 @@ const root = fileURLToPath(new URL('../../', import.meta.url))
 const files = ['docs/deploy.md', ...globSync('examples/deploy/*', { cwd: root })]
 const texts = new Map(files.map((file) => [file, readFileSync(join(root, file), 'utf8')]))
 const page = texts.get('docs/deploy.md')!
-const sources = globSync('{node,nursery,discovery,cli}/**/*.ts', { cwd: root })
+const sources = globSync('{node,nursery,features,startup,discovery,cli}/**/*.ts', { cwd: root })
   .map((file) => readFileSync(join(root, file), 'utf8'))
   .join('\n')
 

@@ -9,7 +9,9 @@ export function readProjectFile(path: string): string {
 
 /** The source code of the library and the command, as one string. */
 export function readSources(): string {
-  return globSync('{node,rpc,discovery,nursery,patterns,telemetry,testing,cli,web}/**/*.ts', { cwd: root })
+  return globSync('{node,rpc,discovery,nursery,features,patterns,startup,telemetry,testing,cli,web}/**/*.ts', {
+    cwd: root,
+  })
     .map(readProjectFile)
     .join('\n')
 }

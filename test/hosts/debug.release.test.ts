@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { GREENROOM, PROGRAM, Session } from '../nursery/debug/support/session.ts'
+import { GREENROOM, PROGRAM, Session } from '../features/debug/support/session.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
 import { type Machines, startMachines } from './support/machines.ts'

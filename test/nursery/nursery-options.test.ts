@@ -11,7 +11,7 @@ import {
   MAX_RESTARTS,
   RESTART_WINDOW_MS,
 } from '../../nursery/supervision/restart-policy.ts'
-import { spawnActor } from '../../nursery/spawn.ts'
+import { spawnActor } from '../../nursery/spawn/spawn.ts'
 
 test('a nursery of a root has the defaults that the documentation says', () => {
   expect(nurserySettings({}, 0, undefined)).toEqual({

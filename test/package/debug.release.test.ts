@@ -2,7 +2,7 @@ import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { build } from 'rolldown'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Session } from '../nursery/debug/support/session.ts'
+import { Session } from '../features/debug/support/session.ts'
 import { INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 
 const SOURCE = `import { expose, openNursery, run } from 'greenroom'

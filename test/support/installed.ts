@@ -92,7 +92,11 @@ async function removeUnused(): Promise<void> {
 /** The tarball of the current sources. It is built apart from dist/, which may be stale or in use. */
 export async function packedTarball(): Promise<string> {
   const sources = globSync(
-    [...PAPERS, '*.{ts,json}', '{node,rpc,discovery,telemetry,nursery,patterns,testing,cli,web,scripts}/**/*.*'],
+    [
+      ...PAPERS,
+      '*.{ts,json}',
+      '{node,rpc,discovery,telemetry,nursery,features,patterns,startup,testing,cli,web,scripts}/**/*.*',
+    ],
     { cwd: checkout },
   )
   const key = sources.toSorted().map((file) => `${file}\n${readFileSync(join(checkout, file), 'latin1')}`)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { findActor, openNursery } from '../../index.ts'
 import { openTestMesh, runChaos } from '../../testing/index.ts'
-import { reaches, staff } from '../nursery/chaos/fixtures/staff.ts'
+import { reaches, staff } from '../features/chaos/fixtures/staff.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 

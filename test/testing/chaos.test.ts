@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ActorDied, openNursery, openPool } from '../../index.ts'
 import { ChaosFailed, type ChaosOptions, type Fault, fakeClock, openTestMesh, runChaos } from '../../testing/index.ts'
-import { echo, RESTART, staff } from '../nursery/chaos/fixtures/staff.ts'
+import { echo, RESTART, staff } from '../features/chaos/fixtures/staff.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 
 expectNothingLeft()

@@ -11,7 +11,7 @@ import {
 } from '../../../index.ts'
 import { MAX_TREE_CHILDREN, MAX_TREE_ENTRIES, MAX_TREE_TEXT } from '../../../nursery/events/actor-tree.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
-import { describeActor } from '../../../nursery/observe/describe-tree.ts'
+import { describeActor } from '../../../nursery/inspect/describe-tree.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 

@@ -17,7 +17,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { ActorTree } from '../../../nursery/events/actor-tree.ts'
 import { MAX_BUNDLES } from '../../../nursery/process/child-entry.ts'
-import { showTree } from '../../../nursery/observe/show-tree.ts'
+import { showTree } from '../../../nursery/inspect/show-tree.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 
 const TREE: ActorTree = {
@@ -50,6 +50,8 @@ describe('the bundle of a copy of the sources', () => {
       'rpc',
       'discovery',
       'nursery',
+      'features',
+      'startup',
       'patterns',
       'telemetry',
       'cli',
@@ -114,7 +116,7 @@ describe('the bundle of a copy of the sources', () => {
     const folder = dirname(await entry())
     const code = readFileSync(join(folder, 'library.js'), 'latin1')
     expect(/[^\0-\x7f]/.exec(code)?.[0]).toBeUndefined()
-    const tree = pathToFileURL(join(folder, 'nursery', 'observe', 'show-tree.mjs')).href
+    const tree = pathToFileURL(join(folder, 'nursery', 'inspect', 'show-tree.mjs')).href
     expect(code).toContain('\\u251c')
     const script = `
       const { showTree } = await import(${JSON.stringify(tree)})
@@ -140,6 +142,6 @@ describe('the bundle of a copy of the sources', () => {
 
   test('is skipped when it cannot be built', async () => {
     writeFileSync(join(copy, 'scripts', 'boot-bundle.ts'), 'throw new Error("no bundler here")\n')
-    expect(await entry()).toBe(join(copy, 'nursery', 'child', 'child.ts'))
+    expect(await entry()).toBe(join(copy, 'startup', 'child', 'child.ts'))
   })
 })

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { SIGNAL_GRACE_MS } from '../../../nursery/root/stop-deadline.ts'
+import { SIGNAL_GRACE_MS } from '../../../nursery/runtime/stop-deadline.ts'
 import { SAME_SIGNAL_MS } from '../../../nursery/process/stop-signal.ts'
 import { WARM_ACTORS } from '../../../nursery/process/warm-pool.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { joinMesh, members, openNursery, type Portal, readVitals, service, waitForActor } from '../../../index.ts'
-import { SIGNAL_GRACE_MS } from '../../../nursery/root/stop-deadline.ts'
+import { SIGNAL_GRACE_MS } from '../../../nursery/runtime/stop-deadline.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'

@@ -4,7 +4,7 @@ import { borrowedId } from '../../../rpc/access/loan-ids.ts'
 import { lendPortals } from '../../../rpc/access/loans.ts'
 import { CALL_BY_ID } from '../../../rpc/caller/portal.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
-import { refusalOf } from '../../nursery/grants/support/members.ts'
+import { refusalOf } from '../../features/grants/support/members.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type InProcessMesh, meshInProcess } from '../../support/mesh-in-process.ts'
 

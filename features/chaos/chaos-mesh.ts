@@ -1,0 +1,129 @@
+import type { DiscoverySnapshot, MemberSnapshot } from '../../discovery/lookup/snapshot.ts'
+import { GreenroomError, NotGranted, RemoteActorError, showActor } from '../../node/errors/errors.ts'
+import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
+import { allValues, type Answer, askAll, unanswered } from '../observer/ask-all.ts'
+import { ACT_TIMEOUT_MS } from '../observer/connected-observer.ts'
+import type { MeshObserver } from '../observer/mesh-observer.ts'
+import { listWork } from '../../nursery/runtime/unfinished-work.ts'
+import type { Fault, FaultKind } from './fault.ts'
+
+type Members = readonly MemberSnapshot[]
+
+/** The mesh at one moment. All lists have the oldest actor first. */
+export interface MeshSurvey {
+  readonly members: Members
+  /** The roots that allow chaos. */
+  readonly roots: Members
+  /** The actors of those roots that the user selected. */
+  readonly selected: Members
+  readonly targets: Readonly<Record<FaultKind, Members>>
+}
+
+interface TargetOptions {
+  /** Filters all members of the mesh. */
+  readonly select: (members: Members) => Members
+  readonly killRoots: boolean
+  /** The peer id of the actor that runs the faults, if it is one. */
+  readonly self?: string | undefined
+}
+
+/** The requests of a chaos run: finds targets, injects faults and checks the roots' views. */
+export class ChaosMesh {
+  readonly #observer: MeshObserver
+  readonly #options: TargetOptions
+  /** Whether a root allows chaos, by {@link lifeOf}. */
+  readonly #allows = new Map<string, boolean>()
+  #refusal: NotGranted | undefined
+
+  constructor(observer: MeshObserver, options: TargetOptions) {
+    this.#observer = observer
+    this.#options = options
+  }
+
+  /** The first survey of a run. @throws GreenroomError `CHAOS_NOT_ALLOWED` if no root allows chaos, or NotGranted */
+  async open(): Promise<MeshSurvey> {
+    const survey = await this.survey()
+    if (survey.roots.length > 0) return survey
+    if (this.#refusal !== undefined) throw this.#refusal
+    const silent = survey.members.filter((member) => member.parent === null && !this.#allows.has(lifeOf(member)))
+    throw new GreenroomError(
+      'CHAOS_NOT_ALLOWED',
+      "no root that answers allows chaos: start one with 'greenroom up --allow-chaos', or a program with allowChaos: true" +
+        (silent.length === 0 ? '' : `. No answer came from ${listWork(silent.map(showActor))}`),
+    )
+  }
+
+  async survey(): Promise<MeshSurvey> {
+    const members = await this.#observer.members()
+    const unknown = members.filter((member) => member.parent === null && !this.#allows.has(lifeOf(member)))
+    for (const answer of await this.#ask(unknown, 'chaosStatus')) this.#noteIfAllowed(answer)
+    const roots = members.filter((member) => this.#allows.get(lifeOf(member)) === true)
+    const allowed = members.filter(({ root }) => roots.some(({ id }) => id === root))
+    // The run must outlive its faults, so it spares its own actor and that actor's ancestors.
+    const spared = new Set([this.#options.self])
+    for (const id of spared) spared.add(members.find((member) => member.id === id)?.parent ?? id)
+    const wanted = new Set(this.#options.select(members))
+    const selected = allowed.filter((one) => wanted.has(one) && one.status !== 'leaving' && !spared.has(one.id))
+    const children = selected.filter(({ parent }) => parent !== null)
+    const targets = {
+      kill: this.#options.killRoots ? selected : children,
+      freeze: selected,
+      partition: roots.length > 1 ? selected.filter(({ parent }) => parent === null) : [],
+      delay: roots.length > 1 ? selected : children,
+    }
+    return { members, roots, selected, targets }
+  }
+
+  /** Resolves once the fault is recorded and under way. */
+  async inject(fault: Fault, target: MemberSnapshot, { members, roots }: MeshSurvey, why: string): Promise<void> {
+    const { kind, forMs, delayMs = 0 } = fault
+    const { self } = this.#observer
+    const parent = kind === 'kill' ? members.find(({ id }) => id === target.parent) : undefined
+    const [needsRule] = allValues(
+      await this.#ask([parent ?? target], 'chaosFault', kind, target.id, forMs, why, self.name),
+    )
+    if (needsRule !== true) return
+    const rule = [kind, target.id, roots.map(({ id }) => id), delayMs, forMs]
+    const ownRoot = members.find(({ id }) => id === self.id)?.root
+    // This actor's own tree goes last, because its part may hold back the others' answers.
+    const answers: Answer<MemberSnapshot, unknown>[] = []
+    for (const group of [roots.filter(({ id }) => id !== ownRoot), roots.filter(({ id }) => id === ownRoot)])
+      answers.push(...(await this.#ask(group, 'chaosLinks', ...rule)))
+    // One root is enough for the fault to be under way. A silent one shows in the recovery check.
+    if (unanswered(answers).length === answers.length) allValues(answers)
+  }
+
+  /** Waits until these actors have booted and answer. */
+  async reach(actors: Members): Promise<void> {
+    allValues(await this.#ask(actors, 'chaosStatus'))
+  }
+
+  /** Says how the roots that allow chaos have not settled yet; undefined if they have. */
+  async whyUnsettled({ roots }: MeshSurvey): Promise<string | undefined> {
+    if (roots.length === 0) return 'no root that allows chaos answers'
+    const views = allValues(await this.#ask(roots, 'look', { limit: 0 })) as DiscoverySnapshot[]
+    const [suspicion] = views.flatMap(({ suspicions }) => suspicions)
+    if (suspicion !== undefined) return `${suspicion.accused.name} is still suspected`
+    if (new Set(views.map(({ counts }) => counts.roots)).size > 1) return 'the roots disagree on who is in the mesh'
+    if (new Set(views.map(({ arbiter }) => arbiter?.id)).size > 1) return 'the roots disagree on the arbiter'
+    return views[0]?.arbiter === null ? 'there is no arbiter' : undefined
+  }
+
+  #noteIfAllowed(answer: Answer<MemberSnapshot, unknown>): void {
+    const life = lifeOf(answer.actor)
+    if (answer.silent === undefined) return void this.#allows.set(life, answer.value === true)
+    // An older release lacks the function. A silent root is asked again in the next survey.
+    const cause = answer.error instanceof RemoteActorError ? answer.error.cause : answer.error
+    if (cause instanceof GreenroomError && cause.code === 'NOT_EXPOSED') this.#allows.set(life, false)
+    if (cause instanceof NotGranted) this.#refusal = cause
+  }
+
+  async #ask(actors: Members, name: BuiltinName, ...args: unknown[]): Promise<Answer<MemberSnapshot, unknown>[]> {
+    return await askAll(actors, (actor) => this.#observer.portal(actor).call(builtinId(name), ...args), ACT_TIMEOUT_MS)
+  }
+}
+
+/** Identifies one run of an actor. A host peer keeps its peer id when it restarts. */
+export function lifeOf({ id, incarnation }: MemberSnapshot): string {
+  return `${id}/${incarnation}`
+}

@@ -1,0 +1,58 @@
+import { open, rm, writeFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { isDiskFull } from '../../../node/files/private-files.ts'
+import { CommandError } from '../../../cli/command-error.ts'
+import { withAgent } from './with-agent.ts'
+import { EXIT } from '../../../cli/exit-code.ts'
+import { type MeshCommandOptions, withMesh } from '../../../cli/mesh/with-mesh.ts'
+import { visible } from '../../../cli/output/text.ts'
+
+const PROFILE_MS = 10_000
+const EXTENSIONS = { profile: 'cpuprofile', heap: 'heapsnapshot' } as const
+
+interface CaptureOptions extends MeshCommandOptions {
+  readonly output?: string
+  readonly for?: number
+  readonly force?: boolean
+}
+
+/** Writes an actor's CPU profile or heap snapshot to a new file. Returns the exit code. */
+export async function capture(kind: keyof typeof EXTENSIONS, given: string, options: CaptureOptions): Promise<number> {
+  return await withMesh(options, async (meshView, output) => {
+    const member = meshView.member(given)
+    const { name, id } = member
+    if (kind === 'heap' && member.parent === null && options.force !== true)
+      throw new CommandError(
+        'BAD_OPTION',
+        EXIT.usage,
+        `${name} is a root: a heap snapshot blocks it, doubles its memory and may cost it its leases. Add --force to go ahead`,
+      )
+    const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')
+    const file = resolve(
+      options.output ?? `${name.replaceAll(/[^\p{L}\p{N}_-]/gu, '_').slice(0, 48)}-${time}.${EXTENSIONS[kind]}`,
+    )
+    // A heap contains the mesh secret.
+    const handle = await open(file, 'wx', 0o600).catch((error: Error) => {
+      throw new CommandError(
+        'NOT_WRITTEN',
+        EXIT.failed,
+        `${error.message}: give --output a new file in a writable folder`,
+      )
+    })
+    try {
+      await using destination = handle
+      await withAgent(meshView, member, kind, async (agent) => {
+        await writeFile(
+          destination,
+          kind === 'heap' ? agent.stream('heap') : agent.stream('profile', options.for ?? PROFILE_MS),
+        )
+      })
+    } catch (error) {
+      await rm(file, { force: true })
+      if (!isDiskFull(error)) throw error
+      throw new CommandError('NOT_WRITTEN', EXIT.failed, `the disk of ${file} is full: give --output a file on another`)
+    }
+    if (output.json) await output.document({ name, id, file })
+    else await output.line(visible(file))
+  })
+}

@@ -1,0 +1,87 @@
+import { existsSync } from 'node:fs'
+import { openMesh } from '../../../discovery/admission/mesh-files.ts'
+import { secretHere } from '../../../discovery/admission/stored-mesh.ts'
+import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
+import { operatorName } from '../../../node/actor/operator-name.ts'
+import type { ActorRef } from '../../../node/errors/errors.ts'
+import { HistoryWriter } from '../../../node/history/history-writer.ts'
+import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
+import { currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { isRunning } from '../../../node/system/platform.ts'
+import { libraryFolders } from '../actor/start-agent.ts'
+import { readStack } from '../agent/captures.ts'
+import { startDebugNode } from '../debug-node.ts'
+import type { StuckReport } from '../protocol.ts'
+import { historyIn } from '../../history/store/history-files.ts'
+import { prepareChildEntry } from '../../../nursery/process/child-entry.ts'
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { CommandError } from '../../../cli/command-error.ts'
+import { EXIT } from '../../../cli/exit-code.ts'
+import { findOne } from '../../../cli/mesh/find-one.ts'
+import { showRef } from '../../../cli/output/text.ts'
+import { withSignalledInspector } from './signalled-inspector.ts'
+import { STUCK_AFTER_MS } from './with-agent.ts'
+
+/**
+ * Reads the stack of a root of this user and machine that does not answer. Returns undefined for any other actor. The
+ * mesh soon drops such a root, so it is found by its rendezvous entry.
+ *
+ * @throws CommandError `DEBUG_FAILED` if it cannot be interrupted
+ */
+export async function readStuckRoot(mesh: string, given: string): Promise<(ActorRef & StuckReport) | undefined> {
+  if ((await secretHere(mesh)) === undefined) return undefined
+  const { ledger, rendezvous } = await openMesh(mesh)
+  const entries = await rendezvous.entries()
+  await rendezvous.close()
+  const root = findIfAny(
+    entries.map((entry) => ({ ...entry, id: entry.peerId, addresses: entry.addrs })),
+    given,
+  )
+  if (root === undefined) return undefined
+  const { name, id, pid, startedAt } = root
+  const node = await startDebugNode(operatorName(), { secret: new MeshSecrets(ledger.secrets), listen: [] })
+  try {
+    const answer = await waitAtMost(
+      STUCK_AFTER_MS,
+      node.rpc
+        .portal(root)
+        .ping()
+        .catch(() => undefined),
+    )
+    currentScope().throwIfCancelled()
+    if (answer !== undefined || !isRunning(pid, startedAt)) return undefined
+    await prepareChildEntry()
+    const report = await withSignalledInspector(pid, async (inspector) => {
+      recordAttach(mesh, node.target(), root)
+      return await readStack(inspector, name, libraryFolders())
+    }).catch((error: Error) => {
+      throw new CommandError(
+        'DEBUG_FAILED',
+        EXIT.failed,
+        `${showRef(root)}, process ${pid}, does not answer and cannot be interrupted: ${error.message}. Start it with 'node --inspect', or move the work to a child actor`,
+      )
+    })
+    return { name, id, ...report }
+  } finally {
+    await node.rpc.close(0)
+    await node.host.stop()
+  }
+}
+
+function findIfAny<Root extends ActorRef>(roots: readonly Root[], given: string): Root | undefined {
+  try {
+    return findOne(roots, given)
+  } catch (error) {
+    if ((error as CommandError).code === 'NO_SUCH_ACTOR') return undefined
+    throw error
+  }
+}
+
+/** The root cannot record the act, so the command writes to the machine's history, if it has one. */
+function recordAttach(mesh: string, by: ActorRef, subject: ActorRef): void {
+  const { runtime, kept } = meshPaths(mesh)
+  const directory = [runtime, kept].map(historyIn).find(existsSync)
+  if (directory === undefined) return
+  const writer = new HistoryWriter(directory, by, currentScope())
+  writer.record({ type: 'act', act: 'debug', what: 'stuck', by, subject, data: { observer: true } })
+}

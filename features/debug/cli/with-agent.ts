@@ -1,0 +1,94 @@
+import { openMesh } from '../../../discovery/admission/mesh-files.ts'
+import { failAfter, type MemberSnapshot, moveOnAfter } from '../../../index.ts'
+import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
+import { startDebugNode } from '../debug-node.ts'
+import { AGENT_START_MS } from '../limits.ts'
+import type { DebugRequest, Purpose } from '../protocol.ts'
+import { proveSameUser } from '../same-user.ts'
+import { AgentClient, unwrapped } from '../viewer/agent-client.ts'
+import type { Target } from '../../../rpc/caller/target.ts'
+import { builtinId } from '../../../rpc/functions/builtins.ts'
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { CommandError } from '../../../cli/command-error.ts'
+import { EXIT } from '../../../cli/exit-code.ts'
+import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
+
+/** Milliseconds of silence after which an actor counts as stuck, and is reached through its parent. */
+export const STUCK_AFTER_MS = 3_000
+/** Milliseconds that a remote root's agent has to dial this machine. */
+export const DIAL_VIEWER_MS = 5_000
+
+/** Runs a function with a debug session of an actor. */
+export async function withAgent<T>(
+  meshView: MeshView,
+  member: MemberSnapshot,
+  purpose: Purpose,
+  body: (agent: AgentClient) => Promise<T>,
+): Promise<T> {
+  const target = await failAfter(AGENT_START_MS, async () => await requestAgent(meshView, member, purpose))
+  await using agent = new AgentClient(meshView.observer.portal({ ...member, ...target }))
+  if (purpose === 'stuck' || purpose === 'profile' || (await agent.call('mayPause'))) return await body(agent)
+  // A root relays for its own agent, which ends with a pause. So the agent dials this machine instead.
+  const { ledger, rendezvous } = await openMesh(meshView.mesh)
+  await rendezvous.close()
+  const node = await startDebugNode('viewer', {
+    secret: new MeshSecrets(ledger.secrets),
+    listen: ['/ip4/0.0.0.0/tcp/0'],
+  })
+  try {
+    const dialled = await moveOnAfter(DIAL_VIEWER_MS, () => agent.call('dialBack', node.target())).catch(
+      () => undefined,
+    )
+    if (dialled?.cancelled !== false) return await body(agent)
+    await using direct = new AgentClient(node.rpc.portal({ ...target, addresses: [] }))
+    return await body(direct)
+  } finally {
+    await node.rpc.close(0)
+    await node.host.stop()
+  }
+}
+
+async function requestAgent(meshView: MeshView, member: MemberSnapshot, purpose: Purpose): Promise<Target> {
+  const { self } = meshView.observer
+  const request: DebugRequest = { purpose, as: self.name, proof: await proveSameUser(meshView.mesh, self.id) }
+  const parent = meshView.members().find(({ id }) => id === member.parent)
+  const answers = async (actor: MemberSnapshot): Promise<boolean> =>
+    (await waitAtMost(
+      STUCK_AFTER_MS,
+      meshView
+        .portal(actor)
+        .ping()
+        .catch(() => undefined),
+    )) !== undefined
+  const askActor = async (): Promise<Target> =>
+    (await meshView.portal(member).call(builtinId('debug'), request)) as Target
+  // An open host cannot check the grants that its actor requires. An actor that answers can.
+  const askIfRefused = async (remote: unknown): Promise<Target> => {
+    if ((unwrapped(remote) as { code?: unknown }).code !== 'DEBUG_REFUSED' || !(await answers(member))) throw remote
+    return await askActor()
+  }
+  try {
+    const isStuck = (purpose === 'stuck' && parent !== undefined) || !(await answers(member))
+    if (!isStuck) return await askActor()
+    if (parent !== undefined && (await answers(parent)))
+      return (await meshView
+        .portal(parent)
+        .call(builtinId('debugChild'), request, member.id)
+        .catch(askIfRefused)) as Target
+  } catch (remote) {
+    const error = unwrapped(remote)
+    if ((error as { code?: unknown }).code !== 'NOT_EXPOSED') throw error
+    throw new CommandError(
+      'DEBUG_FAILED',
+      EXIT.failed,
+      `${member.name} runs a release of greenroom without the debugger: update it`,
+    )
+  }
+  throw new CommandError(
+    'DEBUG_FAILED',
+    EXIT.failed,
+    parent === undefined
+      ? `${member.name} does not answer, and a root has no parent to interrupt it: run 'greenroom debug --stuck' with its name on its machine, as its user`
+      : `${member.name} is reached through its parent ${parent.name}, which does not answer: debug the parent first`,
+  )
+}

@@ -1,0 +1,133 @@
+import type { Connection } from '@libp2p/interface'
+import { type ActorRef, Cancelled, LimitExceeded, NotGranted } from '../../node/errors/errors.ts'
+import type { HistoryWriter } from '../../node/history/history-writer.ts'
+import type { GuestLoad } from '../../rpc/callee/dispatcher.ts'
+import { MAX_TASKS_PER_PEER } from '../../rpc/callee/served-lane.ts'
+import type { Task } from '../../rpc/callee/task.ts'
+import { decide, type Principal, refusal } from '../../rpc/access/decide.ts'
+import type { Need } from '../../rpc/access/needs.ts'
+import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
+import { HeapBudget, strangersBudget } from '../../rpc/codec/heap-budget.ts'
+import { TransientMap } from '../../node/async/transient-map.ts'
+import { recordRefusal } from '../grants/record-access.ts'
+import { ByteLimiter } from './byte-limiter.ts'
+import type { StoredInvitation } from './gateway-files.ts'
+
+/** History entries of each kind that one invitation's guests can cause in a minute. */
+export const GUEST_ENTRIES_PER_MINUTE = 20
+/** How long a cancelled call still counts if its function does not stop. */
+export const GUEST_CANCEL_MS = 60_000
+/** The time from the end of an invitation until its connections are closed. */
+export const GUEST_DISCONNECT_MS = 5_000
+/** The share of the heap for one invitation's values. It leaves some of the strangers' share to the others. */
+export const INVITATION_HEAP_SHARE = 0.2
+
+/** The rights and resources that all connections of one invitation share. */
+export class GuestAccount implements GuestLoad {
+  readonly invitation: StoredInvitation
+  readonly connections = new Set<Connection>()
+  readonly bytes: ByteLimiter
+  /** Open libp2p streams. */
+  streams = 0
+  readonly heap: HeapBudget = new HeapBudget(INVITATION_HEAP_SHARE, strangersBudget, true)
+  unanswered = 0
+  readonly #history: HistoryWriter | undefined
+  readonly #calls = new TransientMap<Task, Task>()
+  readonly #recorded = new Map<string, { readonly since: number; count: number }>()
+  readonly #principal: Principal
+  #ended: string | undefined
+  #closing: NodeJS.Timeout | undefined
+
+  constructor(invitation: StoredInvitation, history: HistoryWriter | undefined) {
+    this.invitation = invitation
+    this.#history = history
+    this.#principal = { role: 'guest', permits: [invitation] }
+    this.bytes = new ByteLimiter(invitation.maxBytesPerSecond)
+  }
+
+  /** Why the invitation has expired or was revoked, if so. */
+  get ended(): string | undefined {
+    return this.#ended
+  }
+
+  /** All connections together may queue as many calls as one member, beside their running calls and directories. */
+  get maxUnanswered(): number {
+    return MAX_TASKS_PER_PEER + this.invitation.maxCalls + this.connections.size
+  }
+
+  /** Whether forgetting this account would reset none of its limits. */
+  get isIdle(): boolean {
+    const isOld = ({ since }: { readonly since: number }): boolean => performance.now() - since >= 60_000
+    return this.connections.size + this.unanswered === 0 && this.bytes.isFull && this.#recorded.values().every(isOld)
+  }
+
+  allows(need: Need): boolean {
+    return this.#ended === undefined && decide(this.#principal, need, Date.now()).allowed
+  }
+
+  /** @throws NotGranted */
+  require(need: Need, guest: ActorRef): void {
+    this.throwIfEnded()
+    const decision = decide(this.#principal, need, Date.now())
+    if (decision.allowed) return
+    const error = refusal(need, decision, (right) => adviceFor(need, right))
+    recordRefusal(this.#history, guest, error)
+    throw error
+  }
+
+  /** @throws NotGranted */
+  throwIfEnded(): void {
+    if (this.#ended === undefined) return
+    const advice = "ask for a new one from 'greenroom invite --can'"
+    throw new NotGranted(undefined, `invitation ${this.invitation.id} ${this.#ended}: ${advice}`)
+  }
+
+  /** Counts a call until its reply has been sent, so that unread results cannot pile up. @throws LimitExceeded */
+  beginCall(call: Task): void {
+    if (this.#calls.size >= this.invitation.maxCalls)
+      throw new LimitExceeded(
+        'GUEST_CALLS',
+        `${this.#calls.size} calls run under this invitation: await some first, or ask for a higher --max-calls`,
+      )
+    call.countedIn = this.#calls.set(call, call)
+    call.ackMs = GUEST_CANCEL_MS
+  }
+
+  /** Records what a guest did. Members see only the gateway's root as the caller. */
+  record(guest: ActorRef, what: string, subject: ActorRef = guest): void {
+    const now = performance.now()
+    if (now - (this.#recorded.get(what)?.since ?? -Infinity) >= 60_000)
+      this.#recorded.set(what, { since: now, count: 0 })
+    const count = ++this.#recorded.get(what)!.count
+    if (count > GUEST_ENTRIES_PER_MINUTE) return
+    const why = count === GUEST_ENTRIES_PER_MINUTE ? 'further ones of this minute are not recorded' : undefined
+    this.#history?.record({ type: 'guest', subject, by: guest, what, why, data: { id: this.invitation.id } })
+  }
+
+  /** Cancels the calls, and closes the connections once the calls have had time to say why. */
+  end(why: string): void {
+    if (this.#ended !== undefined) return
+    this.#ended = why
+    const reason = new Cancelled('the gateway', `the guest's invitation ${this.invitation.id} ${why}`)
+    for (const call of this.#calls.values()) {
+      call.ackMs = CANCEL_ACK_MS
+      call.cancel(reason)
+    }
+    const disconnect = (): void => {
+      for (const connection of this.connections) connection.abort(reason)
+    }
+    this.#closing = setTimeout(disconnect, GUEST_DISCONNECT_MS)
+  }
+
+  close(): void {
+    clearTimeout(this.#closing)
+    this.bytes.close()
+  }
+}
+
+/** Names a command that `invite` accepts. */
+function adviceFor(need: Need, quotedRight: string): string {
+  if (need === 'debug') return 'a guest cannot have it, so ask for an invitation made without --can'
+  const needsSee = need !== 'see' && !need.includes(' ')
+  return `ask for a new invitation from: greenroom invite --can ${quotedRight}${needsSee ? ' --can see' : ''}`
+}

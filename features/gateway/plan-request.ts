@@ -1,0 +1,174 @@
+import type { SnapshotOptions } from '../../discovery/lookup/snapshot.ts'
+import { ActorDied, type ActorRef, InvalidArgument } from '../../node/errors/errors.ts'
+import { FRAME_NEEDS, isInvoke, type Need, needsArguments, needsOfCall } from '../../rpc/access/needs.ts'
+import { CALL_BY_ID, OPEN_CONTEXT, type Portal } from '../../rpc/caller/portal.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import { type HeapMeter, MAX_UNCHECKED_BYTES } from '../../rpc/codec/heap-budget.ts'
+import { splitList } from '../../rpc/codec/skip-value.ts'
+import { builtinId, isBuiltin } from '../../rpc/functions/builtins.ts'
+import { GATEWAY_FUNCTIONS, type Route } from '../../rpc/guest/guest-protocol.ts'
+import type { Context } from '../../rpc/streams/context.ts'
+import { type CallKind, CANCEL_ACTOR, DESCRIBE, STATS } from '../../rpc/wire/protocol.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { readReason } from '../../nursery/runtime/requester.ts'
+import { topicBuiltins } from '../../nursery/runtime/topic-builtins.ts'
+import { forwardContext } from '../../rpc/streams/forward-context.ts'
+import type { GuestAccount } from './guest-account.ts'
+import type { GuestView } from './guest-view.ts'
+import { offHeapItems } from './off-heap.ts'
+import type { Upstream, Upstreams } from './upstream.ts'
+
+/** One admitted connection. */
+export interface GuestSession {
+  readonly runtime: ActorRuntime
+  readonly gateway: ActorRef
+  readonly guest: ActorRef
+  readonly account: GuestAccount
+  readonly view: GuestView
+  readonly upstreams: Upstreams
+  /** The actors that this guest calls through a service. */
+  readonly services: WeakSet<Upstream>
+}
+
+export interface GuestRequest {
+  readonly functionId: string
+  readonly kind: CallKind
+  readonly to?: Route | undefined
+}
+
+/** How to carry out a request that is allowed. */
+export interface Plan {
+  /** Undefined if the gateway answers by itself. */
+  readonly upstream?: Upstream
+  /** Whether it counts against the actor's limit on built-in calls. */
+  readonly isBuiltin?: boolean
+  /** Returns a promise, or an async iterable for a stream. */
+  readonly run: (args: unknown[]) => unknown
+}
+
+/** Rights that change the mesh, so their use is recorded. */
+const ACTS: ReadonlySet<Need> = new Set(['end', 'level', 'chaos'])
+
+/** The needs of the gateway's own functions. Three stand for lane frames, which cannot name an actor. */
+const GATEWAY_NEEDS: Readonly<Record<(typeof GATEWAY_FUNCTIONS)[keyof typeof GATEWAY_FUNCTIONS], Need>> = {
+  [GATEWAY_FUNCTIONS.directory]: 'nothing',
+  [GATEWAY_FUNCTIONS.reach]: 'nothing',
+  [GATEWAY_FUNCTIONS.describe]: FRAME_NEEDS[DESCRIBE],
+  [GATEWAY_FUNCTIONS.stats]: FRAME_NEEDS[STATS],
+  [GATEWAY_FUNCTIONS.cancelActor]: FRAME_NEEDS[CANCEL_ACTOR],
+}
+
+/** Checks what can be checked without the arguments, and returns the heap bytes that they may take. @throws NotGranted */
+export function screenRequest({ account, guest }: GuestSession, functionId: string): number {
+  refusePortals(functionId)
+  if (!needsArguments(functionId)) for (const need of needsOf(functionId, [])) account.require(need, guest)
+  const callsActor = !isBuiltin(functionId) || (isInvoke(functionId) && account.allows('any call'))
+  return callsActor ? Infinity : MAX_UNCHECKED_BYTES
+}
+
+/** Checks the guest's rights, and only then looks for the actor. @throws NotGranted */
+export function planRequest(session: GuestSession, request: GuestRequest, args: readonly unknown[]): Plan {
+  const { runtime, account, guest, view, upstreams } = session
+  const { functionId, kind, to } = request
+  refusePortals(functionId)
+  // A context's arguments are shifted by one, so the wrong ones would be checked.
+  if (kind === 'context' && isBuiltin(functionId)) throw new InvalidArgument('a built-in function is not a context')
+  const needs = needsOf(functionId, args)
+  for (const need of needs) account.require(need, guest)
+  if (isInvoke(functionId)) return planInvoke(session, request, args)
+  const local = localAnswer(session, request)
+  if (local !== undefined) return { run: local }
+  if (upstreams.isRefusing && !isBuiltin(functionId))
+    throw new ActorDied(session.gateway, 'it is draining; the call was not sent', { mayHaveRun: false, lost: true })
+  const record = view.find(to ?? { id: runtime.self.id })
+  const upstream = upstreams.of(record)
+  if (needs.some((need) => ACTS.has(need))) account.record(guest, functionId, { name: record.name, id: record.peerId })
+  if (functionId === builtinId('useService')) session.services.add(upstream)
+  const isBrief = needs.every((need) => need === 'nothing' || need === 'any call')
+  return { upstream, isBuiltin: isBuiltin(functionId) && !isBrief, run: forwarded(session, request, upstream) }
+}
+
+/** A third part would lend or use a portal with the gateway's authority. */
+function refusePortals(functionId: string): void {
+  if (functionId.split('#', 3).length > 2) throw new InvalidArgument('a guest cannot pass portals: send a name instead')
+}
+
+function needsOf(functionId: string, args: readonly unknown[]): Need[] {
+  if (Object.hasOwn(GATEWAY_NEEDS, functionId)) return [GATEWAY_NEEDS[functionId as keyof typeof GATEWAY_NEEDS]]
+  // Without `see`, the gateway answers `look` from the guest's view. Publishing nothing only flushes.
+  const isFlush = functionId === builtinId('publish') && Array.isArray(args[0]) && args[0].length === 0
+  return isFlush || functionId === builtinId('look') ? ['nothing'] : needsOfCall(functionId, args)
+}
+
+/** `portal.invoke` becomes a plain call. The actor's event would name the gateway, so the gateway records the guest. */
+function planInvoke(session: GuestSession, request: GuestRequest, [functionId]: readonly unknown[]): Plan {
+  if (typeof functionId !== 'string' || isBuiltin(functionId))
+    throw new InvalidArgument('a guest can invoke only exposed functions')
+  const plan = planRequest(session, { ...request, functionId }, [])
+  session.account.record(session.guest, request.functionId, plan.upstream?.portal)
+  return { ...plan, run: (args) => plan.run(args.slice(2)) }
+}
+
+function localAnswer(session: GuestSession, { functionId, kind, to }: GuestRequest): Plan['run'] | undefined {
+  const { runtime, account, gateway, view } = session
+  switch (functionId) {
+    case GATEWAY_FUNCTIONS.directory:
+      return ofKind(kind, 'stream', () => view.directory())
+    case builtinId('subscribe'):
+      return ofKind(kind, 'stream', ([topic]) => topicBuiltins(runtime).subscribe(runtime.self.id, topic))
+    case builtinId('publish'):
+      return ofKind(kind, 'value', async ([publications, flush]) => {
+        // Roots pass batches on unread, and a malformed or huge one would fail in the subscribers.
+        for (const [, batch] of publications as [string, Uint8Array][]) checkBatch(batch, account.heap.meter())
+        await topicBuiltins(runtime).publish(runtime.self.id, publications, flush)
+      })
+    case builtinId('look'):
+      if (account.allows('see')) return undefined
+      return ofKind(kind, 'value', async ([options]) => view.snapshot(gateway, (options ?? {}) as SnapshotOptions))
+    case builtinId('ping'):
+    case GATEWAY_FUNCTIONS.reach:
+      return to === undefined ? ofKind(kind, 'value', async () => {}) : undefined
+    default:
+      return undefined
+  }
+}
+
+/** Decodes each message by itself, as the guests that subscribe will. @throws ProtocolError, LimitExceeded */
+function checkBatch(batch: Uint8Array, meter: HeapMeter): void {
+  const starts = splitList(batch)
+  for (let i = 1; i < starts.length; i++) decode(batch.subarray(starts[i - 1], starts[i]), false, meter)
+}
+
+function forwarded(session: GuestSession, { functionId, kind }: GuestRequest, upstream: Upstream): Plan['run'] {
+  const { runtime, account, guest } = session
+  const { portal } = upstream
+  switch (functionId) {
+    case GATEWAY_FUNCTIONS.reach:
+      return ofKind(kind, 'value', () => runtime.rpc.reach({ name: portal.name, id: portal.id, addresses: [] }))
+    case GATEWAY_FUNCTIONS.describe:
+      return ofKind(kind, 'value', async () =>
+        (await portal.describe()).filter(({ id }) => account.allows(`call ${id}`)),
+      )
+    case GATEWAY_FUNCTIONS.stats:
+      return ofKind(kind, 'value', () => portal.stats())
+    case GATEWAY_FUNCTIONS.cancelActor:
+      return ofKind(kind, 'value', ([why]) => portal.cancelActor({ reason: `${guest.name}: ${readReason(why)}` }))
+    case builtinId('useService'):
+      return ofKind(kind, 'value', () => upstream.useService())
+    default:
+      return plainCall(portal, functionId, kind)
+  }
+}
+
+function plainCall(portal: Portal, functionId: string, kind: CallKind): Plan['run'] {
+  if (kind === 'context')
+    return async ([context, ...args]) =>
+      await forwardContext(context as Context, await portal[OPEN_CONTEXT](functionId, args), offHeapItems)
+  if (kind === 'stream') return (args) => offHeapItems(portal.stream(functionId, ...args))
+  return (args) => portal[CALL_BY_ID](functionId, args)
+}
+
+function ofKind(asked: CallKind, kind: CallKind, run: Plan['run']): Plan['run'] {
+  if (asked === kind) return run
+  throw new InvalidArgument(`this built-in function returns a ${kind}, not a ${asked}`)
+}

@@ -1,0 +1,85 @@
+import { targetOf } from '../../discovery/records/actor-info.ts'
+import type { ActorRecord } from '../../discovery/records/record.ts'
+import { ActorDied, LimitExceeded } from '../../node/errors/errors.ts'
+import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
+import { builtinId, MAX_BUILTIN_CALLS } from '../../rpc/functions/builtins.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { pollUntil } from '../../nursery/runtime/drain.ts'
+
+/** Built-in calls of all guests in one actor. The gateway's root needs the rest of its allowance for itself. */
+export const MAX_GUEST_BUILTIN_CALLS = (3 * MAX_BUILTIN_CALLS) / 4
+
+/** How a call counts at its actor: as a built-in, as that of a guest who uses the actor as a service, or not at all. */
+export type Usage = 'builtin' | 'service' | 'plain'
+
+/** An actor that guests call. */
+export class Upstream {
+  readonly portal: Portal
+  readonly #running: Record<Usage, number> = { builtin: 0, service: 0, plain: 0 }
+  #isDraining = false
+  #registering: Promise<unknown> | undefined
+
+  constructor(portal: Portal) {
+    this.portal = portal
+  }
+
+  /** @throws LimitExceeded, or ActorDied to send a service's call to another member */
+  begin(usage: Usage): void {
+    const { portal } = this
+    if (usage === 'service' && this.#isDraining) throw new ActorDied(portal, 'it is draining', { mayHaveRun: false })
+    if (usage === 'builtin' && this.#running.builtin >= MAX_GUEST_BUILTIN_CALLS)
+      throw new LimitExceeded('MAX_GUEST_BUILTIN_CALLS', `too many guests are inspecting ${portal.name}: try later`)
+    this.#running[usage] += 1
+  }
+
+  end(usage: Usage): void {
+    this.#running[usage] -= 1
+  }
+
+  /** Registers the gateway as a service caller. All guests ask when a member appears, so they share one request. */
+  async useService(): Promise<unknown> {
+    this.#registering ??= CancelScope.beside(currentScope())
+      .run(async () => await this.portal.call(builtinId('useService')))
+      .finally(() => (this.#registering = undefined))
+    return await untilCancelled(currentScope(), this.#registering)
+  }
+
+  /** The gateway confirms a drain for its guests, whom the actor cannot call. */
+  async drain(): Promise<void> {
+    this.#isDraining = true
+    await pollUntil(() => this.#running.service === 0)
+  }
+}
+
+/** The live actors that guests have called. */
+export class Upstreams {
+  /** Changes with the registry, and so tells when to repeat a look-up. */
+  version = 0
+  isRefusing = false
+  readonly #runtime: ActorRuntime
+  readonly #byId = new Map<string, Upstream>()
+
+  constructor(runtime: ActorRuntime) {
+    this.#runtime = runtime
+    runtime.drain.onMemberDraining.add(async (peer) => await this.#byId.get(peer)?.drain())
+    runtime.atEnd(
+      runtime.discovery.onEvent((event) => {
+        this.version += 1
+        if (event.type === 'down') this.#byId.delete(event.record.peerId)
+      }),
+    )
+  }
+
+  /** Refuses further calls of exposed functions, as the last step of the gateway's own drain. */
+  refuseCalls(): void {
+    this.isRefusing = true
+    this.version += 1
+  }
+
+  of(record: ActorRecord): Upstream {
+    const upstream = this.#byId.get(record.peerId) ?? new Upstream(this.#runtime.rpc.portal(targetOf(record)))
+    this.#byId.set(record.peerId, upstream)
+    return upstream
+  }
+}

@@ -1,0 +1,45 @@
+import { explainActor, type Explanation, type HistoryEntry, type HistorySourceOptions } from '../../../index.ts'
+import { type MeshCommandOptions, withMeshName } from '../../../cli/mesh/with-mesh.ts'
+import { describeEntry, showActor, showEntry, showHistoryGap } from '../../../cli/output/show-entry.ts'
+import { shortId } from '../../../cli/output/text.ts'
+
+/** Prints why an actor ended. Returns the exit code. */
+export async function why(actor: string, options: MeshCommandOptions): Promise<number> {
+  return await withMeshName(options, async (mesh, output) => {
+    const source = { mesh, timeoutMs: options.timeout }
+    const explanation = await explainActor(actor, source)
+    if (output.json) return await output.document(explanation)
+    for (const gap of explanation.gaps) output.note(`missing: ${showHistoryGap(gap)}`)
+    for (const line of await linesOf(explanation, source)) await output.line(line)
+  })
+}
+
+/** A reason often quotes that of its cause. It is printed only there. */
+function showStep(entry: HistoryEntry, index: number, chain: readonly HistoryEntry[]): string {
+  const isRepeated = chain.slice(index + 1).some((cause) => cause.why && entry.why?.includes(cause.why))
+  return `  ${showEntry(isRepeated ? { ...entry, why: undefined } : entry)}`
+}
+
+/** @param id a peer id, or an entry id, which ends with the id suffix of the actor that recorded it */
+async function nameOf(id: string, source: HistorySourceOptions): Promise<string> {
+  const known = await explainActor(shortId(id), source).catch(() => undefined)
+  return known === undefined ? `actor ${shortId(id)}` : showActor(known.actor)
+}
+
+async function linesOf(
+  { actor, state, chain, cause, complete }: Explanation,
+  source: HistorySourceOptions,
+): Promise<string[]> {
+  const name = showActor(actor)
+  if (state === 'running') return [`${name} is running`]
+  if (cause === undefined)
+    return [`no end of ${name} is recorded: it was killed, its host went down, or it runs out of reach`]
+  const lines = [`${name} has ended. Each line was caused by the next:`, ...chain.map(showStep)]
+  if (complete) return [...lines, `first cause: ${describeEntry(cause)}`]
+  const silent = cause.cause === undefined ? showActor(cause.subject) : await nameOf(cause.cause, source)
+  return [
+    ...lines,
+    `earliest known cause: ${describeEntry(cause)}`,
+    `no entry of ${silent} tells more: it was killed or cut off, or its history is off or missing`,
+  ]
+}

@@ -1,0 +1,89 @@
+import { existsSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { join } from 'node:path'
+import { areaLog } from '../../node/actor/log.ts'
+import { describeError } from '../../node/errors/errors.ts'
+import type { HistoryWriter } from '../../node/history/history-writer.ts'
+import type { Identity } from '../../node/network/security/identity.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { msUntilStopDeadline } from '../../nursery/runtime/stop-deadline.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { atMost } from '../../nursery/runtime/teardown.ts'
+import { CopySender } from './copy-sender.ts'
+import { openLogKey } from './store/history-files.ts'
+import { sealSpool } from './store/seal-spool.ts'
+import { SegmentLog } from './store/segment-log.ts'
+
+/** Milliseconds between two rounds of sealing and copying. */
+export const SEAL_INTERVAL_MS = 1_000
+/** Milliseconds that a stopping root waits for its last entries to be copied. */
+export const HISTORY_FLUSH_MS = 400
+
+/** A root's background work on its host's store. A failure is logged once, and the next round tries again. */
+export class HistoryKeeper {
+  readonly #runtime: ActorRuntime
+  readonly #writer: HistoryWriter
+  /** Outlives the actor's scope, because the entries about its stop must be copied too. */
+  readonly #scope: CancelScope
+  readonly #timer: NodeJS.Timeout
+  #key: Identity | undefined
+  #sender: CopySender | undefined
+  #sealing: Promise<void> | undefined
+  #hasFailed = false
+
+  constructor(runtime: ActorRuntime, writer: HistoryWriter) {
+    this.#runtime = runtime
+    this.#writer = writer
+    this.#scope = CancelScope.beside(runtime.scope)
+    this.#timer = setInterval(() => {
+      if (this.#sealing === undefined) void this.#round()
+    }, SEAL_INTERVAL_MS).unref()
+  }
+
+  /** The host's signing key. If the store was deleted meanwhile, a new log begins. */
+  async key(): Promise<Identity> {
+    const { directory } = this.#writer
+    if (this.#key !== undefined && existsSync(join(directory, 'logs', this.#key.peerId))) return this.#key
+    const key = await openLogKey(directory)
+    if (key.peerId !== this.#key?.peerId)
+      this.#sender = new CopySender(this.#runtime, new SegmentLog(directory, key.peerId))
+    return (this.#key = key)
+  }
+
+  async flush(): Promise<void> {
+    await atMost(Math.min(HISTORY_FLUSH_MS, spareMs()), this.#round())
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#timer)
+    this.#scope.cancel('the root has stopped')
+    await atMost(spareMs(), this.#seal())
+  }
+
+  async #round(): Promise<void> {
+    await this.#seal()
+    if (!this.#scope.cancelled) await this.#scope.run(async () => await this.#sender?.send())
+  }
+
+  /** A seal that is under way may have missed the latest entries, so another follows it. */
+  async #seal(): Promise<void> {
+    await this.#sealing
+    await (this.#sealing ??= this.#sealOnce().finally(() => (this.#sealing = undefined)))
+  }
+
+  async #sealOnce(): Promise<void> {
+    try {
+      await sealSpool({ writer: this.#writer, key: await this.key(), host: hostname() })
+      this.#hasFailed = false
+    } catch (error) {
+      if (!this.#hasFailed)
+        areaLog('nursery').warn(`the history in ${this.#writer.directory} cannot be sealed: ${describeError(error)}`)
+      this.#hasFailed = true
+    }
+  }
+}
+
+/** A slow disk or keeper must not use up a signalled root's time. Its entries are safe in the spool. */
+function spareMs(): number {
+  return msUntilStopDeadline() / 4
+}

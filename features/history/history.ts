@@ -1,0 +1,138 @@
+// The public functions. They load their implementations at first use.
+import { describeError, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
+import type { HistoryEntry } from '../../node/history/history-entry.ts'
+import * as option from '../../node/input/option-types.ts'
+import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { MAX_NAMED_ACTORS } from '../../nursery/events/observed.ts'
+import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type {
+  Explanation,
+  HistoryGap,
+  HistoryOptions,
+  HistorySourceOptions,
+  HistoryVerification,
+} from './history-types.ts'
+import type * as Syncing from './store/sync-spool.ts'
+
+/** Bytes of JSON in the data of a program's own entry. */
+export const MAX_ENTRY_DATA_BYTES = 64 * 1024
+const MAX_NAME_LENGTH = 256
+
+/** Kept, because resolving an import takes longer than writing an entry. */
+let syncing: Promise<typeof Syncing> | undefined
+
+const time = option.number('a date, or milliseconds since the epoch', (ms) => ms >= 0 && ms < 2 ** 48)
+const SOURCE_OPTIONS: OptionTypes<HistorySourceOptions> = { mesh: option.string(), timeoutMs: option.milliseconds(1) }
+const HISTORY_OPTIONS: OptionTypes<HistoryOptions> = {
+  ...SOURCE_OPTIONS,
+  since: (value, path) => time(value instanceof Date ? value.getTime() : value, path),
+  actors: option.list(readName, MAX_NAMED_ACTORS),
+  types: option.list(readName, MAX_NAMED_ACTORS),
+  follow: option.boolean,
+}
+
+/**
+ * Adds an entry of type `custom` to the history. It survives a kill of the process as soon as the function returns, and
+ * a power cut once the promise resolves with true.
+ *
+ * @param name 1 to 256 characters; it becomes the entry's `what`
+ * @param data an object that is stored as JSON, at most 64 KiB
+ * @returns false if history is off or the entry could not be written, as on a full disk
+ * @throws InvalidArgument if the name is invalid or the data cannot be written as JSON
+ * @throws LimitExceeded if the data is too large
+ * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
+ * @example
+ * ```ts
+ * await recordHistory('deploy', { version: '1.4.2' })
+ * ```
+ */
+export async function recordHistory(name: string, data?: object): Promise<boolean> {
+  const fact = { type: 'custom', what: readName(name, 'the name of an entry'), data: readData(data) }
+  const { history } = currentRuntime()
+  if (history?.record(fact) === undefined) return false
+  const { syncSpool } = await (syncing ??= import('./store/sync-spool.ts'))
+  return await syncSpool(history.directory).then(
+    () => true,
+    () => false,
+  )
+}
+
+/**
+ * Yields the history of all hosts, oldest first, and a gap for whatever cannot be read. It needs no actor. With no mesh
+ * running it reads this machine's files. A cancel point.
+ *
+ * @throws InvalidArgument if an option is invalid
+ * @example
+ * ```ts
+ * for await (const item of readHistory({ mesh: 'studio', types: ['ended'] }))
+ *   console.log('missing' in item ? item.why : `${item.subject?.name}: ${item.what}`)
+ * ```
+ */
+export async function* readHistory(options: HistoryOptions = {}): AsyncGenerator<HistoryEntry | HistoryGap, void> {
+  const checked = readOptions('readHistory', options, HISTORY_OPTIONS)
+  const { readPages } = await import('./query/read-pages.ts')
+  for await (const { gaps, entries } of readPages(checked)) {
+    for (const gap of gaps) yield gap
+    for (const entry of entries) yield entry
+  }
+}
+
+/**
+ * Follows recorded causes from an actor's end, across processes and hosts, to the first error, signal or act.
+ *
+ * @param actor a name, a peer id or its last 6 or more characters. Of several actors, the last to end is explained.
+ * @throws GreenroomError `NOT_IN_HISTORY` if neither the history nor the mesh has such an actor
+ * @example
+ * ```ts
+ * const { cause } = await explainActor('chorus', { mesh: 'studio' })
+ * console.log(cause?.why)
+ * ```
+ */
+export async function explainActor(actor: string, options: HistorySourceOptions = {}): Promise<Explanation> {
+  const { explain } = await import('./query/explain.ts')
+  return await explain(readName(actor, 'the actor'), readOptions('explainActor', options, SOURCE_OPTIONS))
+}
+
+/**
+ * Checks the hashes and signatures of every reachable log, and compares each with its copies on other hosts.
+ *
+ * @throws InvalidArgument if an option is invalid
+ * @example
+ * ```ts
+ * for (const { host, why } of (await verifyHistory({ mesh: 'studio' })).problems) console.error(`${host}: ${why}`)
+ * ```
+ */
+export async function verifyHistory(options: HistorySourceOptions = {}): Promise<HistoryVerification> {
+  const { verifyStores } = await import('./query/verify-stores.ts')
+  return await verifyStores(readOptions('verifyHistory', options, SOURCE_OPTIONS))
+}
+
+function readName(value: unknown, path: string): string {
+  if (typeof value === 'string' && value !== '' && value.length <= MAX_NAME_LENGTH) return value
+  throw new InvalidArgument(`${path} must be a string of 1 to ${MAX_NAME_LENGTH} characters, got ${showGiven(value)}`)
+}
+
+function readData(data: unknown): Record<string, unknown> | undefined {
+  if (data === undefined) return undefined
+  let json: string | undefined
+  try {
+    json = JSON.stringify(data, keepContents)
+  } catch (cause) {
+    throw new InvalidArgument(`the data of an entry cannot be written as JSON: ${describeError(cause)}`, { cause })
+  }
+  if (json?.startsWith('{') !== true)
+    throw new InvalidArgument(`the data of an entry must be an object, such as { value }, got ${showGiven(data)}`)
+  const bytes = Buffer.byteLength(json)
+  if (bytes > MAX_ENTRY_DATA_BYTES)
+    throw new LimitExceeded(
+      'MAX_ENTRY_DATA_BYTES',
+      `the data of an entry has ${bytes} bytes, more than ${MAX_ENTRY_DATA_BYTES}: store it elsewhere and record where`,
+    )
+  return JSON.parse(json) as Record<string, unknown>
+}
+
+/** JSON would store these values as `{}`, or refuse them. */
+function keepContents(_key: string, value: unknown): unknown {
+  if (value instanceof Map || value instanceof Set) return [...value]
+  return value instanceof Error || typeof value === 'bigint' ? describeError(value) : value
+}

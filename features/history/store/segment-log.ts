@@ -1,0 +1,119 @@
+import { open, readFile, rm, stat, truncate } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { namesIn, replacePrivateFile, syncDirectory } from '../../../node/files/private-files.ts'
+import { type ChainEnd, EMPTY_CHAIN, headOf, openBatch, splitBatches, untornLength } from './batch.ts'
+import { unlessMissing, withLineFeeds } from './history-files.ts'
+
+/** A segment of this size takes no more batches. It is the unit of reading and of deleting. */
+export const SEGMENT_BYTES = 512 * 1024
+const SEGMENT_NAME = /^\d{10}\.jsonl$/
+
+export interface SegmentFile {
+  readonly name: string
+  readonly size: number
+  readonly changedAt: number
+}
+
+export function isSegmentName(name: unknown): name is string {
+  return typeof name === 'string' && SEGMENT_NAME.test(name)
+}
+
+/** The files of one host's log, or of a copy of it. Hold the folder's lock while you change them. */
+export class SegmentLog {
+  /** The peer id of the key that signs it. */
+  readonly id: string
+  readonly folder: string
+
+  constructor(directory: string, id: string) {
+    this.id = id
+    this.folder = join(directory, 'logs', id)
+  }
+
+  /** Oldest first. */
+  async names(): Promise<string[]> {
+    return (await namesIn(this.folder)).filter(isSegmentName).sort()
+  }
+
+  async file(name: string): Promise<SegmentFile | undefined> {
+    const file = await unlessMissing(stat(join(this.folder, name)))
+    return file && { name, size: file.size, changedAt: file.ctimeMs }
+  }
+
+  async files(): Promise<SegmentFile[]> {
+    const files = await Promise.all((await this.names()).map((name) => this.file(name)))
+    return files.filter((file) => file !== undefined)
+  }
+
+  async newest(): Promise<SegmentFile | undefined> {
+    const name = (await this.names()).at(-1)
+    return name === undefined ? undefined : await this.file(name)
+  }
+
+  /** Empty if the segment has been deleted. */
+  async read(name: string): Promise<Buffer> {
+    return withLineFeeds(await this.#readStored(name))
+  }
+
+  async #readStored(name: string): Promise<Buffer> {
+    return (await unlessMissing(readFile(join(this.folder, name)))) ?? Buffer.alloc(0)
+  }
+
+  /**
+   * Cuts off a torn tail, and returns the end of the chain.
+   *
+   * @param onTorn receives the tail before it is cut
+   */
+  async recover(onTorn?: (tail: Buffer) => Promise<void>): Promise<ChainEnd> {
+    for (const name of (await this.names()).reverse()) {
+      const stored = await this.#readStored(name)
+      const segment = withLineFeeds(stored)
+      if (segment.length < stored.length) await replacePrivateFile(join(this.folder, name), segment)
+      const length = untornLength(segment)
+      if (length < segment.length) {
+        await onTorn?.(segment.subarray(length))
+        await truncate(join(this.folder, name), length)
+      }
+      for (const bytes of splitBatches(segment.subarray(0, length)).reverse()) {
+        const seal = openBatch(bytes, this.id)?.seal
+        if (seal !== undefined) return { head: headOf(bytes), next: seal.first + seal.hashes.length }
+      }
+    }
+    return EMPTY_CHAIN
+  }
+
+  /** Appends whole batches and flushes them to disk. Returns whether it began a segment. */
+  async append(batches: Buffer): Promise<boolean> {
+    const last = await this.newest()
+    const isNew = last === undefined || last.size >= SEGMENT_BYTES
+    const index = Number.parseInt(last?.name ?? '0', 10) + (isNew ? 1 : 0)
+    const path = join(this.folder, `${String(index).padStart(10, '0')}.jsonl`)
+    const file = await open(path, 'a', 0o600)
+    try {
+      await file.appendFile(batches)
+      await file.datasync()
+    } catch (error) {
+      await truncate(path, isNew ? 0 : last.size)
+      throw error
+    } finally {
+      await file.close()
+    }
+    if (isNew) await syncDirectory(this.folder)
+    if (last === undefined) await syncDirectory(dirname(this.folder))
+    return isNew
+  }
+
+  /** Deletes the oldest segments until the rest fit. The newest stays, because the chain continues from it. */
+  async trim(maxBytes: number): Promise<void> {
+    const files = await this.files()
+    let bytes = sizeOf(files)
+    for (const { name, size } of files.slice(0, -1)) {
+      if (bytes <= maxBytes) return
+      await rm(join(this.folder, name), { force: true })
+      bytes -= size
+    }
+  }
+}
+
+export function sizeOf(files: readonly SegmentFile[]): number {
+  return files.reduce((sum, { size }) => sum + size, 0)
+}

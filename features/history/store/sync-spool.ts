@@ -1,0 +1,35 @@
+import { open } from 'node:fs/promises'
+import { join } from 'node:path'
+import { syncDirectory } from '../../../node/files/private-files.ts'
+import { SEALING_FILE, SPOOL_FILE } from '../../../node/history/spool.ts'
+import { unlessMissing } from './history-files.ts'
+
+let running: Promise<unknown> = Promise.resolve()
+const waiting = new Map<string, Promise<void>>()
+
+/** Flushes all entries written so far to disk. Concurrent callers share one flush. */
+export function syncSpool(directory: string): Promise<void> {
+  let next = waiting.get(directory)
+  if (next === undefined) {
+    next = running.then(async () => {
+      waiting.delete(directory)
+      await sync(directory)
+    })
+    waiting.set(directory, next)
+    running = next.catch(() => {})
+  }
+  return next
+}
+
+/** Entries move through the files in this order. One that has left both is in the log, which is already flushed. */
+async function sync(directory: string): Promise<void> {
+  for (const name of [SPOOL_FILE, SEALING_FILE]) {
+    const file = await unlessMissing(open(join(directory, name), 'r+'))
+    try {
+      await file?.datasync()
+    } finally {
+      await file?.close()
+    }
+  }
+  await syncDirectory(directory)
+}

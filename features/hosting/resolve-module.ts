@@ -1,0 +1,49 @@
+import { statSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { packageAround } from '../../rpc/functions/package-path.ts'
+import { checkModuleName } from '../../nursery/placement/module-name.ts'
+
+/**
+ * Resolves a module name from a spawn order to a file URL. `./path` is relative to `directory`. Other names are tried
+ * in the enclosing package, then in node_modules, then with Node's resolver.
+ *
+ * @param directory an absolute path
+ * @throws InvalidArgument listing the paths tried
+ */
+export function resolveModule(name: string, directory: string): string {
+  checkModuleName(name)
+  const candidates = name.startsWith('./') ? [join(directory, name)] : candidatePaths(name, directory)
+  const file = candidates.find(isFile) ?? (name.startsWith('./') ? undefined : resolvedByNode(name, directory))
+  if (file !== undefined) return pathToFileURL(file).href
+  // The owner names a module of an unnamed package this way.
+  const cure = name.startsWith('./') ? ". Run the host in the package's folder, or give its package.json a name" : ''
+  throw new InvalidArgument(`module '${name}' was not found: looked for ${candidates.join(', ')}${cure}`)
+}
+
+function candidatePaths(name: string, directory: string): string[] {
+  const [, packageName = name, path = ''] = /^((?:@[^/]+\/)?[^/]+)\/(.+)$/.exec(name) ?? []
+  const candidates: string[] = []
+  const own = packageAround(directory)
+  if (own?.name === packageName) candidates.push(join(own.folder, path))
+  for (let folder = directory; ; folder = dirname(folder)) {
+    candidates.push(join(folder, 'node_modules', packageName, path))
+    if (dirname(folder) === folder) return candidates
+  }
+}
+
+/** Honours a package's `exports` and `main`. */
+function resolvedByNode(name: string, directory: string): string | undefined {
+  try {
+    const file = createRequire(join(directory, 'package.json')).resolve(name)
+    return isFile(file) ? file : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function isFile(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isFile() === true
+}

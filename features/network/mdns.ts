@@ -1,0 +1,15 @@
+import { LanWatch } from '../../discovery/seeds/lan-watch.ts'
+import type { Extension } from '../../nursery/runtime/feature.ts'
+
+/** Finds roots on the local network, and announces this one, by multicast DNS. */
+export function mdns(): Extension {
+  let watch: LanWatch | undefined
+  return {
+    async beforeJoin(runtime) {
+      const { host, discovery, options } = runtime
+      watch = await LanWatch.open({ host, discovery, secrets: options.secrets })
+      runtime.atEnd(() => watch?.close())
+    },
+    onAddressChange: () => watch?.moved(),
+  }
+}

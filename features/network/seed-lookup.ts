@@ -1,0 +1,16 @@
+import { profiles } from '../../discovery/records/profile.ts'
+import { SeedWatch } from '../../discovery/seeds/seed-watch.ts'
+import type { Extension } from '../../nursery/runtime/feature.ts'
+import { atMost } from '../../nursery/runtime/teardown.ts'
+
+/** Keeps looking for roots at the `join` addresses that have no peer id. */
+export function seedLookup(addresses: readonly string[]): Extension {
+  return {
+    async beforeJoin(runtime) {
+      const { host, discovery, options } = runtime
+      const watch = new SeedWatch({ host, discovery, seeds: addresses })
+      runtime.atEnd(() => watch.close())
+      await atMost(profiles[options.profile].joinWait, watch.first)
+    },
+  }
+}

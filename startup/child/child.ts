@@ -1,0 +1,232 @@
+import type { Socket } from 'node:net'
+import type { AccessMessage, BootMessage, PrepareMessage } from '../../nursery/process/boot-message.ts'
+import { type EarlyStream, openEarly } from '../../discovery/shell/neighbours.ts'
+import { isCancellationError, isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { Cancelled, describeError } from '../../node/errors/errors.ts'
+import { type Host, startHost } from '../../node/network/host.ts'
+import { type Identity, openIdentity } from '../../node/network/security/identity.ts'
+import { areaLog, setLogLevel } from '../../node/actor/log.ts'
+import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
+import { ownProcess } from '../../node/system/process-tuning.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import { encodeFailure } from '../../rpc/codec/error-codec.ts'
+import { LANE_PROTOCOL } from '../../rpc/wire/protocol.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { startRuntime } from '../runtime/start-runtime.ts'
+import { ParentRequests } from './parent-requests.ts'
+import { useChildEntry } from '../../nursery/process/child-entry.ts'
+import { importModule } from './import-module.ts'
+import { startOrphanGuard } from '../../nursery/process/orphan-guard.ts'
+import type { ActorLimits } from '../../nursery/process/limits.ts'
+import { useLimits } from '../../nursery/process/node-options.ts'
+import { hasOwnSigtermHandler } from './own-sigterm-handler.ts'
+import { openParentChannel } from './parent-channel.ts'
+import { ignoreTerminalErrors } from '../root/process-signals.ts'
+import { warmUp } from './warm-up.ts'
+import { measureActor } from '../../features/metrics/measure-actor.ts'
+import { noteStopSignal } from '../../nursery/process/stop-signal.ts'
+import { applyEnvironment } from '../../nursery/process/environment.ts'
+import { resolveTypeScriptImports } from '../../nursery/process/typescript-imports.ts'
+import { asCause, because } from '../../node/history/causes.ts'
+import { exposeSkipTime } from '../../node/scopes/clock.ts'
+import { loadDebugger } from '../../features/debug/load-debugger.ts'
+
+/**
+ * The entry file of a child process or thread. It imports no user code until the parent has sent the list of modules
+ * over the IPC channel.
+ */
+
+let runtime: ActorRuntime | undefined
+let self = { name: `process ${process.pid}`, id: '' }
+/** Whether errors that are sent to the parent include stack traces. */
+let stacks = true
+let prepared: { identity: Identity; host: Host; early: EarlyStream; warm: { relay: string | undefined } } | undefined
+let requests: ParentRequests | undefined
+let secrets: MeshSecrets | undefined
+/** The latest secrets and bans that arrived during the boot. */
+let access: AccessMessage | undefined
+let booted: Promise<void> | undefined
+let ending = false
+/** The cancel reason when the parent or another ancestor has died. */
+const ORPHANED = 'it is gone'
+let crashed = false
+
+useChildEntry(process.argv[1]!)
+
+const parent = openParentChannel({
+  onMessage: (message, socket) => {
+    if (message.type === 'boot') booted = boot(message)
+    else if (message.type === 'socket') void routeSocket(socket, message.route)
+    else if (message.type === 'prepare') void prepare(message)
+    else if (message.type === 'environment') applyEnvironment(message)
+    else if (message.type === 'access') admit(message)
+    else if (message.type === 'cancel') void end(new Cancelled(message.by, message.why), message.cause)
+    else if (message.type === 'obeySignal') void obeySigterm()
+    else if (message.type === 'graceOver') stopDeferringSigterm()
+    else void requests?.handle(message)
+  },
+  onGone: () => void end(new Cancelled('the parent', ORPHANED)),
+})
+if (!parent.isThread) ownProcess()
+// A debugger that interrupts a stuck actor cannot load code into it.
+exposeSkipTime()
+// A terminal sends SIGINT and SIGHUP to the whole process group, and some tools do so with SIGUSR2. Children leave them
+// to the root, which cancels its tree in order.
+process.on('SIGINT', () => {})
+process.on('SIGHUP', ignoreTerminalErrors)
+process.on('SIGUSR2', () => {})
+process.on('uncaughtException', (error) => void crash(error))
+process.on('unhandledRejection', (error) => void crash(error))
+
+/** Prepares a warm process: does the part of the boot that is the same for every actor. */
+async function prepare({ secrets: known, relay, parent: { id, addresses }, depth }: PrepareMessage): Promise<void> {
+  guardProcess(depth, {})
+  const identity = await openIdentity()
+  secrets = new MeshSecrets(known)
+  const host = await startHost({ identity, secret: secrets, relay, listen: 'near', gossips: false })
+  await host.expect(LANE_PROTOCOL)
+  host.liveness.assumeAlive(id)
+  await host.reach(id, addresses)
+  await warmUp()
+  const early = openEarly(host, id, addresses)
+  prepared = { identity, host, early, warm: { relay } }
+  await early.stream
+  await parent.send({ type: 'prepared' })
+}
+
+async function boot(message: BootMessage): Promise<void> {
+  self = { name: message.name, id: '' }
+  stacks = message.stacks !== 'none'
+  setLogLevel(message.logLevel)
+  if (!parent.isThread) process.title = `greenroom: ${message.name}`
+  if (prepared === undefined) guardProcess(message.depth, message.limits)
+  let module: string | undefined
+  access = undefined
+  secrets ??= new MeshSecrets(message.secrets)
+  secrets.set(message.secrets)
+  try {
+    const { identity } = prepared ?? { identity: await openIdentity() }
+    void parent.send({ type: 'identified', id: identity.peerId })
+    resolveTypeScriptImports([...message.preload, ...message.modules.map(({ url }) => url)])
+    for (const url of message.preload) {
+      module = url
+      await import(url)
+    }
+    module = undefined
+    runtime = await startRuntime({
+      ...message,
+      statespace: decode(message.statespace) as Record<string, unknown>,
+      secrets,
+      network: { listen: 'near' },
+      identity,
+      ...prepared,
+      // For a cold process, the parent's answer is stale by the time it has started.
+      answer: prepared && message.answer,
+      ...(parent.isThread ? { isThread: true, startMethod: 'thread' } : {}),
+      load: async (target) => {
+        self = target
+        const namespaces: string[] = []
+        for (const one of message.modules) {
+          module = one.url
+          namespaces.push(...(await importModule(one)))
+        }
+        module = undefined
+        return namespaces
+      },
+    })
+    if (message.debug === true) (await loadDebugger(runtime)).expectTerminal()
+    requests = new ParentRequests(runtime, (reply) => void parent.send(reply))
+    await measureActor(runtime)
+    runtime.scope.onCancel((reason) => void end(reason))
+    if (access !== undefined) admit(access)
+    if (!parent.isThread) process.prependListener('SIGTERM', deferSigterm)
+    await parent.send({ type: 'ready', target: runtime.self })
+  } catch (error) {
+    await parent.send({ type: 'bootFailed', failure: encodeFailure(error, self, stacks), module })
+    await parent.exit(1)
+  }
+}
+
+function guardProcess(depth: number, limits: ActorLimits): void {
+  if (parent.isThread) return
+  useLimits(limits)
+  startOrphanGuard(depth, limits, () => void end(new Cancelled('an ancestor', ORPHANED)))
+}
+
+/** Accepts a socket or passes it on. The socket is missing if its dialler gave up while it was queued. */
+async function routeSocket(socket: Socket | undefined, route: readonly string[]): Promise<void> {
+  if (socket === undefined) return
+  socket.on('error', () => {})
+  // Peers can find this actor shortly before its boot ends.
+  await booted
+  if (route.length === 0) runtime?.host.accept(socket)
+  else if (runtime?.carriers.passSocket?.(socket, route) !== true) socket.destroy()
+}
+
+/** Applies new secrets and bans. */
+function admit(message: AccessMessage): void {
+  access = message
+  secrets?.set(message.secrets)
+  runtime?.applyAccess(message)
+}
+
+/**
+ * Stops the actor on request. Its tasks are cancelled, clean up and reply, and then the process exits.
+ *
+ * @param entry the id of the history entry in which the parent recorded the request
+ */
+async function end(reason: Cancelled, entry?: string): Promise<void> {
+  if (ending) return
+  ending = true
+  if (entry !== undefined) runtime?.history?.recordedAs(reason, entry)
+  requests?.flush()
+  // Callers must see an orphan die like its parent, rather than receive a cancellation.
+  if (reason.why === ORPHANED) runtime?.rpc.silence(because(reason, runtime.options.parent?.id))
+  await parent.send({ type: 'cancelled', by: reason.by, why: reason.why })
+  await runtime?.stop(reason)
+  if (!crashed) await parent.exit(0)
+}
+
+/** A service manager signals every process at once. Only the parent can tell whether the whole tree is stopping. */
+function deferSigterm(): void {
+  // This listener runs first, so a `once` handler is still counted.
+  if (hasOwnSigtermHandler()) return
+  noteStopSignal()
+  void parent.send({ type: 'signalled', drainMs: runtime?.drain.isWanted === true ? runtime.drain.limitMs : 0 })
+}
+
+/** Dies of SIGTERM now, unless the actor's own code handles that signal. */
+function stopDeferringSigterm(): void {
+  process.off('SIGTERM', deferSigterm)
+  if (process.listenerCount('SIGTERM') === 0) process.kill(process.pid, 'SIGTERM')
+}
+
+/** Cleans up and then dies of the signal. Nobody in the mesh asked for this, so callers and supervisors see a death. */
+async function obeySigterm(): Promise<void> {
+  if (runtime?.drain.isWanted === true) await runtime.drain.run()
+  if (ending) return
+  ending = true
+  const reason = new Cancelled('the operating system', 'SIGTERM was received')
+  requests?.flush()
+  runtime?.rpc.silence(reason)
+  await runtime?.stop(reason)
+  process.once('exit', stopDeferringSigterm)
+  if (!crashed) await parent.exit(143)
+}
+
+/**
+ * Stops the actor after an uncaught error, unless that is a cancellation error. Tasks are cancelled first, so that
+ * their `finally` blocks run. The parent's shutdown escalation bounds the wait.
+ */
+async function crash(error: unknown): Promise<void> {
+  if (isAnyCancellationError(error) || isCancellationError(error, runtime?.scope.reason)) return
+  if (crashed) return areaLog('nursery').error('another uncaught error while the actor was stopping', error)
+  crashed = true
+  const reason = because(new Cancelled(self.name, `it had an uncaught error (${describeError(error)})`), asCause(error))
+  const wasEnding = ending
+  ending = true
+  await parent.send({ type: 'crashed', failure: encodeFailure(error, self, stacks) })
+  if (!wasEnding) runtime?.rpc.silence(reason)
+  await runtime?.stop(reason)
+  await parent.exit(1)
+}

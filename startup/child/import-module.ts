@@ -1,0 +1,20 @@
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { exposedNamespace, namespacesAt } from '../../rpc/functions/exposed.ts'
+import type { BootModule } from '../../nursery/process/boot-message.ts'
+
+/**
+ * Imports a module and returns the namespaces to serve.
+ *
+ * @throws InvalidArgument when it does not expose the expected namespace
+ * @throws whatever the module throws
+ */
+export async function importModule({ url, namespace }: BootModule): Promise<readonly string[]> {
+  if (namespace !== undefined && exposedNamespace(namespace) !== undefined) return [namespace]
+  await import(url)
+  const namespaces = namespace === undefined ? namespacesAt(url) : [namespace]
+  if (namespaces.length > 0 && namespaces.every((one) => exposedNamespace(one) !== undefined)) return namespaces
+  const what = namespace === undefined ? 'anything' : `'${namespace}'`
+  throw new InvalidArgument(
+    `it does not expose ${what} when imported here: call expose() at its top level, using this copy of greenroom ('npm ls greenroom' shows whether there are several)`,
+  )
+}

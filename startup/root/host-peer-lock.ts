@@ -1,0 +1,87 @@
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { isDenied } from '../../node/files/private-files.ts'
+import { lockForProcess, type LockHolder, lockHolder, type ProcessLock } from '../../node/files/process-lock.ts'
+import { RESCAN_MS } from '../../discovery/rendezvous/rendezvous.ts'
+import { GreenroomError } from '../../node/errors/errors.ts'
+import { isRunning, stopProcess } from '../../node/system/platform.ts'
+
+/** Milliseconds to wait for the host peer to exit after SIGTERM, and again after SIGKILL. */
+const END_MS = 5_000
+const POLL_MS = 20
+const LOCK_FILE = 'host-peer.json'
+
+/**
+ * Marks this process as the host's peer in each rendezvous folder, and again whenever a cleaner removes a mark. Returns
+ * the function that unlocks.
+ *
+ * @throws GreenroomError `ALREADY_UP`
+ */
+export async function lockHostPeer(mesh: string, folders: readonly string[]): Promise<() => Promise<void>> {
+  const locks = new Map<string, ProcessLock>()
+  const acquire = async (): Promise<void> => {
+    // The last folder is common to all runtime directories, so it decides a race.
+    for (const folder of folders.toReversed()) {
+      if ((await locks.get(folder)?.isHeld()) === true) continue
+      const lock = await lockForProcess(join(folder, LOCK_FILE)).catch((error: unknown) => {
+        if (!isDenied(error)) throw error
+        return undefined
+      })
+      if (typeof lock === 'number')
+        throw new GreenroomError('ALREADY_UP', `process ${lock} is the peer of this host in mesh '${mesh}' already`)
+      if (lock !== undefined) locks.set(folder, lock)
+    }
+  }
+  const release = async (): Promise<void> => {
+    for (const lock of locks.values()) await lock.release()
+    locks.clear()
+  }
+  try {
+    await acquire()
+  } catch (error) {
+    await release()
+    throw error
+  }
+  let renewing: Promise<void> | undefined
+  const timer = setInterval(() => {
+    // A failure is tried again at the next tick.
+    renewing ??= acquire()
+      .catch(() => {})
+      .finally(() => (renewing = undefined))
+  }, RESCAN_MS).unref()
+  return async () => {
+    clearInterval(timer)
+    await renewing
+    await release()
+  }
+}
+
+/** Returns the host peer's process, if one is running. */
+export async function hostPeerIn(folders: readonly string[]): Promise<LockHolder | undefined> {
+  for (const folder of folders) {
+    const holder = await lockHolder(join(folder, LOCK_FILE))
+    if (holder !== undefined) return holder
+  }
+  return undefined
+}
+
+/** Stops the peer of this host. @throws GreenroomError `MESH_IN_USE` if its pid may belong to another program by now */
+export async function endHostPeer(folders: readonly string[]): Promise<void> {
+  const peer = await hostPeerIn(folders)
+  if (peer === undefined) return
+  const { pid, startedAt, isVerified } = peer
+  if (!isVerified) {
+    throw new GreenroomError(
+      'MESH_IN_USE',
+      `cannot verify that process ${pid} is still the host peer: stop it if it is, otherwise remove ${LOCK_FILE} from ${folders.join(' and ')}`,
+    )
+  }
+  for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
+    stopProcess(pid, startedAt, signal)
+    const deadline = performance.now() + END_MS
+    do {
+      await delay(POLL_MS)
+      if (!isRunning(pid, startedAt)) return
+    } while (performance.now() < deadline)
+  }
+}

@@ -1,0 +1,131 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { inspect } from 'node:util'
+import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { Cancelled, describeError } from '../../node/errors/errors.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS } from '../../nursery/events/actor-tree.ts'
+import { describeActor } from '../../nursery/inspect/describe-tree.ts'
+import { showTree } from '../../nursery/inspect/show-tree.ts'
+import { drainUnderWatchdog, startStopDeadline } from '../../nursery/runtime/stop-deadline.ts'
+import { noteStopSignal, SAME_SIGNAL_MS } from '../../nursery/process/stop-signal.ts'
+import { listWork, MAIN_FUNCTION, unfinishedWork } from '../../nursery/runtime/unfinished-work.ts'
+import { untilWritten } from '../../nursery/process/written-output.ts'
+
+/** The shell's convention: 128 plus the signal number. */
+const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const
+type EndingSignal = keyof typeof EXIT_CODES
+const ENDING_SIGNALS = Object.keys(EXIT_CODES) as EndingSignal[]
+
+/**
+ * Signal handling for a root that owns its process. The first terminating signal cancels the root, and sets the exit
+ * code after clean-up. SIGUSR2 prints the actor tree.
+ */
+export class ProcessSignals {
+  #received: EndingSignal | undefined
+  #reason: Cancelled | undefined
+  #receivedAt = 0
+  #runtime: ActorRuntime | undefined
+  #showing = false
+  /** Whether the function given to `run` is still running. */
+  isMainRunning = false
+  readonly #onEnd = (signal: NodeJS.Signals): void => {
+    const known = signal as EndingSignal
+    if (known === 'SIGHUP') ignoreTerminalErrors()
+    if (this.#received === undefined) {
+      this.#received = known
+      this.#receivedAt = performance.now()
+      noteStopSignal()
+      void this.#stop(known)
+    } else if (known !== 'SIGHUP' && performance.now() - this.#receivedAt > SAME_SIGNAL_MS) {
+      this.#force(known === 'SIGINT' ? known : this.#received, `a second signal (${known}) forces the exit`)
+    }
+  }
+  readonly #onShow = (): void => void this.#show()
+
+  constructor() {
+    for (const signal of ENDING_SIGNALS) process.on(signal, this.#onEnd)
+    process.on('SIGUSR2', this.#onShow)
+  }
+
+  /** Sets the actor to cancel. A signal that arrived during its boot cancels it now. */
+  cancelOn(runtime: ActorRuntime): void {
+    this.#runtime = runtime
+    if (this.#received !== undefined) this.#cancel()
+  }
+
+  /**
+   * Exits if a signal was received or a drain cancelled the program, and otherwise removes the handlers.
+   *
+   * @param thrown the program's error. It is printed after a signal, because the exit code does not show it.
+   */
+  async release(thrown: unknown): Promise<void> {
+    // Node delivers signals between turns of the event loop. Without this wait a pending one would be lost.
+    await nextTurn()
+    await nextTurn()
+    if (this.#received !== undefined) {
+      if (thrown !== undefined && !isCancellationError(thrown, this.#reason))
+        process.stderr.write(`${inspect(thrown)}\n`)
+      await exitWhenWritten(EXIT_CODES[this.#received])
+    }
+    // A service manager would take an uncaught cancellation for a crash, and restart the drained program.
+    const drained = this.#runtime?.drain.stopReason
+    if (drained !== undefined && isCancellationError(thrown, drained)) await exitWhenWritten(0)
+    for (const signal of ENDING_SIGNALS) process.off(signal, this.#onEnd)
+    process.off('SIGUSR2', this.#onShow)
+  }
+
+  async #stop(signal: EndingSignal): Promise<void> {
+    let drainEnd = 0
+    if (signal === 'SIGTERM' && this.#runtime?.drain.isWanted === true) {
+      drainEnd = performance.now() + this.#runtime.drain.limitMs
+      await drainUnderWatchdog(this.#runtime)
+    }
+    // On a loaded machine the final clean-up needs the time that the drain has left. A main function that ignores its
+    // cancel does not get that time.
+    const notBefore = (): number => (this.isMainRunning ? 0 : drainEnd)
+    startStopDeadline(this.#runtime, notBefore, () =>
+      this.#force(signal, `the grace period after ${signal} is over (a nursery's graceMs extends it)`),
+    )
+    this.#cancel()
+  }
+
+  #force(signal: EndingSignal, why: string): never {
+    const work = this.#runtime === undefined ? ['the start of the actor'] : unfinishedWork(this.#runtime)
+    if (this.isMainRunning) work.unshift(MAIN_FUNCTION)
+    areaLog('nursery').warn(`${why}; cut off: ${listWork(work) || 'the final clean-up of the actor'}`)
+    process.exit(EXIT_CODES[signal])
+  }
+
+  #cancel(): void {
+    this.#reason = new Cancelled('the operating system', `${this.#received} was received`)
+    this.#runtime?.scope.cancel(this.#reason)
+  }
+
+  /** Signals that arrive while the tree is being collected are ignored. */
+  async #show(): Promise<void> {
+    if (this.#showing) return
+    this.#showing = true
+    try {
+      const text =
+        this.#runtime === undefined
+          ? 'the actor is being started'
+          : showTree(await describeActor(this.#runtime, { timeoutMs: TREE_TIMEOUT_MS, children: MAX_TREE_CHILDREN }))
+      process.stderr.write(`${text}\n`)
+    } catch (error) {
+      process.stderr.write(`the tree of actors cannot be shown: ${describeError(error)}\n`)
+    } finally {
+      this.#showing = false
+    }
+  }
+}
+
+async function exitWhenWritten(code: number): Promise<never> {
+  await Promise.all([process.stdout, process.stderr].map(untilWritten))
+  process.exit(code)
+}
+
+/** Ignores write errors on a closed terminal, so that they do not interrupt clean-up. */
+export function ignoreTerminalErrors(): void {
+  for (const stream of [process.stdout, process.stderr]) if (stream.isTTY) stream.on('error', () => {})
+}

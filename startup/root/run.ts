@@ -1,0 +1,104 @@
+import { inspect } from 'node:util'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { Cancelled, InvalidArgument } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { ownProcess } from '../../node/system/process-tuning.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { ProcessSignals } from './process-signals.ts'
+import { MESH_OPTIONS, type MeshOptions } from './mesh-options.ts'
+import { loadRootConfig } from './root-config.ts'
+import { startRoot } from './start-root.ts'
+import { ignoreUnhandledCancellations } from './unhandled-cancellations.ts'
+import { MAIN_FUNCTION, unfinishedWork, warnIfCancelIgnored } from '../../nursery/runtime/unfinished-work.ts'
+import { asCause, because } from '../../node/history/causes.ts'
+
+export interface RunOptions extends MeshOptions {
+  /** Cancels the whole actor; `run` then rejects with its reason. */
+  readonly signal?: AbortSignal
+}
+
+export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: option.signal }
+
+/**
+ * Makes this process a root actor, runs a function in it, and then stops the actor and its descendants.
+ *
+ * Cancelling an enclosing scope cancels it. Without a mesh name the mesh is private: it has a fresh secret, stays on
+ * this machine and stores nothing unless `history` is on.
+ *
+ * SIGINT, SIGTERM and SIGHUP cancel the root scope. After clean-up the process exits with 130, 143 or 129. Clean-up may
+ * take 1,800 ms, or as long as `graceMs` and `shutdownMs` allow. A second SIGINT or SIGTERM forces the exit. SIGUSR2
+ * writes the actor tree to stderr. With `drainMs`, SIGTERM first lets the calls in flight finish. If
+ * `greenroom drain` cancels the function, the process exits with 0.
+ *
+ * @returns the function's value, after every child process has exited
+ * @throws whatever the function throws
+ * @throws InvalidArgument when an option is invalid
+ * @throws GreenroomError `ALREADY_RUNNING` while this process is an actor
+ * @example
+ * ```ts
+ * if (import.meta.main) await run(async () => console.log(currentActor().name), { name: 'director' })
+ * ```
+ */
+export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {}): Promise<T> {
+  if (typeof main !== 'function')
+    throw new InvalidArgument(`run takes the function to run, got ${inspect(main, { depth: 0 })}`)
+  return await runChecked(main, readOptions('run', options, RUN_OPTIONS))
+}
+
+/** {@link run} for options that {@link RUN_OPTIONS} has already checked. */
+export async function runChecked<T>(main: () => T | Promise<T>, options: RunOptions, isHostPeer = false): Promise<T> {
+  const signals = new ProcessSignals()
+  const unlisten = ignoreUnhandledCancellations()
+  const disown = ownProcess()
+  const outer = currentScope()
+  let runtime: ActorRuntime | undefined
+  let thrown: unknown
+  try {
+    runtime = await startRoot(await loadRootConfig(options, isHostPeer), true)
+    signals.cancelOn(runtime)
+    const root = runtime
+    const { scope } = root
+    const reason = linkSignal(runtime, options.signal)
+    const unlink = outer.onCancel((cancelled) => scope.cancel(cancelled))
+    // An open nursery warns by itself.
+    const unwatch = warnIfCancelIgnored(scope, 'run()', () =>
+      root.nurseries().length > 0 ? [] : [MAIN_FUNCTION, ...unfinishedWork(root)],
+    )
+    signals.isMainRunning = true
+    try {
+      const value = await scope.run(async () => await main())
+      if (scope.reason !== undefined && scope.reason === reason()) throw scope.reason
+      return value
+    } catch (error) {
+      thrown = reason() !== undefined && isCancellationError(error, reason()) ? options.signal?.reason : error
+      throw thrown
+    } finally {
+      signals.isMainRunning = false
+      unwatch()
+      unlink()
+    }
+  } finally {
+    // A main function with its own SIGTERM handler may return during the drain.
+    if (runtime?.drain.hasBegun === true) await runtime.drain.run()
+    else if (thrown === undefined) await runtime?.drain.flush()
+    const cause = thrown === undefined ? undefined : asCause(thrown)
+    await runtime?.stop(because(new Cancelled(runtime.actor.name, 'main() has ended'), cause))
+    unlisten()
+    disown()
+    await signals.release(thrown)
+  }
+}
+
+function linkSignal(runtime: ActorRuntime, signal: AbortSignal | undefined): () => Cancelled | undefined {
+  let reason: Cancelled | undefined
+  const onAbort = (): void => {
+    reason = new Cancelled(runtime.actor.name, 'the signal given to run() was aborted')
+    runtime.scope.cancel(reason)
+  }
+  if (signal?.aborted) onAbort()
+  else signal?.addEventListener('abort', onAbort, { once: true })
+  runtime.scope.onCancel(() => signal?.removeEventListener('abort', onAbort))
+  return () => reason
+}

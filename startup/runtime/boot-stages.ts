@@ -1,0 +1,250 @@
+import { profiles } from '../../discovery/records/profile.ts'
+import { followRootRelay } from '../../discovery/seeds/root-relay.ts'
+import { watchAddresses } from '../../discovery/seeds/watch-addresses.ts'
+import type { Discovery } from '../../discovery/shell/discovery.ts'
+import { type EarlyStream, openEarly } from '../../discovery/shell/neighbours.ts'
+import { OwnMetadata } from '../../discovery/shell/own-metadata.ts'
+import { startDiscovery } from '../../discovery/shell/shell.ts'
+import { ActorEvents } from '../../node/actor/actor-events.ts'
+import { type Actor, becomeActor } from '../../node/actor/current-actor.ts'
+import { ExitHandlers } from '../../node/actor/exit-handlers.ts'
+import { areaLog, nameLogs } from '../../node/actor/log.ts'
+import { ProcessMeter } from '../../node/actor/process-meter.ts'
+import { describeError } from '../../node/errors/errors.ts'
+import type { HostOptions } from '../../node/network/host-options.ts'
+import { type Host, startHost } from '../../node/network/host.ts'
+import { type CancelScope, setProcessScope, shareProcess } from '../../node/scopes/cancel-scope.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import { type Rpc, startRpc } from '../../rpc/rpc.ts'
+import { Stats } from '../../rpc/stats/stats.ts'
+import { LazyGrants } from '../../features/grants/lazy-grants.ts'
+import { Observation } from '../../nursery/events/observation.ts'
+import { type ActorRuntime, setCurrentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { CancelRequests, escalateUnacknowledgedCancels } from '../../nursery/runtime/cancel-requests.ts'
+import type { Extension } from '../../nursery/runtime/feature.ts'
+import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
+import type { Teardown } from '../../nursery/runtime/teardown.ts'
+import { findTracing, watchElections } from '../../nursery/runtime/telemetry.ts'
+import { HistoryWriter, historyWriters } from '../../node/history/history-writer.ts'
+import { recordActorEvents, recordDiscoveryEvents } from '../../features/history/record-events.ts'
+import type { GuestBoot } from '../../features/guest/guest-actor.ts'
+
+/** The context that all stages share. `start-runtime.ts` runs them in order. */
+export interface Boot {
+  readonly options: RuntimeOptions
+  readonly extensions: readonly Extension[]
+  /** The actor's top cancel scope. */
+  readonly scope: CancelScope
+  readonly teardown: Teardown
+}
+
+/** The parts of an actor that need no other actor. */
+export interface LocalActor extends Pick<
+  ActorRuntime,
+  'host' | 'actor' | 'self' | 'root' | 'events' | 'observation' | 'meter' | 'history'
+> {
+  readonly stats: Stats
+  readonly metadata: OwnMetadata
+  readonly exits: ExitHandlers
+  readonly setAddresses: (addresses: readonly string[]) => void
+}
+
+export interface Calls {
+  readonly rpc: Rpc
+  readonly cancels: CancelRequests
+  readonly grants: LazyGrants
+  readonly guest: GuestBoot | undefined
+  /** The namespaces that are known before any module is loaded. */
+  readonly namespaces: readonly string[]
+}
+
+/** Starts the libp2p node, or takes over one that is already running. */
+export async function startNetwork({ options, extensions, teardown }: Boot): Promise<Host> {
+  const { identity, secrets, relay, parent } = options
+  const settings: HostOptions = { ...options.network, identity, secret: secrets, relay, gossips: parent === undefined }
+  for (const extension of extensions) Object.assign(settings, extension.network)
+  const host = options.host ?? (await startHost(settings))
+  teardown.add(() => host.stop())
+  return host
+}
+
+/** Creates the object that `currentActor()` returns, with its logs, events and counters. */
+export function createActor(boot: Boot, host: Host): LocalActor {
+  const { options, extensions, scope, teardown } = boot
+  const { name, identity } = options
+  const statespace = { ...options.statespace }
+  const exits = new ExitHandlers()
+  let addresses: readonly string[] = host.addresses()
+  const self: Target = {
+    name,
+    id: identity.peerId,
+    get addresses() {
+      return addresses
+    },
+  }
+  const stats = new Stats()
+  const metadata = new OwnMetadata(options.metadata)
+  const actor: Actor = {
+    name,
+    id: self.id,
+    get addresses() {
+      return addresses
+    },
+    statespace,
+    get signal() {
+      return scope.signal
+    },
+    get tags() {
+      return metadata.value.tags ?? []
+    },
+    get groups() {
+      return metadata.value.groups ?? []
+    },
+    get version() {
+      return metadata.value.version
+    },
+    setTags: (tags) => metadata.setTags(tags),
+    metricsUrl: undefined,
+    log: areaLog('actor'),
+    stats: () => stats.read(),
+    onExit: (release) => exits.add(release),
+  }
+  for (const extension of extensions) Object.assign(actor, extension.actor)
+  if (options.sharesProcess === true) shareProcess(scope, name)
+  else teardown.add(setProcessScope(scope, name))
+  teardown.add(becomeActor(actor, scope))
+  const events = new ActorEvents(self)
+  const observation = new Observation(events, nameLogs(name, self.id, scope))
+  const history = startHistory(boot, self, events)
+  const meter = new ProcessMeter(options.isThread === true)
+  teardown.add(() => meter.close())
+
+  const root = options.root ?? self.id
+  const setAddresses = (now: readonly string[]): void => void (addresses = now)
+  return { host, actor, self, root, events, observation, history, meter, stats, metadata, exits, setAddresses }
+}
+
+/** Starts to record the actor's history, if its root keeps one. */
+function startHistory(
+  { options, extensions, scope, teardown }: Boot,
+  self: Target,
+  events: ActorEvents,
+): HistoryWriter | undefined {
+  const directory = options.history ?? extensions.find(({ history }) => history !== undefined)?.history
+  if (directory === undefined) return undefined
+  const writer = new HistoryWriter(directory, self, scope)
+  teardown.add(historyWriters.set(writer, scope))
+  teardown.add(recordActorEvents(writer, events))
+  // This records that the actor is stopping.
+  scope.onCancel((reason) => writer.causeOf(reason))
+  if (options.parent === undefined) writer.record({ type: 'started', subject: self, data: { pid: process.pid } })
+  return writer
+}
+
+export async function serveCalls({ options, scope, teardown }: Boot, local: LocalActor): Promise<Calls> {
+  const { host, self, stats, events, observation } = local
+  const { treeKey, stacks } = options
+  const namespaces = options.modules.flatMap(({ namespace }) => namespace ?? [])
+  const cancels = new CancelRequests({ options, scope, self, events, observation })
+  const grants = new LazyGrants()
+  await grants.boot(options)
+  const rpc: Rpc = await startRpc({
+    guard: grants.loaded?.guard,
+    host,
+    self,
+    scope,
+    namespaces,
+    treeKey,
+    stacks,
+    stats,
+    onCancelActor: (request, peer) => cancels.receive(rpc, request, peer),
+  })
+  teardown.add(() => rpc.close())
+  if (options.hasSetup === true) rpc.holdCalls()
+  grants.loaded?.showOn(rpc)
+  const guest =
+    options.guest === undefined
+      ? undefined
+      : await (await import('../../features/guest/guest-actor.ts')).bootGuest({ options, scope, teardown, stats }, rpc)
+  return { rpc: guest?.rpc ?? rpc, guest, cancels, grants, namespaces }
+}
+
+/** Dials a child's parent and owner without waiting. A failed dial is repeated when the connection is needed. */
+export function dialParent({ options: { early, parent, owner } }: Boot, host: Host): EarlyStream | undefined {
+  const stream = early ?? (parent && openEarly(host, parent.id, parent.addresses))
+  if (owner !== undefined) host.connect(owner.id, owner.addresses).catch(() => {})
+  return stream
+}
+
+/** Imports a child's modules. Returns the namespaces that the actor serves. */
+export async function loadModules({ options }: Boot, { self }: LocalActor, calls: Calls): Promise<readonly string[]> {
+  if (options.load === undefined) return calls.namespaces
+  const namespaces = await options.load(self)
+  for (const namespace of namespaces) calls.rpc.allow(namespace)
+  // A module may have registered a tracing SDK.
+  await findTracing()
+  return namespaces
+}
+
+/** Starts discovery. From here on, other actors can find and call this one. */
+export async function announceActor(
+  { options, scope, teardown }: Boot,
+  { host, self, root, metadata, history }: LocalActor,
+  { rpc, cancels, guest }: Calls,
+  namespaces: readonly string[],
+  early: EarlyStream | undefined,
+): Promise<Discovery> {
+  const { identity, secrets } = options
+  const discovery = await startDiscovery({
+    host,
+    identity,
+    rpc,
+    scope,
+    self,
+    root,
+    mesh: options.mesh,
+    parent: options.parent,
+    parentInc: options.parentInc,
+    early,
+    answer: options.answer,
+    modules: namespaces,
+    metadata,
+    profile: profiles[options.profile],
+    secret: options.files && (() => secrets.newest),
+    quorum: options.quorum,
+    votes: options.votes,
+    rendezvous: options.files?.rendezvous,
+    join: options.join,
+    onCreated: (created) => {
+      guest?.attach(created)
+      if (options.isWarmUp !== true) teardown.add(watchElections(created))
+      if (history !== undefined) teardown.add(recordDiscoveryEvents(history, created, options.parent === undefined))
+    },
+  })
+  teardown.add(() => discovery.close())
+  cancels.discovery = discovery
+  if (options.banned.length > 0) discovery.ban(options.banned)
+  return discovery
+}
+
+/** Makes the runtime available to nurseries. A child also starts to follow its root's relay. */
+export function activateRuntime({ options, teardown }: Boot, runtime: ActorRuntime): void {
+  const { host, discovery } = runtime
+  if (options.root !== undefined)
+    teardown.add(followRootRelay(host, discovery, options.root, (options.warm ?? options).relay))
+  teardown.add(setCurrentRuntime(runtime))
+  escalateUnacknowledgedCancels(runtime)
+}
+
+/** Publishes the actor's addresses whenever they change. */
+export function followAddresses({ options, extensions, teardown }: Boot, runtime: ActorRuntime): void {
+  const { host, discovery, self } = runtime
+  const onChange = (addresses: readonly string[]): void => {
+    runtime.publishAddresses(addresses).catch((error: unknown) => {
+      areaLog('nursery').warn(`could not publish the new addresses of ${self.name}: ${describeError(error)}`)
+    })
+    for (const extension of extensions) extension.onAddressChange?.()
+  }
+  const isOpen = Boolean(options.network?.relays)
+  teardown.add(watchAddresses(host, discovery, self.addresses, isOpen, onChange))
+}

@@ -1,0 +1,153 @@
+import type { Discovery } from '../../discovery/shell/discovery.ts'
+import { EXIT_HANDLERS_MS, type ExitHandlers } from '../../node/actor/exit-handlers.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import type { Cancelled } from '../../node/errors/errors.ts'
+import { outerRelay, relayAddress } from '../../node/network/connections/multiaddrs.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { PatternRegistry } from '../../telemetry/pattern-figures.ts'
+import { Carriers } from '../../nursery/process/carriers.ts'
+import { Children } from '../../nursery/process/children.ts'
+import type { ActorRuntime, LiveNursery } from '../../nursery/runtime/actor-runtime.ts'
+import type { Boot, Calls, LocalActor } from './boot-stages.ts'
+import type { CancelRequests } from '../../nursery/runtime/cancel-requests.ts'
+import { Drain } from '../../nursery/runtime/drain.ts'
+import { atMost, STOP_TIMEOUT_MS, type Teardown } from '../../nursery/runtime/teardown.ts'
+import { listWork, unfinishedCalls } from '../../nursery/runtime/unfinished-work.ts'
+import { runningTime } from '../../node/scopes/clock.ts'
+import { heldMs, SHUTDOWN } from '../../node/scopes/holds.ts'
+import { debugHooks } from '../../rpc/debug-hooks.ts'
+
+/** Milliseconds of the grace period that are reserved for `onExit` handlers, but at most a quarter of it. */
+const RELEASE_MS = 200
+
+/** The boot stage that assembles the started parts, and adds the means to start children and to stop. */
+export function createRuntime(
+  { options, extensions, scope, teardown }: Boot,
+  local: LocalActor,
+  { rpc, cancels, guest, grants }: Calls,
+  discovery: Discovery,
+): ActorRuntime {
+  const { host, actor, self, root, events, observation, meter, stats, exits } = local
+  const { secrets } = options
+  const relayForChildren = (): string | undefined =>
+    options.relay ??
+    extensions.map((extension) => extension.relayForChildren?.()).find(Boolean) ??
+    outerRelay(self.addresses) ??
+    (options.network?.relays ? relayAddress(host.nearby()) : undefined)
+  const carriers =
+    options.carriers ??
+    new Carriers(
+      () => ({
+        secrets: secrets.valid(),
+        parent: { ...self, addresses: host.nearby() },
+        relay: relayForChildren(),
+        depth: options.depth + 1,
+      }),
+      options.warmActors,
+    )
+  teardown.add(() => carriers.close())
+
+  let { banned } = options
+  let stopping: Promise<void> | undefined
+  const nurseries = new Map<LiveNursery, Promise<void>>()
+  const children = new Children(observation)
+  const runtime: ActorRuntime = {
+    options,
+    actor,
+    self,
+    root,
+    scope,
+    host,
+    rpc,
+    gatewayLink: guest?.link,
+    discovery,
+    carriers,
+    events,
+    observation,
+    meter,
+    history: local.history,
+    patterns: new PatternRegistry(),
+    children,
+    grants,
+    drain: new Drain(discovery, host, children, options),
+    startedAt: stats.since,
+    get relay() {
+      return relayForChildren()
+    },
+    get banned() {
+      return banned
+    },
+    applyAccess(access) {
+      secrets.set(access.secrets)
+      discovery.ban(access.banned)
+      runtime.shareAccess(access)
+    },
+    shareAccess(access) {
+      banned = access.banned
+      carriers.tell({ type: 'access', ...access })
+    },
+    async publishAddresses(addresses) {
+      local.setAddresses(addresses)
+      await discovery.moved(addresses)
+    },
+    async track(nursery, run) {
+      const ended = Promise.withResolvers<void>()
+      nurseries.set(nursery, ended.promise)
+      try {
+        return await run()
+      } finally {
+        nurseries.delete(nursery)
+        ended.resolve()
+      }
+    },
+    nurseries: () => [...nurseries.keys()],
+    atEnd: (step) => teardown.add(step),
+    // Exit handlers are user code, so they need a scope of this actor that is not cancelled.
+    stop: async (why) =>
+      await CancelScope.beside(scope).run(
+        () => (stopping ??= stopRuntime(runtime, why, { nurseries, cancels, exits, teardown })),
+      ),
+  }
+  grants.loaded?.attach(runtime)
+  return runtime
+}
+
+interface StopState {
+  readonly nurseries: ReadonlyMap<LiveNursery, Promise<void>>
+  readonly cancels: CancelRequests
+  readonly exits: ExitHandlers
+  readonly teardown: Teardown
+}
+
+/** Cancels the actor's work and waits for it, runs the exit handlers, and tears down the boot stages. */
+async function stopRuntime(
+  runtime: ActorRuntime,
+  why: string | Cancelled,
+  { nurseries, cancels, exits, teardown }: StopState,
+): Promise<void> {
+  const { options, scope, discovery, rpc } = runtime
+  const begun = runningTime() - heldMs(SHUTDOWN)
+  scope.cancel(why)
+  // A nursery that outlived its call has lost its link to this scope. A shielded one has another top.
+  for (const nursery of nurseries.keys()) if (nursery.scope.top === scope) nursery.scope.cancel(scope.reason)
+  await cancels.audited
+  discovery.leave()
+  // Shutdown escalation bounds this wait.
+  await Promise.all(nurseries.values())
+  await debugHooks?.untilResumed()
+  // Calls finish first, because they may use resources that the exit handlers release.
+  const { graceMs = STOP_TIMEOUT_MS } = options
+  const releaseMs = Math.min(RELEASE_MS, graceMs / 4)
+  await atMost(graceMs - releaseMs, rpc.idle())
+  const cut = unfinishedCalls(runtime)
+  if (cut.length > 0) areaLog('nursery').warn(`the grace period of ${graceMs} ms is over; cut off: ${listWork(cut)}`)
+  const leftMs = (options.graceMs ?? Infinity) - (runningTime() - heldMs(SHUTDOWN) - begun)
+  await exits.run(Math.max(releaseMs, Math.min(EXIT_HANDLERS_MS, leftMs)))
+  // Clean-up code may have left new nurseries open. Their children get the usual time.
+  for (const late of nurseries.keys()) late.scope.cancel(scope.reason)
+  await atMost(2 * graceMs, Promise.all(nurseries.values()))
+  await runtime.history?.flush()
+  // A busy parent needs time to read the last replies. Its shutdown escalation bounds this wait.
+  await atMost(graceMs, rpc.close(options.graceMs))
+  await teardown.run()
+}

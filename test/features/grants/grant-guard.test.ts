@@ -1,0 +1,23 @@
+import { expect, test, vi } from 'vitest'
+import { issueGrant, joinMesh, machineId, revokeGrant } from '../../../index.ts'
+import { EXPIRED_GRANT_MS } from '../../../features/grants/grant-store.ts'
+import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+
+useRuntimeDir()
+
+test('a tree forgets a revocation a week after its grant expires, and no update brings that forward', async () => {
+  await using _root = await joinMesh({ mesh: 'market', grants: 'required' })
+  const grants = currentRuntime().grants.loaded!
+  const to = await machineId()
+  const short = await issueGrant({ to, can: 'see', expiresInMs: 3_600_000 })
+  const long = await issueGrant({ to, can: 'logs' })
+  for (const { id } of [short, long]) await revokeGrant(id, { why: 'unpaid' })
+  await grants.receiveUpdate([[long.id, '', short.expires]], null)
+  using clock = vi.spyOn(Date, 'now').mockReturnValue(short.expires + EXPIRED_GRANT_MS - 1)
+  await grants.keeper!.apply()
+  expect(grants.state.revoked).toHaveLength(2)
+  clock.mockReturnValue(short.expires + EXPIRED_GRANT_MS + 1)
+  await grants.receiveUpdate([[long.id, '', short.expires]], null)
+  expect(grants.state.revoked).toEqual([[long.id, 'unpaid', long.expires]])
+})

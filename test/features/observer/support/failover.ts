@@ -1,0 +1,61 @@
+import { expect } from 'vitest'
+import { observeMesh } from '../../../../index.ts'
+import { eventually } from '../../../support/eventually.ts'
+import { type Program, startProgram } from '../../../support/program.ts'
+import { collect, countOf } from './collect.ts'
+
+/** @param build the folder of the sources that it runs; default this build */
+export async function startRoot(name: string, build?: string): Promise<Program> {
+  const root = await startProgram(new URL('../../../nursery/fixtures/plain-root.ts', import.meta.url), {
+    args: [name, ...(build === undefined ? [] : [build])],
+  })
+  await root.waitForLine('is ready', 20_000)
+  return root
+}
+
+export async function stopRoots(...roots: readonly Program[]): Promise<void> {
+  for (const root of roots) for (const signal of ['SIGCONT', 'SIGTERM'] as const) root.kill(signal)
+  for (const root of roots) await root.waitForExit()
+}
+
+/** Signals the gate, which is the arbiter, while another root joins. Followers must see all of it, and each event once. */
+export async function expectFailover(signal: NodeJS.Signals, build?: string): Promise<void> {
+  await using first = await startRoot('first', build)
+  await using second = await startRoot('second', build)
+  await using third = await startRoot('third', build)
+  await using observer = await observeMesh({ mesh: 'studio' })
+  await eventually('all have joined', async () => (await observer.members()).length === 3)
+  const gate = { first, second, third }[observer.gate.name]!
+  const { name } = observer.gate
+  const wasArbiter = (await observer.snapshot()).arbiter?.name === name
+  await using events = collect(observer.events({ recent: 1 }))
+  await using lines = collect(observer.logs({ follow: true }))
+  await events.until('it follows events', (all) => all.length > 0)
+  await lines.until('it follows logs', (all) => all.length >= 3)
+  const signalledAt = Date.now()
+  gate.kill(signal)
+  await using late = await startRoot('late', build)
+
+  const since = (): typeof events.all => events.all.filter(({ at }) => at >= signalledAt)
+  await events.until(
+    'the exit and the join',
+    () => countOf(since(), 'down', name) * countOf(since(), 'up', 'late') > 0,
+    20_000,
+  )
+  if (wasArbiter)
+    await events.until('the election', () => since().some((one) => one.type === 'arbiter' && one.actor), 20_000)
+  const texts = (): string[] =>
+    lines.all.flatMap((line) => ('text' in line && line.area === 'actor' ? [line.text] : []))
+  await lines.until('the first line of the new root', () => texts().includes('late is ready'))
+
+  expect([countOf(since(), 'down', name), countOf(since(), 'up', 'late')]).toEqual([1, 1])
+  expect(texts().sort()).toEqual(['first', 'late', 'second', 'third'].map((root) => `${root} is ready`))
+  if (signal === 'SIGSTOP')
+    expect(lines.all).toContainEqual(
+      expect.objectContaining({ type: 'silent', actor: expect.objectContaining({ name }) }),
+    )
+  await Promise.all([events[Symbol.asyncDispose](), lines[Symbol.asyncDispose]()])
+  await stopRoots(first, second, third, late)
+  // The entry of a killed root stays until somebody reads the list.
+  await observeMesh({ mesh: 'studio' }).catch(() => {})
+}

@@ -1,7 +1,0 @@
-import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
-import { describeForRelease } from '../support/start-methods.ts'
-import { onExitSuites } from './support/on-exit-suites.ts'
-
-expectNothingLeft()
-
-describeForRelease(onExitSuites)
