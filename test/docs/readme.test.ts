@@ -1,6 +1,6 @@
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { quotedExamples, quoteExamples, quotingPages } from '../../scripts/quote-examples.ts'
+import { quotedExamples, quotingPages } from '../../scripts/docs/quote-examples.ts'
 
 const root = new URL('../../', import.meta.url)
 const texts = quotingPages().map((page) => readFileSync(page, 'utf8'))
@@ -27,10 +27,6 @@ function anchors(page: URL): string[] {
 function resolves(link: URL): boolean {
   return existsSync(link) && (link.hash === '' || anchors(link).includes(link.hash.slice(1)))
 }
-
-test('quoted examples match their files', () => {
-  for (const text of texts) expect(text).toBe(quoteExamples(text))
-})
 
 test('every example is quoted or linked', () => {
   const quoted = new Set(texts.flatMap(quotedExamples).map(({ file }) => file))

@@ -1,36 +1,23 @@
-// Writes the subcommand sections of docs/cli.md, with output from a real mesh of three roots and a host peer.
-//
-//   node scripts/command-docs.ts           run the examples again
-//   node scripts/command-docs.ts --keep    update the options and keep the examples
+// Runs the examples of docs/cli.md on a real mesh of three roots and a host peer.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import type { Command, Option } from 'commander'
-import { greenroomCommand } from '../cli/program.ts'
-import { type Run, recordTerminal } from './recording/terminal-recording.ts'
+import { type Run, recordTerminal } from '../recording/terminal-recording.ts'
 
 /** Timeout for one command, or for a root to start. */
 const LIMIT_MS = 60_000
 /** Longer output is cut. */
 const MAX_LINES = 4
-/** Options that the page describes once for all subcommands. */
-const COMMON_OPTIONS = ['--mesh', '--context', '--json']
-/** The usual help of `--timeout`, which the page also gives once. */
-const COMMON_TIMEOUT = 'how long to wait for replies, such as 500ms or 5s'
 
 /** The terminal size for `watch`, and how long it runs before the screenshot. */
 const SCREEN = { columns: 80, rows: 24 }
 const WATCHED_MS = 15_000
 
-/** This script replaces everything after the mark. */
-const MARK = '<!-- written by scripts/command-docs.ts from here on -->'
-
-const root = fileURLToPath(new URL('..', import.meta.url))
-const file = join(root, 'docs', 'cli.md')
+const root = fileURLToPath(new URL('../..', import.meta.url))
 const command = join(root, 'cli', 'index.ts')
 const program = join(root, 'test', 'cli', 'fixtures', 'troupe.ts')
 const TREES = [
@@ -83,9 +70,8 @@ const env: NodeJS.ProcessEnv = {
 const children: ChildProcess[] = []
 process.on('exit', () => rmSync(directory, { recursive: true, force: true }))
 
-writeFileSync(file, page(process.argv.includes('--keep') ? keptExamples() : await newExamples()))
-
-async function newExamples(): Promise<Map<string, readonly string[]>> {
+/** The console blocks of each subcommand. */
+export async function runExamples(): Promise<Map<string, readonly string[]>> {
   try {
     await startMesh()
     await run(['call', 'lion', 'troupe#mutter', '"disk almost full"'])
@@ -106,16 +92,6 @@ async function newExamples(): Promise<Map<string, readonly string[]>> {
     for (const child of children) child.kill('SIGTERM')
     await Promise.all(children.map(async (child) => child.exitCode ?? child.signalCode ?? (await once(child, 'exit'))))
   }
-}
-
-function keptExamples(): Map<string, readonly string[]> {
-  const sections = readFileSync(file, 'utf8').split(/^## greenroom /m)
-  return new Map(
-    sections.map((text) => [
-      /^\w*/.exec(text)![0],
-      [...text.matchAll(/^```console\n[^]*?^```/gm)].map(([block]) => block),
-    ]),
-  )
 }
 
 async function startMesh(): Promise<void> {
@@ -189,38 +165,4 @@ async function screenExample(): Promise<string> {
 
 function textOf(line: readonly Run[]): string {
   return line.reduce((text, run) => text.padEnd(run.column) + run.text, '').trimEnd()
-}
-
-function page(outputs: ReadonlyMap<string, readonly string[]>): string {
-  const commands = greenroomCommand(() => async () => {}).commands.filter((one) => one.name() !== 'help')
-  const [before = ''] = readFileSync(file, 'utf8').split(MARK)
-  return `${before}${MARK}\n\n${commands.map((one) => section(one, outputs.get(one.name()) ?? [])).join('\n\n')}\n`
-}
-
-function section(one: Command, examples: readonly string[]): string {
-  const name = `greenroom ${one.name()}`
-  const items = [
-    ...one.commands
-      .filter((part) => part.name() !== 'help')
-      .map((part) => `- \`${name} ${synopsis(part)}\`: ${part.description()}`),
-    ...one.options
-      .filter(({ long, description }) => !COMMON_OPTIONS.includes(long ?? '') && description !== COMMON_TIMEOUT)
-      .map((option) => `- \`${option.flags}\`: ${describeOption(option)}`),
-  ]
-  return [`## ${name}`, `\`${synopsis(one)}\`: ${one.description()}.`, items.join('\n'), ...examples]
-    .filter((text) => text !== '')
-    .join('\n\n')
-}
-
-function synopsis(one: Command): string {
-  const timeout = one.options.find(({ description }) => description === COMMON_TIMEOUT)
-  const operands = one.usage().replace('[options]', '').trim()
-  return [one.name(), operands, timeout && `[${timeout.flags}]`].filter(Boolean).join(' ')
-}
-
-/** The option's help, with its choices unless it names them all. */
-function describeOption({ description, argChoices = [], defaultValue }: Option): string {
-  const words = new Set(description.split(/\W+/))
-  const choices = argChoices.every((choice) => words.has(choice)) ? '' : ` (${argChoices.join(', ')})`
-  return `${description}${choices}${defaultValue === undefined ? '' : `; default ${String(defaultValue)}`}`
 }

@@ -1,8 +1,8 @@
-// Copies example files into the pages that quote them: `node scripts/quote-examples.ts`.
-import { globSync, readFileSync, writeFileSync } from 'node:fs'
+// Copies example files into the pages that quote them.
+import { globSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
-const root = new URL('../', import.meta.url)
+const root = new URL('../../', import.meta.url)
 
 /** A quotation: an HTML comment with the file's path, then a code block. */
 const QUOTE = /<!-- (examples\/[\w./-]+\.(?:ts|cjs)) -->\n```[jt]s\n([\s\S]*?)```/g
@@ -25,8 +25,4 @@ export function quotingPages(): string[] {
 /** The quotations in `text`, with the code as the page shows it. */
 export function quotedExamples(text: string): { file: string; code: string }[] {
   return [...text.matchAll(QUOTE)].map(([, file = '', code = '']) => ({ file, code }))
-}
-
-if (import.meta.main) {
-  for (const page of quotingPages()) writeFileSync(page, quoteExamples(readFileSync(page, 'utf8')))
 }

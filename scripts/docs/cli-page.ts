@@ -1,0 +1,54 @@
+// The subcommand sections of docs/cli.md.
+import type { Command, Option } from 'commander'
+import { greenroomCommand } from '../../cli/program.ts'
+
+/** Options that the page describes once for all subcommands. */
+const COMMON_OPTIONS = ['--mesh', '--context', '--json']
+/** The usual help of `--timeout`, which the page also gives once. */
+const COMMON_TIMEOUT = 'how long to wait for replies, such as 500ms or 5s'
+
+/** Everything after the mark is generated. */
+const MARK = '<!-- written by npm run docs from here on -->'
+
+/** Rewrites the sections from the command's declarations. Without new `examples`, it keeps those of the page. */
+export function cliPage(page: string, examples = examplesIn(page)): string {
+  const commands = greenroomCommand(() => async () => {}).commands.filter((one) => one.name() !== 'help')
+  const [before = ''] = page.split(MARK)
+  return `${before}${MARK}\n\n${commands.map((one) => section(one, examples.get(one.name()) ?? [])).join('\n\n')}\n`
+}
+
+function examplesIn(page: string): ReadonlyMap<string, readonly string[]> {
+  return new Map(
+    page
+      .split(/^## greenroom /m)
+      .map((text) => [/^\w*/.exec(text)![0], [...text.matchAll(/^```console\n[^]*?^```/gm)].map(([block]) => block)]),
+  )
+}
+
+function section(one: Command, examples: readonly string[]): string {
+  const name = `greenroom ${one.name()}`
+  const items = [
+    ...one.commands
+      .filter((part) => part.name() !== 'help')
+      .map((part) => `- \`${name} ${synopsis(part)}\`: ${part.description()}`),
+    ...one.options
+      .filter(({ long, description }) => !COMMON_OPTIONS.includes(long ?? '') && description !== COMMON_TIMEOUT)
+      .map((option) => `- \`${option.flags}\`: ${describeOption(option)}`),
+  ]
+  return [`## ${name}`, `\`${synopsis(one)}\`: ${one.description()}.`, items.join('\n'), ...examples]
+    .filter((text) => text !== '')
+    .join('\n\n')
+}
+
+function synopsis(one: Command): string {
+  const timeout = one.options.find(({ description }) => description === COMMON_TIMEOUT)
+  const operands = one.usage().replace('[options]', '').trim()
+  return [one.name(), operands, timeout && `[${timeout.flags}]`].filter(Boolean).join(' ')
+}
+
+/** The option's help, with its choices unless it names them all. */
+function describeOption({ description, argChoices = [], defaultValue }: Option): string {
+  const words = new Set(description.split(/\W+/))
+  const choices = argChoices.every((choice) => words.has(choice)) ? '' : ` (${argChoices.join(', ')})`
+  return `${description}${choices}${defaultValue === undefined ? '' : `; default ${String(defaultValue)}`}`
+}
