@@ -1,5 +1,6 @@
 import type { Ed25519PrivateKey } from '@libp2p/interface'
-import { Packr } from '../../rpc/codec/msgpack.ts'
+import { decode, encode } from '../../rpc/codec/codec.ts'
+import { MAX_HEAD_BYTES, writeArrayHead, writeText } from '../../rpc/codec/write-primitives.ts'
 import { describeError, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { MAX_GROUP_BYTES, MAX_GROUPS, MAX_TAG_BYTES, MAX_TAGS, MAX_VERSION_BYTES, type Metadata } from './metadata.ts'
 import { isProfileName, type ProfileName } from './profile.ts'
@@ -71,8 +72,6 @@ export class BadRecord extends GreenroomError {
 // Domain separation: a record's signature is not valid for another kind of message or another layout.
 const domain = 'greenroom/record'
 const layout = 1
-// References are disabled, because they would let a small record expand into a huge structure.
-const codec = new Packr({ useRecords: false, mapsAsObjects: false, structuredClone: false })
 
 /** Whether an actor is the root of its tree. Only roots are probed and vote. */
 export function isRoot(actor: { readonly peerId: string; readonly root: string }): boolean {
@@ -107,12 +106,24 @@ function encodeRecord(record: ActorRecord): Uint8Array {
   if (groups.length > 0) meta.push(['groups', groups])
   if (tags.length > 0) meta.push(['tags', tags])
   if (version !== undefined) meta.push(['version', version])
-  if (record.proof !== undefined) meta.push(['proof', record.proof])
+  if (record.proof !== undefined) meta.push(['proof', Buffer.from(record.proof)])
   if (record.profile !== undefined) meta.push(['profile', record.profile])
   const fields = [domain, layout, mesh, peerId, name, parent ?? null, root, inc, rev, seq, addrs, status, modules, meta]
-  const bytes = new Uint8Array(codec.pack(fields))
+  const bytes = new Uint8Array(writeField(fields))
   checkSize(bytes)
   return bytes
+}
+
+/** A record is plain msgpack. `encode` would use an extension for a string with a byte order mark or a lone surrogate. */
+function writeField(value: unknown): Uint8Array {
+  if (typeof value === 'string') {
+    const size = Buffer.byteLength(value)
+    const bytes = Buffer.allocUnsafe(MAX_HEAD_BYTES + size)
+    return bytes.subarray(0, writeText(bytes, 0, value, size))
+  }
+  if (!Array.isArray(value)) return encode(value)
+  const head = Buffer.allocUnsafe(MAX_HEAD_BYTES)
+  return Buffer.concat([head.subarray(0, writeArrayHead(head, 0, value.length)), ...value.map(writeField)])
 }
 
 /** Bytes reserved for a longer status and larger version numbers. */
@@ -150,7 +161,7 @@ export function openRecord(
 function decodeRecord(bytes: Uint8Array): ActorRecord {
   let fields: unknown
   try {
-    fields = codec.unpack(bytes)
+    fields = decode(bytes)
   } catch (cause) {
     throw new BadRecord(`its bytes cannot be decoded (${describeError(cause).slice(0, 200)})`, { cause })
   }

@@ -1,11 +1,3 @@
-import type * as Msgpackr from 'msgpackr'
-// @ts-expect-error This build of msgpackr ships no types. Its API is that of the main build.
-import build from 'msgpackr/index-no-eval'
-
-// msgpackr keeps extensions in one table for each build. Using a build other than the main one keeps the embedding
-// program's extensions out. This build also compiles no code from a peer's keys, and loads no native addon.
-export const { Packr, Unpackr } = build as typeof Msgpackr
-
 /** msgpackr takes the tokens from here to 0x7f for the ids of key sets, so they are not integers. */
 export const FIRST_RECORD = 0x40
 
@@ -21,3 +13,7 @@ export const EXTENSION = {
   regExp: 0x78,
   date: 0xff,
 } as const
+
+/** In the typed array extension, these follow the indices of `TYPED_ARRAYS`. */
+export const ARRAY_BUFFER = 16
+export const DATA_VIEW = 17

@@ -1,9 +1,10 @@
 import { noteBuffer } from '../../node/system/early-gc.ts'
 import { fromGraph } from './decode-graph.ts'
-import { isPlainText } from './encode-graph.ts'
+import { isPlainText, TYPED_ARRAYS } from './encode-graph.ts'
 import { decodeErrorValue } from './error-codec.ts'
 import { COST, HeapMeter } from './heap-budget.ts'
-import { EXTENSION, FIRST_RECORD, Unpackr } from './msgpack.ts'
+import { bigintFromBytes } from './large-bigint.ts'
+import { ARRAY_BUFFER, DATA_VIEW, EXTENSION, FIRST_RECORD } from './msgpack.ts'
 import { readText, textCost } from './read-text.ts'
 import { RecordShape } from './record-shape.ts'
 import { MAX_TREE_DEPTH } from './transferable.ts'
@@ -16,9 +17,6 @@ const NOTED_BYTES = 16 * 1024
 const PART_ITEMS = 16_000
 /** The items of a longer array outgrow the young generation anyway. */
 const MAX_PARTS = 8
-
-/** Decodes the extensions that contain no other value: large bigints, typed arrays and distant dates. */
-const unpackr = new Unpackr({ structuredClone: false })
 
 /**
  * Reads one message in msgpackr's format, and throws if it is malformed. Nothing that it returns shares memory with the
@@ -78,7 +76,7 @@ export class ValueReader {
     if (token >= 0xde) return this.#map(this.#uint(token - 0xdd))
     if (token >= 0xdc) return this.#array(this.#uint(token - 0xdb))
     if (token >= 0xd9) return this.#text(this.#uint(token - 0xd9))
-    if (token >= 0xd4) return this.#extension(this.at - 1, 1 << (token - 0xd4))
+    if (token >= 0xd4) return this.#extension(1 << (token - 0xd4))
     if (token === 0xd3 || token === 0xcf || token === 0xca) this.meter.spend(COST.text)
     if (token === 0xd3) return this.#view.getBigInt64(this.#skip(8))
     if (token === 0xd2) return this.#view.getInt32(this.#skip(4))
@@ -86,7 +84,7 @@ export class ValueReader {
     if (token === 0xd0) return this.#view.getInt8(this.#skip(1))
     if (token === 0xcf) return this.#view.getBigUint64(this.#skip(8))
     if (token === 0xca) return this.#view.getFloat32(this.#skip(4))
-    if (token >= 0xc7) return this.#extension(this.at - 1, this.#uint(token - 0xc7))
+    if (token >= 0xc7) return this.#extension(this.#uint(token - 0xc7))
     if (token < 0xc4) throw new TypeError(`the token ${token} is reserved`)
     const start = this.#skip(this.#uint(token - 0xc4))
     this.meter.spend(COST.buffer)
@@ -200,24 +198,43 @@ export class ValueReader {
     return new RecordShape(keys)
   }
 
-  #extension(start: number, size: number): unknown {
+  #extension(size: number): unknown {
     const type = this.#uint8()
     if (type === EXTENSION.record && (size === 1 || size === 2)) return this.#defineRecord(size === 2)
     const at = this.#skip(size)
-    if (type === EXTENSION.date) this.meter.spend(COST.date)
-    else if (type === EXTENSION.bigint) this.meter.spend(COST.text + size)
-    else if (type === EXTENSION.typedArray) this.meter.spend(COST.buffer)
-    if (type === EXTENSION.date && size === 4) return new Date(this.#view.getUint32(at) * 1_000)
-    if (type === EXTENSION.date && size === 8) {
-      // 30 bits of nanoseconds, then 34 bits of seconds.
-      const high = this.#view.getUint32(at)
-      return new Date((high >>> 2) / 1_000_000 + ((high & 3) * 2 ** 32 + this.#view.getUint32(at + 4)) * 1_000)
+    if (type === EXTENSION.date) return this.#date(at, size)
+    if (type === EXTENSION.typedArray) return this.#typedArray(at, size)
+    if (type === EXTENSION.bigint) {
+      this.meter.spend(COST.text + size)
+      return bigintFromBytes(this.#bytes.subarray(at, this.at))
     }
-    this.#noteCopy(at)
-    if (type === EXTENSION.date || type === EXTENSION.bigint || type === EXTENSION.typedArray)
-      return unpackr.unpack(this.#bytes.subarray(start, this.at))
     if (size !== 1) throw new TypeError(`the extension ${type} with ${size} bytes is unknown`)
     return type === EXTENSION.undefined ? undefined : fromTagged(type, this.value(), this.meter)
+  }
+
+  #date(at: number, size: number): Date {
+    this.meter.spend(COST.date)
+    const view = this.#view
+    if (size === 4) return new Date(view.getUint32(at) * 1_000)
+    if (size === 12) return new Date(view.getUint32(at) / 1_000_000 + Number(view.getBigInt64(at + 4)) * 1_000)
+    if (size !== 8) return new Date(Number.NaN)
+    // 30 bits of nanoseconds, then 34 bits of seconds.
+    const high = view.getUint32(at)
+    return new Date((high >>> 2) / 1_000_000 + ((high & 3) * 2 ** 32 + view.getUint32(at + 4)) * 1_000)
+  }
+
+  #typedArray(at: number, size: number): ArrayBuffer | ArrayBufferView {
+    if (size === 0) throw new TypeError('a typed array has no type')
+    this.meter.spend(COST.buffer)
+    this.#noteCopy(at)
+    const type = this.#view.getUint8(at)
+    // The copy is aligned for every type.
+    const { buffer } = Uint8Array.prototype.slice.call(this.#bytes, at + 1, this.at)
+    if (type === ARRAY_BUFFER) return buffer
+    if (type === DATA_VIEW) return new DataView(buffer)
+    const View = TYPED_ARRAYS[type]
+    if (View === undefined) throw new TypeError(`the type ${type} of a typed array is unknown`)
+    return new View(buffer)
   }
 }
 

@@ -5,7 +5,8 @@ import { isPlainText, toGraph, TYPED_ARRAYS, ValueGraph } from './encode-graph.t
 import { encodeErrorValue } from './error-codec.ts'
 import { ErrorValue } from './error-value.ts'
 import { KeySets } from './key-sets.ts'
-import { EXTENSION, FIRST_RECORD, Packr } from './msgpack.ts'
+import { bigintToBytes } from './large-bigint.ts'
+import { ARRAY_BUFFER, DATA_VIEW, EXTENSION, FIRST_RECORD } from './msgpack.ts'
 import {
   MAX_HEAD_BYTES,
   SHORT_TEXT_BYTES,
@@ -18,15 +19,9 @@ import {
 } from './write-primitives.ts'
 
 const FIRST_BYTES = 8 * 1024
-/** In the typed array extension, these follow the indices of {@link TYPED_ARRAYS}. */
-const ARRAY_BUFFER = 16
-const DATA_VIEW = 17
 /** Key sets whose ids take one byte. The ids of the others take two. */
 const SHORT_IDS = 32
 const DICTIONARY_KEYS = 128
-
-/** Encodes the rare values: bigints, regular expressions and distant dates. */
-const packr = new Packr({ moreTypes: true, useToJSON: false })
 
 /** A value that is already encoded. Writers copy its bytes. */
 export class Encoded {
@@ -60,11 +55,31 @@ export class ValueWriter {
     else if (typeof value === 'boolean') this.#bytes[this.#end++] = value ? 0xc3 : 0xc2
     else if (value === null) this.#bytes[this.#end++] = 0xc0
     else if (value === undefined) this.#tag(EXTENSION.undefined)
-    else if (typeof value !== 'object') this.#copy(packr.pack(value))
+    else if (typeof value !== 'object') this.#rarePrimitive(value)
     else if (Array.isArray(value)) this.#array(value)
     // Reading `constructor` instead is slow when a value has many key sets.
     else if (Object.getPrototypeOf(value) === Object.prototype) this.#record(value)
     else this.#instance(value)
+  }
+
+  #rarePrimitive(value: unknown): void {
+    if (typeof value === 'symbol') throw new TypeError('a symbol cannot be encoded')
+    if (typeof value === 'bigint') this.#bigint(value)
+    else this.#tag(EXTENSION.undefined)
+  }
+
+  #bigint(value: bigint): void {
+    const isSigned = BigInt.asIntN(64, value) === value
+    if (isSigned || BigInt.asUintN(64, value) === value) {
+      this.#bytes[this.#end++] = isSigned ? 0xd3 : 0xcf
+      this.#end = this.#bytes.writeBigUInt64BE(BigInt.asUintN(64, value), this.#end)
+      return
+    }
+    const content = bigintToBytes(value)
+    if (content.length === 16) this.#bytes[this.#end++] = 0xd8
+    else this.#end = writeSized(this.#bytes, this.#end, 0xc7, content.length)
+    this.#bytes[this.#end++] = EXTENSION.bigint
+    this.#copy(content)
   }
 
   #text(text: string): void {
@@ -125,7 +140,7 @@ export class ValueWriter {
       // The copied bytes may have redefined ids.
       this.#keySets.clear()
     } else if (object instanceof Date) this.#date(object)
-    else if (object instanceof RegExp) this.#copy(packr.pack(object))
+    else if (object instanceof RegExp) this.#tagged(EXTENSION.regExp, [object.source, object.flags])
     else if (object instanceof Map) this.#map(object)
     else if (object instanceof Set) this.#tagged(EXTENSION.set, [...object])
     else if (object instanceof ValueGraph) this.#tagged(EXTENSION.graph, object.nodes)
@@ -138,13 +153,22 @@ export class ValueWriter {
   /** Writes a msgpack timestamp: 30 bits of nanoseconds unless they are zero, then the seconds. */
   #date(date: Date): void {
     const time = date.getTime()
-    if (!(time >= 0 && time < 2 ** 32 * 1_000)) return this.#copy(packr.pack(date))
+    // A timestamp of any other size is an invalid date.
+    if (Number.isNaN(time)) return this.#copy(Uint8Array.of(0xd4, EXTENSION.date, 0xff))
     const seconds = Math.floor(time / 1_000)
     const ms = time - seconds * 1_000
+    if (seconds < 0 || seconds >= 2 ** 32) return this.#distantDate(seconds, ms)
     this.#bytes[this.#end++] = ms === 0 ? 0xd6 : 0xd7
     this.#bytes[this.#end++] = EXTENSION.date
     if (ms !== 0) this.#end = this.#bytes.writeUInt32BE(ms * 4_000_000, this.#end)
     this.#end = this.#bytes.writeUInt32BE(seconds, this.#end)
+  }
+
+  #distantDate(seconds: number, ms: number): void {
+    this.#end = writeSized(this.#bytes, this.#end, 0xc7, 12)
+    this.#bytes[this.#end++] = EXTENSION.date
+    this.#end = this.#bytes.writeUInt32BE(ms * 1_000_000, this.#end)
+    this.#end = this.#bytes.writeBigInt64BE(BigInt(seconds), this.#end)
   }
 
   #map(map: ReadonlyMap<unknown, unknown>): void {

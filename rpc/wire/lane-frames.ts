@@ -114,7 +114,7 @@ function writeArgs(writer: FrameWriter, args: unknown): void {
   for (let i = 0; i < args.length; i++) writer.value(args[i])
 }
 
-/** Stands for a value that only msgpackr reads. */
+/** Stands for a value that only `decode` reads. */
 const OTHER = Symbol('other')
 
 let bytes: Uint8Array
@@ -241,7 +241,7 @@ function readDouble(): number | typeof OTHER {
   return double.getFloat64(0)
 }
 
-/** Reads an ASCII string. Other strings are left to msgpackr. */
+/** Reads an ASCII string. Other strings are left to `decode`. */
 function readText(length: number): string | typeof OTHER {
   if (at + length > end) return OTHER
   const start = at

@@ -1,6 +1,7 @@
 import { generateKeyPair, generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { Packr } from 'msgpackr'
+import { PROOF_BYTES } from '../../../discovery/records/secret-proof.ts'
 import { describe, expect, test } from 'vitest'
 import { BadRecord, isRoot, openRecord, recordLimits, signRecord } from '../../../discovery/records/record.ts'
 import type { ActorRecord } from '../../../discovery/records/record.ts'
@@ -45,6 +46,21 @@ describe('a signed record', () => {
     expect(opened).toEqual(record)
     expect(Object.keys(opened)).toEqual(expect.arrayContaining(Object.keys(record)))
     expect(isRoot(opened)).toBe(record.parent === undefined)
+  })
+
+  test('is plain msgpack that released versions read, and theirs opens', async () => {
+    const record = {
+      ...root,
+      name: 'a\uD800'.repeat(20),
+      inc: 1_800_000_000_000,
+      rev: 100,
+      proof: new Uint8Array(PROOF_BYTES),
+    }
+    const fields = codec.unpack(signRecord(record, key).bytes) as unknown[]
+    expect(fields.slice(4, 9)).toEqual([record.name.toWellFormed(), null, peerId, record.inc, 100])
+    const bytes = new Uint8Array(codec.pack(fields))
+    const opened = openRecord({ bytes, signature: await key.sign(bytes) }, 'demo')
+    expect(opened).toEqual({ ...record, name: fields[4], proof: Buffer.alloc(PROOF_BYTES) })
   })
 
   test("can be checked by libp2p's own verification", async () => {

@@ -3,6 +3,7 @@ import { Packr } from 'msgpackr'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ProtocolError } from '../../../node/errors/errors.ts'
 import { copyValue, decode, encode } from '../../../rpc/codec/codec.ts'
+import { TYPED_ARRAYS } from '../../../rpc/codec/encode-graph.ts'
 import { MAX_COMPILED_SHAPES, MAX_SHAPE_CACHE_BYTES } from '../../../rpc/codec/record-shape.ts'
 import { randomSource } from '../fixtures/random.ts'
 
@@ -27,12 +28,20 @@ function watchCompiler(isAllowed = true): string[] {
 
 test.each<[string, unknown[]]>([
   ['numbers', list(54, (bits) => [2 ** bits, 2 ** bits - 1, -(2 ** bits), -(2 ** bits) - 1, bits + 0.5])],
-  ['bigints', list(70, (bits) => [2n ** BigInt(bits), -(2n ** BigInt(bits))])],
+  ['bigints', list(200, (bits) => [2n ** BigInt(bits), -(2n ** BigInt(bits))])],
   [
     'strings',
     list(70, (size) => ['', '\0', 'é', '\u07FF', '€', '🎭'].map((last) => 'abc'.repeat(30).slice(0, size) + last)),
   ],
   ['dates', [0, 1, 1_999, -1, 2 ** 32 * 1_000 + 1, 2 ** 34 * 1_000, 8.64e15].map((ms) => new Date(ms))],
+  [
+    'views',
+    [
+      new ArrayBuffer(3),
+      new DataView(new ArrayBuffer(2)),
+      ...TYPED_ARRAYS.filter((View) => View !== Uint8Array).map((View) => new View(3)),
+    ],
+  ],
   ['key sets', [list(300, (i) => Object.fromEntries(list(i % 70, (n) => [`é${'k'.repeat(i % 35)}${n}`, n])))]],
   ['long arrays', [16_000, 16_001, 32_000].map((length) => list(length, (i) => (i % 100 === 0 ? [i] : i)))],
   ['random values', list(300, () => random.value(3))],
@@ -88,6 +97,9 @@ test.each([
   ['a key that is no string', [0xd4, 0x72, 0x40, 0x91, 0x90, 1]],
   ['an unknown two-byte id', [0x92, 0xd5, 0x72, 0x60, 0, 0x90, 0x60, 1]],
   ['a set that is no list', [0xd4, 0x73, 0, 1]],
+  ['an empty bigint', [0xc7, 0, 0x42]],
+  ['a typed array of an unknown type', [0xd4, 0x74, 15]],
+  ['a typed array with half an item', [0xd5, 0x74, 3, 0]],
   ['an unknown extension', [0xd4, 0x01, 0, 0x90]],
 ])('a message with %s is refused', (_, bytes) => {
   expect(() => decode(Uint8Array.from(bytes))).toThrow(ProtocolError)

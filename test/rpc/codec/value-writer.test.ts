@@ -21,10 +21,18 @@ test.each<[string, unknown[]]>([
     [15, 16, 65_536].map((size) => list(size, (i) => i)).flatMap((all) => [all, new Set(all), new Map(all.entries())]),
   ],
   ['dates', [0, 1, 999, 1_000, -1, 2 ** 32 * 1_000 - 1, 2 ** 32 * 1_000, Number.NaN].map((ms) => new Date(ms))],
+  ['distant dates', [-1_001, -8.64e15, 2 ** 34 * 1_000 + 7, 8.64e15].map((ms) => new Date(ms))],
+  ['bigints', list(2_200, (bits) => 2n ** BigInt(bits)).flatMap((n) => [n, n - 1n, -n, -n - 1n])],
+  ['patterns', [/a/, /é{2}/giu]],
   ['random values', list(300, () => random.value(2))],
 ])('%s have the bytes that msgpackr writes', (_, values) => {
   const packr = new Packr({ moreTypes: true })
   expect(values.filter((value) => !packr.pack(value).equals(encode(value)))).toEqual([])
+})
+
+test('a bigint of a megabyte arrives exactly', () => {
+  const value = [3n ** 5_000n, -(5n ** 5_000n)].map((n) => (n << 8_000_000n) + n)
+  expect(copyValue(value, 'value').map((n, i) => n === value[i])).toEqual([true, true])
 })
 
 test.each([33, 65, 8_300])('objects with %d key sets keep their keys, nested and repeated', (count) => {
