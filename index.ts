@@ -11,14 +11,14 @@ export { broadcast, type BroadcastOutcome, type BroadcastTo } from './discovery/
 export type { DiscoveryEvent } from './discovery/lookup/events.ts'
 export { compareFencingTokens, type FencingToken } from './discovery/arbiter/fencing-token.ts'
 export { findActor, findActors, waitForActor } from './discovery/lookup/find.ts'
-export { join, members, watchMembers, type Membership } from './discovery/lookup/groups.ts'
+export { joinGroup, groupMembers, watchGroup, type GroupMembership } from './discovery/lookup/groups.ts'
 export { discovery } from './discovery/lookup/inspect.ts'
-export type { Telling } from './discovery/admission/ledger-keeper.ts'
+export type { Confirmations } from './discovery/admission/confirmations.ts'
 export { knownMeshes, type KnownMesh } from './discovery/admission/known-meshes.ts'
 export type { MetadataOptions } from './discovery/records/metadata.ts'
-export type { Office } from './discovery/arbiter/office.ts'
+export type { Leadership } from './discovery/arbiter/office.ts'
 export type { ProfileName } from './discovery/records/profile.ts'
-export { rotateSecret, type RotatedSecret, type RotateOptions } from './discovery/admission/rotate-secret.ts'
+export { rotateSecret, type RotateResult, type RotateOptions } from './discovery/admission/rotate-secret.ts'
 export type { Conditions, FindOptions, Where } from './discovery/lookup/selection.ts'
 export type {
   ArbiterSnapshot,
@@ -32,9 +32,9 @@ export type {
   SnapshotOptions,
   SuspicionSnapshot,
 } from './discovery/lookup/snapshot.ts'
-export type { ReignSnapshot } from './discovery/shell/leadership-history.ts'
+export type { LeadershipSnapshot } from './discovery/shell/leadership-history.ts'
 export { watchActors, type ActorChange } from './discovery/lookup/watch.ts'
-export type { Act, Actant, ActorEvent, ActorFact } from './node/actor/actor-events.ts'
+export type { OperatorAction, Operator, ActorEvent, ActorEventData } from './node/actor/actor-events.ts'
 export type { ActorStats, CallStats, FunctionStats, Latency } from './node/actor/actor-stats.ts'
 export { currentSignal } from './node/scopes/cancel-scope.ts'
 export { currentActor, type Actor } from './node/actor/current-actor.ts'
@@ -82,13 +82,13 @@ export type {
   LastRestart,
   NurseryTree,
   ServedCall,
-  Wait,
+  PendingWait,
 } from './nursery/events/actor-tree.ts'
 export { type Service, service, type ServiceResult } from './patterns/service/service.ts'
 export type { ServiceOptions } from './patterns/service/service-options.ts'
 export type { ServiceStream } from './patterns/service/service-stream.ts'
 export type { DrainOptions, DrainOutcome } from './rpc/caller/drain-options.ts'
-export type { PatternFigures, PoolFigures, ServiceFigures, TopicFigures } from './telemetry/pattern-figures.ts'
+export type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-figures.ts'
 export type { ActorVitals, ConnectionVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
 export { describeTree, type TreeOptions } from './nursery/inspect/describe-tree.ts'
 export type { HistoryEntry } from './node/history/history-entry.ts'
@@ -105,7 +105,7 @@ export { invite, type InviteOptions } from './features/invitations/invite.ts'
 export { joinMesh, type JoinedMesh } from './startup/root/join-mesh.ts'
 export { leaveMesh } from './startup/root/leave-mesh.ts'
 export type { ActorLimits } from './nursery/process/limits.ts'
-export type { HostChoice } from './nursery/placement/host-choice.ts'
+export type { PlacementTarget } from './nursery/placement/host-choice.ts'
 export type { HostingOptions } from './features/hosting/hosting-options.ts'
 export type { ActorOptions, NurseryOptions, OneShotOptions, TaskOptions } from './nursery/nursery-options.ts'
 export type { SetupOptions } from './nursery/process/setup-options.ts'
@@ -115,12 +115,12 @@ export {
   nurseryReports,
   type ChildReport,
   type NurseryReport,
-  type Restarted,
-  type Step,
+  type RestartRecord,
+  type ShutdownStep,
 } from './nursery/events/report.ts'
-export type { Backoff, Restart, Strategy } from './nursery/supervision/restart-policy.ts'
+export type { Backoff, RestartPolicy, Strategy } from './nursery/supervision/restart-policy.ts'
 export type {
-  ActOutcome,
+  ActionOutcome,
   EventOptions,
   FollowOptions,
   Gap,
@@ -128,11 +128,17 @@ export type {
   MeshEvent,
   MeshObserver,
   MeshTrees,
-  Silence,
+  UnresponsiveActor,
 } from './features/observer/mesh-observer.ts'
 export { acceptGrant, issueGrant, listGrants, machineId, revokeGrant } from './features/grants/grants.ts'
 export type { GrantInfo } from './features/grants/grant-info.ts'
-export type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokedGrants } from './features/grants/grant-options.ts'
+export type {
+  GrantMeshOptions,
+  GrantOptions,
+  IssuedGrant,
+  RevokeOptions,
+  RevokeResult,
+} from './features/grants/grant-options.ts'
 export { observeMesh, type ObserveOptions } from './features/observer/observe-mesh.ts'
 export type { MeshOptions } from './startup/root/mesh-options.ts'
 export { run, type RunOptions } from './startup/root/run.ts'
@@ -175,3 +181,5 @@ export type { FunctionDescription } from './rpc/wire/protocol.ts'
 export type { RemoteContext } from './rpc/caller/remote-context.ts'
 export type { RemoteStream } from './rpc/caller/remote-stream.ts'
 export type { GatewayOptions, GuestLimits } from './features/gateway/gateway-options.ts'
+
+export * from './deprecated.ts'

@@ -3,7 +3,7 @@
 //   node examples/chat.ts donny --listen /ip4/0.0.0.0/tcp/4001     on several machines
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
-import { broadcast, currentActor, currentSignal, expose, openNursery, run, watchMembers } from '../index.ts'
+import { broadcast, currentActor, currentSignal, expose, openNursery, run, watchGroup } from '../index.ts'
 
 export function hear(from: string, line: string): void {
   console.log(`${from}: ${line}`)
@@ -14,13 +14,13 @@ async function chat(): Promise<void> {
   const { name, id } = currentActor()
   await openNursery(async (nursery) => {
     nursery.start(async () => {
-      for await (const { type, actor } of watchMembers('chat')) {
+      for await (const { type, actor } of watchGroup('chat')) {
         if (actor.id === id || type === 'updated') continue
         console.log(type === 'up' ? `(${actor.name} is here)` : `(${actor.name} has left)`)
       }
     })
     for await (const line of createInterface({ input: process.stdin, signal: currentSignal() }))
-      await broadcast({ group: 'chat', timeout: 2_000 }, hear, name, line)
+      await broadcast({ group: 'chat', timeoutMs: 2_000 }, hear, name, line)
     nursery.cancel()
   })
 }

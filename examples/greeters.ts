@@ -15,7 +15,7 @@ async function ask(turn: number): Promise<string> {
     const greeters = findActors('greeter')
     const greeter = greeters[attempt % greeters.length]
     try {
-      if (greeter !== undefined) return await greeter.with({ timeout: 1_000 }).run(greet, 'guest')
+      if (greeter !== undefined) return await greeter.with({ timeoutMs: 1_000 }).run(greet, 'guest')
     } catch (error) {
       if (!(error instanceof ActorDied || error instanceof DeadlineExceeded)) throw error
     }

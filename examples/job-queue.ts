@@ -12,7 +12,7 @@ import {
   expose,
   failAfter,
   type FencingToken,
-  members,
+  groupMembers,
   openNursery,
   type Portal,
   RemoteActorError,
@@ -49,7 +49,7 @@ export async function perform(job: Job): Promise<void> {
 
 async function freeWorker(): Promise<Portal> {
   for (;;) {
-    const free = members('workers').find(({ id }) => !busy.has(id))
+    const free = groupMembers('workers').find(({ id }) => !busy.has(id))
     if (free !== undefined) {
       busy.add(free.id)
       return free

@@ -4,7 +4,7 @@
 // A host is a program that starts actors for other members, as `greenroom up --allow-spawn` does.
 import { readFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
-import { expose, failAfter, members, openNursery, type Portal, run, sleep } from '../index.ts'
+import { expose, failAfter, groupMembers, openNursery, type Portal, run, sleep } from '../index.ts'
 
 /** Runs in the counters. */
 export function countWords(lines: readonly string[]): Map<string, number> {
@@ -51,8 +51,8 @@ function sum(numbers: readonly number[]): number {
 
 /** Waits for enough hosts. Every root with `allowSpawn` is in the group 'greenroom:hosts'. */
 async function enough(hosts: number): Promise<Portal[]> {
-  while (members('greenroom:hosts').length < hosts) await sleep(50)
-  return members('greenroom:hosts')
+  while (groupMembers('greenroom:hosts').length < hosts) await sleep(50)
+  return groupMembers('greenroom:hosts')
 }
 
 if (import.meta.main) {

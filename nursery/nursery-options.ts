@@ -2,7 +2,7 @@ import { checkMetadata, METADATA_OPTIONS, type MetadataOptions } from '../discov
 import { checkActorName } from '../node/input/actor-name.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
-import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
+import { readOptions, renamedTo, type OptionType, type OptionTypes } from '../node/input/read-options.ts'
 import { checkLogLevel, permanentLogLevel, type LogLevel } from '../node/actor/log.ts'
 import { MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
 import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
@@ -10,13 +10,13 @@ import { transferable } from '../rpc/codec/transferable.ts'
 import { type ActorStdio, checkStdio, STDIO } from './process/actor-output.ts'
 import { BOOT_TIMEOUT_MS } from './process/actor-process.ts'
 import { type ActorLimits, checkLimits, LIMIT_OPTIONS } from './process/limits.ts'
-import { type HostChoice, hostSelection } from './placement/host-choice.ts'
+import { type PlacementTarget, hostSelection } from './placement/host-choice.ts'
 import {
   type Backoff,
   BACKOFF_MAX_MS,
   BACKOFF_MS,
   MAX_RESTARTS,
-  type Restart,
+  type RestartPolicy,
   type RestartLimits,
   RESTART_WINDOW_MS,
   RESTARTS,
@@ -85,11 +85,13 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
    * - `transient`: unless it exited normally or was cancelled.
    * - `temporary`: never, and its failure does not fail the nursery.
    */
-  readonly restart?: Restart
+  readonly restart?: RestartPolicy
   /**
    * This actor's grace period in milliseconds, 0 to 2^31-1. 0 kills it at once, like Erlang's `brutal_kill`. `Infinity`
    * means the maximum, which suits an actor that supervises others. Default: the nursery's `graceMs`.
    */
+  readonly graceMs?: number
+  /** @deprecated Use {@link graceMs}. */
   readonly shutdownMs?: number
   /**
    * Milliseconds, 0 to 2^31-1, in which the actor finishes its calls after leaving its groups. It drains when it or its
@@ -119,7 +121,7 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
    * is tried first, and the next if it refuses or is lost during the start. The actor still ends with this nursery.
    * Default: a child of this process.
    */
-  readonly on?: HostChoice | readonly HostChoice[]
+  readonly on?: PlacementTarget | readonly PlacementTarget[]
   /** Memory, CPU and priority limits. Default: none. */
   readonly limits?: ActorLimits
 }
@@ -140,7 +142,7 @@ export interface TaskOptions {
    * - `transient`: restart it when it fails.
    * - `temporary`: never restart it, and its failure does not fail the nursery.
    */
-  readonly restart?: Restart
+  readonly restart?: RestartPolicy
 }
 
 const NURSERY_OPTIONS: OptionTypes<NurseryOptions> = {
@@ -151,6 +153,8 @@ const NURSERY_OPTIONS: OptionTypes<NurseryOptions> = {
   graceMs: option.milliseconds(0),
   bootTimeoutMs: option.milliseconds(1),
 }
+const graceType: OptionType<number> = (value, path) =>
+  value === Infinity ? value : option.milliseconds(0)(value, path)
 const CHILD_OPTIONS: OptionTypes<Omit<OneShotOptions, 'name'>> = {
   on: option.checkedBy(hostSelection),
   ...METADATA_OPTIONS,
@@ -160,7 +164,8 @@ const CHILD_OPTIONS: OptionTypes<Omit<OneShotOptions, 'name'>> = {
   statespace: option.record,
   logLevel: option.checkedBy(checkLogLevel),
   drainMs: option.milliseconds(0),
-  shutdownMs: (value, path) => (value === Infinity ? value : option.milliseconds(0)(value, path)),
+  graceMs: graceType,
+  shutdownMs: renamedTo('graceMs', graceType),
 }
 export const TASK_OPTIONS: OptionTypes<TaskOptions> = { restart: option.oneOf(RESTARTS) }
 export const ACTOR_OPTIONS: OptionTypes<ActorOptions> = {
@@ -208,12 +213,7 @@ export function actorSpec(
   defaultMethod: StartMethod,
 ): ActorSpec {
   checkActorName(name)
-  const {
-    modules = [],
-    statespace = {},
-    logLevel: level = permanentLogLevel(),
-    shutdownMs = settings.graceMs,
-  } = options
+  const { modules = [], statespace = {}, logLevel: level = permanentLogLevel(), graceMs = settings.graceMs } = options
   transferable(options.statespace, 'statespace')
   const on = options.on === undefined ? undefined : hostSelection(options.on)
   if (on !== undefined && (options.startMethod ?? 'process') !== 'process')
@@ -232,7 +232,7 @@ export function actorSpec(
     metadata: setup === undefined ? metadata : { ...metadata, groups: [] },
     setup,
     logLevel: level,
-    graceMs: shutdownMs === Number.POSITIVE_INFINITY ? MAX_TIMEOUT_MS : shutdownMs,
+    graceMs: graceMs === Number.POSITIVE_INFINITY ? MAX_TIMEOUT_MS : graceMs,
     drainMs: options.drainMs,
     bootTimeoutMs: settings.bootTimeoutMs,
     startMethod,
@@ -249,7 +249,7 @@ export function oneShotOptions(nameOrOptions: string | OneShotOptions): OneShotO
 }
 
 /** @throws InvalidArgument if `restart` is set but the strategy never restarts */
-export function checkRestart(restart: Restart | undefined, strategy: Strategy): void {
+export function checkRestart(restart: RestartPolicy | undefined, strategy: Strategy): void {
   if (restart === undefined) return
   if (strategy === 'one-cancels-all')
     throw new InvalidArgument(

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { enterOffice, type Office } from '../discovery/arbiter/office.ts'
+import { enterOffice, type Leadership } from '../discovery/arbiter/office.ts'
 import { checkActorName } from '../node/input/actor-name.ts'
 import { currentActor } from '../node/actor/current-actor.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
@@ -44,10 +44,10 @@ const RUN_ON_ARBITER_OPTIONS: OptionTypes<RunOnArbiterOptions> = { name: option.
  * })
  * ```
  */
-export function runOnArbiter<T>(work: (office: Office) => T | Promise<T>): Promise<T>
+export function runOnArbiter<T>(work: (office: Leadership) => T | Promise<T>): Promise<T>
 export function runOnArbiter(module: ExposedModule, options?: RunOnArbiterOptions): Promise<never>
 export async function runOnArbiter<T>(
-  work: ExposedModule | ((office: Office) => T | Promise<T>),
+  work: ExposedModule | ((office: Leadership) => T | Promise<T>),
   options: RunOnArbiterOptions = {},
 ): Promise<T> {
   const checked = readOptions('runOnArbiter', options, RUN_ON_ARBITER_OPTIONS)
@@ -71,7 +71,7 @@ export async function runOnArbiter<T>(
   }
 }
 
-function serve<T>(module: ExposedModule, options: RunOnArbiterOptions): (office: Office) => Promise<T> {
+function serve<T>(module: ExposedModule, options: RunOnArbiterOptions): (office: Leadership) => Promise<T> {
   if (typeof module !== 'object' || module === null)
     throw new InvalidArgument(
       `runOnArbiter takes a function or a module returned by expose(), got ${inspect(module, { depth: 0 })}`,

@@ -1,5 +1,5 @@
 import type { CallStats } from '../node/actor/actor-stats.ts'
-import type { PatternFigures } from './pattern-figures.ts'
+import type { PatternStats } from './pattern-figures.ts'
 import { type ActorReading, type ActorTotals, creditTotals } from './reading.ts'
 
 /** The labels of a series, apart from those that identify the actor. */
@@ -206,14 +206,14 @@ function total(field: Exclude<keyof ActorTotals, 'patterns'>): Metric['read'] {
 }
 
 /** Reads figures of each pool, service or topic. `label` tells several figures of one metric apart. */
-function figures<Kind extends PatternFigures['kind']>(
+function figures<Kind extends PatternStats['kind']>(
   kind: Kind,
-  fields: readonly (keyof Extract<PatternFigures, { kind: Kind }> & string)[],
+  fields: readonly (keyof Extract<PatternStats, { kind: Kind }> & string)[],
   label?: string,
 ): Metric['read'] {
   return (reading) =>
     totalsOf(reading)
-      .patterns.filter((one): one is Extract<PatternFigures, { kind: Kind }> => one.kind === kind)
+      .patterns.filter((one): one is Extract<PatternStats, { kind: Kind }> => one.kind === kind)
       .flatMap((one) =>
         fields.map((field) => {
           const labels = { [kind]: one.name, ...(label === undefined ? {} : { [label]: field }) }

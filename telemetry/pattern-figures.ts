@@ -1,5 +1,5 @@
 /** A pool that an actor has open. `succeeded`, `failed`, `retried` and `replaced` count from its start. */
-export interface PoolFigures {
+export interface PoolStats {
   readonly kind: 'pool'
   readonly name: string
   readonly workers: number
@@ -16,7 +16,7 @@ export interface PoolFigures {
 }
 
 /** A service as one calling actor sees it. `succeeded`, `failed` and `retried` count from its first call. */
-export interface ServiceFigures {
+export interface ServiceStats {
   readonly kind: 'service'
   /** The group. */
   readonly name: string
@@ -34,7 +34,7 @@ export interface ServiceFigures {
 }
 
 /** One actor's use of a topic. `published`, `delivered` and `lost` count messages from its first use. */
-export interface TopicFigures {
+export interface TopicStats {
   readonly kind: 'topic'
   readonly name: string
   /** Open subscriptions in this actor. */
@@ -47,7 +47,7 @@ export interface TopicFigures {
 }
 
 /** The figures of a pool, service or topic, as listed in an actor's vitals. */
-export type PatternFigures = PoolFigures | ServiceFigures | TopicFigures
+export type PatternStats = PoolStats | ServiceStats | TopicStats
 
 /** Names of pools, services and topics that get their own totals in one actor. Later names share `*`. */
 export const MAX_MEASURED_PATTERNS = 500
@@ -56,7 +56,7 @@ export const MAX_MEASURED_PATTERNS = 500
 const COUNTERS = new Set(['succeeded', 'failed', 'retried', 'replaced', 'published', 'delivered', 'lost'])
 
 interface Entry {
-  readonly read: () => PatternFigures
+  readonly read: () => PatternStats
   /** The key of the total that it adds to. */
   readonly total: string
 }
@@ -65,10 +65,10 @@ interface Entry {
 export class PatternRegistry {
   readonly #open = new Map<string, Entry>()
   /** The counts of removed entries. Keys are never deleted, so that no total falls when a name is used again. */
-  readonly #removed = new Map<string, PatternFigures>()
+  readonly #removed = new Map<string, PatternStats>()
 
   /** Calls `read` once at once, for the kind and name. Returns a function that removes the entry. */
-  add(read: () => PatternFigures): () => void {
+  add(read: () => PatternStats): () => void {
     const first = read()
     const { kind, name: wanted } = first
     // Two metric series must not have the same labels.
@@ -93,23 +93,23 @@ export class PatternRegistry {
   }
 
   /** Reads the oldest `limit` entries. */
-  read(limit: number): PatternFigures[] {
+  read(limit: number): PatternStats[] {
     return Array.from(this.#open.values().take(limit), ({ read }) => read())
   }
 
   /** Sums the present and the removed entries by kind and name. */
-  totals(): PatternFigures[] {
+  totals(): PatternStats[] {
     const totals = new Map(this.#removed)
     for (const { read, total } of this.#open.values()) totals.set(total, addFigures(totals.get(total)!, read()))
     return [...totals.values()]
   }
 }
 
-function addFigures(sum: PatternFigures, more: PatternFigures): PatternFigures {
+function addFigures(sum: PatternStats, more: PatternStats): PatternStats {
   return mapFigures(sum, (value, field) => value + (Reflect.get(more, field) as number))
 }
 
-function mapFigures(figures: PatternFigures, change: (value: number, field: string) => number): PatternFigures {
+function mapFigures(figures: PatternStats, change: (value: number, field: string) => number): PatternStats {
   const changed = { ...figures }
   for (const [field, value] of Object.entries(figures))
     if (typeof value === 'number') Reflect.set(changed, field, change(value, field))

@@ -1,7 +1,7 @@
 import type { ActorStats } from '../node/actor/actor-stats.ts'
 import type { ActorRef } from '../node/errors/errors.ts'
 import type { ProcessReading } from '../node/actor/process-meter.ts'
-import type { PatternFigures } from './pattern-figures.ts'
+import type { PatternStats } from './pattern-figures.ts'
 
 /** The part of an actor's vitals from which metrics are computed. Times are milliseconds since the epoch. */
 export interface ActorReading extends ActorRef, ProcessReading {
@@ -26,7 +26,7 @@ export interface ActorReading extends ActorRef, ProcessReading {
     readonly queued: number
   }[]
   /** The actor's pools, services and topics: at most 256, the oldest first. Older builds omit the field. */
-  readonly patterns?: readonly PatternFigures[]
+  readonly patterns?: readonly PatternStats[]
   /** Sums that the limits of the lists above do not affect. Brief vitals and older builds omit the field. */
   readonly totals?: ActorTotals
   readonly discovery: {
@@ -57,7 +57,7 @@ export interface ActorTotals {
   readonly creditItems: number
   readonly creditBytes: number
   /** One entry for each name used since the actor started, closed ones included. Names after 500 are summed as `*`. */
-  readonly patterns: readonly PatternFigures[]
+  readonly patterns: readonly PatternStats[]
 }
 
 export function creditTotals(streams: ActorReading['streams']): Pick<ActorTotals, 'creditItems' | 'creditBytes'> {

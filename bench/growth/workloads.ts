@@ -5,7 +5,7 @@ import {
   cancelScope,
   failAfter,
   fanOut,
-  join,
+  joinGroup,
   mapConcurrent,
   merge,
   openNursery,
@@ -122,7 +122,7 @@ async function waitThroughChanges(n: number): Promise<void> {
         .catch(() => {}),
     )
     for (let i = 0; i < n / 10; i++) {
-      using _membership = join('others')
+      using _membership = joinGroup('others')
       await sleep(1)
     }
     scope.cancel()

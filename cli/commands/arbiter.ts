@@ -1,4 +1,4 @@
-import type { ArbiterSnapshot, ElectionSnapshot, ReignSnapshot } from '../../index.ts'
+import type { ArbiterSnapshot, ElectionSnapshot, LeadershipSnapshot } from '../../index.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import { EXIT } from '../exit-code.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
@@ -9,7 +9,7 @@ export interface ArbiterReport {
   /** When the queried root learnt of this arbiter, in milliseconds since the epoch; null without an arbiter. */
   readonly since: number | null
   /** Up to 32 earlier arbiters known to the queried root, newest first. */
-  readonly history: readonly ReignSnapshot[]
+  readonly history: readonly LeadershipSnapshot[]
   readonly arbiter: Pick<ArbiterSnapshot, 'name' | 'id' | 'term' | 'provisional'> | null
   readonly election: {
     readonly mode: ElectionSnapshot['mode']
@@ -62,7 +62,7 @@ function drawArbiter({ arbiter: leader, since, history, election }: ArbiterRepor
   ]
 }
 
-function showLeadership({ since, term, arbiter: leader, provisional }: ReignSnapshot): string {
+function showLeadership({ since, term, arbiter: leader, provisional }: LeadershipSnapshot): string {
   const who = leader === null ? 'nobody ruled' : `${showRef(leader)} ruled`
   return `  from ${showTime(since)} on ${who}, term ${term}${provisional ? ', provisionally' : ''}`
 }

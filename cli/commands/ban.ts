@@ -21,16 +21,18 @@ export async function ban(member: string | undefined, options: BanCommandOptions
   if (member === undefined) return await listBanned({ mesh, json: json === true })
   const output = openOutput(json === true)
   await using _joined = await joinKnown(mesh)
-  const { member: banned, told, untold } = await banMember(member, why === undefined ? {} : { why })
+  const { member: banned, confirmed, unconfirmed } = await banMember(member, { reason: why ?? '' })
   const rotation = rotate === true ? await rotateHere(mesh, undefined) : undefined
-  if (output.json) await output.document({ banned, told, untold, ...(rotation === undefined ? {} : { rotation }) })
+  const report = { banned, told: confirmed, untold: unconfirmed }
+  if (output.json) await output.document(rotation === undefined ? report : { ...report, rotation })
   else {
     await output.line(`${visible(banned.name) || 'a member'} (${shortId(banned.id)}) is banned from mesh '${mesh}'`)
     if (rotation !== undefined) for (const line of drawRotation(rotation)) await output.line(line)
     else output.note(`it still knows the secret: 'greenroom rotate --mesh ${mesh}' keeps it out under other identities`)
   }
   // The rotation's exchange also carries the ban.
-  await checkConfirmed(mesh, rotation ?? { told, untold }, output)
+  const { told, untold } = rotation ?? report
+  await checkConfirmed(mesh, { confirmed: told, unconfirmed: untold }, output)
   return EXIT.done
 }
 
@@ -47,13 +49,13 @@ export async function unban(member: string, options: BanCommandOptions): Promise
   const { mesh } = options
   const output = openOutput(options.json === true)
   await using _joined = await joinKnown(mesh)
-  const { member: unbanned, told, untold } = await unbanMember(member)
-  if (output.json) await output.document({ unbanned, told, untold })
+  const { member: unbanned, confirmed, unconfirmed } = await unbanMember(member)
+  if (output.json) await output.document({ unbanned, told: confirmed, untold: unconfirmed })
   else {
     const who = `${visible(unbanned.name) || 'it'} (${shortId(unbanned.id)})`
     await output.line(`${who} may come back to mesh '${mesh}', by a new invitation if the secret was changed since`)
   }
-  await checkConfirmed(mesh, { told, untold }, output, unbanned.id)
+  await checkConfirmed(mesh, { confirmed, unconfirmed }, output, unbanned.id)
 }
 
 const COLUMNS: readonly Column<BannedMember>[] = [

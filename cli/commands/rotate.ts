@@ -28,13 +28,13 @@ export async function rotate({ mesh, overlap, json }: RotateCommandOptions): Pro
   await using _joined = await joinKnown(mesh)
   const report = await rotateHere(mesh, overlap)
   await printRotation(output, report)
-  await checkConfirmed(mesh, report, output)
+  await checkConfirmed(mesh, { confirmed: report.told, unconfirmed: report.untold }, output)
 }
 
 /** Rotates the secret. This process must have joined the mesh as a root. */
 export async function rotateHere(mesh: string, overlapMs: number | undefined): Promise<RotateReport> {
-  const { epoch, told, untold, until } = await rotateSecret(overlapMs === undefined ? {} : { overlapMs })
-  return { mesh, epoch, told, untold, until: new Date(until).toISOString() }
+  const { epoch, confirmed, unconfirmed, until } = await rotateSecret(overlapMs === undefined ? {} : { overlapMs })
+  return { mesh, epoch, told: confirmed, untold: unconfirmed, until: new Date(until).toISOString() }
 }
 
 async function printRotation(output: Output, report: RotateReport): Promise<void> {

@@ -94,7 +94,7 @@ export async function subscribe(topic: string, options: SubscribeCommandOptions)
 async function rootWithTopics(meshView: MeshView): Promise<Portal> {
   const gate = meshView.snapshot().self.id
   const roots = meshView.members().filter(({ parent }) => parent === null)
-  if (meshView.isPartial) return meshView.observer.portal({ ...meshView.observer.gate, addresses: [] })
+  if (meshView.isPartial) return meshView.observer.portal({ ...meshView.observer.via, addresses: [] })
   for (const root of roots.toSorted((a, b) => Number(b.id === gate) - Number(a.id === gate))) {
     const portal = meshView.portal(root)
     try {

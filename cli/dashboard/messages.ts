@@ -1,5 +1,5 @@
 // The JSON between the dashboard's server and its page. The page is compiled apart, so this file imports no Node code.
-import type { PatternFigures } from '../../telemetry/pattern-figures.ts'
+import type { PatternStats } from '../../telemetry/pattern-figures.ts'
 
 /** Milliseconds between two lines of an idle live stream. A page reconnects after four are missing. */
 export const PAGE_HEARTBEAT_MS = 5_000
@@ -44,7 +44,7 @@ export interface Reading {
   readonly patterns: readonly PatternRow[]
 }
 
-export type PatternRow = PatternFigures & { readonly rate: number | undefined }
+export type PatternRow = PatternStats & { readonly rate: number | undefined }
 
 /** Calls and bytes per second between two trees, in both directions. `from` sends more bytes than `to`. */
 export interface Link {

@@ -1,3 +1,4 @@
+import type { Confirmations } from '../../discovery/admission/confirmations.ts'
 import { openMesh } from '../../discovery/admission/mesh-files.ts'
 import { readAddressBook } from '../../discovery/seeds/address-book.ts'
 import { findSeeds, readJoinTarget } from '../../features/joining/find-seeds.ts'
@@ -11,12 +12,6 @@ import { DIAL_MS, dialFailure } from './dial-failure.ts'
 /** Maximum addresses that are dialled to find a running root. */
 const MAX_PROBED_ADDRESSES = 64
 
-/** The names of the roots that have confirmed a change, and of those that may lack it. */
-export interface Confirmations {
-  readonly told: readonly string[]
-  readonly untold: readonly string[]
-}
-
 /**
  * Says which roots have not confirmed a revocation, ban or rotation. A change to a mesh that is not running succeeds.
  *
@@ -25,19 +20,19 @@ export interface Confirmations {
  */
 export async function checkConfirmed(
   mesh: string,
-  { told, untold }: Confirmations,
+  { confirmed, unconfirmed }: Pick<Confirmations, 'confirmed' | 'unconfirmed'>,
   output: Output,
   subject?: string,
 ): Promise<void> {
-  const names = untold.map(visible).join(', ')
+  const names = unconfirmed.map(visible).join(', ')
   const stored = 'no root has confirmed this, so it is only stored on this machine'
-  if (told.length === 0 && untold.length > 0 && (await hasRunningRoot(mesh, subject))) {
+  if (confirmed.length === 0 && unconfirmed.length > 0 && (await hasRunningRoot(mesh, subject))) {
     const message = `${stored}: ${names} did not answer or refused. 'greenroom doctor --mesh ${mesh}' looks for the cause`
     throw new CommandError('NOT_CONFIRMED', EXIT.unreachable, message, { mesh })
   }
   if (output.json) return
-  if (told.length === 0) output.note(`${stored}: no running root was found`)
-  if (untold.length > 0) output.note(`not confirmed yet by ${names}, which may have ended or be cut off`)
+  if (confirmed.length === 0) output.note(`${stored}: no running root was found`)
+  if (unconfirmed.length > 0) output.note(`not confirmed yet by ${names}, which may have ended or be cut off`)
 }
 
 /** A frozen root keeps its process and its open port. One that is cut off looks like one that has ended. */

@@ -1,4 +1,4 @@
-import type { ActorStats, ActorVitals, Latency, PatternFigures } from '../../index.ts'
+import type { ActorStats, ActorVitals, Latency, PatternStats } from '../../index.ts'
 
 /** Minimum milliseconds between two readings for computing rates. */
 export const MIN_RATE_MS = 50
@@ -43,12 +43,12 @@ export function ratesBetween(before: ActorVitals, after: ActorVitals): Rates | u
   }
 }
 
-export function patternKey({ kind, name }: PatternFigures): string {
+export function patternKey({ kind, name }: PatternStats): string {
   return `${kind} ${name}`
 }
 
 /** Finished tasks or calls. For a topic, messages published plus messages delivered. */
-export function completedBy(figures: PatternFigures): number {
+export function completedBy(figures: PatternStats): number {
   return figures.kind === 'topic' ? figures.published + figures.delivered : figures.succeeded + figures.failed
 }
 

@@ -50,7 +50,7 @@ export class MeshWatcher {
     const note = this.#trouble === undefined ? this.#note : { text: this.#trouble, bad: true, until: Infinity }
     return {
       mesh: this.#meshView.mesh,
-      gate: this.#meshView.observer.gate,
+      gate: this.#meshView.observer.via,
       model: this.#reader.model,
       now,
       tree: this.#tree,
@@ -147,7 +147,7 @@ export class MeshWatcher {
         this.#reader.model.takeEvent({
           at: Date.now(),
           type: 'silent',
-          actor: this.#meshView.observer.gate,
+          actor: this.#meshView.observer.via,
           why: describeFailure(error),
         })
       }

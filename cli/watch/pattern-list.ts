@@ -1,4 +1,4 @@
-import type { PatternFigures } from '../../index.ts'
+import type { PatternStats } from '../../index.ts'
 import type { ActorView, MeshModel } from '../model/mesh-model.ts'
 import { completedBy, patternKey } from '../model/rates.ts'
 import { visible } from '../output/text.ts'
@@ -10,7 +10,7 @@ import { showRate } from './numbers.ts'
 /** A pool, service or topic in one actor. */
 export interface PatternRow {
   readonly actor: ActorView
-  readonly figures: PatternFigures
+  readonly figures: PatternStats
 }
 
 export function patternRows(model: MeshModel, filter: string): GridRow<PatternRow>[] {

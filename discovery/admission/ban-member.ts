@@ -2,11 +2,12 @@ import { inspect } from 'node:util'
 import { GreenroomError, InvalidArgument, type ActorRef } from '../../node/errors/errors.ts'
 import { filterByName, sameName } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
-import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { readOptions, renamedTo, type OptionTypes } from '../../node/input/read-options.ts'
 import { MAX_BAN_REASON } from '../records/ban.ts'
 import { bannedMemberOf, type BannedMember } from './banned-member.ts'
 import { currentDiscovery } from '../shell/discovery.ts'
-import { currentLedger, type Telling } from './ledger-keeper.ts'
+import type { Confirmations } from './confirmations.ts'
+import { currentLedger } from './ledger-keeper.ts'
 import { isPeerId } from '../records/signing.ts'
 
 /** Minimum length of a peer id suffix. */
@@ -14,10 +15,13 @@ const MIN_ID_CHARACTERS = 4
 
 export interface BanOptions {
   /** The reason, shown in the list of bans; at most 256 characters. */
+  readonly reason?: string
+  /** @deprecated Use {@link reason}. */
   readonly why?: string
 }
 
-const BAN_OPTIONS: OptionTypes<BanOptions> = { why: option.string(MAX_BAN_REASON) }
+const reasonType = option.string(MAX_BAN_REASON)
+const BAN_OPTIONS: OptionTypes<BanOptions> = { reason: reasonType, why: renamedTo('reason', reasonType) }
 
 /**
  * Bans a root and its descendants from a named mesh. Every root disconnects it, removes it from the registry and
@@ -32,20 +36,20 @@ const BAN_OPTIONS: OptionTypes<BanOptions> = { why: option.string(MAX_BAN_REASON
  * @throws GreenroomError `UNKNOWN_MEMBER`, `TOO_MANY_BANS`, or `NO_LEDGER` outside a root of a named mesh
  * @example
  * ```ts
- * await banMember('stolen-laptop', { why: 'stolen on Monday' })
+ * await banMember('stolen-laptop', { reason: 'stolen on Monday' })
  * await rotateSecret()
  * ```
  */
 export async function banMember(
   member: string,
   options: BanOptions = {},
-): Promise<Telling & { readonly member: BannedMember }> {
-  const { why = '' } = readOptions('banMember', options, BAN_OPTIONS)
+): Promise<Confirmations & { readonly member: BannedMember }> {
+  const { reason = '' } = readOptions('banMember', options, BAN_OPTIONS)
   const keeper = currentLedger()
   const { id, name } = rootOf(member, keeper.ledger.seen)
   if (id === currentDiscovery().self.id) throw new InvalidArgument('a root cannot ban itself: call this in another one')
-  const { ban, told, untold } = await keeper.setBan(id, name, true, why)
-  return { member: bannedMemberOf(ban), told, untold }
+  const { ban, ...confirmations } = await keeper.setBan(id, name, true, reason)
+  return { member: bannedMemberOf(ban), ...confirmations }
 }
 
 /**
@@ -54,11 +58,11 @@ export async function banMember(
  * @param member a name that is unique among banned members, a peer id, or a peer id suffix
  * @throws GreenroomError `UNKNOWN_MEMBER` when it is not banned, `NO_LEDGER` outside a root of a named mesh
  */
-export async function unbanMember(member: string): Promise<Telling & { readonly member: BannedMember }> {
+export async function unbanMember(member: string): Promise<Confirmations & { readonly member: BannedMember }> {
   const keeper = currentLedger()
   const { id, name } = only(member, bannedMembers(), 'banned member')
-  const { ban, told, untold } = await keeper.setBan(id, name, false, '')
-  return { member: bannedMemberOf(ban), told, untold }
+  const { ban, ...confirmations } = await keeper.setBan(id, name, false, '')
+  return { member: bannedMemberOf(ban), ...confirmations }
 }
 
 /**

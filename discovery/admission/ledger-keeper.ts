@@ -12,6 +12,7 @@ import { lostOf } from '../lookup/read-snapshot.ts'
 import type { Ban, SignedBan } from '../records/ban.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import { newInvitationAdvice, renew } from './join-requests.ts'
+import { type Confirmations, confirmations } from './confirmations.ts'
 import { LedgerExchange } from './ledger-exchange.ts'
 import type { LedgerUpdate } from './ledger-messages.ts'
 import type { Ledger, LedgerPeer } from './ledger.ts'
@@ -49,18 +50,6 @@ export interface Access {
   readonly secrets: readonly TimedSecret[]
   /** Peer ids. */
   readonly banned: readonly string[]
-}
-
-/** The neighbours that a change was sent to. They pass it on to the other roots. */
-export interface Telling {
-  /** Names of the connected roots that confirmed the change. If there are none, it is only stored on this machine. */
-  readonly told: readonly string[]
-  /**
-   * Names of the roots that may not have the change: they did not answer in time, are out of reach, or were declared
-   * dead in the last day and may only be cut off. A root whose name is unknown is listed by its peer id, and a dead one
-   * that shares a live root's name also has the end of its id.
-   */
-  readonly untold: readonly string[]
 }
 
 const keepers = new PerActor<LedgerKeeper>()
@@ -117,7 +106,7 @@ export class LedgerKeeper {
   }
 
   /** Changes the secret of the mesh. @throws InvalidArgument when the overlap is out of bounds */
-  async rotate(overlapMs: number): Promise<Telling & { readonly epoch: number; readonly until: number }> {
+  async rotate(overlapMs: number): Promise<Confirmations & { readonly epoch: number; readonly until: number }> {
     const now = Date.now()
     const { discovery, identity, self } = this.#options
     const present = [...discovery.state.registry.roots()].filter((root) => this.#isMember(root))
@@ -136,7 +125,12 @@ export class LedgerKeeper {
   }
 
   /** Bans or unbans a member. */
-  async setBan(peer: string, name: string, banned: boolean, why: string): Promise<Telling & { readonly ban: Ban }> {
+  async setBan(
+    peer: string,
+    name: string,
+    banned: boolean,
+    why: string,
+  ): Promise<Confirmations & { readonly ban: Ban }> {
     const { identity, self } = this.#options
     const by = { id: self.id, name: self.name }
     const entry = this.ledger.ban(peer, name, banned, why, by, identity, Date.now())
@@ -258,12 +252,12 @@ export class LedgerKeeper {
    *
    * @param subject the root that is banned or unbanned, which cannot confirm that
    */
-  async #announce(subject?: string): Promise<Telling> {
+  async #announce(subject?: string): Promise<Confirmations> {
     const { discovery, files, self } = this.#options
-    const { told, untold } = await this.#syncNeighbours()
+    const { confirmed, unconfirmed } = await this.#syncNeighbours()
     const { registry, dials, lost, liveness } = discovery.state
-    const confirmed = told.flatMap((peer) => registry.get(peer) ?? []).sort(compareAge)
-    const portals = confirmed.map(({ name, peerId, addrs }) =>
+    const records = confirmed.flatMap((peer) => registry.get(peer) ?? []).sort(compareAge)
+    const portals = records.map(({ name, peerId, addrs }) =>
       discovery.rpc.portal({ name, id: peerId, addresses: addrs }),
     )
     const dead = [...lostOf(discovery.state, discovery.now()), ...(await askLostRoots(portals))]
@@ -274,10 +268,12 @@ export class LedgerKeeper {
       ...[...dials.keys(), ...liveness.suspicions.keys()].filter((peer) => registry.hasRoot(peer)),
     ]
     // Without a neighbour to pass the change on, no other root has it.
-    if (told.length === 0)
+    if (confirmed.length === 0)
       away.push(...Array.from(registry.roots(), ({ peerId }) => peerId), ...dials.keys(), ...lost.keys())
-    const exempt = new Set([self.id, subject, ...told])
-    const missing = [...untold, ...away].filter((peer) => !exempt.has(peer) && this.ledger.banOf(peer) === undefined)
+    const exempt = new Set([self.id, subject, ...confirmed])
+    const missing = [...unconfirmed, ...away].filter(
+      (peer) => !exempt.has(peer) && this.ledger.banOf(peer) === undefined,
+    )
     const names = new Map([...this.ledger.seen, ...dead, ...local].map(({ id, name }) => [id, name]))
     const liveNames = new Set(Array.from(registry.roots(), ({ name }) => name))
     const nameOf = (peer: string): string => {
@@ -287,20 +283,20 @@ export class LedgerKeeper {
         registry.get(peer)?.name ?? (name === '' ? peer : liveNames.has(name) ? showActor({ name, id: peer }) : name)
       )
     }
-    return { told: told.map(nameOf).sort(), untold: [...new Set(missing)].map(nameOf).sort() }
+    return confirmations(confirmed.map(nameOf).sort(), [...new Set(missing)].map(nameOf).sort())
   }
 
   /** Returns the peer ids of the neighbours that have confirmed, and of those that have not. */
-  async #syncNeighbours(): Promise<{ readonly told: string[]; readonly untold: string[] }> {
-    const told: string[] = []
-    const untold: string[] = []
+  async #syncNeighbours(): Promise<{ readonly confirmed: string[]; readonly unconfirmed: string[] }> {
+    const confirmed: string[] = []
+    const unconfirmed: string[] = []
     const peers = this.#neighbours()
     const tell = async (): Promise<void> => {
       for (let peer = peers.pop(); peer !== undefined; peer = peers.pop())
-        ((await this.#exchange.compareWith(peer)) ? told : untold).push(peer)
+        ((await this.#exchange.compareWith(peer)) ? confirmed : unconfirmed).push(peer)
     }
     await Promise.all(Array.from({ length: MAX_TELLING }, tell))
-    return { told, untold }
+    return { confirmed, unconfirmed }
   }
 
   /** Anti-entropy: periodic exchanges repair missed updates. */

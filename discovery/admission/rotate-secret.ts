@@ -1,6 +1,7 @@
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
-import { currentLedger, type Telling } from './ledger-keeper.ts'
+import type { Confirmations } from './confirmations.ts'
+import { currentLedger } from './ledger-keeper.ts'
 import { MAX_OVERLAP_MS, MIN_OVERLAP_MS, OVERLAP_MS } from './rotation.ts'
 
 export interface RotateOptions {
@@ -11,7 +12,7 @@ export interface RotateOptions {
 const ROTATE_OPTIONS: OptionTypes<RotateOptions> = { overlapMs: option.integer(MIN_OVERLAP_MS, MAX_OVERLAP_MS) }
 
 /** The result of {@link rotateSecret}. */
-export interface RotatedSecret extends Telling {
+export interface RotateResult extends Confirmations {
   /** How often the secret of this mesh has changed. */
   readonly epoch: number
   /** When this root stops accepting the old secret, in milliseconds since the epoch. */
@@ -30,11 +31,11 @@ export interface RotatedSecret extends Telling {
  * @throws GreenroomError `NO_LEDGER` outside a root of a named mesh
  * @example
  * ```ts
- * const { told, untold } = await rotateSecret()
- * console.log(`told at once: ${told.join(', ')}; later: ${untold.join(', ')}`)
+ * const { confirmed, unconfirmed } = await rotateSecret()
+ * console.log(`confirmed: ${confirmed.join(', ')}; later: ${unconfirmed.join(', ')}`)
  * ```
  */
-export async function rotateSecret(options: RotateOptions = {}): Promise<RotatedSecret> {
+export async function rotateSecret(options: RotateOptions = {}): Promise<RotateResult> {
   const { overlapMs = OVERLAP_MS } = readOptions('rotateSecret', options, ROTATE_OPTIONS)
   return await currentLedger().rotate(overlapMs)
 }

@@ -11,7 +11,7 @@ import { stopTimer } from '../../node/scopes/clock.ts'
 import { type MeshTimer, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
 /** This root's term as arbiter. */
-export interface Office {
+export interface Leadership {
   readonly term: number
   /** Send this with every write to an external resource, which should reject lower tokens. */
   readonly token: FencingToken
@@ -57,7 +57,7 @@ export async function enterOffice(): Promise<HeldOffice> {
 }
 
 /** Tracks the arbiter's lease. The caller must call `leave()` when its work is done. */
-export class HeldOffice implements Office {
+export class HeldOffice implements Leadership {
   readonly term: number
   readonly token: FencingToken
   readonly #discovery: Discovery

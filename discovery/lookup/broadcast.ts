@@ -3,7 +3,7 @@ import { checkActorName } from '../../node/input/actor-name.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { type ActorRef, DeadlineExceeded, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { readOptions, renamedTo, type OptionTypes } from '../../node/input/read-options.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { type TraceSpan, type Tracing, tracing } from '../../node/scopes/tracing.ts'
 import { atMost, checkRelayed, type Outcome, type RelayedCall, settled } from '../../rpc/callee/broadcast-relay.ts'
@@ -25,14 +25,18 @@ export interface BroadcastTo {
   readonly group?: string
   readonly where?: Where
   /** Timeout per actor in milliseconds, 1 to 2^31-1; default none. An actor that takes longer is `rejected`. */
+  readonly timeoutMs?: number
+  /** @deprecated Use {@link timeoutMs}. */
   readonly timeout?: number
 }
 
+const timeoutType = option.integer(1, MAX_TIMEOUT_MS)
 const BROADCAST_OPTIONS: OptionTypes<BroadcastTo> = {
   name: option.checkedBy(checkActorName),
   group: option.checkedBy<string>(checkGroup),
   ...FIND_OPTIONS,
-  timeout: option.integer(1, MAX_TIMEOUT_MS),
+  timeoutMs: timeoutType,
+  timeout: renamedTo('timeoutMs', timeoutType),
 }
 
 /** One actor's result of a broadcast. */
@@ -67,7 +71,7 @@ type ReturnsValue<F extends AnyFunction> = [ReturnType<F>] extends [never]
  * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
- * const outcomes = await broadcast({ group: 'caches', timeout: 2_000 }, forget, 'users/7')
+ * const outcomes = await broadcast({ group: 'caches', timeoutMs: 2_000 }, forget, 'users/7')
  * for (const { actor, status } of outcomes) if (status === 'rejected') console.warn(`${actor.name} may be stale`)
  * ```
  */
@@ -153,9 +157,9 @@ function readTo(to: string | BroadcastTo): { readonly selection: Selection; read
     throw new InvalidArgument(
       `a broadcast's recipients must be a name or { name, group, where }, got ${inspect(to, { depth: 0 })}`,
     )
-  const { name, group, where, timeout = 0 } = readOptions('a broadcast', to, BROADCAST_OPTIONS)
+  const { name, group, where, timeoutMs = 0 } = readOptions('a broadcast', to, BROADCAST_OPTIONS)
   if (name === undefined && group === undefined && where === undefined)
     throw new InvalidArgument('a broadcast needs a name, a group or a condition to select its recipients')
   const selection = selectionOf(name, where === undefined ? undefined : { where })
-  return { selection: group === undefined ? selection : inGroup(selection, group), timeoutMs: timeout }
+  return { selection: group === undefined ? selection : inGroup(selection, group), timeoutMs }
 }

@@ -5,7 +5,7 @@ import { type FindOptions, inGroup, select, selectionOf } from './selection.ts'
 import { type ActorChange, watchSelection } from './watch.ts'
 
 /** This actor's membership of a group. It ends with the actor, or with a `using` or `await using` block. */
-export interface Membership extends Disposable {
+export interface GroupMembership extends Disposable {
   readonly group: string
   /** Ends this membership. The actor stays in the group while it has another one. Safe to call twice. */
   leave(): void
@@ -22,11 +22,11 @@ export interface Membership extends Disposable {
  * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
- * using membership = join('caches')
- * console.log(`${membership.group} has ${members('caches').length} members`)
+ * using membership = joinGroup('caches')
+ * console.log(`${membership.group} has ${groupMembers('caches').length} members`)
  * ```
  */
-export function join(group: string): Membership {
+export function joinGroup(group: string): GroupMembership {
   const leave = currentDiscovery().metadata.join(group)
   return { group, leave, [Symbol.dispose]: leave }
 }
@@ -38,10 +38,10 @@ export function join(group: string): Membership {
  * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
- * const [oldest] = members('caches', { where: { tags: ['zone=eu'] } })
+ * const [oldest] = groupMembers('caches', { where: { tags: ['zone=eu'] } })
  * ```
  */
-export function members(group: string, options?: FindOptions): Portal[] {
+export function groupMembers(group: string, options?: FindOptions): Portal[] {
   const selection = inGroup(selectionOf(undefined, options), group)
   const { directory, rpc } = currentDiscovery()
   return select(directory, selection).map((record) => rpc.portal(targetOf(record)))
@@ -56,9 +56,9 @@ export function members(group: string, options?: FindOptions): Portal[] {
  * @throws GreenroomError `NO_ACTOR` when no actor is running in this process
  * @example
  * ```ts
- * for await (const { type, actor } of watchMembers('caches')) console.log(type, actor.name)
+ * for await (const { type, actor } of watchGroup('caches')) console.log(type, actor.name)
  * ```
  */
-export function watchMembers(group: string, options?: FindOptions): AsyncGenerator<ActorChange, never> {
+export function watchGroup(group: string, options?: FindOptions): AsyncGenerator<ActorChange, never> {
   return watchSelection(inGroup(selectionOf(undefined, options), group))
 }

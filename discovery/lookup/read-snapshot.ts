@@ -6,7 +6,7 @@ import { healthMultiplier } from '../core/swim/health.ts'
 import type { CoreState } from '../core/state/state.ts'
 import { compareAge, compareStrings, type Seniority } from '../core/registry/version.ts'
 import type { ActorRecord } from '../records/record.ts'
-import type { ReignSnapshot } from '../shell/leadership-history.ts'
+import type { LeadershipSnapshot } from '../shell/leadership-history.ts'
 import {
   type ArbiterSnapshot,
   type ClaimSnapshot,
@@ -30,7 +30,7 @@ export interface SnapshotRequest {
   readonly at: number
   readonly limit: number
   readonly after: Seniority | undefined
-  readonly reigns?: readonly ReignSnapshot[]
+  readonly reigns?: readonly LeadershipSnapshot[]
   /** Counters kept outside the core. */
   readonly counters?: Readonly<Record<string, number>>
 }

@@ -2,7 +2,7 @@ import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
 import type { ProfileName } from '../records/profile.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
-import type { ReignSnapshot } from '../shell/leadership-history.ts'
+import type { LeadershipSnapshot } from '../shell/leadership-history.ts'
 
 /** Default number of members in a page. */
 export const SNAPSHOT_MEMBERS = 1_000
@@ -37,7 +37,7 @@ export interface DiscoverySnapshot {
   readonly arbiter: ArbiterSnapshot | null
   readonly election: ElectionSnapshot
   /** The last 32 arbiter changes that this actor saw, oldest first. */
-  readonly reigns: readonly ReignSnapshot[]
+  readonly reigns: readonly LeadershipSnapshot[]
   /** A hash of all visible actors and their versions. Actors with the same view have the same digest. */
   readonly digest: string
   readonly counts: {

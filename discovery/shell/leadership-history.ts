@@ -4,7 +4,7 @@ import type { ActorRef } from '../../node/errors/errors.ts'
 export const MAX_KEPT_REIGNS = 32
 
 /** A change of arbiter as seen by one actor; plain data. */
-export interface ReignSnapshot {
+export interface LeadershipSnapshot {
   /** When this actor saw the change, in milliseconds since the epoch. */
   readonly since: number
   readonly term: number
@@ -16,14 +16,14 @@ export interface ReignSnapshot {
 
 /** Recent arbiter changes, oldest first. */
 export class LeadershipHistory {
-  readonly #kept: ReignSnapshot[] = []
+  readonly #kept: LeadershipSnapshot[] = []
 
-  note(change: ReignSnapshot): void {
+  note(change: LeadershipSnapshot): void {
     this.#kept.push(change)
     if (this.#kept.length > MAX_KEPT_REIGNS) this.#kept.shift()
   }
 
-  list(): readonly ReignSnapshot[] {
+  list(): readonly LeadershipSnapshot[] {
     return [...this.#kept]
   }
 }

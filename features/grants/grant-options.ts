@@ -29,15 +29,25 @@ export interface IssuedGrant extends GrantInfo {
   readonly delivered: boolean
 }
 
+/** Options for `revokeGrant`. */
+export interface RevokeOptions extends GrantMeshOptions {
+  /** The reason, shown to the holder; at most 256 characters. */
+  readonly reason?: string
+  /** @deprecated Use {@link reason}. */
+  readonly why?: string
+}
+
 /** The result of `revokeGrant`. */
-export interface RevokedGrants {
+export interface RevokeResult {
   readonly revoked: readonly GrantInfo[]
   /** The roots that confirmed. If there are none, the revocation is only stored on this machine. */
-  readonly told: readonly ActorRef[]
+  readonly confirmed: readonly ActorRef[]
   /**
    * The roots that refused, did not answer, or were declared dead in the last day and may only be cut off. If the mesh
    * cannot be reached, all that are known here. They fetch a grant's revocation later. A gateway does not: revoke its
    * guest again. A root known only by address has no `id`.
    */
+  readonly unconfirmed: readonly ActorRef[]
+  /** @deprecated Use {@link unconfirmed}. */
   readonly untold: readonly ActorRef[]
 }

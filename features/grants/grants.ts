@@ -1,6 +1,6 @@
 // The public functions. Their code is loaded at first use.
 import type { GrantInfo } from './grant-info.ts'
-import type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokedGrants } from './grant-options.ts'
+import type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokeOptions, RevokeResult } from './grant-options.ts'
 
 /**
  * Gives a member rights in this machine's trees that run with `grants: 'required'`, or passes on part of a held grant.
@@ -35,18 +35,14 @@ export async function acceptGrant(text: string): Promise<GrantInfo> {
  * guest's invitation.
  *
  * @param grant a grant's id or text, or a holder's peer id for all its grants
- * @param options `why`: up to 256 characters, shown to the holder
  * @returns what was revoked, and which roots have confirmed it and which have not
  * @throws GreenroomError `UNKNOWN_GRANT`, also if a guest's gateway does not answer
  * @example
  * ```ts
- * await revokeGrant(id, { why: 'the contract has ended' })
+ * await revokeGrant(id, { reason: 'the contract has ended' })
  * ```
  */
-export async function revokeGrant(
-  grant: string,
-  options: GrantMeshOptions & { readonly why?: string } = {},
-): Promise<RevokedGrants> {
+export async function revokeGrant(grant: string, options: RevokeOptions = {}): Promise<RevokeResult> {
   return await (await import('./manage-grants.ts')).revoke(grant, options)
 }
 

@@ -10,7 +10,7 @@ import {
 } from '../../node/errors/errors.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { type OptionTypes, readOptions, renamedTo, showGiven } from '../../node/input/read-options.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { isRights, isSubset, parseRights } from '../../rpc/access/rights.ts'
 import { isGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
@@ -22,7 +22,7 @@ import { GRANT_PREFIX, grantText, readGrantText } from './format/grant-text.ts'
 import { MAX_REVOKE_REASON, readRevocation, signRevocation } from './format/revocation.ts'
 import { badGrant } from './format/signed.ts'
 import type { GrantInfo } from './grant-info.ts'
-import type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokedGrants } from './grant-options.ts'
+import type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokeOptions, RevokeResult } from './grant-options.ts'
 import { askRoots, type GrantSession, openSession, type RootAnswer } from './grant-session.ts'
 import { recordGrant } from './record-access.ts'
 
@@ -31,6 +31,12 @@ export const GRANT_MS = 30 * 24 * 3_600_000
 export const MAX_GRANT_MS = 3_653 * 24 * 3_600_000
 
 const text = option.string()
+const reasonType = option.string(MAX_REVOKE_REASON)
+const REVOKE_OPTIONS: OptionTypes<RevokeOptions> = {
+  mesh: text,
+  reason: reasonType,
+  why: renamedTo('reason', reasonType),
+}
 const GRANT_OPTIONS: OptionTypes<GrantOptions> = {
   mesh: text,
   to: text,
@@ -73,11 +79,8 @@ export async function accept(given: string): Promise<GrantInfo> {
   return store.infoOf(chain)
 }
 
-export async function revoke(
-  given: string,
-  options: GrantMeshOptions & { readonly why?: string },
-): Promise<RevokedGrants> {
-  const { mesh, why = '' } = readOptions('revokeGrant', options, { mesh: text, why: option.string(MAX_REVOKE_REASON) })
+export async function revoke(given: string, options: RevokeOptions): Promise<RevokeResult> {
+  const { mesh, reason = '' } = readOptions('revokeGrant', options, REVOKE_OPTIONS)
   const invitation = isGuestInvitation(text(given, 'a grant')) ? readGuestInvitation(given) : undefined
   const wanted = invitation?.id ?? unquote(given)
   const session = await openSession(mesh)
@@ -87,17 +90,17 @@ export async function revoke(
     : [...store.grants.values()].filter(({ id, to }) => id === wanted || to === wanted)
   const revocations = chains.flatMap((chain) => {
     const signer = keys.find(({ peerId }) => chain.links.some((link) => link.by === peerId))
-    return signer === undefined ? [] : [readRevocation(signRevocation(signer, chain, why), store.mesh)]
+    return signer === undefined ? [] : [readRevocation(signRevocation(signer, chain, reason), store.mesh)]
   })
   // All are stored before the first wait for the network.
   for (const revocation of revocations.filter(({ chain }) => !store.revocations.has(chain.id))) {
     await store.addRevocation(revocation)
-    recordGrant(session.history, 'revoked', store.infoOf(revocation.chain), by, why)
+    recordGrant(session.history, 'revoked', store.infoOf(revocation.chain), by, reason)
   }
   const offers = revocations.map(({ bytes }) => ['revocation', bytes])
   let answers: RootAnswer[] = []
   if (chains.length === 0)
-    answers = await askRoots(session, 'grantRevokeGuest', [[wanted, why, by.name]], { withLost: true })
+    answers = await askRoots(session, 'grantRevokeGuest', [[wanted, reason, by.name]], { withLost: true })
   else if (offers.length > 0) answers = await askRoots(session, 'grantOffer', offers, { withLost: true })
   const revoked = [...revocations.map(({ chain }) => store.infoOf(chain)), ...infosIn(answers)]
   const failed = failuresIn(answers)
@@ -107,8 +110,9 @@ export async function revoke(
         `nothing that can be revoked from here matches ${showGiven(wanted)}: give a whole id. ` +
         "Revoke a grant on a machine that signed it, and a guest's invitation on its gateway's machine, while the gateway runs",
     )
-  const told = answers.flatMap(({ actor, silent }) => (silent === undefined ? [refOf(actor)] : []))
-  return { revoked, told, untold: failed.map(({ actor }) => refOf(actor)) }
+  const confirmed = answers.flatMap(({ actor, silent }) => (silent === undefined ? [refOf(actor)] : []))
+  const unconfirmed = failed.map(({ actor }) => refOf(actor))
+  return { revoked, confirmed, unconfirmed, untold: unconfirmed }
 }
 
 export async function list(options: GrantMeshOptions): Promise<GrantInfo[]> {

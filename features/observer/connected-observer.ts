@@ -21,7 +21,15 @@ import { MAX_REASON } from '../../nursery/runtime/requester.ts'
 import { type ActorTree, TREE_TIMEOUT_MS } from '../../nursery/events/actor-tree.ts'
 import { TREE_OPTIONS, type TreeOptions } from '../../nursery/inspect/describe-tree.ts'
 import { followMesh, type FollowRequest, RECALLED_MS } from './follow-mesh.ts'
-import type { ActOutcome, EventOptions, Gap, LogOptions, MeshEvent, MeshObserver, MeshTrees } from './mesh-observer.ts'
+import type {
+  ActionOutcome,
+  EventOptions,
+  Gap,
+  LogOptions,
+  MeshEvent,
+  MeshObserver,
+  MeshTrees,
+} from './mesh-observer.ts'
 import { MAX_NAMED_ACTORS, MAX_RECALLED_ITEMS, refOf } from '../../nursery/events/observed.ts'
 import { LOG_LEVEL_OPTIONS } from './set-log-level.ts'
 import { askAll, askWithin, isSilence, OBSERVER_ACK_MS, unanswered } from './ask-all.ts'
@@ -57,8 +65,12 @@ export class ConnectedObserver implements MeshObserver {
     return refOf(this.#connection.self)
   }
 
-  get gate(): ActorRef {
+  get via(): ActorRef {
     return refOf(this.#connection.gate)
+  }
+
+  get gate(): ActorRef {
+    return this.via
   }
 
   async snapshot(options: SnapshotOptions = {}): Promise<DiscoverySnapshot> {
@@ -130,7 +142,10 @@ export class ConnectedObserver implements MeshObserver {
     })
   }
 
-  async setLogLevel(level: LogLevel, options: FindOptions & { readonly forMs?: number } = {}): Promise<ActOutcome[]> {
+  async setLogLevel(
+    level: LogLevel,
+    options: FindOptions & { readonly forMs?: number } = {},
+  ): Promise<ActionOutcome[]> {
     const { forMs, where } = readOptions('setLogLevel', options, { ...FIND_OPTIONS, ...LOG_LEVEL_OPTIONS })
     checkLogLevel(level)
     const members = await this.#connection.members()

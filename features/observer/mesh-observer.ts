@@ -17,15 +17,17 @@ export interface MeshObserver extends AsyncDisposable {
   /** The identity used for requests: this actor, or an outside observer that members cannot look up. */
   readonly self: ActorRef
   /** The actor whose view of the mesh is shown: this actor, or the root that the observer is connected to. */
+  readonly via: ActorRef
+  /** @deprecated Use {@link via}. */
   readonly gate: ActorRef
   /**
-   * Returns the gate's view of the mesh.
+   * Returns the view of the mesh that {@link via} has.
    *
    * @throws InvalidArgument if an option is invalid
    * @throws GreenroomError `MESH_UNREACHABLE` if no root answers
    */
   snapshot(options?: SnapshotOptions): Promise<DiscoverySnapshot>
-  /** Lists the live actors known to the gate, oldest first. `where` filters them. */
+  /** Lists the live actors known to {@link via}, oldest first. `where` filters them. */
   members(options?: FindOptions): Promise<MemberSnapshot[]>
   /** Lists the banned members known to one root, oldest ban first. */
   bans(): Promise<BannedMember[]>
@@ -38,8 +40,8 @@ export interface MeshObserver extends AsyncDisposable {
    */
   trees(options?: TreeOptions): Promise<MeshTrees>
   /**
-   * Yields the gate's discovery events and the lifecycle events of all actors, with their causes. Leave the loop to
-   * stop. If the gate fails or freezes, the events continue from another root, and a {@link Gap} marks any loss.
+   * Yields the discovery events of {@link via} and the lifecycle events of all actors, with their causes. Leave the loop
+   * to stop. If that root fails or freezes, the events continue from another one, and a {@link Gap} marks any loss.
    *
    * @throws GreenroomError `MESH_UNREACHABLE` if no root answers
    */
@@ -55,7 +57,7 @@ export interface MeshObserver extends AsyncDisposable {
    *
    * @param options `forMs`: milliseconds until the previous level is restored, 1 to 86,400,000; default never
    */
-  setLogLevel(level: LogLevel, options?: FindOptions & { readonly forMs?: number }): Promise<ActOutcome[]>
+  setLogLevel(level: LogLevel, options?: FindOptions & { readonly forMs?: number }): Promise<ActionOutcome[]>
   /**
    * Cancels an actor. If it does not answer, its parent stops it, with signals if needed. In a cancelled root, `run`
    * rejects with a `Cancelled` that names the requester and the reason.
@@ -87,17 +89,17 @@ export interface MeshObserver extends AsyncDisposable {
 export interface MeshTrees {
   /** The trees of the roots that answered, oldest root first. */
   readonly trees: readonly ActorTree[]
-  readonly silent: readonly Silence[]
+  readonly silent: readonly UnresponsiveActor[]
 }
 
 /** An actor that did not answer. */
-export interface Silence {
+export interface UnresponsiveActor {
   readonly actor: ActorRef
   readonly why: string
 }
 
 /** The result of a request to one of several actors. `why` is set if it failed. */
-export interface ActOutcome {
+export interface ActionOutcome {
   readonly actor: ActorRef
   readonly why?: string
 }
@@ -118,7 +120,7 @@ export type Gap = {
         readonly type: 'silent'
         /** True if the actor refused, because the observer lacks a right. */
         readonly refused?: boolean
-      } & Silence)
+      } & UnresponsiveActor)
   )
 
 /** An item of `MeshObserver.events`. */

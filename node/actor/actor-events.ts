@@ -6,16 +6,18 @@ export const MAX_KEPT_EVENTS = 256
 export const MAX_EVENT_TEXT = 1_000
 
 /** The peer that performed an operator action. Its id comes from the connection that carried the request. */
-export interface Actant extends ActorRef {
+export interface Operator extends ActorRef {
   /** True for an observer, which is not a registered actor. Its name is then self-declared. */
   readonly observer: boolean
 }
 
 /** An operator action, such as `greenroom kill`. */
-export type Act = 'cancel' | 'drain' | 'kill' | 'call' | 'logLevel' | 'fault' | 'debug'
+export type OperatorAction = 'cancel' | 'drain' | 'kill' | 'call' | 'logLevel' | 'fault' | 'debug'
+
+export type { Operator as Actant, OperatorAction as Act }
 
 /** The fields of an {@link ActorEvent} that depend on its type. */
-export type ActorFact =
+export type ActorEventData =
   /** A child actor has started. */
   | {
       readonly type: 'spawned'
@@ -46,8 +48,8 @@ export type ActorFact =
   /** An operator action. `what` is the function called or the log level set. */
   | {
       readonly type: 'act'
-      readonly act: Act
-      readonly by: Actant
+      readonly act: OperatorAction
+      readonly by: Operator
       readonly target: ActorRef
       readonly what?: string
       readonly why?: string
@@ -63,13 +65,13 @@ export type ActorEvent = {
   readonly actor: ActorRef
   /** Sequence number within the actor, starting at 1. */
   readonly seq: number
-} & ActorFact
+} & ActorEventData
 
 /** Emits an actor's events to listeners and keeps the most recent ones. */
 export class ActorEvents {
   readonly #actor: ActorRef
   readonly #kept: ActorEvent[] = []
-  readonly #counts = new Map<ActorFact['type'], number>()
+  readonly #counts = new Map<ActorEventData['type'], number>()
   #seq = 0
   readonly #listeners = new Set<(event: ActorEvent) => void>()
 
@@ -77,7 +79,7 @@ export class ActorEvents {
     this.#actor = { name, id }
   }
 
-  emit(fact: ActorFact): ActorEvent {
+  emit(fact: ActorEventData): ActorEvent {
     const event: ActorEvent = { at: Date.now(), actor: this.#actor, seq: ++this.#seq, ...fact }
     this.#counts.set(fact.type, this.count(fact.type) + 1)
     this.keep(event)
@@ -92,7 +94,7 @@ export class ActorEvents {
   }
 
   /** The number of events of a type since the actor started. */
-  count(type: ActorFact['type']): number {
+  count(type: ActorEventData['type']): number {
     return this.#counts.get(type) ?? 0
   }
 

@@ -27,7 +27,7 @@ export interface ActorTree extends ActorRef {
   /** Who cancelled the actor and why, if it was cancelled. */
   readonly cancelled: string | undefined
   /** Outgoing calls, sleeps and waits for actors: at most 50, oldest first. */
-  readonly waits: readonly Wait[]
+  readonly waits: readonly PendingWait[]
   /** Incoming calls in progress: at most 50, oldest first. */
   readonly serves: readonly ServedCall[]
   /** Open nurseries: at most 50, outermost first. */
@@ -37,7 +37,7 @@ export interface ActorTree extends ActorRef {
 }
 
 /** An operation that an actor is waiting for. */
-export interface Wait {
+export interface PendingWait {
   /** A description of at most 200 characters, such as `calling hall#sing in tenor`. */
   readonly what: string
   readonly since: number

@@ -1,4 +1,4 @@
-import { type ActorFact, eventText } from '../../node/actor/actor-events.ts'
+import { type ActorEventData, eventText } from '../../node/actor/actor-events.ts'
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import { Fifo } from '../../node/async/fifo.ts'
 import type { Describable } from './actor-tree.ts'
@@ -17,7 +17,7 @@ export const MAX_REPORTS_OF_ERROR = 64
 /** A step of the shutdown escalation. */
 export type StepName = 'cancel' | 'SIGTERM' | 'SIGKILL'
 
-export interface Step {
+export interface ShutdownStep {
   readonly step: StepName
   /** Milliseconds since the epoch. */
   readonly at: number
@@ -25,7 +25,7 @@ export interface Step {
   readonly why: string
 }
 
-export interface Restarted {
+export interface RestartRecord {
   /** When the restart was decided, in milliseconds since the epoch. */
   readonly at: number
   readonly why: string
@@ -51,11 +51,11 @@ export interface ChildReport {
   readonly outcome: 'starting' | 'running' | 'restarting' | 'done' | 'cancelled' | 'failed'
   readonly error: string | undefined
   /** The latest {@link MAX_REPORTED_STEPS} shutdown steps, across all incarnations. */
-  readonly steps: readonly Step[]
+  readonly steps: readonly ShutdownStep[]
   /** Total number of restarts. */
   readonly restartCount: number
   /** The latest {@link MAX_REPORTED_STEPS} restarts. */
-  readonly restarts: readonly Restarted[]
+  readonly restarts: readonly RestartRecord[]
 }
 
 /** The history of a nursery's children. Available while the nursery runs and after it has ended. */
@@ -71,7 +71,7 @@ export interface NurseryReport {
 }
 
 type Outcome = ChildReport['outcome']
-type Emit = (fact: ActorFact) => void
+type Emit = (fact: ActorEventData) => void
 
 /** An ended child's report, with its error or cancellation reason. */
 export interface EndedReport {
@@ -84,8 +84,8 @@ export class ChildRecorder {
   readonly #kind: ChildReport['kind']
   readonly #name: string
   readonly #startedAt = Date.now()
-  readonly #steps: Step[] = []
-  readonly #restarts: Restarted[] = []
+  readonly #steps: ShutdownStep[] = []
+  readonly #restarts: RestartRecord[] = []
   #restartCount = 0
   #id = ''
   #pid: number | undefined

@@ -1,7 +1,7 @@
-import { type Act, type ActorEvent, eventText } from '../../node/actor/actor-events.ts'
+import { type OperatorAction, type ActorEvent, eventText } from '../../node/actor/actor-events.ts'
 
 /** The first release can print only these acts. */
-const FIRST_ACTS: readonly Act[] = ['cancel', 'kill', 'call', 'logLevel']
+const FIRST_ACTS: readonly OperatorAction[] = ['cancel', 'kill', 'call', 'logLevel']
 
 /** Sends a later act as the nearest one of the first release, which passes `original` on unread. Other items stay. */
 export function encodeAct<Item>(item: Item): Item {

@@ -18,7 +18,7 @@ import {
   TREE_TIMEOUT_MS,
   type TreeBounds,
   treeTimeoutType,
-  type Wait,
+  type PendingWait,
 } from '../events/actor-tree.ts'
 import { type ChildRecorder, type EndedReport, whyCancelled } from '../events/report.ts'
 import { guardedOnOpenHost } from '../process/hosted-owners.ts'
@@ -93,14 +93,14 @@ export async function describeActor(runtime: ActorRuntime, bounds: TreeBounds): 
   }
 }
 
-function waitsOf({ rpc }: ActorRuntime): Wait[] {
+function waitsOf({ rpc }: ActorRuntime): PendingWait[] {
   const since = wallClock()
-  const calls = rpc.activeCalls().made.map((call): Wait => ({
+  const calls = rpc.activeCalls().made.map((call): PendingWait => ({
     what: truncate(`calling ${call.functionId} in ${call.actor.name}`),
     since: since(call.since),
     actor: { name: call.actor.name, id: call.actor.id },
   }))
-  const waits = namedWaits().map((wait): Wait => ({ what: truncate(wait.what), since: since(wait.since) }))
+  const waits = namedWaits().map((wait): PendingWait => ({ what: truncate(wait.what), since: since(wait.since) }))
   return [...calls, ...waits].toSorted((a, b) => a.since - b.since)
 }
 

@@ -16,12 +16,12 @@ export const MAX_HOST_CHOICES = 64
 const MAX_SHOWN_HOSTS = 8
 
 /** Selects a host peer by name, by peer id (a portal to it works too), or with a `where` filter. */
-export type HostChoice = string | { readonly id: string } | { readonly where: Where; readonly name?: string }
+export type PlacementTarget = string | { readonly id: string } | { readonly where: Where; readonly name?: string }
 
 /** Parses the `on` option. @throws InvalidArgument naming the invalid entry */
-export function hostSelection(on: HostChoice | readonly HostChoice[]): HostSelection {
-  if (!Array.isArray(on)) return selectionFrom(on as HostChoice, 'on')
-  const list: readonly HostChoice[] = on
+export function hostSelection(on: PlacementTarget | readonly PlacementTarget[]): HostSelection {
+  if (!Array.isArray(on)) return selectionFrom(on as PlacementTarget, 'on')
+  const list: readonly PlacementTarget[] = on
   if (list.length === 0 || list.length > MAX_HOST_CHOICES)
     throw new InvalidArgument(`on must be a list of 1 to ${MAX_HOST_CHOICES} hosts, got ${list.length}`)
   const selections = list.map((choice, index) => selectionFrom(choice, `on[${index}]`))
@@ -31,7 +31,7 @@ export function hostSelection(on: HostChoice | readonly HostChoice[]): HostSelec
   }
 }
 
-function selectionFrom(choice: HostChoice, path: string): HostSelection {
+function selectionFrom(choice: PlacementTarget, path: string): HostSelection {
   if (typeof choice === 'string') return ofLookUp(choice, undefined)
   const given: Partial<Record<'id' | 'where' | 'name', unknown>> = choice
   if (typeof given === 'object' && given !== null) {

@@ -55,7 +55,7 @@ async function whyExited({ exited, name }: ActorProcess): Promise<unknown> {
 
 /** Has an actor run its set-up, and waits until this one sees it in its groups. */
 export async function callSetup(runtime: ActorRuntime, target: Target, setup: Setup): Promise<void> {
-  const portal = runtime.rpc.portal(target).with({ timeout: setup.timeoutMs })
+  const portal = runtime.rpc.portal(target).with({ timeoutMs: setup.timeoutMs })
   const joined = await portal.call(builtinId('setUp'), setup.functionId, setup.groups, ...setup.args)
   if (Array.isArray(joined) && joined.length > 0) await runtime.discovery.whenRegistered(target.id, joined)
 }

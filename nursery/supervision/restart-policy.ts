@@ -11,7 +11,7 @@ export type RestartStrategy = Exclude<Strategy, 'one-cancels-all'>
 
 /** `permanent`: always restarted; `transient`: unless it ended normally or was asked to end; `temporary`: never. */
 export const RESTARTS = ['permanent', 'transient', 'temporary'] as const
-export type Restart = (typeof RESTARTS)[number]
+export type RestartPolicy = (typeof RESTARTS)[number]
 
 /** Default number of restarts within {@link RESTART_WINDOW_MS}. */
 export const MAX_RESTARTS = 3
@@ -31,12 +31,12 @@ export const MAX_PLANNED_BOOTS = 4
 /** How long after a planned stop a restart may find no host without counting as a failure. */
 export const HOST_WAIT_MS = 30_000
 
-export function shouldRestart(restart: Restart, exit: ExitKind): boolean {
+export function shouldRestart(restart: RestartPolicy, exit: ExitKind): boolean {
   return restart === 'permanent' || (restart === 'transient' && exit === 'abnormal')
 }
 
 export interface Child {
-  readonly restart: Restart
+  readonly restart: RestartPolicy
 }
 
 /** The children to stop and start after one child has ended. */

@@ -11,7 +11,7 @@ import type { ActorSpec } from '../process/actor-spec.ts'
 import { goneAfterMs, placementTimes } from '../placement/placement-times.ts'
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
 import { DRAINED } from '../process/planned-stop.ts'
-import type { Restart } from './restart-policy.ts'
+import type { RestartPolicy } from './restart-policy.ts'
 import { throwIfStopped, spawnActor, untilReady } from '../spawn/spawn.ts'
 import type { ChildExit, Supervised } from './supervisor.ts'
 
@@ -20,7 +20,7 @@ export const EXIT_NOTICE_MS = 500
 
 /** A supervised actor across all its restarts. Portals target this object, so they follow each new incarnation. */
 export class SupervisedActor implements Supervised, Target, RestartState {
-  readonly restart: Restart
+  readonly restart: RestartPolicy
   readonly recorder: ChildRecorder
   readonly #runtime: ActorRuntime
   readonly #spec: ActorSpec
@@ -42,7 +42,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   constructor(
     runtime: ActorRuntime,
     spec: ActorSpec,
-    restart: Restart,
+    restart: RestartPolicy,
     recorder: ChildRecorder,
     onGone: (id: string, exit: ActorExit) => void,
   ) {

@@ -2,13 +2,13 @@ import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { type Cancelled, describeError } from '../../node/errors/errors.ts'
 import type { ChildRecorder } from '../events/report.ts'
-import type { Restart } from './restart-policy.ts'
+import type { RestartPolicy } from './restart-policy.ts'
 import type { ChildExit, Supervised } from './supervisor.ts'
 
 /** A supervised local task across all its runs. Local code cannot be killed, so `stop` cancels it and waits. */
 export class SupervisedTask<T> implements Supervised {
   readonly name: string
-  readonly restart: Restart
+  readonly restart: RestartPolicy
   readonly recorder: ChildRecorder
   readonly #task: () => T | Promise<T>
   readonly #outer: CancelScope
@@ -19,7 +19,13 @@ export class SupervisedTask<T> implements Supervised {
   #run: Promise<ChildExit> | undefined
 
   /** @param outer the nursery's scope. The task inherits its deadline, but only the supervisor cancels the task. */
-  constructor(name: string, task: () => T | Promise<T>, restart: Restart, recorder: ChildRecorder, outer: CancelScope) {
+  constructor(
+    name: string,
+    task: () => T | Promise<T>,
+    restart: RestartPolicy,
+    recorder: ChildRecorder,
+    outer: CancelScope,
+  ) {
     this.name = name
     this.#outer = outer
     this.#task = task

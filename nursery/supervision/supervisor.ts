@@ -13,7 +13,7 @@ import {
   MAX_PLANNED_BOOTS,
   nextAttempt,
   PLANNED_RESTART_MS,
-  type Restart,
+  type RestartPolicy,
   type RestartLimits,
   type RestartStrategy,
   shouldRestart,
@@ -32,7 +32,7 @@ export interface ChildExit {
 /** An actor or task that a supervisor can restart. */
 export interface Supervised {
   readonly name: string
-  readonly restart: Restart
+  readonly restart: RestartPolicy
   readonly recorder: ChildRecorder
   /** Resolves if the child is cancelled while it waits for a restart. */
   readonly givenUp?: Promise<void>
@@ -54,7 +54,7 @@ export interface Supervised {
 
 interface Slot {
   readonly child: Supervised
-  readonly restart: Restart
+  readonly restart: RestartPolicy
   readonly done: PromiseWithResolvers<void>
   /** `new` lasts until the first start completes. Group restarts skip a `new` child. */
   state: 'new' | 'starting' | 'up' | 'down' | 'finished'

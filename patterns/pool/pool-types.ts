@@ -38,6 +38,8 @@ export interface PoolTaskOptions {
    * Milliseconds that each task may run before it is cancelled and fails with `DeadlineExceeded`. Time in the queue does
    * not count, nor does time in which the caller's event loop is blocked. Default: no timeout.
    */
+  readonly timeoutMs?: number
+  /** @deprecated Use {@link timeoutMs}. */
   readonly timeout?: number
   /**
    * Declares that tasks are safe to run more than once. A task whose worker dies then runs up to 3 times in total. Errors
@@ -123,7 +125,7 @@ export interface Pool {
    *
    * @example
    * ```ts
-   * await pool.with({ timeout: 5_000 }).run(resize, file)
+   * await pool.with({ timeoutMs: 5_000 }).run(resize, file)
    * ```
    */
   with(options: PoolTaskOptions): Pool

@@ -9,7 +9,7 @@ import { MAX_CALL_ATTEMPTS } from '../../rpc/caller/retry.ts'
 import { isPerCallError } from '../../rpc/codec/call-site.ts'
 import { leaveArguments } from '../../rpc/streams/argument-pumps.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
-import type { PoolFigures } from '../../telemetry/pattern-figures.ts'
+import type { PoolStats } from '../../telemetry/pattern-figures.ts'
 import { Batcher } from './batcher.ts'
 import type { PoolSettings } from './pool-settings.ts'
 import type { PoolTask, TaskHolder } from './pool-task.ts'
@@ -57,7 +57,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     this.workers = new WorkerSet(runtime, settings, scope, this)
   }
 
-  get figures(): PoolFigures {
+  get figures(): PoolStats {
     const { ready, replaced } = this.workers
     const queued = this.#queued
     const running = this.unfinished - queued

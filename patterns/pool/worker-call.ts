@@ -142,7 +142,7 @@ export class WorkerCall implements TaskHolder {
 
   #armTimeout(): void {
     const task = this.#tasks[this.#current]
-    const ms = task?.options.timeout
+    const ms = task?.options.timeoutMs
     if (task === undefined || ms === undefined || this.#isAnswered) return
     const expire = (): void => {
       if (this.#isAnswered || task.cancelled !== undefined) return

@@ -19,7 +19,7 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'
 import { confirmRefusal, refusesFunction, wasRefused } from '../../rpc/caller/refusals.ts'
 import { MAX_CALL_ATTEMPTS } from '../../rpc/caller/retry.ts'
-import type { ServiceFigures } from '../../telemetry/pattern-figures.ts'
+import type { ServiceStats } from '../../telemetry/pattern-figures.ts'
 import { choose, serving } from './balancer.ts'
 import type { Member } from './member.ts'
 import { MemberList } from './member-list.ts'
@@ -227,7 +227,7 @@ export class Router {
     return new GreenroomError('NO_MEMBER', `${what}: ${why}`)
   }
 
-  #figures(): ServiceFigures {
+  #figures(): ServiceStats {
     const members = this.members.select()
     return {
       kind: 'service',

@@ -7,7 +7,7 @@ import { CALL_OPTIONS, type CallOptions } from '../../rpc/caller/call-options.ts
 /** Default milliseconds that a call waits for a member. */
 export const MEMBER_WAIT_MS = 10_000
 
-/** Options for `service` and its `with`. `timeout` includes the wait for a member, and `retry` prefers another member. */
+/** Options for `service` and its `with`. `timeoutMs` includes the wait for a member, and `retry` prefers another member. */
 export interface ServiceOptions extends CallOptions, FindOptions {
   /**
    * Sends calls with equal keys to the same member, from every caller. Keys are compared as text. This is affinity, not

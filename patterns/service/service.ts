@@ -31,7 +31,7 @@ const routersOfActors = new WeakMap<ActorRuntime, Routers>()
  * Returns a handle that spreads calls over the members of a group. It opens nothing, so it may be made before `run`.
  * All handles of one group in an actor share what they learn of its members.
  *
- * @param group 1 to 128 bytes; actors join it with the `groups` option or `join`
+ * @param group 1 to 128 bytes; actors join it with the `groups` option or `joinGroup`
  * @throws InvalidArgument if the name or an option is invalid
  * @example
  * ```ts
@@ -102,19 +102,19 @@ export class Service {
   /** The hot path: no scope, no copy and no `await`. Returns undefined if the call needs one of them. */
   #callNow(fn: AnyFunction, functionId: string, args: unknown[]): Promise<unknown> | undefined {
     const options = this.#options
-    const { retry, signals, timeout } = options
+    const { retry, signals, timeoutMs } = options
     if (retry !== undefined || args.some(isStream)) return undefined
     try {
       const router = routersOfActors.get(currentRuntime())?.of(this.group)
       const member = router?.chooseNow(functionId, options)
       if (router === undefined || member === undefined) return undefined
-      const hasLimits = signals.length > 0 || timeout !== undefined
+      const hasLimits = signals.length > 0 || timeoutMs !== undefined
       const portal = hasLimits ? member.portal[WITH_OPTIONS](options) : member.portal
-      const deadline = timeout === undefined ? undefined : now() + timeout
+      const deadline = timeoutMs === undefined ? undefined : now() + timeoutMs
       return router.follow(member, portal.run(fn, ...args) as Promise<unknown>, async (error) => {
         await router.fail(member, functionId, error)
         if (!wasRefused(error)) throw router.count(error)
-        const rest = deadline === undefined ? this : this.with({ timeout: Math.max(0, Math.ceil(deadline - now())) })
+        const rest = deadline === undefined ? this : this.with({ timeoutMs: Math.max(0, Math.ceil(deadline - now())) })
         return await rest.#callInSteps(functionId, args, new Map([[member, error]]))
       })
     } catch (error) {

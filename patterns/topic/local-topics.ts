@@ -1,4 +1,4 @@
-import type { PatternRegistry, TopicFigures } from '../../telemetry/pattern-figures.ts'
+import type { PatternRegistry, TopicStats } from '../../telemetry/pattern-figures.ts'
 import type { Batch } from './batch.ts'
 import { IdleKeys } from './idle-keys.ts'
 import type { TopicSubscription } from './subscription.ts'
@@ -16,7 +16,7 @@ class LocalTopic {
     this.unregister = patterns.add(() => this.#figures())
   }
 
-  #figures(): TopicFigures {
+  #figures(): TopicStats {
     const { name, subscriptions, published, delivered, lost } = this
     const queued = subscriptions.values().reduce((sum, subscription) => sum + subscription.queued, 0)
     return { kind: 'topic', name, subscribers: subscriptions.size, queued, published, delivered, lost }

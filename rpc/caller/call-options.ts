@@ -1,10 +1,12 @@
 import * as option from '../../node/input/option-types.ts'
-import type { OptionTypes } from '../../node/input/read-options.ts'
+import { type OptionType, type OptionTypes, renamedTo } from '../../node/input/read-options.ts'
 
 export interface CallOptions {
   /** Aborting the signal cancels the calls, which reject with its reason. The signals of earlier `with` calls still apply. */
   readonly signal?: AbortSignal
   /** Milliseconds until each call, or whole stream, rejects with DeadlineExceeded. Default: no timeout. */
+  readonly timeoutMs?: number
+  /** @deprecated Use {@link timeoutMs}. */
   readonly timeout?: number
   /**
    * Declares that the functions are safe to run more than once. A call that loses its connection is then attempted up
@@ -14,12 +16,15 @@ export interface CallOptions {
   readonly retry?: 'idempotent'
 }
 
-const timeoutType = option.milliseconds(0)
+const milliseconds = option.milliseconds(0)
+// Released programs may pass a numeric string here.
+const timeoutType: OptionType<number> = (value, path) =>
+  milliseconds(typeof value === 'string' && Number(value) > 0 ? Number(value) : value, path)
 
 export const CALL_OPTIONS: OptionTypes<CallOptions> = {
   signal: option.signal,
-  // Released programs may pass a numeric string here.
-  timeout: (value, path) => timeoutType(typeof value === 'string' && Number(value) > 0 ? Number(value) : value, path),
+  timeoutMs: timeoutType,
+  timeout: renamedTo('timeoutMs', timeoutType),
   retry: option.oneOf(['idempotent']),
 }
 

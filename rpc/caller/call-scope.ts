@@ -18,12 +18,12 @@ export class CallScope extends CancelScope implements ExplainingScope {
   readonly #doing: string
 
   /** @param doing describes the call in error messages */
-  constructor(parent: CancelScope, portal: CancelScope, { signals, timeout }: CallLimits, doing: string) {
+  constructor(parent: CancelScope, portal: CancelScope, { signals, timeoutMs }: CallLimits, doing: string) {
     super(parent)
     this.#doing = doing
     this.#unlink.push(portal.onCancel((reason) => this.cancel(reason)))
     if (signals.length > 0) this.#unlink.push(onAbort(signals, (reason) => this.#end('its signal was aborted', reason)))
-    if (timeout !== undefined) this.#armTimeout(timeout)
+    if (timeoutMs !== undefined) this.#armTimeout(timeoutMs)
   }
 
   override close(): void {
@@ -50,10 +50,10 @@ export class CallScope extends CancelScope implements ExplainingScope {
     return error
   }
 
-  #armTimeout(timeout: number): void {
-    this.deadline = now() + timeout
-    const late = (): void => this.#end(`its ${timeout} ms were over`, new DeadlineExceeded(timeout, this.#doing))
-    const timer = new HoldableTimer(this, timeout, late)
+  #armTimeout(timeoutMs: number): void {
+    this.deadline = now() + timeoutMs
+    const late = (): void => this.#end(`its ${timeoutMs} ms were over`, new DeadlineExceeded(timeoutMs, this.#doing))
+    const timer = new HoldableTimer(this, timeoutMs, late)
     this.#unlink.push(() => timer.stop())
   }
 

@@ -23,7 +23,7 @@ export const DEADLINE_SKEW_MS = 1_000
 export interface CallLimits {
   readonly signals: readonly AbortSignal[]
   /** Milliseconds. */
-  readonly timeout?: number | undefined
+  readonly timeoutMs?: number | undefined
 }
 
 /** The part of a lane that a call uses. */
@@ -258,21 +258,21 @@ class CallLimiter {
   #reason: Cancelled | undefined
   #error: unknown
 
-  constructor({ timeout }: CallLimits) {
-    this.deadline = timeout === undefined ? Number.POSITIVE_INFINITY : now() + timeout
+  constructor({ timeoutMs }: CallLimits) {
+    this.deadline = timeoutMs === undefined ? Number.POSITIVE_INFINITY : now() + timeoutMs
   }
 
-  arm(call: PendingCall, { signals, timeout }: CallLimits): void {
+  arm(call: PendingCall, { signals, timeoutMs }: CallLimits): void {
     this.#call = call
     if (signals.length > 0)
       this.#unsubscribe = onAbort(signals, (reason) => this.#cancel('its signal was aborted', reason))
-    if (timeout === undefined || this.#reason !== undefined) return
+    if (timeoutMs === undefined || this.#reason !== undefined) return
     const late = (): void => {
       this.#timer = postpone(call, this.deadline, late)
       if (this.#timer === undefined)
-        this.#cancel(`its ${timeout} ms were over`, new DeadlineExceeded(timeout, call.doing))
+        this.#cancel(`its ${timeoutMs} ms were over`, new DeadlineExceeded(timeoutMs, call.doing))
     }
-    this.#timer = startTimer(timeout, late)
+    this.#timer = startTimer(timeoutMs, late)
   }
 
   disarm(): void {

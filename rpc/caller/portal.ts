@@ -97,7 +97,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     this.#target = target
     this.#result = result
     this.#options = options
-    this.#limits = options.signals.length === 0 && options.timeout === undefined ? undefined : options
+    this.#limits = options.signals.length === 0 && options.timeoutMs === undefined ? undefined : options
     this.#calls = shared === undefined ? new CallGroup() : shared.#calls
   }
 
@@ -203,10 +203,10 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    * Returns a portal that applies a signal, timeout or retry policy to each call. Disposing either portal cancels the
    * calls of both. A signal applies beside those that this portal has, and the other options replace its own.
    *
-   * @throws InvalidArgument if `timeout` is outside 0 to 2^31-1 milliseconds, or another option is invalid
+   * @throws InvalidArgument if `timeoutMs` is outside 0 to 2^31-1 milliseconds, or another option is invalid
    * @example
    * ```ts
-   * const patient = portal.with({ timeout: 5_000, retry: 'idempotent' })
+   * const patient = portal.with({ timeoutMs: 5_000, retry: 'idempotent' })
    * console.log(await patient.run(hi))
    * ```
    */

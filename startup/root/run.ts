@@ -28,7 +28,7 @@ export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: o
  * this machine and stores nothing unless `history` is on.
  *
  * SIGINT, SIGTERM and SIGHUP cancel the root scope. After clean-up the process exits with 130, 143 or 129. Clean-up may
- * take 1,800 ms, or as long as `graceMs` and `shutdownMs` allow. A second SIGINT or SIGTERM forces the exit. SIGUSR2
+ * take 1,800 ms, or as long as `graceMs` allows. A second SIGINT or SIGTERM forces the exit. SIGUSR2
  * writes the actor tree to stderr. With `drainMs`, SIGTERM first lets the calls in flight finish. If
  * `greenroom drain` cancels the function, the process exits with 0.
  *

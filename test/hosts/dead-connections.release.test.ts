@@ -11,6 +11,7 @@ import { type Host, whyNoNetwork } from './support/network.ts'
 import { firewalledHosts, freeze, GRACE_MS, PORT, type Root, startRoot } from './support/routes.ts'
 
 const reason = whyNoNetwork()
+// The servers may run a released build, which knows only this name.
 const PATIENT = { shutdownMs: GRACE_MS }
 const HOUR_MS = 3_600_000
 /** Longer than it takes to find any dead connection. */

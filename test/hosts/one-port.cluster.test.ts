@@ -5,7 +5,7 @@ import { type Host, whyNoNetwork } from './support/network.ts'
 import { firewalledHosts, freeze, GRACE_MS, PORT, startRoot } from './support/routes.ts'
 
 const reason = whyNoNetwork()
-const PATIENT = { shutdownMs: GRACE_MS }
+const PATIENT = { graceMs: GRACE_MS }
 
 describe.skipIf(reason !== undefined)(`a host with one open port${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft()

@@ -18,9 +18,9 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
       const server = await startRoot(machines, one, { ...options, name: 'server', allowSpawn: true })
       const invitation = await machines.greenroom(one, 'invite', ...mesh)
       const client = await startRoot(machines, two, { ...options, name: 'client', join: invitation })
-      const near = await client.spawn('client', 'near', { shutdownMs: GRACE_MS })
+      const near = await client.spawn('client', 'near', { graceMs: GRACE_MS })
       await client.call('server', 'pid')
-      const far = await client.spawn('client', 'far', { on: 'server', shutdownMs: GRACE_MS })
+      const far = await client.spawn('client', 'far', { on: 'server', graceMs: GRACE_MS })
       expect([await client.call('near', 'pidOf', 'far'), await server.call('far', 'pidOf', 'near')]).toEqual([
         far,
         near,

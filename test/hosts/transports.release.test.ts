@@ -61,7 +61,7 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
     await subscriber.waitForLine('subscribed', 20_000)
     const idle = delay(PROXY_TIMEOUT_MS + 1_000)
     const server = await startRoot(machines, one, { name: 'server' })
-    const child = await server.spawn('server', 'child', { shutdownMs: GRACE_MS })
+    const child = await server.spawn('server', 'child', { graceMs: GRACE_MS })
     const client = await startRoot(machines, two, {
       name: 'client',
       join: ['wss://mesh.example/berlin'],
@@ -107,7 +107,7 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
       const [one, two] = machines.hosts as [Host, Host]
       const listen = ['ws://:4002', 'sp+tcp://:4003', `sp+ipc://${machines.directory}/sp`, `:${PORT}`]
       const server = await startRoot(machines, one, { name: 'server', listen, profile: 'lan' })
-      const child = await server.spawn('server', 'child', { shutdownMs: GRACE_MS })
+      const child = await server.spawn('server', 'child', { graceMs: GRACE_MS })
       const addresses = await server.call('server', 'addresses')
       const old = await startRoot(machines, two, { name: 'old', join: addresses, profile: 'lan' }, released)
       expect([await old.call('server', 'pid'), await old.call('child', 'pid')]).toEqual([server.program.pid, child])

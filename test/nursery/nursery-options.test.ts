@@ -66,8 +66,8 @@ describe('an actor', () => {
     [undefined, 500],
     [0, 0],
     [Number.POSITIVE_INFINITY, MAX_TIMEOUT_MS],
-  ])('with a shutdown time of %s has %i ms for its end', (shutdownMs, graceMs) => {
-    const options = shutdownMs === undefined ? {} : { shutdownMs }
+  ])('with a shutdown time of %s has %i ms for its end', (given, graceMs) => {
+    const options = given === undefined ? {} : { graceMs: given }
     expect(actorSpec('a', options, settings, 'process').graceMs).toBe(graceMs)
   })
 

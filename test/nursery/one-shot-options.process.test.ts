@@ -47,7 +47,7 @@ test.each<[Omit<OneShotOptions, 'name'>, Play]>([
     },
   ],
   [
-    { shutdownMs: 0 },
+    { graceMs: 0 },
     async (nursery, options) => {
       await nursery.runInActor(options, sleepLong)
       nursery.cancel()

@@ -5,7 +5,7 @@ import {
   getArbiter,
   InvalidArgument,
   moveOnAfter,
-  type Office,
+  type Leadership,
   openNursery,
   type RemoteActorError,
   run,
@@ -75,7 +75,7 @@ describe('runOnArbiter', () => {
     const roots = [await mesh.startActor('a'), await mesh.startActor('b'), await mesh.startActor('c')]
     const log: { what: string; root: TestActor; order: string }[] = []
     for (const root of roots) {
-      const work = async ({ token: { order } }: Office): Promise<void> => {
+      const work = async ({ token: { order } }: Leadership): Promise<void> => {
         log.push({ what: 'begins', root, order })
         await sleep(600_000).finally(() => log.push({ what: 'ends', root, order }))
       }

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
-import { currentActor, expose, findActors, members, openNursery, run, service } from '../../index.ts'
+import { currentActor, expose, findActors, groupMembers, openNursery, run, service } from '../../index.ts'
 import { tasks, work } from '../patterns/pool/fixtures/tasks.ts'
 import { eventually } from '../support/eventually.ts'
 import { INSTALL_MS } from '../support/installed.ts'
@@ -39,7 +39,7 @@ test.each(Object.keys(RELEASES) as Release[])(
       async () => {
         const replica = spawn(process.execPath, [file], { stdio: 'inherit' })
         try {
-          await eventually('both are members', () => members('shop').length === 2)
+          await eventually('both are members', () => groupMembers('shop').length === 2)
           for (let key = 0; key < 40; key++) expect(await service('shop', { key }).run(added)).toBe('current')
           await openNursery(
             async (nursery) => {

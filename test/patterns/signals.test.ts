@@ -92,7 +92,7 @@ test.each([{}, { retry: 'idempotent' }] as const)(
     await mesh.act(async () => {
       using clock = fakeClock()
       const stop = new AbortController()
-      const waiter = (await waitForActor('waiter')).with({ ...options, ...limit(stop), timeout: 100 })
+      const waiter = (await waitForActor('waiter')).with({ ...options, ...limit(stop), timeoutMs: 100 })
       await waiter.run(echo, 1)
       const call = failureOf(waiter.run(linger, 150))
       await eventually('the call runs', () => state.started === 1)

@@ -1,7 +1,7 @@
 import { context, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
 import { AlwaysOffSampler, type ReadableSpan, type Sampler, SamplingDecision } from '@opentelemetry/sdk-trace'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
-import { broadcast, members } from '../../index.ts'
+import { broadcast, groupMembers } from '../../index.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { redirectLogs } from '../../node/actor/log.ts'
 import { cancelScope, moveOnAfter } from '../../node/scopes/timeouts.ts'
@@ -305,7 +305,7 @@ describe('a cancellation', () => {
 
   test('by a time limit of the call is an error with that as its type', async () => {
     start()
-    await failureOf(a.portalTo(b).with({ timeout: 30 }).run(hang))
+    await failureOf(a.portalTo(b).with({ timeoutMs: 30 }).run(hang))
     const client = await only(SpanKind.CLIENT, 2)
     expect(client.status.code).toBe(SpanStatusCode.ERROR)
     expect(client.attributes).toMatchObject({ 'greenroom.outcome': 'cancelled', 'error.type': 'DEADLINE_EXCEEDED' })
@@ -313,7 +313,7 @@ describe('a cancellation', () => {
 
   test("that the callee ignores still ends the caller's span in time", async () => {
     start()
-    await failureOf(a.portalTo(b).with({ timeout: 30 }).run(deaf))
+    await failureOf(a.portalTo(b).with({ timeoutMs: 30 }).run(deaf))
     expect((await sdk.spans(1)).map(line)).toEqual(['CLIENT a stage#deaf'])
   })
 })
@@ -323,7 +323,7 @@ test("a broadcast's span is the parent of its calls' spans", async () => {
   await using testing = await openTestMesh()
   for (const name of ['alto', 'bass']) await testing.startActor(name, { modules: [stage], groups: ['choir'] })
   await testing.act(async () => {
-    await eventually('both are known', () => members('choir').length === 2)
+    await eventually('both are known', () => groupMembers('choir').length === 2)
     sdk.forget()
     await broadcast({ group: 'choir' }, add, 1, 2)
   })

@@ -71,7 +71,7 @@ describe('a fake clock', () => {
     const donny = await mesh.startActor('donny', { modules: [film] })
     using clock = fakeClock()
     const rested = donny.portal.run(rest, HOUR_MS)
-    const late = failureOf(donny.portal.with({ timeout: 60_000 }).run(rest, 2 * HOUR_MS))
+    const late = failureOf(donny.portal.with({ timeoutMs: 60_000 }).run(rest, 2 * HOUR_MS))
     const bounded = failureOf(failAfter(30_000, async () => await donny.portal.run(rest, HOUR_MS)))
     await clock.advance(HOUR_MS)
     expect(await rested).toBe('rested')

@@ -167,7 +167,7 @@ describe('options of joinMesh', () => {
     await donny.act(() =>
       openNursery(async (nursery) => {
         const child = await nursery.startActor('child', { modules: [machine] })
-        expect(await mesh.act(rotateSecret)).toMatchObject({ epoch: 1, untold: [] })
+        expect(await mesh.act(rotateSecret)).toMatchObject({ epoch: 1, unconfirmed: [] })
         const newest = await mesh.act(newestSecret)
         await eventually('the child has it', async () => (await child.run(newestSecret)) === newest)
         expect(await (await mesh.startActor('late')).act(newestSecret)).toBe(newest)

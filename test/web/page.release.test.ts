@@ -93,7 +93,7 @@ describe.skipIf(!hasChromium)('a page in Chromium (needs chromium)', () => {
     expect(await aborted).toMatchObject({ name: 'AbortError' })
     const late = await page.evaluate(async () => {
       for await (const _ of shop.stream('shop#count', Infinity)) break
-      return await failure(shop.with({ timeout: 100 }).call('shop#hang', 'timeout'))
+      return await failure(shop.with({ timeoutMs: 100 }).call('shop#hang', 'timeout'))
     })
     expect(late).toMatchObject({ name: 'DeadlineExceeded' })
     await untilRunning('disposal')

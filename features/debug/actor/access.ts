@@ -1,7 +1,7 @@
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
-import { type Actant, eventText } from '../../../node/actor/actor-events.ts'
+import { type Operator, eventText } from '../../../node/actor/actor-events.ts'
 import { type ActorRef, GreenroomError, InvalidArgument } from '../../../node/errors/errors.ts'
 import { grantFolders } from '../../grants/grant-folders.ts'
 import { guardedOnOpenHost } from '../../../nursery/process/hosted-owners.ts'
@@ -72,6 +72,6 @@ export function grantsOf(
 }
 
 /** Records an attach or an expression as an operator's act. */
-export function recordAct({ events }: ActorRuntime, by: Actant, { name, id }: ActorRef, what: string): void {
+export function recordAct({ events }: ActorRuntime, by: Operator, { name, id }: ActorRef, what: string): void {
   events.emit({ type: 'act', act: 'debug', by, target: { name, id }, what: eventText(what) })
 }

@@ -1,6 +1,6 @@
 import type { Worker } from 'node:worker_threads'
 import { targetOf } from '../../../discovery/records/actor-info.ts'
-import type { Actant } from '../../../node/actor/actor-events.ts'
+import type { Operator } from '../../../node/actor/actor-events.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
@@ -35,7 +35,7 @@ export class AgentThread {
   readonly #runtime: ActorRuntime
   readonly #worker: Worker
   readonly #stops: TaskStops
-  readonly #requesters = new Map<string, Actant>()
+  readonly #requesters = new Map<string, Operator>()
   readonly #grants = new Map<string, ViewerGrants | undefined>()
   #unshareTerminal: (() => void) | undefined
   #admitted = 0
@@ -73,7 +73,7 @@ export class AgentThread {
     process.on('exit', this.#disconnect)
   }
 
-  async admit(viewer: string, by: Actant): Promise<Target> {
+  async admit(viewer: string, by: Operator): Promise<Target> {
     this.#admitted += 1
     this.#requesters.set(viewer, by)
     return await this.calls.call('admit', viewer, this.#updateGrants(viewer, by))
@@ -112,7 +112,7 @@ export class AgentThread {
     recordAct(this.#runtime, this.#requesters.get(viewer) ?? requesterOf(discovery, self.id), self, what)
   }
 
-  #updateGrants(viewer: string, by: Actant): ViewerGrants | undefined {
+  #updateGrants(viewer: string, by: Operator): ViewerGrants | undefined {
     const grants = grantsOf(this.#runtime, by.id, this.#grants.get(viewer))
     this.#grants.set(viewer, grants)
     return grants

@@ -65,11 +65,10 @@ export async function grant(
 
 export async function revoke(given: string, options: MeshCommandOptions & { readonly why?: string }): Promise<number> {
   return await withMeshName(options, async (mesh, output) => {
-    const outcome = await revokeGrant(given, { mesh, why: options.why ?? '' })
-    const { revoked, told, untold } = outcome
-    if (output.json) await output.document(outcome)
+    const { revoked, confirmed, unconfirmed } = await revokeGrant(given, { mesh, reason: options.why ?? '' })
+    if (output.json) await output.document({ revoked, told: confirmed, untold: unconfirmed })
     else for (const info of revoked) await output.line(`revoked ${describe(info)}`)
-    await checkConfirmed(mesh, { told: told.map(showActor), untold: untold.map(showActor) }, output)
+    await checkConfirmed(mesh, { confirmed: confirmed.map(showActor), unconfirmed: unconfirmed.map(showActor) }, output)
   })
 }
 

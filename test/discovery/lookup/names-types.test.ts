@@ -5,12 +5,12 @@ import {
   type BroadcastOutcome,
   findActor,
   findActors,
-  members,
+  groupMembers,
   type Nursery,
   type Portal,
   waitForActor,
   watchActors,
-  watchMembers,
+  watchGroup,
 } from '../../../index.ts'
 import { add, addLater, count, echo, raise, stage } from '../../rpc/fixtures/stage.ts'
 
@@ -38,9 +38,9 @@ test('look-ups take a name, conditions or both', () => {
     // @ts-expect-error one actor is looked up by something
     void waitForActor()
     // @ts-expect-error a group has a name
-    members()
+    groupMembers()
     // @ts-expect-error a name is a string
-    watchMembers(7)
+    watchGroup(7)
   }
   expect(nursery).toBeUndefined()
 })
@@ -48,7 +48,7 @@ test('look-ups take a name, conditions or both', () => {
 test('a broadcast has the types of its function', () => {
   if (never()) {
     expectTypeOf(broadcast('a', add, 1, 2)).toEqualTypeOf<Promise<BroadcastOutcome<number>[]>>()
-    expectTypeOf(broadcast({ group: 'g', timeout: 5 }, addLater, 1, 2)).toEqualTypeOf<
+    expectTypeOf(broadcast({ group: 'g', timeoutMs: 5 }, addLater, 1, 2)).toEqualTypeOf<
       Promise<BroadcastOutcome<number>[]>
     >()
     expectTypeOf(broadcast({ where: {} }, raise, 'range')).toEqualTypeOf<Promise<BroadcastOutcome<never>[]>>()
@@ -75,7 +75,7 @@ test('an actor’s metadata is type-checked at its start', () => {
     void nursery.startActor('a', { tags: 'x' })
     // @ts-expect-error a version is text
     void nursery.startActor('a', { version: 1 })
-    void nursery.runInActor({ name: 'a', startMethod: 'warm', shutdownMs: 0 }, add, 1, 2)
+    void nursery.runInActor({ name: 'a', startMethod: 'warm', graceMs: 0 }, add, 1, 2)
     // @ts-expect-error a one-shot is not restarted
     void nursery.runInActor({ name: 'a', restart: 'permanent' }, add, 1, 2)
     // @ts-expect-error a one-shot has a name

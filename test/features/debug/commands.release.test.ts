@@ -63,7 +63,7 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
     await using _served = await serve()
     using session = debug('director')
     await session.see(/director>$/)
-    const halted = (await waitForActor('director')).with({ timeout: TIMEOUT_MS }).run(halt, 0)
+    const halted = (await waitForActor('director')).with({ timeoutMs: TIMEOUT_MS }).run(halt, 0)
     await session.see(/paused[^]*director>$/)
     // Twice the time after which a silent root is declared dead.
     await delay(Math.max(5_000, TIMEOUT_MS))
@@ -112,7 +112,7 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
 
   test('the prompt interrupts a spinning thread, and can end its loop', async () => {
     await using served = await serve('thread')
-    const spun = served.miner.with({ timeout: deadline(15_000) }).run(spin, 'done')
+    const spun = served.miner.with({ timeoutMs: deadline(15_000) }).run(spin, 'done')
     await served.program.waitForLine('spinning')
     using session = debug('miner')
     await session.see(/paused[^]*miner>$/)
@@ -136,7 +136,7 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
     using client = new Session(directory.path, [process.execPath, 'inspect', address])
     await client.see(/debug>$/)
     await client.type('exec process.title', /greenroom: miner/)
-    const halted = served.miner.with({ timeout: TIMEOUT_MS }).run(halt, 0)
+    const halted = served.miner.with({ timeoutMs: TIMEOUT_MS }).run(halt, 0)
     await client.see(/break in .*shop.ts[^]*debug>$/)
     expect([hasPort(attach.pid), hasPort(id)]).toEqual([true, false])
     await client.type('exec count = 8', /\n8\n/)

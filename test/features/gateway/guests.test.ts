@@ -66,7 +66,7 @@ test('a cancel, a deadline, leaving a stream and leaving the mesh stop the remot
   await untilRunning(1)
   stop.abort('enough')
   expect(await aborted).toBe('enough')
-  await expect(shop.with({ timeout: 20 }).run(hang)).rejects.toThrow(DeadlineExceeded)
+  await expect(shop.with({ timeoutMs: 20 }).run(hang)).rejects.toThrow(DeadlineExceeded)
   for await (const number of shop.run(count)) if (number === 5_000) break
   await untilRunning(0)
   await shop.openContext(doubler, '')

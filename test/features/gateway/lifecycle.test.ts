@@ -40,7 +40,7 @@ test('a revocation cancels running calls, and is in the history', async () => {
     failureOf(one, 30_000),
   )
   await untilRunning(3)
-  await office.root.act(() => revokeGrant(readGuestInvitation(guest.invitation).id, { ...MARKET, why: 'unpaid' }))
+  await office.root.act(() => revokeGrant(readGuestInvitation(guest.invitation).id, { ...MARKET, reason: 'unpaid' }))
   for (const error of await Promise.all(ends))
     expect(error).toMatchObject({ code: 'NOT_GRANTED', message: expect.stringMatching(/was revoked by .*unpaid/) })
   await expect(shop.run(price, 1)).rejects.toThrow(/was revoked/)
@@ -138,7 +138,7 @@ test('a gateway that lacks a grant says so, without naming hidden actors', async
       expect(await eventually('the grant is shown', () => till.run(price, 1).catch(() => undefined))).toBe(3)
       const running = failureOf(till.run(hang))
       await eventually('the call runs', async () => (await (await waitForActor('till')).stats()).served.inFlight > 0)
-      await revokeGrant(grant.id, { why: 'a private reason' })
+      await revokeGrant(grant.id, { reason: 'a private reason' })
       expect(String(await running)).toContain("the gateway lacks the right 'call shop#hang'")
       expect(inspect(await running)).not.toMatch(/hidden|12D3|private reason/)
       nursery.cancel()

@@ -12,7 +12,7 @@ test('a tree forgets a revocation a week after its grant expires, and no update 
   const to = await machineId()
   const short = await issueGrant({ to, can: 'see', expiresInMs: 3_600_000 })
   const long = await issueGrant({ to, can: 'logs' })
-  for (const { id } of [short, long]) await revokeGrant(id, { why: 'unpaid' })
+  for (const { id } of [short, long]) await revokeGrant(id, { reason: 'unpaid' })
   await grants.receiveUpdate([[long.id, '', short.expires]], null)
   using clock = vi.spyOn(Date, 'now').mockReturnValue(short.expires + EXPIRED_GRANT_MS - 1)
   await grants.keeper!.apply()

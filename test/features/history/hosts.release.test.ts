@@ -5,8 +5,8 @@ import {
   acceptInvitation,
   currentActor,
   explainActor,
+  groupMembers,
   joinMesh,
-  members,
   openNursery,
   verifyHistory,
 } from '../../../index.ts'
@@ -53,7 +53,7 @@ async function stop(...peers: Program[]): Promise<void> {
 }
 
 async function untilHosts(count: number): Promise<void> {
-  await eventually('the hosts are known', () => members('greenroom:hosts').length === count)
+  await eventually('the hosts are known', () => groupMembers('greenroom:hosts').length === count)
 }
 
 test('causes cross hosts, and copies explain a host that is gone for good', LONG, async () => {
@@ -76,7 +76,7 @@ test('causes cross hosts, and copies explain a host that is gone for good', LONG
         'each log has two copies',
         async () => (await verifyHistory()).logs.map(({ copies }) => copies).join() === '2,2,2',
       )
-      const target = members('greenroom:hosts').find(({ name }) => name === 'paris')!
+      const target = groupMembers('greenroom:hosts').find(({ name }) => name === 'paris')!
       const { events, self } = currentRuntime()
       events.emit({ type: 'act', act: 'fault', what: 'kill', by: { ...self, observer: false }, target })
       lost.kill()
@@ -140,7 +140,7 @@ test('a silent root is recorded as suspected and then as dead', LONG, async () =
     await using _ = await joinMesh({ ...STUDIO, name: 'paris', profile: 'loopback', history: true })
     await untilHosts(1)
     peer.kill('SIGSTOP')
-    await eventually('berlin is gone', () => members('greenroom:hosts').length === 0, 30_000)
+    await eventually('berlin is gone', () => groupMembers('greenroom:hosts').length === 0, 30_000)
     const { entries } = await readAll({ types: ['suspected', 'down'] }).finally(() => peer.kill('SIGCONT'))
     expect(entries.filter(({ subject }) => subject?.name === 'berlin').slice(-2)).toMatchObject([
       { type: 'suspected', by: { name: 'paris' } },

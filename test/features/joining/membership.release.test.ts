@@ -128,9 +128,9 @@ describe('banMember', () => {
       }
       const listening = hear()
       const call = (await waitForActor('its child')).run(rest).catch((error: unknown) => error)
-      const { member, told } = await banMember('ill', { why: 'it was stolen' })
+      const { member, confirmed } = await banMember('ill', { reason: 'it was stolen' })
       expect(member).toMatchObject({ id: ill.id, name: 'ill', why: 'it was stolen', by: { name: 'operator' } })
-      expect(told).toContain('one')
+      expect(confirmed).toContain('one')
       expect(bannedMembers()).toEqual([member])
       expect(await (await observeMesh()).bans()).toEqual([member])
       expect(await call).toMatchObject({ code: 'ACTOR_DIED' })

@@ -58,7 +58,10 @@ test(
     frozen.kill('SIGSTOP')
     await eventually('it is declared dead', async () => (await observer.members()).length === 1, 20_000)
     await lines.until('the gap', (all) => all.some((one) => 'why' in one && one.actor.name === 'frozen'))
-    expect(await revokeGrant(id, STUDIO)).toMatchObject({ told: [{ name: 'gate' }], untold: [{ name: 'frozen' }] })
+    expect(await revokeGrant(id, STUDIO)).toMatchObject({
+      confirmed: [{ name: 'gate' }],
+      unconfirmed: [{ name: 'frozen' }],
+    })
     await lines[Symbol.asyncDispose]()
     await stopRoots(gate, frozen)
   },
@@ -92,7 +95,7 @@ test('past logs of a root of release 0.2.0 arrive without a gap', LONG, async ()
     { text: 'old is ready' },
   ])
   const { id } = await issueGrant({ ...STUDIO, to: await machineId(STUDIO), can: 'see' })
-  expect(await revokeGrant(id, STUDIO)).toMatchObject({ told: [{ name: 'old' }], untold: [] })
+  expect(await revokeGrant(id, STUDIO)).toMatchObject({ confirmed: [{ name: 'old' }], unconfirmed: [] })
   await stopRoots(old)
 })
 

@@ -85,7 +85,7 @@ describe('an observer from outside', () => {
       return (await observer.members()).some(({ id }) => id === joined.actor.id)
     })
     expect(observer).toMatchObject({ mesh, self: { name: 'a test' } })
-    expect(observer.gate.name).toBe('frank')
+    expect(observer.via.name).toBe('frank')
   })
 
   test('prefers the oldest local root as its gate', async () => {
@@ -96,7 +96,7 @@ describe('an observer from outside', () => {
       await using another = await observeMesh({ mesh, join: elsewhere })
       // After the head start, whoever answers first is the gate.
       const gates = performance.now() - asked < HEAD_START_MS ? [frankIs] : [frankIs, await member('rita')]
-      expect(gates.map(({ id, name }) => [id, name])).toContainEqual([another.gate.id, another.gate.name])
+      expect(gates.map(({ id, name }) => [id, name])).toContainEqual([another.via.id, another.via.name])
     }
   })
 
@@ -264,7 +264,7 @@ describe('an observer from outside', () => {
   )
 
   test('fails over when its gate is cancelled, and the cancelled root names it', async () => {
-    const gate = await member(observer.gate.name)
+    const gate = await member(observer.via.name)
     const [gone, other] = gate.name === 'frank' ? [frank, 'rita'] : [rita, 'frank']
     const events: MeshEvent[] = []
     const reading = toldUntil(observer.events(), (all) => {
@@ -280,7 +280,7 @@ describe('an observer from outside', () => {
     expect(code).not.toBe(0)
     expect(gone.stderr.join('\n')).toContain('cancelled by a test: the season is over')
     await eventually('another root is asked', async () => (await observer.members()).every(({ id }) => id !== gate.id))
-    expect(observer.gate.name).toBe(other)
+    expect(observer.via.name).toBe(other)
     await observer.portal(await member(`bob of ${other}`)).invoke('observed#hello')
     await reading
     expect(events.find(({ type }) => type === 'act')).toMatchObject({ act: 'cancel', target: { name: gate.name } })

@@ -13,9 +13,9 @@ test('an observer from outside keeps its gate after blocking its own event loop 
   await frank.waitForLine(/^up/)
   await using observer = await observeMesh({ mesh: 'observed' })
   await observer.members()
-  const { gate } = observer
+  const { via: gate } = observer
   const members = observer.members()
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, GATE_TIMEOUT_MS + 100)
   expect((await members).map(({ name }) => name)).toContain('frank')
-  expect(observer.gate).toEqual(gate)
+  expect(observer.via).toEqual(gate)
 })

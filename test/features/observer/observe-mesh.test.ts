@@ -85,7 +85,7 @@ describe('an observer in an actor', () => {
     const below = trees.find(({ name }) => name === 'frank')?.nurseries[0]?.children[0]
     expect(below).toMatchObject({ name: 'usher', kind: 'actor', outcome: 'running', actor: { name: 'usher' } })
     const { self, mesh: name } = observer
-    expect([self.name, observer.gate.name, name.startsWith('private-')]).toEqual(['test', 'test', true])
+    expect([self.name, observer.via.name, name.startsWith('private-')]).toEqual(['test', 'test', true])
     await end()
   })
 

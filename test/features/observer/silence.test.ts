@@ -134,16 +134,16 @@ test('a revocation names the roots that have confirmed, and the known ones if no
     const issue = async () => (await issueGrant({ to: await machineId(), can: 'see' })).id
     return { machine: machineOf()!, first: await issue(), second: await issue() }
   })
-  const confirmed = await laptop.act(() => revokeGrant(first))
-  expect(confirmed.told.map(({ name }) => name).sort()).toEqual(['inviter', 'laptop', 'test'])
-  expect(confirmed.untold).toEqual([])
+  const outcome = await laptop.act(() => revokeGrant(first))
+  expect(outcome.confirmed.map(({ name }) => name).sort()).toEqual(['inviter', 'laptop', 'test'])
+  expect(outcome.unconfirmed).toEqual([])
   // The laptop's address book would lead it to this root.
   await laptop.act(() => banMember('test'))
   await laptop.leave()
   await inviter.die()
-  const { told, untold } = await machine.scope.run(() => revokeGrant(second, STUDIO))
-  expect(told).toEqual([])
-  expect(untold).toContainEqual(expect.objectContaining({ id: inviter.id }))
+  const { confirmed, unconfirmed } = await machine.scope.run(() => revokeGrant(second, STUDIO))
+  expect(confirmed).toEqual([])
+  expect(unconfirmed).toContainEqual(expect.objectContaining({ id: inviter.id }))
 })
 
 test('a rotation or a ban that reaches no root names those that it has lost', async () => {
@@ -153,8 +153,8 @@ test('a rotation or a ban that reaches no root names those that it has lost', as
   await mesh.startActor('thief')
   using _partition = cutOff(rita)
   await clock.advance(30_000)
-  expect(await rita.act(() => banMember('thief'))).toMatchObject({ told: [], untold: ['test'] })
-  expect(await rita.act(rotateSecret)).toMatchObject({ told: [], untold: ['test'] })
+  expect(await rita.act(() => banMember('thief'))).toMatchObject({ confirmed: [], unconfirmed: ['test'] })
+  expect(await rita.act(rotateSecret)).toMatchObject({ confirmed: [], unconfirmed: ['test'] })
 })
 
 test('a revocation, ban or rotation that a root confirms still names a remote root that was declared dead', async () => {
@@ -173,16 +173,16 @@ test('a revocation, ban or rotation that a root confirms still names a remote ro
   using _partition = cutOff(remote, thief)
   const rootsAt = async (root: Pick<TestActor, 'act'>) => (await root.act(() => discovery.snapshot())).counts.roots
   await advanceUntil(clock, 'the verdicts', async () => (await rootsAt(mesh)) + (await rootsAt(inviter)) === 4)
-  expect(await inviter.act(() => banMember(thief.id))).toMatchObject({ untold: ['remote'] })
-  const { told, untold } = await inviter.act(() => revokeGrant(id))
-  expect(told.map(({ name }) => name).sort()).toEqual(['inviter', 'test'])
-  expect(untold).toEqual([{ name: 'remote', id: remote.id }])
+  expect(await inviter.act(() => banMember(thief.id))).toMatchObject({ unconfirmed: ['remote'] })
+  const { confirmed, unconfirmed } = await inviter.act(() => revokeGrant(id))
+  expect(confirmed.map(({ name }) => name).sort()).toEqual(['inviter', 'test'])
+  expect(unconfirmed).toEqual([{ name: 'remote', id: remote.id }])
   await using observer = await observeAt(inviter)
   expect((await Array.fromAsync(observer.logs())).filter((line) => 'type' in line)).toMatchObject([
     { type: 'silent', actor: { name: 'remote' } },
   ])
-  expect(await inviter.act(rotateSecret)).toMatchObject({ told: ['test'], untold: ['remote'] })
-  expect(await inviter.act(() => unbanMember(thief.id))).toMatchObject({ untold: ['remote'] })
+  expect(await inviter.act(rotateSecret)).toMatchObject({ confirmed: ['test'], unconfirmed: ['remote'] })
+  expect(await inviter.act(() => unbanMember(thief.id))).toMatchObject({ unconfirmed: ['remote'] })
 })
 
 test('a chaos fault that no root has applied counts as skipped', async () => {

@@ -26,18 +26,18 @@ test('everything that takes options refuses an unknown option, and a wrong type 
         ['on: use id, where or name', () => nursery.startActor('one', { on: placed() })],
         ['runInActor: use name, on', () => nursery.runInActor({ name: 'one', ...(typo as object) }, hi)],
         ['start: use restart', () => nursery.start(() => 1, typo)],
-        ['portal.with: use signal, timeout or retry', () => portal.with(typo)],
+        ['portal.with: use signal, timeoutMs or retry', () => portal.with(typo)],
         ['portal.cancelActor: use reason', () => portal.cancelActor(typo)],
         ['fanOut: use buffer', () => greenroom.fanOut((async function* () {})(), typo)],
         ['subscribe: use onLag', () => greenroom.fanOut((async function* () {})()).subscribe(typo)],
         ['a look-up: use where', () => greenroom.findActors('frank', placed())],
         ['a look-up: use where', () => greenroom.waitForActor(placed())],
-        ['a broadcast: use name, group, where or timeout', () => greenroom.broadcast(typo, hi)],
+        ['a broadcast: use name, group, where or timeoutMs', () => greenroom.broadcast(typo, hi)],
         ['claim: use wait', () => greenroom.claim('part', typo)],
         ['arbiter: use quorum or stateDir', () => greenroom.joinMesh({ arbiter: typo })],
         ['allowSpawn: use directory, maxActors', () => greenroom.joinMesh({ allowSpawn: typo })],
         ['runOnArbiter: use name', () => greenroom.runOnArbiter(film, typo)],
-        ['banMember: use why', () => greenroom.banMember('thief', typo)],
+        ['banMember: use reason', () => greenroom.banMember('thief', typo)],
         ['rotateSecret: use overlapMs', () => greenroom.rotateSecret(typo)],
         [
           'invite: use expiresInMs, uses, maxConnections, maxCalls, maxBytesPerSecond, can or addresses',
@@ -74,7 +74,7 @@ test('everything that takes options refuses an unknown option, and a wrong type 
           })
         }
       }
-      expect(await portal.with({ timeout: undefined as never }).run(hi)).toBe('Hi my name is frank')
+      expect(await portal.with({ timeoutMs: undefined as never }).run(hi)).toBe('Hi my name is frank')
       expect(() => portal.with(100 as never)).toThrow('the options of portal.with must be an object, got 100')
       expect(nursery.report.children).toEqual([])
     })
@@ -96,5 +96,5 @@ test('null, falsy flags, inherited options and a numeric string as call timeout 
   const options = Object.assign(defaults, { mesh: null, profile: null, identity: false, mdns: '', modules: [film] })
   await using _mesh = await greenroom.joinMesh(options as never)
   const portal = await greenroom.waitForActor('frank')
-  expect(await portal.with({ timeout: '9000' as never }).run(hi)).toBe('Hi my name is frank')
+  expect(await portal.with({ timeoutMs: '9000' as never }).run(hi)).toBe('Hi my name is frank')
 })

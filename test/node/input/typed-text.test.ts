@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterEach, expect, test, vi } from 'vitest'
-import { claim, currentActor, expose, findActors, members, NameTaken, waitForActor } from '../../../index.ts'
+import { claim, currentActor, expose, findActors, groupMembers, NameTaken, waitForActor } from '../../../index.ts'
 import { decodeText } from '../../../node/input/decode-text.ts'
 import { readEnvSwitch } from '../../../node/input/environment.ts'
 import { splitList } from '../../../node/input/unquote.ts'
@@ -54,7 +54,7 @@ test.each([
     await mesh.act(async () => {
       expect((await waitForActor(asked)).name).toBe(given)
       expect(findActors({ where: { tags: [asked] } })).toHaveLength(1)
-      expect(members(asked)).toHaveLength(1)
+      expect(groupMembers(asked)).toHaveLength(1)
       await expect(claim(asked, { wait: false })).rejects.toThrow(NameTaken)
     })
   })

@@ -33,7 +33,7 @@ test('a broadcast does not repeat its calls when the connection to their root br
   await using mesh = await openTestMesh()
   const root = await startWorkers(mesh)
   await mesh.act(async () => {
-    const outcomes = broadcast({ name: 'worker', timeout: 20_000 }, runAndWait, 600_000)
+    const outcomes = broadcast({ name: 'worker', timeoutMs: 20_000 }, runAndWait, 600_000)
     await eventually('both run', () => runs.length === 2)
     ;(await currentRuntime().host.connect(root.id, [])).abort(new Error('a reset'))
     const lost = { status: 'rejected', reason: { code: 'ACTOR_DIED', mayHaveRun: true } }

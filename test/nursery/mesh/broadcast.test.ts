@@ -6,15 +6,15 @@ import {
   currentActor,
   failAfter,
   findActors,
+  groupMembers,
   InvalidArgument,
-  join,
+  joinGroup,
   joinMesh,
   LimitExceeded,
-  members,
   NotExposed,
   openNursery,
   type RemoteActorError,
-  watchMembers,
+  watchGroup,
 } from '../../../index.ts'
 import { fakeClock, openTestMesh } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
@@ -39,11 +39,11 @@ describe('a broadcast', () => {
       const before = made()
       const outcomes = await broadcast({ group: 'hands' }, portray)
       expect(made() - before).toBe(2)
-      expect(outcomes.map(({ actor }) => actor.id)).toEqual(idsOf(members('hands')))
+      expect(outcomes.map(({ actor }) => actor.id)).toEqual(idsOf(groupMembers('hands')))
       for (const outcome of outcomes)
         expect(outcome).toMatchObject({ status: 'fulfilled', value: { name: 'hand', id: outcome.actor.id } })
       const ship = await broadcast({ name: 'hand', where: { tags: ['host=ship'] } }, portray)
-      expect(idsOf(ship.map(({ actor }) => actor))).toEqual(idsOf(members('hands', { where: { root: crews[0] } })))
+      expect(idsOf(ship.map(({ actor }) => actor))).toEqual(idsOf(groupMembers('hands', { where: { root: crews[0] } })))
       expect(made() - before).toBe(3)
     })
   })
@@ -84,7 +84,7 @@ describe('a broadcast', () => {
       await broadcast({ group: 'hands' }, portray)
       using clock = fakeClock()
       const timeout = 2_000
-      const outcomes = broadcast({ group: 'hands', timeout }, sleepIfTagged, 'nr=0')
+      const outcomes = broadcast({ group: 'hands', timeoutMs: timeout }, sleepIfTagged, 'nr=0')
       await advanceUntil(clock, 'the broadcast ends', outcomes, 2 * timeout)
       expect(await outcomes).toMatchObject([
         { status: 'rejected', reason: { code: 'DEADLINE_EXCEEDED', ms: timeout } },
@@ -116,10 +116,10 @@ describe('a broadcast', () => {
       ['', "an actor's name must be a string"],
       [7, "a broadcast's recipients must be a name or { name, group, where }, got 7"],
       [{}, 'a broadcast needs a name, a group or a condition'],
-      [{ timeout: 5 }, 'a broadcast needs a name, a group or a condition'],
+      [{ timeoutMs: 5 }, 'a broadcast needs a name, a group or a condition'],
       [{ group: '' }, 'group must be a string of 1 to 128 bytes'],
       [{ groups: ['a'] }, "'groups' is not an option of a broadcast"],
-      [{ name: 'a', timeout: 0 }, 'timeout must be a whole number from 1 to 2147483647, got 0'],
+      [{ name: 'a', timeoutMs: 0 }, 'timeoutMs must be a whole number from 1 to 2147483647, got 0'],
       [{ where: { tag: 'a' } }, 'where.tag is unknown'],
     ]
     for (const [to, message] of bad) {
@@ -142,7 +142,7 @@ describe('a group', () => {
     await root.act(async () => {
       const seen: string[] = []
       const watching = failAfter(deadline(30_000), async () => {
-        for await (const { type, actor, why } of watchMembers('watch')) {
+        for await (const { type, actor, why } of watchGroup('watch')) {
           seen.push(`${type} ${actor.name} ${why}`)
           if (seen.length === 6) break
         }
@@ -151,22 +151,22 @@ describe('a group', () => {
         const first = await nursery.startActor('first', { modules: [crew] })
         const second = await nursery.startActor('second', { modules: [crew] })
         {
-          using membership = join('watch')
+          using membership = joinGroup('watch')
           expect(membership.group).toBe('watch')
           expect(currentActor().groups).toEqual(['watch'])
           await second.run(enlist, 'watch')
-          await eventually('two are in it', () => members('watch').length === 2)
+          await eventually('two are in it', () => groupMembers('watch').length === 2)
           await first.run(enlist, 'watch')
-          await eventually('three are in it', () => members('watch').length === 3)
-          expect(idsOf(members('watch'))).toEqual([currentActor().id, first.id, second.id])
+          await eventually('three are in it', () => groupMembers('watch').length === 3)
+          expect(idsOf(groupMembers('watch'))).toEqual([currentActor().id, first.id, second.id])
           expect(idsOf(findActors('second', { where: { groups: ['watch'] } }))).toEqual([second.id])
           membership.leave()
         }
         expect(currentActor().groups).toEqual([])
         await first.run(discharge)
-        await eventually('the first one has left', () => members('watch').length === 1)
+        await eventually('the first one has left', () => groupMembers('watch').length === 1)
         await second.cancelActor()
-        await eventually('nobody is in it', () => members('watch').length === 0)
+        await eventually('nobody is in it', () => groupMembers('watch').length === 0)
         nursery.cancel()
       })
       await watching
@@ -183,12 +183,12 @@ describe('a group', () => {
 
   test('needs a valid name, and an actor joins at most 16', async () => {
     await using _mesh = await joinMesh({ groups: Array.from({ length: 16 }, (_, i) => `g${i}`) })
-    expect(() => join('more')).toThrow(LimitExceeded)
-    expect(() => join('')).toThrow(InvalidArgument)
-    expect(() => members(7 as never)).toThrow('group must be a string of 1 to 128 bytes, got 7')
-    expect(() => watchMembers('g'.repeat(129))).toThrow(InvalidArgument)
-    using again = join('g0')
+    expect(() => joinGroup('more')).toThrow(LimitExceeded)
+    expect(() => joinGroup('')).toThrow(InvalidArgument)
+    expect(() => groupMembers(7 as never)).toThrow('group must be a string of 1 to 128 bytes, got 7')
+    expect(() => watchGroup('g'.repeat(129))).toThrow(InvalidArgument)
+    using again = joinGroup('g0')
     again.leave()
-    expect(members('g0')).toHaveLength(1)
+    expect(groupMembers('g0')).toHaveLength(1)
   })
 })

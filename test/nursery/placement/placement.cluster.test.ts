@@ -6,7 +6,7 @@ import {
   describeTree,
   failAfter,
   findActor,
-  members,
+  groupMembers,
   moveOnAfter,
   type Nursery,
   observeMesh,
@@ -215,7 +215,8 @@ describe('an owner', () => {
       expect(cancelled).toBe(true)
     }
     await failAfter(deadline(3_000), async () => {
-      while (members('greenroom:hosts').length === 0 || (await findActor('after 150')) !== undefined) await sleep(10)
+      while (groupMembers('greenroom:hosts').length === 0 || (await findActor('after 150')) !== undefined)
+        await sleep(10)
     })
   })
 

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { members, moveOnAfter, openNursery, type Portal, run } from '../../../index.ts'
+import { groupMembers, moveOnAfter, openNursery, type Portal, run } from '../../../index.ts'
 import { MAX_OPENS_AT_ONCE } from '../../../node/network/libp2p-internals/open-guard.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -111,7 +111,7 @@ test('no call fails because a child blocks its event loop', { timeout: 120_000 }
   await host.waitForLine(/^up/)
   const failures: string[] = []
   await withActors(async (start) => {
-    await eventually('the host is known', () => members('greenroom:hosts').length === 1)
+    await eventually('the host is known', () => groupMembers('greenroom:hosts').length === 1)
     await Promise.all(
       Object.entries(scenarios).map(async ([title, scenario]) => {
         await scenario(start).catch((error: unknown) => failures.push(`${title}: ${String(error)}`))

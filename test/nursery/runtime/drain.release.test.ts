@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { joinMesh, members, openNursery, readHistory, readVitals } from '../../../index.ts'
+import { groupMembers, joinMesh, openNursery, readHistory, readVitals } from '../../../index.ts'
 import { HOST_WAIT_MS } from '../../../nursery/supervision/restart-policy.ts'
 import { fakeClock, openTestMesh } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
@@ -34,7 +34,7 @@ async function startRoot(build: string, main: string, options: object): Promise<
 
 async function startHost(build: string, name: string): Promise<Program> {
   const host = await startRoot(build, 'await greenroom.sleep(600_000)', { name, allowSpawn: true })
-  await eventually('the host is known', () => members('greenroom:hosts').some((one) => one.name === name), 60_000)
+  await eventually('the host is known', () => groupMembers('greenroom:hosts').some((one) => one.name === name), 60_000)
   return host
 }
 
@@ -94,7 +94,7 @@ test('after a planned stop, a supervisor waits a bounded time for a host', async
   const first = await mesh.startActor('host', { allowSpawn: true })
   const hasMoved = Promise.withResolvers<void>()
   const supervising = mesh.act(async () => {
-    await eventually('the host is known', () => members('greenroom:hosts').length === 1)
+    await eventually('the host is known', () => groupMembers('greenroom:hosts').length === 1)
     await openNursery(async (nursery) => {
       const replica = await nursery.startActor('replica', { on: 'host' })
       await first.leave()

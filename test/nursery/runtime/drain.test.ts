@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import {
-  members,
+  groupMembers,
   moveOnAfter,
   openNursery,
   openPool,
@@ -51,14 +51,14 @@ describe('a planned stop', () => {
       await using mesh = await openTestMesh()
       const old = await mesh.startActor('old', { allowSpawn: true })
       await mesh.act(async () => {
-        await eventually('the host is known', () => members('greenroom:hosts').length === 1)
+        await eventually('the host is known', () => groupMembers('greenroom:hosts').length === 1)
         await openNursery(
           async (nursery) => {
             const options = { modules, drainMs: 60_000 }
             const placed = await nursery.startActor('placed', { ...options, on: ['old', 'new'], restart: 'transient' })
             const sibling = await nursery.startActor('sibling', options)
             await mesh.startActor('new', { allowSpawn: true })
-            await eventually('both hosts are known', () => members('greenroom:hosts').length === 2)
+            await eventually('both hosts are known', () => groupMembers('greenroom:hosts').length === 2)
             const { id } = sibling
             const stop = keepCalling([placed, sibling])
             await old.leave()
@@ -105,7 +105,7 @@ describe('a planned stop', () => {
           const first = replica.run(hold)
           await eventually('the first call runs', () => state.started === 1)
           const drained = Promise.allSettled([replica.drainActor({ drainMs: 600_000 })])
-          await eventually('the drain has begun', () => members('replicas').length === 0)
+          await eventually('the drain has begun', () => groupMembers('replicas').length === 0)
           const last = failureOf(replica.run(work, 600_000), 30_000)
           await eventually('the last call runs', () => state.started === 2)
           state.isOpen = true

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import {
   Cancelled,
-  join,
+  groupMembers,
+  joinGroup,
   joinMesh,
-  members,
   openNursery,
   openPool,
   run,
@@ -31,10 +31,10 @@ test.each(['process', 'warm', 'thread'] as const)(
       const found = await waitForActor('replica')
       const calls = Promise.all([found.run(predict), service('models').run(predict)])
       await found.ping()
-      expect(members('models')).toEqual([])
+      expect(groupMembers('models')).toEqual([])
       end('return')
       await starting
-      expect(members('models')).toHaveLength(1)
+      expect(groupMembers('models')).toHaveLength(1)
       expect(await calls).toEqual([7, 7])
       nursery.cancel()
     })
@@ -64,7 +64,7 @@ test.each([
 test('a cancel ends a set-up that blocks its event loop', async () => {
   await using _mesh = await joinMesh(ROOT)
   await openNursery(async (nursery) => {
-    const starting = failureOf(nursery.startActor('replica', { ...REPLICA, shutdownMs: 50 }))
+    const starting = failureOf(nursery.startActor('replica', { ...REPLICA, graceMs: 50 }))
     const { end, pid } = await nextSetup()
     end('spin')
     await (await waitForActor('test')).ping()
@@ -85,7 +85,7 @@ test('a killed replica is set up again before it rejoins, and so is the worker o
   await openNursery(async (nursery) => {
     await killAndSetUp(nursery.startActor('replica', REPLICA))
     const { end } = await nextSetup()
-    expect(members('models')).toEqual([])
+    expect(groupMembers('models')).toEqual([])
     const call = service('models').run(predict)
     end('return')
     expect(await call).toBe(7)
@@ -97,12 +97,12 @@ test('a killed replica is set up again before it rejoins, and so is the worker o
   })
 })
 
-test('under run(), the option groups joins before main, and join() only after the set-up', async () => {
+test('under run(), the option groups joins before main, and joinGroup() only after the set-up', async () => {
   const main = async (): Promise<void> => {
     await expect(service('eager').run(predict)).rejects.toThrow('test is not ready')
     const call = service('models').run(predict)
     await ready(load({ size: 2 }))
-    join('models')
+    joinGroup('models')
     expect(await call).toBe(2)
   }
   await run(main, { ...ROOT, modules: [judge, model], groups: ['eager'] })

@@ -10,8 +10,8 @@ import {
   describeTree,
   failAfter,
   findActors,
-  join,
-  members,
+  groupMembers,
+  joinGroup,
   type Nursery,
   type NurseryOptions,
   observeMesh,
@@ -61,14 +61,14 @@ describe('an actor with a set-up', () => {
       const found = await waitForActor('replica')
       const calls = Promise.all([found.run(predict), Array.fromAsync(found.run(predictions))])
       await untilHeld(found, 2)
-      expect(await failureOf(found.with({ timeout: 1 }).run(predict))).toBeInstanceOf(DeadlineExceeded)
-      expect(members('models')).toEqual([])
+      expect(await failureOf(found.with({ timeoutMs: 1 }).run(predict))).toBeInstanceOf(DeadlineExceeded)
+      expect(groupMembers('models')).toEqual([])
       expect(nursery.report.children).toMatchObject([{ outcome: 'starting' }])
       expect(showTree(await describeTree())).toContain('is setting up replica')
       expect(showTree(await describeTree(found))).toContain('is calling judge#askVerdict')
       end('return')
       await starting
-      expect(members('models').map(({ id }) => id)).toEqual([found.id])
+      expect(groupMembers('models').map(({ id }) => id)).toEqual([found.id])
       expect(await calls).toEqual([7, [7]])
     }),
   )
@@ -145,11 +145,11 @@ describe('an actor with a set-up', () => {
       const call = replica.run(predict)
       for (const verdict of ['throw', 'return'] as const) {
         const { end } = await nextSetup()
-        expect(members('models')).toEqual([])
+        expect(groupMembers('models')).toEqual([])
         end(verdict)
       }
       expect(await call).toBe(3)
-      expect(members('models')).toHaveLength(1)
+      expect(groupMembers('models')).toHaveLength(1)
     }, SWIFT),
   )
 
@@ -220,7 +220,7 @@ describe('an actor with a set-up', () => {
         end('return')
         await starting
         expect(await call).toBe(7)
-        await eventually('it has joined', () => members('models').length === 1)
+        await eventually('it has joined', () => groupMembers('models').length === 1)
         const bytes = new Uint8Array(5_000_000)
         const large = await nursery.startActor('large', { modules: [model], on: 'host', setup: [keep, bytes] })
         expect(await large.run(predict)).toBe(bytes.length)
@@ -289,7 +289,7 @@ describe('a root', () => {
       const call = service('models').run(predict)
       const main = async (): Promise<void> => {
         await load({ size: 2 })
-        join('models')
+        joinGroup('models')
       }
       await ready(root.act(main))
       expect(await call).toBe(2)
@@ -304,7 +304,7 @@ describe('a root', () => {
       expect(await failing).toMatchObject({ code: 'BOOT_FAILED', cause: { code: 'TORN' } })
       expect(mesh.actors).toEqual([])
       const root = await ready(mesh.startActor('root', REPLICA))
-      expect(members('models')).toHaveLength(1)
+      expect(groupMembers('models')).toHaveLength(1)
       expect(await root.act(() => currentActor().groups)).toEqual(['models'])
       expect(await root.portal.run(predict)).toBe(7)
     }),

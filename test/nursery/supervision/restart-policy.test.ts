@@ -5,14 +5,14 @@ import {
   backoffMs,
   countRestart,
   nextAttempt,
-  type Restart,
+  type RestartPolicy,
   RESTARTS,
   type RestartStrategy,
   shouldRestart,
 } from '../../../nursery/supervision/restart-policy.ts'
 
 describe('who is restarted', () => {
-  test.each<[Restart, ExitKind, boolean]>([
+  test.each<[RestartPolicy, ExitKind, boolean]>([
     ['permanent', 'normal', true],
     ['permanent', 'shutdown', true],
     ['permanent', 'abnormal', true],
@@ -28,7 +28,7 @@ describe('who is restarted', () => {
 })
 
 describe('who ends and starts with it', () => {
-  const children = 'a b c d'.split(' ').map((name) => ({ name, restart: 'permanent' as Restart }))
+  const children = 'a b c d'.split(' ').map((name) => ({ name, restart: 'permanent' as RestartPolicy }))
   const names = (some: readonly { name: string }[]): string => some.map(({ name }) => name).join('')
 
   test.each<[RestartStrategy, number, string, string]>([

@@ -42,12 +42,12 @@ test('ends supervised actors in the reverse order of their starts, each before t
 test.each([
   ['brutal', 0, ['SIGKILL']],
   ['timeout', 400, ['cancel', 'SIGTERM']],
-] as const)('a blocked actor is killed according to its own shutdownMs: %s', async (_, shutdownMs, steps) => {
+] as const)('a blocked actor is killed according to its own graceMs: %s', async (_, graceMs, steps) => {
   let nursery: Nursery | undefined
   await openNursery(
     async (opened) => {
       nursery = opened
-      const portal = await opened.startActor('deaf', { modules, shutdownMs })
+      const portal = await opened.startActor('deaf', { modules, graceMs })
       const { pid } = await portal.run(identity)
       portal.run(deaf, join(folder, 'deaf')).catch(() => {})
       await eventually('it is busy', () => existsSync(join(folder, 'deaf')))
@@ -80,7 +80,7 @@ test('a blocked actor is killed by its parent, whoever called cancelActor()', as
       const impatient = await opened.startActor('given up', { modules })
       await opened.startActor('a sibling', { modules })
       // Its orderly exit must not race the short grace period.
-      const asker = await opened.startActor('asker', { modules, shutdownMs: 2_000 })
+      const asker = await opened.startActor('asker', { modules, graceMs: 2_000 })
       const asked = failureOf(asker.run(deafenAndCancel, 'a sibling', join(folder, 'sibling')))
       await deafen(impatient, join(folder, 'given up'))
       expect(await moveOnAfter(10, async () => await impatient.cancelActor())).toMatchObject({ cancelled: true })
@@ -98,7 +98,7 @@ test('an infinite shutdown time waits for a slow clean-up', async () => {
   const started = performance.now()
   await openNursery(
     async (nursery) => {
-      const portal = await nursery.startActor('slow', { modules, shutdownMs: Number.POSITIVE_INFINITY })
+      const portal = await nursery.startActor('slow', { modules, graceMs: Number.POSITIVE_INFINITY })
       portal.run(cleanUpSlowly, 1_500, join(folder, 'up')).catch(() => {})
       await eventually('it is up', () => existsSync(join(folder, 'up')))
       await portal.run(signOut, join(folder, 'log'), 0)

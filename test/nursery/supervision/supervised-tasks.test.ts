@@ -5,7 +5,7 @@ import {
   type Nursery,
   type NurseryOptions,
   openNursery,
-  type Restart,
+  type RestartPolicy,
   sleep,
   type Strategy,
   TooManyRestarts,
@@ -19,7 +19,7 @@ import { fakeClock } from '../../../testing/index.ts'
 useTestMesh()
 
 describe('permanent, transient, temporary', () => {
-  test.each<[Restart, 'return' | 'fail', boolean]>([
+  test.each<[RestartPolicy, 'return' | 'fail', boolean]>([
     ['permanent', 'return', true],
     ['permanent', 'fail', true],
     ['transient', 'return', false],
@@ -262,8 +262,10 @@ test('the restart options of a child are checked before it starts', async () => 
   })
   await openNursery(
     async (nursery) => {
-      expect(() => nursery.start(() => {}, { restart: 'prmanent' as Restart })).toThrow("restart 'prmanent' is unknown")
-      await expect(nursery.startActor('a', { shutdownMs: -10 })).rejects.toThrow('shutdownMs must be 0 to')
+      expect(() => nursery.start(() => {}, { restart: 'prmanent' as RestartPolicy })).toThrow(
+        "restart 'prmanent' is unknown",
+      )
+      await expect(nursery.startActor('a', { graceMs: -10 })).rejects.toThrow('graceMs must be 0 to')
     },
     { strategy: 'one-for-one' },
   )

@@ -18,7 +18,7 @@ import {
   openNursery,
   type Portal,
   type RemoteActorError,
-  type Restart,
+  type RestartPolicy,
   sleep,
   TooManyRestarts,
   waitForActor,
@@ -128,7 +128,7 @@ describe('the portal of a restarted actor', () => {
         await kill(nursery, portal)
         const { cancelled } = await moveOnAfter(100, async () => await portal.run(identity))
         expect(cancelled).toBe(true)
-        await expect(portal.with({ timeout: 50 }).run(identity)).rejects.toThrow('50 ms')
+        await expect(portal.with({ timeoutMs: 50 }).run(identity)).rejects.toThrow('50 ms')
         nursery.cancel()
         expect(await failureOf(portal.run(identity))).toBeInstanceOf(Cancelled)
       },
@@ -186,7 +186,7 @@ describe('the portal of a restarted actor', () => {
 })
 
 describe('permanent, transient, temporary', () => {
-  test.each<[Restart, Parameters<typeof endBy>[0] | 'cancel', boolean]>([
+  test.each<[RestartPolicy, Parameters<typeof endBy>[0] | 'cancel', boolean]>([
     ['permanent', 'exit 0', true],
     ['permanent', 'cancel', true],
     ['permanent', 'uncaught', true],

@@ -3,7 +3,7 @@ import {
   type Nursery,
   type NurseryReport,
   openNursery,
-  type Restart,
+  type RestartPolicy,
   shield,
   sleep,
   TooManyRestarts,
@@ -137,7 +137,7 @@ describe('the end of a supervisor', () => {
     ])
   })
 
-  test.each<[Restart, boolean]>([
+  test.each<[RestartPolicy, boolean]>([
     ['permanent', true],
     ['transient', true],
     ['temporary', false],

@@ -103,10 +103,10 @@ test.each([
 test.each(['process', 'thread'] as const)(
   'a task that blocks past its timeout costs only its %s',
   async (startMethod) => {
-    await withBatchingPool({ size: 1, startMethod, shutdownMs: 50 }, async (pool) => {
+    await withBatchingPool({ size: 1, startMethod, graceMs: 50 }, async (pool) => {
       const before = pool.workers
       // The other 99 tasks have this timeout too, so it must outlast a stall of the worker.
-      const limited = pool.with({ timeout: deadline(1_500), retry: 'idempotent' })
+      const limited = pool.with({ timeoutMs: deadline(1_500), retry: 'idempotent' })
       expect(await outcomes(limited, jobs({ 5: { act: 'block' } }))).toEqual(ALL.with(5, expect.any(DeadlineExceeded)))
       expect(pool.workers).not.toEqual(before)
     })
@@ -118,7 +118,7 @@ test('a timeout leaves out the time in which the caller was blocked, and still e
   await run(() =>
     openPool({ modules: [tasks], size: 1, concurrency: 4 }, async (pool) => {
       const timeout = deadline(400)
-      const limited = pool.with({ timeout })
+      const limited = pool.with({ timeoutMs: timeout })
       const outcomes = Promise.all([
         limited.run(work, { n: 1 }),
         limited.run(work, { n: 2, act: 'large' }).then((text) => (text as string).length),

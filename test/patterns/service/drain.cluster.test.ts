@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { joinMesh, members, openNursery, type Portal, readVitals, service, waitForActor } from '../../../index.ts'
+import { groupMembers, joinMesh, openNursery, type Portal, readVitals, service, waitForActor } from '../../../index.ts'
 import { SIGNAL_GRACE_MS } from '../../../nursery/runtime/stop-deadline.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -21,7 +21,7 @@ async function untilServing(portal: Portal): Promise<void> {
 }
 
 async function untilGroupIsEmpty(): Promise<void> {
-  await eventually('the group is empty', () => members('shop').length === 0)
+  await eventually('the group is empty', () => groupMembers('shop').length === 0)
 }
 
 test('replacing every replica under load fails no call and runs none twice', { timeout: 120_000 }, async () => {

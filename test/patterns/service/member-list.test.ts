@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { join, members, openNursery, service } from '../../../index.ts'
+import { groupMembers, joinGroup, openNursery, service } from '../../../index.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { MemberList } from '../../../patterns/service/member-list.ts'
@@ -21,8 +21,8 @@ test('a call that waits for a member is woken only by a change of its own group'
     let isWoken = false
     const waiting = list.untilChanged(60_000, currentScope()).then(() => (isWoken = true))
     const enter = async (group: string): Promise<void> => {
-      join(group)
-      await eventually(`${group} has a member`, () => members(group).length === 1)
+      joinGroup(group)
+      await eventually(`${group} has a member`, () => groupMembers(group).length === 1)
       list.changed()
       await nextTurn()
     }

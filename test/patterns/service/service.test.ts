@@ -2,10 +2,10 @@ import { Readable } from 'node:stream'
 import { beforeEach, describe, expect, expectTypeOf, test } from 'vitest'
 import {
   currentActor,
-  members,
+  groupMembers,
   moveOnAfter,
   openNursery,
-  type PatternFigures,
+  type PatternStats,
   readVitals,
   service,
   type ServiceStream,
@@ -51,7 +51,7 @@ async function times<T>(count: number, call: (i: number) => Promise<T>): Promise
   return await Promise.all(Array.from({ length: count }, async (_, i) => await call(i)))
 }
 
-async function figures(): Promise<PatternFigures | undefined> {
+async function figures(): Promise<PatternStats | undefined> {
   return (await readVitals()).patterns?.[0]
 }
 
@@ -81,7 +81,7 @@ describe('a service', () => {
       expect(await times(4, () => european.run(who))).toEqual(['a', 'a', 'a', 'a'])
       expect(await times(2, () => service('shop', { where: { version: '2' } }).call('shop#who'))).toEqual(['b', 'b'])
       await a.act(() => currentActor().setTags([]))
-      await eventually('the tag is gone', () => members('shop', { where: { tags: ['eu'] } }).length === 0)
+      await eventually('the tag is gone', () => groupMembers('shop', { where: { tags: ['eu'] } }).length === 0)
       await expect(european.run(who)).rejects.toThrow("it has 2, but none matches where: { tags: [ 'eu' ] }")
       expect(await shops.run(sum, Readable.from([1, 2, 3]))).toBe(6)
     }),
@@ -96,7 +96,7 @@ describe('a service', () => {
       expect(await failureOf(impatient.run(sum, source))).toMatchObject(noMember)
       expect(source.destroyed).toBe(true)
       expect(await failureOf(impatient.run(names, 1).next())).toMatchObject(noMember)
-      await expect(shops.with({ timeout: 10 }).run(who)).rejects.toThrow(/within 10 ms.*'shop'/)
+      await expect(shops.with({ timeoutMs: 10 }).run(who)).rejects.toThrow(/within 10 ms.*'shop'/)
       await expect(shops.with({ signal: AbortSignal.abort(new Error('enough')) }).run(who)).rejects.toThrow('enough')
       expect(await moveOnAfter(10, () => shops.run(who))).toMatchObject({ cancelled: true })
       await shops.run(names, 1).return()
@@ -128,7 +128,7 @@ describe('a service', () => {
       await start('empty', { modules: [] })
       expect(await failureOf(shops.run(who))).toMatchObject({ cause: { code: 'NOT_EXPOSED' } })
       await start('a')
-      expect(new Set(await times(30, (key) => shops.with({ key, timeout: 60_000 }).run(who)))).toEqual(new Set(['a']))
+      expect(new Set(await times(30, (key) => shops.with({ key, timeoutMs: 60_000 }).run(who)))).toEqual(new Set(['a']))
       const streamed = await times(20, async (key) => await Array.fromAsync(shops.with({ key }).run(names, 1)))
       expect(streamed.flat().join('')).toBe('a'.repeat(20))
       await start('b')
@@ -142,7 +142,7 @@ describe('a service', () => {
     inMesh(async (start) => {
       await start('a', { modules: [shop, tasks] })
       for (const name of ['b', 'c']) await start(name)
-      await eventually('all have joined', () => members('shop').length === 3)
+      await eventually('all have joined', () => groupMembers('shop').length === 3)
       for (let key = 0; key < 60; key++) await shops.with({ key }).run(pop, [key])
       expect(await figures()).toMatchObject({ retried: 2, avoided: 0 })
       expect(await times(6, () => shops.run(total, Readable.from([1, 2])))).toEqual([3, 3, 3, 3, 3, 3])
@@ -182,7 +182,7 @@ describe('a service', () => {
       await expect(failing.finished()).rejects.toThrow('no more')
       expect(await times(2, async () => (await failing.next()).value)).toEqual(['a', 'a'])
       await expect(failing.next()).rejects.toThrow('no more')
-      const hurried = shops.with({ timeout: 50 })
+      const hurried = shops.with({ timeoutMs: 50 })
       expect(await failureOf(Array.fromAsync(hurried.run(names, 1, 'hold')))).toMatchObject({
         code: 'DEADLINE_EXCEEDED',
       })
@@ -232,7 +232,7 @@ describe('a drain', () => {
       const calls = Promise.all([shops.run(hold), a.portal.run(hold), Array.fromAsync(shops.run(names, 1, 'hold'))])
       await untilStarted(3)
       const left = a.leave()
-      await eventually('it has left the group', () => members('shop').length === 0)
+      await eventually('it has left the group', () => groupMembers('shop').length === 0)
       await a.portal.run(enter, 'other')
       expect(await a.act(() => currentActor().groups)).toEqual([])
       expect(await readVitals(a.portal)).toMatchObject({ draining: true })
@@ -290,7 +290,7 @@ describe('a drain', () => {
       const call = shops.run(holdThenAsk, 'db')
       await untilStarted(1)
       const left = front.leave()
-      await eventually('it has left the group', () => members('shop').length === 0)
+      await eventually('it has left the group', () => groupMembers('shop').length === 0)
       open()
       expect(await call).toBe('db')
       await Promise.all([left, nursery])

@@ -11,7 +11,7 @@ expectNothingLeft()
 test('a child that computes for each message holds back neither the publisher nor another subscriber', async () => {
   await run(() =>
     openNursery(async (nursery) => {
-      const slow = await nursery.startActor('slow', { modules: [news], shutdownMs: 0 })
+      const slow = await nursery.startActor('slow', { modules: [news], graceMs: 0 })
       await Promise.all([slow.run(compute, 'flood', 200), listen('flood', 3_000)])
       await send('flood', 3_000, 10_000)
       expect(await tally()).toEqual(complete(3_000))

@@ -83,7 +83,7 @@ describe('a cancelled call has stopped in the other actor when it rejects', () =
   })
 
   test('by a time limit of the portal: the call rejects with DeadlineExceeded', async () => {
-    const call = a.portalTo(b).with({ timeout: 50 }).run(hang)
+    const call = a.portalTo(b).with({ timeoutMs: 50 }).run(hang)
     await expect(within('the call', call)).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED', ms: 50 })
     await expect(call).rejects.toBeInstanceOf(DeadlineExceeded)
     await expect(call).rejects.toThrow('not done within 50 ms, while calling stage#hang in b')
@@ -147,7 +147,7 @@ describe('streams and contexts', () => {
     const reading = timedOnceBegun(
       () => items > 0,
       async () => {
-        for await (const _ of a.portalTo(b).with({ timeout }).run(flood)) items += 1
+        for await (const _ of a.portalTo(b).with({ timeoutMs: timeout }).run(flood)) items += 1
       },
     )
     await expect(within('the loop', reading)).rejects.toThrow(
@@ -159,7 +159,7 @@ describe('streams and contexts', () => {
   test('a time limit ends a context: its result rejects with DeadlineExceeded, and its stream as well', async () => {
     // The clock stands still until the context is open, so that the limit cannot end the opening.
     const clock = fakeClock()
-    const opening = a.portalTo(b).with({ timeout: 100 }).openContext(contextThatHangs)
+    const opening = a.portalTo(b).with({ timeoutMs: 100 }).openContext(contextThatHangs)
     await using context = await within('the context', opening).finally(() => clock[Symbol.dispose]())
     const reading = context.stream()[Symbol.asyncIterator]().next()
     await expect(within('the stream', reading)).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' })
@@ -241,7 +241,7 @@ describe('bounds', () => {
 
   test('10,000 calls with a scope, a signal and a timeout each leave no listener behind', async () => {
     const controller = new AbortController()
-    const portal = a.portalTo(b).with({ signal: controller.signal, timeout: 60_000 })
+    const portal = a.portalTo(b).with({ signal: controller.signal, timeoutMs: 60_000 })
     for (let i = 0; i < 100; i++)
       await moveOnAfter(60_000, async () => {
         await Promise.all(Array.from({ length: 100 }, async () => await portal.run(add, 1, 1)))
@@ -251,7 +251,7 @@ describe('bounds', () => {
   })
 
   test.each([-1, Number.NaN, 2 ** 31])('a time limit of %d ms is refused', (timeout) => {
-    expect(() => a.portalTo(b).with({ timeout })).toThrow('timeout must be 0 to')
+    expect(() => a.portalTo(b).with({ timeoutMs: timeout })).toThrow('timeoutMs must be 0 to')
   })
 })
 
@@ -264,7 +264,7 @@ describe('deadline propagation', () => {
     const inTime = await moveOnAfter(60_000, async () => await a.portalTo(b).run(remaining))
     expect(inTime.value).toBeGreaterThan(30_000)
     expect(inTime.value).toBeLessThanOrEqual(60_001)
-    const nearer = await moveOnAfter(60_000, async () => await a.portalTo(b).with({ timeout: 20_000 }).run(remaining))
+    const nearer = await moveOnAfter(60_000, async () => await a.portalTo(b).with({ timeoutMs: 20_000 }).run(remaining))
     expect(nearer.value).toBeLessThanOrEqual(20_001)
   })
 
@@ -319,7 +319,7 @@ describe('disposing a portal', () => {
     const mine: Promise<unknown>[] = []
     {
       await using portal = a.portalTo(b)
-      const derived = portal.with({ timeout: 60_000 })
+      const derived = portal.with({ timeoutMs: 60_000 })
       mine.push(portal.run(hang, 'mine'), derived.run(hang, 'derived'), portal.run(once).next())
       for (const call of mine) call.catch(() => {})
       await Promise.all(['other began', 'mine began', 'derived began'].map(begun))

@@ -31,7 +31,7 @@ describe('a call has the types of the function itself', () => {
       expectTypeOf(portal.run(nothing)).toEqualTypeOf<Promise<void>>()
       expectTypeOf(portal.run(raise, 'range')).toEqualTypeOf<Promise<never>>()
       expectTypeOf(portal.run(count, 1)).toEqualTypeOf<RemoteStream<number>>()
-      expectTypeOf(portal.with({ timeout: 1 }).run(count, 1)).toEqualTypeOf<RemoteStream<number>>()
+      expectTypeOf(portal.with({ timeoutMs: 1 }).run(count, 1)).toEqualTypeOf<RemoteStream<number>>()
     }
     expect(portal).toBeUndefined()
   })

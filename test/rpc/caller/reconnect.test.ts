@@ -201,7 +201,7 @@ describe('retry', () => {
       moveOnAfter(1, async () => await patient.run(note, 2)),
     )
     expect(scoped.cancelled).toBe(true)
-    await expect(within('the call', patient.with({ timeout: 1 }).run(note, 3))).rejects.toMatchObject({
+    await expect(within('the call', patient.with({ timeoutMs: 1 }).run(note, 3))).rejects.toMatchObject({
       code: 'DEADLINE_EXCEEDED',
     })
     expect(lanes()).toBeLessThanOrEqual(3)

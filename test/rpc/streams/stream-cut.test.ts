@@ -111,7 +111,7 @@ describe('a call to an actor that lives on', () => {
   describe.each(Object.keys(CALLS))('with %s in transit', (value) => {
     test('ends with DeadlineExceeded at its timeout', async () => {
       using clock = fakeClock()
-      const error = await interrupted(mesh, value, async () => await clock.advance(1_000), { timeout: 1_000 })
+      const error = await interrupted(mesh, value, async () => await clock.advance(1_000), { timeoutMs: 1_000 })
       expect(error).toMatchObject({ code: 'DEADLINE_EXCEEDED' })
     })
 

@@ -245,7 +245,7 @@ describe('a live actor', () => {
       opened.push(stream)
       void say(stream, stream.protocol === LANE_PROTOCOL ? reply : streamFrame)
     }
-    const portal = rpc.portal({ name: 'garbage', id: peer, addresses: [] }).with({ timeout: 60_000 })
+    const portal = rpc.portal({ name: 'garbage', id: peer, addresses: [] }).with({ timeoutMs: 60_000 })
     const drain = async (): Promise<void> => {
       for await (const _ of portal.run(count, 5));
     }

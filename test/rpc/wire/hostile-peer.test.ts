@@ -389,7 +389,7 @@ describe('as the callee', () => {
   test('it never answers: a time limit ends the call within its bound', async () => {
     await hostile.handle(LANE_PROTOCOL, () => {})
     const portal = a.rpc.portal({ name: 'hostile', id: hostile.peerId, addresses: hostile.addresses() })
-    const call = portal.with({ timeout: 20 }).run(add, 1, 2)
+    const call = portal.with({ timeoutMs: 20 }).run(add, 1, 2)
     await expect(within('the call', call, 2_500)).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' })
   })
 })

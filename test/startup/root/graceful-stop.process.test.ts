@@ -65,7 +65,7 @@ describe('SIGTERM to every process', () => {
     expect(root.stderr).toEqual([])
   })
 
-  test('stops supervised actors in reverse order, each with its own shutdownMs', async () => {
+  test('stops supervised actors in reverse order, each with its own graceMs', async () => {
     const root = await start('supervised', 1_400, 600)
     await signalAll(root, 'a', 'b', 'c', 'd')
     expect(await root.waitForExit()).toEqual(TERMINATED)

@@ -25,8 +25,8 @@ export async function expectFailover(signal: NodeJS.Signals, build?: string): Pr
   await using third = await startRoot('third', build)
   await using observer = await observeMesh({ mesh: 'studio' })
   await eventually('all have joined', async () => (await observer.members()).length === 3)
-  const gate = { first, second, third }[observer.gate.name]!
-  const { name } = observer.gate
+  const gate = { first, second, third }[observer.via.name]!
+  const { name } = observer.via
   const wasArbiter = (await observer.snapshot()).arbiter?.name === name
   await using events = collect(observer.events({ recent: 1 }))
   await using lines = collect(observer.logs({ follow: true }))

@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import { members, type Nursery, openNursery, sleep } from '../../../../index.ts'
+import { groupMembers, type Nursery, openNursery, sleep } from '../../../../index.ts'
 import { type TestActor, type TestMesh } from '../../../../testing/index.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { type Program, startProgram } from '../../../support/program.ts'
@@ -34,7 +34,7 @@ export async function end(...programs: Program[]): Promise<void> {
 }
 
 export async function known(hands: number): Promise<void> {
-  await eventually(`${hands} hands are known`, () => members('hands').length === hands)
+  await eventually(`${hands} hands are known`, () => groupMembers('hands').length === hands)
 }
 
 export const idsOf = (portals: readonly { readonly id: string }[]): string[] => portals.map(({ id }) => id)

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach } from 'vitest'
-import { type JoinedMesh, joinMesh, members } from '../../../../index.ts'
+import { groupMembers, type JoinedMesh, joinMesh } from '../../../../index.ts'
 import { profiles } from '../../../../discovery/records/profile.ts'
 import { placementTimes } from '../../../../nursery/placement/placement-times.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -54,7 +54,7 @@ export async function startHosts<N extends string>(...names: N[]): Promise<Recor
     started.push([name, Object.assign(root, { id })])
   }
   await eventually('the hosts are known', () =>
-    started.every(([, { id }]) => members('greenroom:hosts').some((member) => member.id === id)),
+    started.every(([, { id }]) => groupMembers('greenroom:hosts').some((member) => member.id === id)),
   )
   return Object.fromEntries(started) as Record<N, HostPeer>
 }

@@ -7,7 +7,7 @@ import {
   type Nursery,
   type NurseryOptions,
   type Portal,
-  type Restart,
+  type RestartPolicy,
   type Strategy,
   TooManyRestarts,
   waitForActor,
@@ -68,7 +68,7 @@ function limitsAndOrder(): void {
 }
 
 function restarts(): void {
-  test.each<[Restart, Parameters<typeof endBy>[0] | 'cancel']>([
+  test.each<[RestartPolicy, Parameters<typeof endBy>[0] | 'cancel']>([
     ['permanent', 'exit 0'],
     ['permanent', 'cancel'],
     ['permanent', 'uncaught'],
@@ -91,7 +91,7 @@ function restarts(): void {
     )
   })
 
-  test.each<[Restart, Parameters<typeof endBy>[0]]>([
+  test.each<[RestartPolicy, Parameters<typeof endBy>[0]]>([
     ['transient', 'exit 0'],
     ['temporary', 'exit 3'],
   ])('a %s actor that ends by %s is not restarted, and its portal rejects calls', async (restart, how) => {
