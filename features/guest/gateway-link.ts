@@ -1,18 +1,16 @@
-import { randomBytes } from 'node:crypto'
 import type { Connection } from '@libp2p/interface'
 import { ActorDied, GreenroomError } from '../../node/errors/errors.ts'
 import { HANDSHAKE_TIMEOUT_MS } from '../../node/network/connections/inbound-handshakes.ts'
 import { type CallingHost, startCallingHost } from '../../node/network/host.ts'
-import { type Identity, openIdentity } from '../../node/network/security/identity.ts'
-import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import type { Identity } from '../../node/network/security/identity.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { negotiate } from '../../rpc/caller/open-stream.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { gatewayIdOf, type GuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 import { greet, GUEST_PROTOCOL, type Welcome } from '../../rpc/guest/guest-protocol.ts'
-import { type Rpc, startRpc } from '../../rpc/rpc.ts'
+import { openClient } from '../../rpc/open-client.ts'
+import type { Rpc } from '../../rpc/rpc.ts'
 import type { Stats } from '../../rpc/stats/stats.ts'
-import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
 import { libp2pWire } from '../../rpc/wire/wire.ts'
 import { GATEWAY_PROBE_MS } from '../gateway/limits.ts'
 import { callerThrough } from './guest-caller.ts'
@@ -39,34 +37,25 @@ export async function openGatewayLink(
   actor?: { readonly identity: Identity; readonly stats: Stats },
 ): Promise<GatewayLink> {
   const invitation = readGuestInvitation(text)
-  const identity = actor?.identity ?? (await openIdentity())
-  const self = { name, id: identity.peerId, addresses: [] }
   const gateway = { name: 'gateway', id: gatewayIdOf(invitation), addresses: invitation.addresses }
-  const host = await startCallingHost({ identity, secret: invitation.key })
   const greetings = new WeakMap<Connection, Promise<Welcome>>()
   let welcome: Welcome | undefined
-  const reach: CallingHost['reach'] = async (...to) => {
-    const connection = await host.reach(...to)
-    if (!greetings.has(connection)) greetings.set(connection, present(connection, invitation, name))
-    welcome = await greetings.get(connection)
-    return connection
+  const startGreetingHost = async (identity: Identity): Promise<CallingHost> => {
+    const plain = await startCallingHost({ identity, secret: invitation.key })
+    const reach: CallingHost['reach'] = async (...to) => {
+      const connection = await plain.reach(...to)
+      if (!greetings.has(connection)) greetings.set(connection, present(connection, invitation, name))
+      welcome = await greetings.get(connection)
+      return connection
+    }
+    return { ...plain, reach }
   }
-  const rpc = await startRpc({
-    host: { ...host, reach },
-    self,
-    scope: new CancelScope(),
-    serves: false,
-    namespaces: [],
-    onCancelActor: () => {},
-    treeKey: randomBytes(TREE_KEY_BYTES),
-    stacks: 'none',
-    callerClass: callerThrough(gateway),
-    ...(actor && { stats: actor.stats }),
-  })
+  const client = await openClient(name, startGreetingHost, { ...actor, callerClass: callerThrough(gateway) })
+  const { host, rpc } = client
   const probe = setInterval(() => void host.abortUnresponsive(gateway.id, GATEWAY_PROBE_MS), GATEWAY_PROBE_MS).unref()
   return {
     invitation,
-    self,
+    self: client.target(),
     gateway,
     rpc,
     connect: async () => {
@@ -78,8 +67,7 @@ export async function openGatewayLink(
     lacks: (right) => welcome?.can.some((held) => covers(held as Right, right)) === false,
     close: async () => {
       clearInterval(probe)
-      await rpc.close(0)
-      await host.stop()
+      await client.close()
     },
   }
 }

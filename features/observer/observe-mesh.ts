@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto'
 import { isSecretRefused } from '../../discovery/shell/dial-outcome.ts'
 import { newInvitationAdvice } from '../../discovery/admission/join-requests.ts'
 import { readAddressBook } from '../../discovery/seeds/address-book.ts'
@@ -10,14 +9,13 @@ import { CancelScope, currentScope, currentSignal, outsideScopes } from '../../n
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { type ActorRef, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { type CallingHost, startCallingHost } from '../../node/network/host.ts'
-import { openIdentity } from '../../node/network/security/identity.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
-import { type Rpc, startRpc } from '../../rpc/rpc.ts'
+import { openClient } from '../../rpc/open-client.ts'
+import type { Rpc } from '../../rpc/rpc.ts'
 import { type ActorRuntime, currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { followGrants } from '../grants/follow-grants.ts'
 import { findSeeds, guestInvitationOf, JOIN_OPTIONS, readJoinTarget } from '../joining/find-seeds.ts'
@@ -136,33 +134,17 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   const elsewhere = [...remote, ...spare.slice(0, MAX_GATES_TRIED)]
     .filter(({ peerId }) => ledger.banOf(peerId) === undefined)
     .map(({ peerId, addrs }) => ({ name: 'a root', id: peerId, addresses: addrs }))
-  const identity = await openIdentity()
-  const host = withSecretRenewal(await startCallingHost({ identity, secret: secrets }), secrets, files)
-  const scope = new CancelScope()
-  const self: Target = { name, id: identity.peerId, addresses: [] }
-  const rpc = await startRpc({
-    host,
-    self,
-    scope,
-    serves: false,
-    namespaces: [],
-    onCancelActor: () => {},
-    // A random key, because the observer belongs to no tree.
-    treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
-    stacks: 'none',
-  })
-  const close = async (): Promise<void> => {
-    scope.cancel('the observer has left')
-    await rpc.close(0)
-    await host.stop()
-  }
+  const client = await openClient(name, async (identity) =>
+    withSecretRenewal(await startCallingHost({ identity, secret: secrets }), secrets, files),
+  )
+  const { host, rpc, close } = client
   try {
-    await followGrants(mesh, files, rpc, self.id, scope)
+    await followGrants(mesh, files, client)
     const others = [...entries, ...elsewhere]
     const gate = await findGate(rpc, others, mesh)
     const connection = new ObserverConnection({
       mesh,
-      self,
+      self: client.target(),
       gate,
       others,
       portal: (target) => rpc.portal(target),

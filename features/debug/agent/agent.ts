@@ -5,7 +5,8 @@ import { relayIn } from '../../../node/network/connections/multiaddrs.ts'
 import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
 import { currentSignal } from '../../../node/scopes/cancel-scope.ts'
 import { type AnyFunction, expose } from '../../../rpc/functions/exposed.ts'
-import { type DebugNode, startDebugNode } from '../debug-node.ts'
+import type { Client } from '../../../rpc/open-client.ts'
+import { startDebugNode } from '../debug-node.ts'
 import { PortCalls } from '../port-calls.ts'
 import { type ActorCalls, AGENT_NAMESPACE, type AgentCalls, type AgentConfig, type AgentService } from '../protocol.ts'
 import type { ProgramTerminal } from '../viewer/program-terminal.ts'
@@ -28,7 +29,7 @@ export async function runAgent(config: AgentConfig): Promise<void> {
 
 class Agent {
   readonly #context: AgentContext
-  readonly #node: DebugNode
+  readonly #node: Client
   readonly #actor: PortCalls<ActorCalls> | undefined
   readonly #viewers = new Viewers(() => void this.#onIdle())
   readonly #stops: Stops
@@ -36,7 +37,7 @@ class Agent {
   #terminalFlags: Int32Array | undefined
   #admitted = 0
 
-  constructor(config: AgentConfig, node: DebugNode, secrets: MeshSecrets) {
+  constructor(config: AgentConfig, node: Client, secrets: MeshSecrets) {
     this.#context = { config, rpc: node.rpc }
     this.#node = node
     const renewSecrets = async (): Promise<void> => secrets.set((await this.#actor?.call('secrets')) ?? secrets.valid())

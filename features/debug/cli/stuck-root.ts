@@ -39,33 +39,28 @@ export async function readStuckRoot(mesh: string, given: string): Promise<(Actor
   )
   if (root === undefined) return undefined
   const { name, id, pid, startedAt } = root
-  const node = await startDebugNode(operatorName(), { secret: new MeshSecrets(ledger.secrets), listen: [] })
-  try {
-    const answer = await waitAtMost(
-      STUCK_AFTER_MS,
-      node.rpc
-        .portal(root)
-        .ping()
-        .catch(() => undefined),
+  await using node = await startDebugNode(operatorName(), { secret: new MeshSecrets(ledger.secrets), listen: [] })
+  const answer = await waitAtMost(
+    STUCK_AFTER_MS,
+    node.rpc
+      .portal(root)
+      .ping()
+      .catch(() => undefined),
+  )
+  currentScope().throwIfCancelled()
+  if (answer !== undefined || !isRunning(pid, startedAt)) return undefined
+  await prepareChildEntry()
+  const report = await withSignalledInspector(pid, async (inspector) => {
+    recordAttach(mesh, node.target(), root)
+    return await readStack(inspector, name, libraryFolders())
+  }).catch((error: Error) => {
+    throw new CommandError(
+      'DEBUG_FAILED',
+      EXIT.failed,
+      `${showRef(root)}, process ${pid}, does not answer and cannot be interrupted: ${error.message}. Start it with 'node --inspect', or move the work to a child actor`,
     )
-    currentScope().throwIfCancelled()
-    if (answer !== undefined || !isRunning(pid, startedAt)) return undefined
-    await prepareChildEntry()
-    const report = await withSignalledInspector(pid, async (inspector) => {
-      recordAttach(mesh, node.target(), root)
-      return await readStack(inspector, name, libraryFolders())
-    }).catch((error: Error) => {
-      throw new CommandError(
-        'DEBUG_FAILED',
-        EXIT.failed,
-        `${showRef(root)}, process ${pid}, does not answer and cannot be interrupted: ${error.message}. Start it with 'node --inspect', or move the work to a child actor`,
-      )
-    })
-    return { name, id, ...report }
-  } finally {
-    await node.rpc.close(0)
-    await node.host.stop()
-  }
+  })
+  return { name, id, ...report }
 }
 
 function findIfAny<Root extends ActorRef>(roots: readonly Root[], given: string): Root | undefined {

@@ -31,21 +31,14 @@ export async function withAgent<T>(
   // A root relays for its own agent, which ends with a pause. So the agent dials this machine instead.
   const { ledger, rendezvous } = await openMesh(meshView.mesh)
   await rendezvous.close()
-  const node = await startDebugNode('viewer', {
+  await using node = await startDebugNode('viewer', {
     secret: new MeshSecrets(ledger.secrets),
     listen: ['/ip4/0.0.0.0/tcp/0'],
   })
-  try {
-    const dialled = await moveOnAfter(DIAL_VIEWER_MS, () => agent.call('dialBack', node.target())).catch(
-      () => undefined,
-    )
-    if (dialled?.cancelled !== false) return await body(agent)
-    await using direct = new AgentClient(node.rpc.portal({ ...target, addresses: [] }))
-    return await body(direct)
-  } finally {
-    await node.rpc.close(0)
-    await node.host.stop()
-  }
+  const dialled = await moveOnAfter(DIAL_VIEWER_MS, () => agent.call('dialBack', node.target())).catch(() => undefined)
+  if (dialled?.cancelled !== false) return await body(agent)
+  await using direct = new AgentClient(node.rpc.portal({ ...target, addresses: [] }))
+  return await body(direct)
 }
 
 async function requestAgent(meshView: MeshView, member: MemberSnapshot, purpose: Purpose): Promise<Target> {
