@@ -18,10 +18,9 @@ async function runCommand(args: readonly string[], io: Io): Promise<number> {
   let code: number = EXIT.done
   const json = wantsJson(args)
   const program = greenroomCommand(
-    (perform) =>
-      async (...given) => {
-        code = (await perform(...given)) ?? EXIT.done
-      },
+    (result) => {
+      code = result ?? EXIT.done
+    },
     json ? () => {} : undefined,
   )
   try {

@@ -1,25 +1,42 @@
 import { Command } from 'commander'
+import { chaosCommands } from '../features/chaos/cli/declare.ts'
+import { debugCommands } from '../features/debug/cli/declare.ts'
+import { grantsCommands } from '../features/grants/cli/declare.ts'
+import { historyCommands } from '../features/history/cli/declare.ts'
 // Importing index.ts would make --help load the library.
 import { GREENROOM_VERSION } from '../node/system/version.ts'
-import { declareControl } from './declare/control.ts'
-import { type Act, Declaration } from './declare/declaration.ts'
-import { declareGrants } from '../features/grants/cli/declare.ts'
-import { declareMembership } from './declare/membership.ts'
-import { declareInspect } from './declare/inspect.ts'
-import { declareSetup } from './declare/setup.ts'
-import { declareTopics } from './declare/topics.ts'
+import { controlCommands } from './declare/control.ts'
+import type { CommandGroup } from './declare/declaration.ts'
+import { inspectCommands } from './declare/inspect.ts'
+import { membershipCommands } from './declare/membership.ts'
+import { nngCommands } from './declare/nng.ts'
+import { setupCommands } from './declare/setup.ts'
+import { topicCommands } from './declare/topics.ts'
 import { EXIT_CODES_HELP } from './exit-code.ts'
-import { declareDebug } from '../features/debug/cli/declare.ts'
-import { declareNng } from './declare/nng.ts'
 import { currentIo } from './io.ts'
 
+/** Every subcommand, in the order of `--help`. Completion and docs/cli.md follow from this list. */
+const GROUPS: readonly CommandGroup[] = [
+  inspectCommands,
+  historyCommands,
+  controlCommands,
+  chaosCommands,
+  nngCommands,
+  debugCommands,
+  topicCommands,
+  membershipCommands,
+  grantsCommands,
+  setupCommands,
+]
+
 /**
- * Builds the command. Each subcommand's implementation is imported only when it runs.
+ * Builds the command.
  *
+ * @param onEnd receives the exit code of the subcommand that ran, if it returns one
  * @param writeError prints usage errors; default to stderr
  */
 export function greenroomCommand(
-  act: Act,
+  onEnd: (code: number | void) => void = () => {},
   writeError = (text: string): void => void currentIo().stderr.write(text),
 ): Command {
   const program = new Command('greenroom')
@@ -30,13 +47,6 @@ export function greenroomCommand(
     .enablePositionalOptions()
     .showHelpAfterError("('greenroom help <command>' shows its arguments and examples)")
     .addHelpText('after', EXIT_CODES_HELP)
-  declareInspect(new Declaration(program, 'Inspect a mesh:', act))
-  declareControl(new Declaration(program, 'Call and control actors:', act))
-  declareNng(new Declaration(program, 'Call and control actors:', act))
-  declareDebug(new Declaration(program, 'Debug actors:', act))
-  declareTopics(new Declaration(program, 'Use topics:', act))
-  declareMembership(new Declaration(program, 'Manage membership:', act))
-  declareGrants(new Declaration(program, 'Manage rights:', act))
-  declareSetup(new Declaration(program, 'Set up your shell:', act))
+  for (const addGroup of GROUPS) addGroup(program, onEnd)
   return program
 }

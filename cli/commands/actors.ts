@@ -1,8 +1,9 @@
 import type { MemberSnapshot } from '../../index.ts'
-import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { visible, showRef } from '../output/text.ts'
-import { type Condition, holds } from '../input/where.ts'
+import { holds } from '../input/where.ts'
+import type { InspectOptions } from '../declare/inspect.ts'
 
 /** A live actor, as `actors --json` prints it. */
 export interface ActorReport {
@@ -23,7 +24,7 @@ export interface ActorReport {
 }
 
 /** Prints the live actors of a mesh. Returns the exit code. */
-export async function actors(options: MeshCommandOptions & { readonly where?: Condition[] }): Promise<number> {
+export async function actors(options: InspectOptions['actors']): Promise<number> {
   return await withMesh(options, async (meshView, output) => {
     const all = readActors(meshView)
     const chosen = all.filter(({ member, report }) => holds(options.where ?? [], member, report.root.name))

@@ -1,24 +1,20 @@
 import { type BannedMember, banMember, unbanMember } from '../../index.ts'
 import { EXIT } from '../exit-code.ts'
 import { checkConfirmed } from '../mesh/check-confirmed.ts'
+import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { joinKnown } from '../mesh/join-known.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { openOutput } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
 import { shortId, visible } from '../output/text.ts'
 import { drawRotation, rotateHere } from './rotate.ts'
-
-export interface BanCommandOptions {
-  readonly mesh: string
-  readonly why?: string
-  readonly rotate?: boolean
-  readonly json?: boolean
-}
+import type { MembershipOptions } from '../declare/membership.ts'
 
 /** Bans a member and optionally rotates the secret. Without a member, lists the bans. */
-export async function ban(member: string | undefined, options: BanCommandOptions): Promise<number> {
-  const { mesh, json, why, rotate } = options
-  if (member === undefined) return await listBanned({ mesh, json: json === true })
+export async function ban(member: string | undefined, options: MembershipOptions['ban']): Promise<number> {
+  const { json, why, rotate } = options
+  const mesh = chooseMesh(options)
+  if (member === undefined) return await listBanned(mesh, json === true)
   const output = openOutput(json === true)
   await using _joined = await joinKnown(mesh)
   const { member: banned, confirmed, unconfirmed } = await banMember(member, { reason: why ?? '' })
@@ -36,17 +32,17 @@ export async function ban(member: string | undefined, options: BanCommandOptions
   return EXIT.done
 }
 
-async function listBanned(options: BanCommandOptions): Promise<number> {
-  return await withMesh(options, async ({ observer }, output) => {
+async function listBanned(mesh: string, json: boolean): Promise<number> {
+  return await withMesh({ mesh, json }, async ({ observer }, output) => {
     const banned = await observer.bans()
     if (output.json) await output.document(banned)
-    else if (banned.length === 0) output.note(`nobody is banned from mesh '${options.mesh}'`)
+    else if (banned.length === 0) output.note(`nobody is banned from mesh '${mesh}'`)
     else await output.table(COLUMNS, banned)
   })
 }
 
-export async function unban(member: string, options: BanCommandOptions): Promise<void> {
-  const { mesh } = options
+export async function unban(member: string, options: MembershipOptions['unban']): Promise<void> {
+  const mesh = chooseMesh(options)
   const output = openOutput(options.json === true)
   await using _joined = await joinKnown(mesh)
   const { member: unbanned, confirmed, unconfirmed } = await unbanMember(member)

@@ -2,10 +2,11 @@ import type { MemberSnapshot } from '../../index.ts'
 import { MAX_BENCH_MS } from '../mesh/bench-service.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import { withMesh } from '../mesh/with-mesh.ts'
 import { type BenchNumbers, measure } from '../mesh/measure.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { showBytes, showMs, showRef } from '../output/text.ts'
+import type { ControlOptions } from '../declare/control.ts'
 
 /** Default milliseconds for each of the four measurements. */
 export const BENCH_MS = 1_000
@@ -20,12 +21,8 @@ export interface BenchReport extends BenchNumbers {
   readonly forMs: number
 }
 
-export interface BenchOptions extends MeshCommandOptions {
-  readonly for?: number
-}
-
 /** Benchmarks calls and streams between two host peers, or from here to one. Returns the exit code. */
-export async function bench(given: readonly string[], options: BenchOptions): Promise<number> {
+export async function bench(given: readonly string[], options: ControlOptions['bench']): Promise<number> {
   const forMs = options.for ?? BENCH_MS
   if (forMs > MAX_BENCH_MS)
     throw new CommandError('TOO_LONG', EXIT.usage, `--for must be at most ${MAX_BENCH_MS} ms, got ${forMs} ms`)

@@ -10,22 +10,17 @@ import { visible } from '../output/text.ts'
 import { readArguments } from '../input/read-arguments.ts'
 import { toJson } from '../output/value.ts'
 import { currentIo } from '../io.ts'
+import type { ControlOptions } from '../declare/control.ts'
 
 /** Nesting depth of values printed without `--json`. */
 const SHOWN_DEPTH = 8
-
-export interface CallCommandOptions extends MeshCommandOptions {
-  /** Stop a stream after this many items. */
-  readonly first?: number
-  readonly stack?: boolean
-}
 
 /** Calls an actor's function and prints the result. Returns the exit code. */
 export async function call(
   actor: string,
   functionId: string,
   args: readonly string[],
-  options: CallCommandOptions,
+  options: ControlOptions['call'],
 ): Promise<number> {
   return await invokeIn(actor, functionId, args, options, 'value', async (outcome, output) => {
     const value = outcome.kind === 'value' ? outcome.value : undefined
@@ -39,7 +34,7 @@ export async function stream(
   actor: string,
   functionId: string,
   args: readonly string[],
-  options: CallCommandOptions,
+  options: ControlOptions['stream'],
 ): Promise<number> {
   let left = options.first ?? Number.POSITIVE_INFINITY
   return await invokeIn(actor, functionId, args, { ...options, follow: true }, 'stream', async (outcome, output) => {
@@ -56,7 +51,7 @@ async function invokeIn(
   actor: string,
   functionId: string,
   args: readonly string[],
-  options: CallCommandOptions,
+  options: ControlOptions['call'] & MeshCommandOptions,
   kind: FunctionDescription['kind'],
   print: (outcome: Invoked, output: Output) => Promise<void>,
 ): Promise<number> {

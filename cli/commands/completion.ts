@@ -1,4 +1,4 @@
-import type { Command } from 'commander'
+import type { CommandUnknownOpts as Command } from 'commander'
 import type { MemberSnapshot } from '../../index.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { readContexts } from '../mesh/contexts.ts'
@@ -26,12 +26,7 @@ const PLAIN = /^[\w.@%+/#-]+$/
 export async function complete(words: readonly string[]): Promise<void> {
   const typed = splitValues(words.map(unquoted))
   const last = typed.at(-1) ?? ''
-  const offer = await inTime(
-    completionsFor(
-      greenroomCommand(() => async () => {}),
-      typed,
-    ),
-  )
+  const offer = await inTime(completionsFor(greenroomCommand(), typed))
   const { stdout } = currentIo()
   if (offer === null) stdout.write(':files\n')
   else

@@ -7,6 +7,7 @@ import { givenInvitation } from '../input/given-invitation.ts'
 import { openOutput } from '../output/output.ts'
 import { readInputLine } from '../input/read-input.ts'
 import type { Column } from '../output/table.ts'
+import type { SetupOptions } from '../declare/setup.ts'
 
 /** A named mesh, as `context list --json` prints it. */
 export interface ContextReport {
@@ -16,12 +17,7 @@ export interface ContextReport {
   readonly current: boolean
 }
 
-export interface ContextOptions {
-  readonly json?: boolean
-  readonly use?: boolean
-}
-
-export async function listContexts(options: ContextOptions): Promise<void> {
+export async function listContexts(options: SetupOptions['list']): Promise<void> {
   const output = openOutput(options.json === true)
   const reports = reportsOf(readContexts())
   if (output.json) await output.document(reports)
@@ -31,7 +27,7 @@ export async function listContexts(options: ContextOptions): Promise<void> {
 }
 
 /** Makes a context the default. */
-export async function useContext(name: string, options: ContextOptions): Promise<void> {
+export async function useContext(name: string, options: SetupOptions['use']): Promise<void> {
   const contexts = readContexts()
   const mesh = meshOf(contexts, name)
   saveContexts({ ...contexts, current: name })
@@ -39,7 +35,7 @@ export async function useContext(name: string, options: ContextOptions): Promise
 }
 
 /** @param target the name of a mesh, an invitation to one, or `-` for either from the standard input */
-export async function addContext(name: string, target: string, options: ContextOptions): Promise<void> {
+export async function addContext(name: string, target: string, options: SetupOptions['add']): Promise<void> {
   checkContextName(name)
   const contexts = readContexts()
   const given = target === '-' ? await readInputLine() : unquote(target)
@@ -57,7 +53,7 @@ export async function addContext(name: string, target: string, options: ContextO
 }
 
 /** Removes a context. The machine stays in the mesh until `greenroom leave`. */
-export async function removeContext(name: string, options: ContextOptions): Promise<void> {
+export async function removeContext(name: string, options: SetupOptions['remove']): Promise<void> {
   const contexts = readContexts()
   const mesh = meshOf(contexts, name)
   const meshes = new Map(contexts.meshes)
@@ -70,7 +66,7 @@ export async function removeContext(name: string, options: ContextOptions): Prom
   )
 }
 
-export async function showContextFile(options: ContextOptions): Promise<void> {
+export async function showContextFile(options: SetupOptions['file']): Promise<void> {
   const output = openOutput(options.json === true)
   if (output.json) await output.document({ file: contextsFile() })
   else await output.line(contextsFile())
@@ -81,7 +77,7 @@ async function acceptedMesh(invitation: string): Promise<string> {
   return (await acceptInvitation(await givenInvitation(invitation))).mesh
 }
 
-async function printResult(report: ContextReport, words: string, options: ContextOptions): Promise<void> {
+async function printResult(report: ContextReport, words: string, options: SetupOptions['use']): Promise<void> {
   const output = openOutput(options.json === true)
   if (output.json) await output.document(report)
   else await output.line(words)

@@ -9,6 +9,7 @@ import { readMesh } from '../doctor/read-mesh.ts'
 import { EXIT } from '../exit-code.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { openOutput, type Output } from '../output/output.ts'
+import type { InspectOptions } from '../declare/inspect.ts'
 
 /** Default timeout per root, in milliseconds. */
 export const EXAMINE_MS = 3_000
@@ -22,18 +23,8 @@ export interface DoctorReport {
   readonly findings: readonly Finding[]
 }
 
-export interface DoctorOptions extends MeshChoice {
-  readonly json?: boolean
-  readonly timeout?: number
-  readonly port?: number
-  /** Also show the checks that passed. */
-  readonly verbose?: boolean
-  /** A warning is a failure. */
-  readonly strict?: boolean
-}
-
 /** Checks this machine and the mesh, and prints findings with remedies. Returns 1 if there is a problem. */
-export async function doctor(options: DoctorOptions): Promise<number> {
+export async function doctor(options: InspectOptions['doctor']): Promise<number> {
   const output = openOutput(options.json === true)
   const mesh = tryChooseMesh(options)
   const machine = await readMachine(mesh, options.port)

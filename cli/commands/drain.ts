@@ -3,17 +3,14 @@ import { EXIT } from '../exit-code.ts'
 import { CommandError } from '../command-error.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { showRef } from '../output/text.ts'
-import { type EndOptions, type EndReport } from './end.ts'
+import type { EndReport } from './end.ts'
+import type { ControlOptions } from '../declare/control.ts'
 
 /** Default milliseconds that the command waits. The drain goes on without it. */
 export const DRAIN_WAIT_MS = 600_000
 
-export interface DrainCommandOptions extends EndOptions {
-  readonly within?: number
-}
-
 /** Drains an actor, which then stops. The mesh events record the operator. Returns the exit code. */
-export async function drain(given: string, options: DrainCommandOptions): Promise<number> {
+export async function drain(given: string, options: ControlOptions['drain']): Promise<number> {
   const { reason, within, timeout = DRAIN_WAIT_MS } = options
   return await withMesh(options, async (meshView, output) => {
     const member = meshView.member(given)

@@ -1,6 +1,7 @@
 import { failAfter } from '../../index.ts'
-import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import { withMesh } from '../mesh/with-mesh.ts'
 import { showRef } from '../output/text.ts'
+import type { ControlOptions } from '../declare/control.ts'
 
 /** Default milliseconds to wait for the actor's exit. Longer than the shutdown escalation. */
 export const END_MS = 15_000
@@ -13,12 +14,16 @@ export interface EndReport {
   readonly reason: string | null
 }
 
-export interface EndOptions extends MeshCommandOptions {
-  readonly reason?: string
+export async function cancel(given: string, options: ControlOptions['cancel']): Promise<number> {
+  return await end('cancel', given, options)
 }
 
-/** Cancels or kills an actor. The mesh events record the operator. Returns the exit code. */
-export async function end(act: 'cancel' | 'kill', given: string, options: EndOptions): Promise<number> {
+export async function kill(given: string, options: ControlOptions['kill']): Promise<number> {
+  return await end('kill', given, options)
+}
+
+/** The mesh events record the operator. Returns the exit code. */
+async function end(act: 'cancel' | 'kill', given: string, options: ControlOptions['cancel' | 'kill']): Promise<number> {
   const { reason, timeout = END_MS } = options
   return await withMesh(options, async (meshView, output) => {
     const member = meshView.member(given)

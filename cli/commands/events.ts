@@ -2,24 +2,19 @@ import type { MeshEvent } from '../../index.ts'
 import { includesName } from '../../node/input/names.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { showEvent } from '../output/show-event.ts'
 import { showTime } from '../output/text.ts'
+import type { InspectOptions } from '../declare/inspect.ts'
 
 /** Default number of past events. */
 export const RECENT_EVENTS = 50
 /** Maximum number of past events. */
 const MAX_RECENT_EVENTS = 1_000
 
-export interface EventsOptions extends MeshCommandOptions {
-  readonly follow?: boolean
-  readonly recent?: number
-  readonly type?: readonly string[]
-}
-
 /** Prints past mesh events, and new ones with `--follow`. Returns the exit code. */
-export async function events(given: readonly string[], options: EventsOptions): Promise<number> {
+export async function events(given: readonly string[], options: InspectOptions['events']): Promise<number> {
   const { recent = RECENT_EVENTS, follow = false, type, timeout } = options
   return await withMesh(options, async (meshView, output) => {
     const names = meshView.members().map(({ name }) => name)

@@ -4,23 +4,19 @@ import { escapeLogText } from '../../node/actor/escape-controls.ts'
 import { includesName } from '../../node/input/names.ts'
 import { EXIT } from '../exit-code.ts'
 import { findEach } from '../mesh/find-one.ts'
-import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { showGap } from '../output/show-event.ts'
 import { showTime, visible, showRef } from '../output/text.ts'
 import { currentIo } from '../io.ts'
+import type { InspectOptions } from '../declare/inspect.ts'
+import type { ControlOptions } from '../declare/control.ts'
 
 /** Default number of past lines. */
 export const RECENT_LINES = 100
 
-export interface LogsOptions extends MeshCommandOptions {
-  readonly level?: LogLevel
-  readonly recent?: number
-  readonly follow?: boolean
-}
-
 /** Prints the logs of all actors, or of the given ones. Returns the exit code. */
-export async function logs(given: readonly string[], options: LogsOptions): Promise<number> {
+export async function logs(given: readonly string[], options: InspectOptions['logs']): Promise<number> {
   const { level = 'trace', recent = RECENT_LINES, follow = false, timeout } = options
   return await withMesh(options, async (meshView, output) => {
     const lines = meshView.observer.logs({
@@ -49,7 +45,7 @@ export async function logs(given: readonly string[], options: LogsOptions): Prom
 export async function setLevel(
   level: LogLevel,
   given: readonly string[],
-  options: MeshCommandOptions & { readonly for?: number },
+  options: ControlOptions['level'],
 ): Promise<number> {
   return await withMesh(options, async (meshView, output) => {
     const outcomes = await meshView.observer.setLogLevel(level, {

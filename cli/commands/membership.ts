@@ -1,22 +1,16 @@
 import * as greenroom from '../../index.ts'
 import { givenInvitation } from '../input/given-invitation.ts'
+import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { openOutput, type Output } from '../output/output.ts'
 import { visible } from '../output/text.ts'
 import { readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 import type { Welcome } from '../../rpc/guest/guest-protocol.ts'
+import type { MembershipOptions } from '../declare/membership.ts'
 
 /** Prints an invitation, and nothing else, so that it can be piped. */
-export async function printInvitation(
-  options: greenroom.GuestLimits & {
-    readonly can?: string[]
-    readonly mesh: string
-    readonly expires?: number
-    readonly uses?: number
-    readonly address?: string[]
-    readonly json?: boolean
-  },
-): Promise<void> {
-  const { mesh, expires, uses, address, can, maxConnections, maxCalls, maxBytesPerSecond } = options
+export async function printInvitation(options: MembershipOptions['invite']): Promise<void> {
+  const mesh = chooseMesh(options)
+  const { expires, uses, address, can, maxConnections, maxCalls, maxBytesPerSecond } = options
   const output = openOutput(options.json === true)
   const limits = {
     ...(expires === undefined ? {} : { expiresInMs: expires }),
@@ -38,7 +32,7 @@ export async function printInvitation(
     )
 }
 
-export async function joinByInvitation(invitation: string, options: { readonly json?: boolean }): Promise<void> {
+export async function joinByInvitation(invitation: string, options: MembershipOptions['join']): Promise<void> {
   const output = openOutput(options.json === true)
   const { mesh, guest } = await greenroom.acceptInvitation(await givenInvitation(invitation))
   if (guest !== undefined) await printGuest(mesh, guest, output)
@@ -55,7 +49,8 @@ export async function printGuest(mesh: string, guest: Welcome, output: Output): 
 }
 
 /** @throws GreenroomError `MESH_IN_USE` while other programs of the mesh run here */
-export async function leaveMesh(mesh: string, options: { readonly json?: boolean }): Promise<number> {
+export async function leaveMesh(options: MembershipOptions['leave']): Promise<number> {
+  const mesh = chooseMesh(options)
   const output = openOutput(options.json === true)
   const left = await greenroom.leaveMesh(mesh)
   if (output.json) await output.document({ mesh, left })

@@ -1,36 +1,22 @@
 import { once } from 'node:events'
 import { onlyAGuest, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { guestInvitationOf, readJoinTarget } from '../../features/joining/find-seeds.ts'
-import { currentSignal, type ProfileName, run, topic } from '../../index.ts'
+import { currentSignal, run, topic } from '../../index.ts'
 import type { SpEndpoint } from '../../node/network/transports/transport-addresses.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { readTopicName } from '../../patterns/topic/topic-name.ts'
 import { parseRights, type Right } from '../../rpc/access/rights.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
+import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { answerRequest, requireRight } from '../nng/answer-request.ts'
-import type { Format } from '../nng/formats.ts'
 import { MAX_NNG_REQUEST_BYTES, NNG_CALL_MS } from '../nng/limits.ts'
 import { listenLocally, type LocalServer, readLocalEndpoint } from '../nng/local-endpoint.ts'
 import { PubSocket } from '../nng/pub-socket.ts'
 import { RepSocket } from '../nng/rep-socket.ts'
 import { openOutput } from '../output/output.ts'
 import { visible } from '../output/text.ts'
-
-export interface NngOptions extends MeshChoice {
-  readonly rep?: string
-  readonly pub?: string
-  readonly can?: string[]
-  readonly topic?: string[]
-  readonly format: Format
-  /** Milliseconds that one call may take. */
-  readonly timeout?: number
-  readonly name: string
-  readonly profile?: ProfileName
-  readonly history?: boolean
-  readonly json?: boolean
-}
+import type { NngOptions } from '../declare/nng.ts'
 
 interface Plan {
   readonly rep: SpEndpoint | undefined
@@ -40,7 +26,7 @@ interface Plan {
 }
 
 /** Serves nanomsg clients until a signal arrives. It joins as a root, so it outlasts every other member's restart. */
-export async function nng(options: NngOptions): Promise<void> {
+export async function nng(options: NngOptions['nng']): Promise<void> {
   const plan = readPlan(options)
   const mesh = chooseMesh(options)
   // Joining an unknown mesh would found it.
@@ -60,7 +46,7 @@ export async function nng(options: NngOptions): Promise<void> {
 
 async function serve(
   { rep, pub, can, topics }: Plan,
-  { format, json, timeout = NNG_CALL_MS }: NngOptions,
+  { format, json, timeout = NNG_CALL_MS }: NngOptions['nng'],
 ): Promise<void> {
   const output = openOutput(json === true)
   const scope = currentScope()
@@ -106,7 +92,7 @@ async function serve(
   }
 }
 
-function readPlan(options: NngOptions): Plan {
+function readPlan(options: NngOptions['nng']): Plan {
   const rep = options.rep === undefined ? undefined : readLocalEndpoint(options.rep, '--rep')
   const pub = options.pub === undefined ? undefined : readLocalEndpoint(options.pub, '--pub')
   if ((rep ?? pub) === undefined) throw badOption('give --rep, --pub or both, as in --rep tcp://127.0.0.1:5555')

@@ -2,10 +2,11 @@ import { sleep } from '../../index.ts'
 import { ANSWER_MS, askAll } from '../../features/observer/ask-all.ts'
 import { EXIT } from '../exit-code.ts'
 import { findEach } from '../mesh/find-one.ts'
-import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import { withMesh } from '../mesh/with-mesh.ts'
 import { roundTrip } from '../mesh/measure.ts'
 import type { Column } from '../output/table.ts'
 import { shortId, showMs, visible, showRef } from '../output/text.ts'
+import type { InspectOptions } from '../declare/inspect.ts'
 
 /** Default number of pings, and milliseconds between them. */
 export const PINGS = 5
@@ -27,13 +28,8 @@ export interface RoundTrips {
   readonly silent: string | null
 }
 
-export interface PingOptions extends MeshCommandOptions {
-  readonly count?: number
-  readonly interval?: number
-}
-
 /** Pings one actor repeatedly. Returns the exit code. */
-export async function ping(given: string, options: PingOptions): Promise<number> {
+export async function ping(given: string, options: InspectOptions['ping']): Promise<number> {
   const { count = PINGS, interval = PING_INTERVAL_MS, timeout = ANSWER_MS } = options
   return await withMesh(options, async (meshView, output) => {
     const member = meshView.member(given)
@@ -57,7 +53,7 @@ export async function ping(given: string, options: PingOptions): Promise<number>
 }
 
 /** Prints round-trip times to several actors, by default the roots. Returns the exit code. */
-export async function rtt(given: readonly string[], options: PingOptions): Promise<number> {
+export async function rtt(given: readonly string[], options: InspectOptions['rtt']): Promise<number> {
   const { count = RTT_SAMPLES, timeout = ANSWER_MS } = options
   return await withMesh(options, async (meshView, output) => {
     const members = meshView.members()

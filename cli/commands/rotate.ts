@@ -1,14 +1,10 @@
 import { rotateSecret } from '../../index.ts'
 import { checkConfirmed } from '../mesh/check-confirmed.ts'
+import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { joinKnown } from '../mesh/join-known.ts'
 import { openOutput, type Output } from '../output/output.ts'
 import { visible } from '../output/text.ts'
-
-export interface RotateCommandOptions {
-  readonly mesh: string
-  readonly overlap?: number
-  readonly json?: boolean
-}
+import type { MembershipOptions } from '../declare/membership.ts'
 
 /** The output of `rotate --json`. */
 export interface RotateReport {
@@ -23,10 +19,11 @@ export interface RotateReport {
 }
 
 /** Changes the secret of a live mesh. */
-export async function rotate({ mesh, overlap, json }: RotateCommandOptions): Promise<void> {
-  const output = openOutput(json === true)
+export async function rotate(options: MembershipOptions['rotate']): Promise<void> {
+  const mesh = chooseMesh(options)
+  const output = openOutput(options.json === true)
   await using _joined = await joinKnown(mesh)
-  const report = await rotateHere(mesh, overlap)
+  const report = await rotateHere(mesh, options.overlap)
   await printRotation(output, report)
   await checkConfirmed(mesh, { confirmed: report.told, unconfirmed: report.untold }, output)
 }

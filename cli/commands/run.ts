@@ -3,9 +3,10 @@ import { existsSync, statSync } from 'node:fs'
 import { constants } from 'node:os'
 import { resolve } from 'node:path'
 import { hasSignals } from '../../node/system/platform.ts'
-import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
+import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
+import type { ControlOptions } from '../declare/control.ts'
 
 const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR2'] as const
 
@@ -13,7 +14,7 @@ const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR2'] as const
 export async function runProgram(
   file: string,
   args: readonly string[],
-  options: MeshChoice & { readonly debug?: boolean },
+  options: ControlOptions['run'],
 ): Promise<number> {
   const path = programAt(file)
   const mesh = chooseMesh(options)

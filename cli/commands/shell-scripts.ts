@@ -1,11 +1,17 @@
+import { currentIo } from '../io.ts'
+
 /** Shells that complete the command. */
-export type Shell = 'bash' | 'zsh' | 'fish'
+type Shell = 'bash' | 'zsh' | 'fish'
+
+export async function printShellScript(shell: Shell): Promise<void> {
+  currentIo().stdout.write(SHELL_SCRIPTS[shell])
+}
 
 /**
  * The script by which each shell asks `greenroom complete` what the last word can become. Words are passed on as they were
  * typed: none is evaluated, so that a Tab neither runs what stands in `$(…)` nor empties the file behind a `>`.
  */
-export const SHELL_SCRIPTS: Readonly<Record<Shell, string>> = {
+const SHELL_SCRIPTS: Readonly<Record<Shell, string>> = {
   bash: String.raw`# completion of greenroom for bash
 _greenroom() {
   local line

@@ -1,13 +1,14 @@
 import { sleep } from '../../index.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
-import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
+import { withMesh } from '../mesh/with-mesh.ts'
 import type { ActorView } from '../model/mesh-model.ts'
 import { MeshReader } from '../model/mesh-reader.ts'
 import type { Output } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
 import type { TopOrder } from '../input/choices.ts'
 import { shortId, showBytes, showMs, visible } from '../output/text.ts'
+import type { InspectOptions } from '../declare/inspect.ts'
 
 /** Default sampling interval in milliseconds. */
 export const TOP_INTERVAL_MS = 1_000
@@ -45,16 +46,9 @@ export interface BusyReport {
   readonly silent: string | null
 }
 
-export interface TopOptions extends MeshCommandOptions {
-  readonly sort?: TopOrder
-  readonly limit?: number
-  readonly interval?: number
-  readonly follow?: boolean
-}
-
 /** Prints the busiest actors, once or repeatedly. Returns the exit code. */
-export async function top(options: TopOptions): Promise<number> {
-  const { sort = 'calls', limit = TOP_LIMIT, interval = TOP_INTERVAL_MS } = options
+export async function top(options: InspectOptions['top']): Promise<number> {
+  const { sort, limit = TOP_LIMIT, interval = TOP_INTERVAL_MS } = options
   return await withMesh(options, async (meshView, output) => {
     const reader = new MeshReader(meshView)
     const follow = options.follow === true

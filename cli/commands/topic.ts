@@ -10,19 +10,19 @@ import { EXIT } from '../exit-code.ts'
 import { readValue } from '../input/read-arguments.ts'
 import { readLines } from '../input/read-lines.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
-import { type MeshCommandOptions, withMesh, within } from '../mesh/with-mesh.ts'
+import { withMesh, within } from '../mesh/with-mesh.ts'
 import { visible } from '../output/text.ts'
 import { toJson } from '../output/value.ts'
 import { printable } from './call.ts'
 import { currentIo } from '../io.ts'
-
-export interface SubscribeCommandOptions extends MeshCommandOptions {
-  /** Stop after this many messages, lost ones included. */
-  readonly first?: number
-}
+import type { TopicOptions } from '../declare/topics.ts'
 
 /** Publishes the arguments, or else each line of the standard input. Returns the exit code. */
-export async function publish(topic: string, texts: readonly string[], options: MeshCommandOptions): Promise<number> {
+export async function publish(
+  topic: string,
+  texts: readonly string[],
+  options: TopicOptions['publish'],
+): Promise<number> {
   const name = readTopicName(topic)
   const json = options.json === true
   const given = texts.map((text, i) => (json ? readValue(text, `message ${i + 1}`) : text))
@@ -60,7 +60,7 @@ async function publishLines(outbox: Outbox, topic: string, json: boolean): Promi
 }
 
 /** Prints a topic's messages, one per line. Returns the exit code, which is 1 if some were lost. */
-export async function subscribe(topic: string, options: SubscribeCommandOptions): Promise<number> {
+export async function subscribe(topic: string, options: TopicOptions['subscribe']): Promise<number> {
   const name = readTopicName(topic)
   let left = options.first ?? Infinity
   let code: number = EXIT.done

@@ -8,7 +8,6 @@ import {
   GreenroomError,
   hostPeerOf,
   type HostingOptions,
-  type ProfileName,
   runHostPeer,
 } from '../../index.ts'
 import { inheritIdentity, recordAddress } from '../../discovery/admission/inherit-identity.ts'
@@ -22,36 +21,7 @@ import { EXIT, type ExitCode } from '../exit-code.ts'
 import { givenInvitation, withoutInvitations } from '../input/given-invitation.ts'
 import { openOutput } from '../output/output.ts'
 import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
-
-export interface UpOptions extends MeshChoice {
-  readonly port: number
-  readonly listen?: string[]
-  readonly announce?: string[]
-  readonly join?: string
-  readonly relay?: 'offer' | 'use' | 'auto'
-  readonly portMapping?: boolean
-  readonly mdns?: boolean
-  readonly name?: string
-  readonly profile: ProfileName
-  readonly metrics?: string
-  /** The dashboard's address, or true for the default. */
-  readonly dashboard?: string | true
-  readonly act?: boolean
-  readonly tag?: string[]
-  /** The directory of modules that members may start here, or true for the working directory. */
-  readonly allowSpawn?: string | true
-  readonly allowDebug?: boolean
-  readonly allowChaos?: boolean
-  readonly grants?: 'open' | 'required'
-  readonly gateway?: string[]
-  readonly gatewayAnnounce?: string[]
-  /** Limits on hosted actors, in total and per requester. */
-  readonly maxActors?: number
-  readonly maxActorsPerPeer?: number
-  readonly history?: boolean
-  readonly detach?: boolean
-  readonly json?: boolean
-}
+import type { MembershipOptions } from '../declare/membership.ts'
 
 /** A peer that is up, as `up --json` prints it. */
 export interface UpReport {
@@ -76,7 +46,7 @@ const UP_MS = 30_000
 const DASHBOARD_ADDRESS = ':7070'
 
 /** Runs a host peer, in the foreground or as a detached process. */
-export async function up(options: UpOptions): Promise<void> {
+export async function up(options: MembershipOptions['up']): Promise<void> {
   if (options.allowSpawn === undefined && (options.maxActors ?? options.maxActorsPerPeer) !== undefined)
     throw new CommandError('BAD_OPTION', EXIT.usage, '--max-actors and --max-actors-per-peer require --allow-spawn')
   if (options.gateway === undefined && options.gatewayAnnounce !== undefined)
@@ -102,7 +72,7 @@ async function joinFirst(invitation: string, options: MeshChoice): Promise<strin
   return (await acceptInvitation(invitation, isNamed ? { mesh: chooseMesh(options) } : {})).mesh
 }
 
-async function upHere(mesh: string, founded: boolean, options: UpOptions): Promise<void> {
+async function upHere(mesh: string, founded: boolean, options: MembershipOptions['up']): Promise<void> {
   // libp2p skips the IPv6 address on a system without IPv6.
   const { listen = [`/ip4/0.0.0.0/tcp/${options.port}`, `/ip6/::/tcp/${options.port}`] } = options
   const peer = { mesh, name: options.name ?? hostname(), listen, announce: options.announce }
@@ -155,15 +125,22 @@ async function upHere(mesh: string, founded: boolean, options: UpOptions): Promi
     ...(options.allowSpawn === undefined ? {} : { allowSpawn: hosting(options) }),
     ...(options.gateway && { gateway: { listen: options.gateway, announce: options.gatewayAnnounce } }),
     profile: options.profile,
-    history: options.history ?? true,
+    history: options.history,
   })
 }
 
-async function openDashboard(mesh: string, { dashboard, act = false }: UpOptions): Promise<Dashboard | undefined> {
+async function openDashboard(
+  mesh: string,
+  { dashboard, act }: MembershipOptions['up'],
+): Promise<Dashboard | undefined> {
   if (dashboard === undefined) return undefined
   const { serveDashboard } = await import('../dashboard/server.ts')
   const { WATCH_INTERVAL_MS: intervalMs } = await import('./watch.ts')
-  return await serveDashboard(dashboard === true ? DASHBOARD_ADDRESS : dashboard, { mesh, act, intervalMs })
+  return await serveDashboard(dashboard === true ? DASHBOARD_ADDRESS : dashboard, {
+    mesh,
+    act: act === true,
+    intervalMs,
+  })
 }
 
 function describeOrigin({ mesh, founded }: UpReport, isInvited: boolean): string {
@@ -171,7 +148,7 @@ function describeOrigin({ mesh, founded }: UpReport, isInvited: boolean): string
   return isInvited ? `joined mesh '${mesh}' by invitation` : `rejoined mesh '${mesh}' with this machine's secret`
 }
 
-function hosting({ allowSpawn, maxActors, maxActorsPerPeer }: UpOptions): HostingOptions {
+function hosting({ allowSpawn, maxActors, maxActorsPerPeer }: MembershipOptions['up']): HostingOptions {
   return {
     ...(typeof allowSpawn === 'string' ? { directory: allowSpawn } : {}),
     ...(maxActors === undefined ? {} : { maxActors }),

@@ -1,17 +1,12 @@
 import { once } from 'node:events'
 import { currentSignal } from '../../index.ts'
 import { serveDashboard } from '../dashboard/server.ts'
-import type { MeshChoice } from '../mesh/choose-mesh.ts'
 import { withMeshName } from '../mesh/with-mesh.ts'
 import { holdErrors } from '../watch/hold-errors.ts'
-
-interface WatchWebOptions extends MeshChoice {
-  readonly act?: boolean
-  readonly demo?: boolean
-}
+import type { InspectOptions } from '../declare/inspect.ts'
 
 /** Serves the dashboard until a signal arrives. The mesh need not be running. Returns the exit code. */
-export async function watchWeb(address: string, intervalMs: number, options: WatchWebOptions): Promise<number> {
+export async function watchWeb(address: string, intervalMs: number, options: InspectOptions['watch']): Promise<number> {
   const { act = false, demo = false } = options
   return await withMeshName(options, async (chosen, output) => {
     const mesh = demo ? 'demo' : chosen

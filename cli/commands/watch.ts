@@ -2,25 +2,17 @@ import { type WriteStream } from 'node:tty'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
-import type { MeshChoice } from '../mesh/choose-mesh.ts'
 import { openMeshView } from '../mesh/mesh-view.ts'
 import { currentIo } from '../io.ts'
+import type { InspectOptions } from '../declare/inspect.ts'
 
 /** Default refresh interval in milliseconds. */
 export const WATCH_INTERVAL_MS = 1_000
 /** The minimum interval, which bounds the load on the mesh. */
 export const MIN_WATCH_INTERVAL_MS = 250
 
-export interface WatchOptions extends MeshChoice {
-  readonly interval?: number
-  readonly demo?: boolean
-  /** The address of the web dashboard, or true for any free port. */
-  readonly web?: string | true
-  readonly act?: boolean
-}
-
 /** Shows the dashboard, in the terminal or in a browser, until the user quits. Returns the exit code. */
-export async function watch(options: WatchOptions): Promise<number> {
+export async function watch(options: InspectOptions['watch']): Promise<number> {
   const { interval = WATCH_INTERVAL_MS, demo = false, web } = options
   if (web === undefined && options.act === true)
     throw new CommandError('BAD_OPTION', EXIT.usage, '--act requires --web')

@@ -1,12 +1,23 @@
 import { Argument } from 'commander'
-import type { LogLevel } from '../../index.ts'
 import { LEVELS } from '../input/choices.ts'
-import { readConditions, readCount, readSeed, readTimeout, readWords } from '../input/read-option.ts'
-import type { Declaration } from './declaration.ts'
+import { readCount, readTimeout } from '../input/read-option.ts'
+import { commandGroup, type Declaration, type OptionsOf } from './declaration.ts'
 
-/** Declares the subcommands that call and control actors. */
-export function declareControl(declaration: Declaration): void {
-  const { act } = declaration
+/** The subcommands that call and control actors. */
+export const controlCommands = commandGroup('Call and control actors:', declare, {
+  call: async () => (await import('../commands/call.ts')).call,
+  stream: async () => (await import('../commands/call.ts')).stream,
+  run: async () => (await import('../commands/run.ts')).runProgram,
+  cancel: async () => (await import('../commands/end.ts')).cancel,
+  drain: async () => (await import('../commands/drain.ts')).drain,
+  kill: async () => (await import('../commands/end.ts')).kill,
+  level: async () => (await import('../commands/logs.ts')).setLevel,
+  bench: async () => (await import('../commands/bench.ts')).bench,
+})
+
+export type ControlOptions = OptionsOf<typeof declare>
+
+function declare(declaration: Declaration) {
   const calling = (name: string, description: string, examples: readonly string[]) =>
     declaration
       .ofMesh(name, description, examples)
@@ -15,104 +26,61 @@ export function declareControl(declaration: Declaration): void {
       .argument('[json...]', 'arguments, each as JSON; - reads one from standard input')
       .option('--timeout <time>', 'time limit, such as 500ms or 5s; default none', readTimeout)
       .option('--stack', 'prints the remote stack trace of an error, if the actor sends it')
-  calling('call', "calls an actor's function and prints the result", [
-    'greenroom call gretchen film#hi',
-    `greenroom call adder sums#add 1 2 --json`,
-    `greenroom call printer paper#print '"hello"' '{"copies": 2}'`,
-  ]).action(
-    act(
-      async (actor: string, fn: string, args: string[], options) =>
-        await (await import('../commands/call.ts')).call(actor, fn, args, options),
-    ),
-  )
-  calling('stream', 'calls a streaming function and prints one item per line; Ctrl-C cancels it', [
-    'greenroom stream ticker market#prices',
-    'greenroom stream counter numbers#count 100 --json --first 10',
-  ])
-    .option('-n, --first <number>', 'stops after this many items', readCount)
-    .action(
-      act(
-        async (actor: string, fn: string, args: string[], options) =>
-          await (await import('../commands/call.ts')).stream(actor, fn, args, options),
-      ),
-    )
-  declaration
-    .ofMesh('run', 'runs a program in the mesh and exits with its exit code', [
-      'greenroom run worker.ts',
-      'greenroom run --mesh studio worker.ts --verbose',
-    ])
-    .argument('<file>', 'a program that calls run() or joinMesh(); it need not name the mesh')
-    .argument('[args...]', "passed to the program unchanged; put greenroom's options before the file")
-    .option('--debug', "opens a prompt here at the errors and breakpoints of the program's actors")
-    .passThroughOptions()
-    .action(
-      act(
-        async (file: string, args: string[], options) =>
-          await (await import('../commands/run.ts')).runProgram(file, args, options),
-      ),
-    )
-  const ending = (name: 'cancel' | 'kill', description: string, examples: readonly string[]): void => {
+  const ending = (name: string, description: string, examples: readonly string[]) =>
     declaration
       .ofMesh(name, description, examples)
       .argument('<actor>', 'actor name, id or id suffix')
       .option('-r, --reason <words>', 'reason, sent to the actor and recorded in the mesh events')
       .option('--timeout <time>', 'how long to wait for the actor to exit; default 15s', readTimeout)
-      .action(
-        act(async (actor: string, options) => await (await import('../commands/end.ts')).end(name, actor, options)),
-      )
+  return {
+    call: calling('call', "calls an actor's function and prints the result", [
+      'greenroom call gretchen film#hi',
+      `greenroom call adder sums#add 1 2 --json`,
+      `greenroom call printer paper#print '"hello"' '{"copies": 2}'`,
+    ]),
+    stream: calling('stream', 'calls a streaming function and prints one item per line; Ctrl-C cancels it', [
+      'greenroom stream ticker market#prices',
+      'greenroom stream counter numbers#count 100 --json --first 10',
+    ]).option('-n, --first <number>', 'stops after this many items', readCount),
+    run: declaration
+      .ofMesh('run', 'runs a program in the mesh and exits with its exit code', [
+        'greenroom run worker.ts',
+        'greenroom run --mesh studio worker.ts --verbose',
+      ])
+      .argument('<file>', 'a program that calls run() or joinMesh(); it need not name the mesh')
+      .argument('[args...]', "passed to the program unchanged; put greenroom's options before the file")
+      .option('--debug', "opens a prompt here at the errors and breakpoints of the program's actors")
+      .passThroughOptions(),
+    cancel: ending('cancel', 'stops an actor gracefully: cancels its tasks and descendants, and lets them clean up', [
+      'greenroom cancel worker-3',
+      "greenroom cancel GBRWcoNn --reason 'a new version is out'",
+    ]),
+    drain: declaration
+      .ofMesh('drain', 'stops an actor after it has left its groups and finished its calls in flight', [
+        'greenroom drain shop-2',
+        "greenroom drain berlin --within 2m --reason 'kernel update'",
+      ])
+      .argument('<actor>', 'actor name, id or id suffix')
+      .option('-r, --reason <words>', 'reason, sent to the actor and recorded in the mesh events')
+      .option('--within <time>', "how long the calls may take; default the actor's drainMs, or 30s", readTimeout)
+      .option('--timeout <time>', 'how long to wait for the drain, which goes on afterwards; default 10m', readTimeout),
+    kill: ending('kill', 'kills an actor with SIGKILL; its parent restarts it or fails, as after a crash', [
+      'greenroom kill worker-3',
+    ]),
+    level: declaration
+      .ofMesh('level', 'sets the log level of all actors, or of the given actors and their descendants', [
+        'greenroom level debug gretchen --for 5m',
+        'greenroom level warn',
+      ])
+      .addArgument(new Argument('<level>', 'lowest level to log').choices(LEVELS))
+      .argument('[actor...]', 'actor names, ids or id suffixes; default all')
+      .option('--for <time>', 'restores the previous level after this time, at most 1d', readTimeout),
+    bench: declaration
+      .ofMesh('bench', 'benchmarks calls and streams between two host peers, or from here to one', [
+        'greenroom bench',
+        'greenroom bench berlin paris --for 5s --json',
+      ])
+      .argument('[peer...]', "source and target, both started by 'greenroom up'; a single peer is measured from here")
+      .option('--for <time>', 'duration of each of the four measurements, at most 30s; default 1s', readTimeout),
   }
-  ending('cancel', 'stops an actor gracefully: cancels its tasks and descendants, and lets them clean up', [
-    'greenroom cancel worker-3',
-    "greenroom cancel GBRWcoNn --reason 'a new version is out'",
-  ])
-  declaration
-    .ofMesh('drain', 'stops an actor after it has left its groups and finished its calls in flight', [
-      'greenroom drain shop-2',
-      "greenroom drain berlin --within 2m --reason 'kernel update'",
-    ])
-    .argument('<actor>', 'actor name, id or id suffix')
-    .option('-r, --reason <words>', 'reason, sent to the actor and recorded in the mesh events')
-    .option('--within <time>', "how long the calls may take; default the actor's drainMs, or 30s", readTimeout)
-    .option('--timeout <time>', 'how long to wait for the drain, which goes on afterwards; default 10m', readTimeout)
-    .action(act(async (actor: string, options) => await (await import('../commands/drain.ts')).drain(actor, options)))
-  ending('kill', 'kills an actor with SIGKILL; its parent restarts it or fails, as after a crash', [
-    'greenroom kill worker-3',
-  ])
-  declaration
-    .ofMesh('chaos', 'injects seeded faults into roots that allow chaos, and reports recovery times', [
-      'greenroom chaos --seed 7 --for 2m --dry-run',
-      'greenroom chaos --seed 7 --for 2m --where tag=staging --kinds kill,freeze',
-    ])
-    .option('--seed <number>', 'fixes the schedule; default random', readSeed)
-    .option('--for <time>', 'time by which the last fault is over; default 1m', readTimeout)
-    .option('-w, --where <conditions>', "selects the targets, as for 'greenroom actors'; default all", readConditions)
-    .option('--kinds <kinds>', 'some of kill, freeze, partition and delay; default all', readWords)
-    .option('--kill-roots', 'lets kills hit roots, which only a service manager restarts')
-    .option('--pause <time>', 'mean pause between faults; default --for / 20, up to 5s', readTimeout)
-    .option('--max-fault <time>', 'longest fault, at most 10m; default --for / 5, up to 15s', readTimeout)
-    .option('--recover-within <time>', 'how long to wait for each recovery; default 30s', readTimeout)
-    .option('--dry-run', 'prints the schedule and injects nothing')
-    .action(act(async (options) => await (await import('../../features/chaos/cli/chaos.ts')).chaos(options)))
-  declaration
-    .ofMesh('level', 'sets the log level of all actors, or of the given actors and their descendants', [
-      'greenroom level debug gretchen --for 5m',
-      'greenroom level warn',
-    ])
-    .addArgument(new Argument('<level>', 'lowest level to log').choices(LEVELS))
-    .argument('[actor...]', 'actor names, ids or id suffixes; default all')
-    .option('--for <time>', 'restores the previous level after this time, at most 1d', readTimeout)
-    .action(
-      act(
-        async (level: LogLevel, actors: string[], options) =>
-          await (await import('../commands/logs.ts')).setLevel(level, actors, options),
-      ),
-    )
-  declaration
-    .ofMesh('bench', 'benchmarks calls and streams between two host peers, or from here to one', [
-      'greenroom bench',
-      'greenroom bench berlin paris --for 5s --json',
-    ])
-    .argument('[peer...]', "source and target, both started by 'greenroom up'; a single peer is measured from here")
-    .option('--for <time>', 'duration of each of the four measurements, at most 30s; default 1s', readTimeout)
-    .action(act(async (peers: string[], options) => await (await import('../commands/bench.ts')).bench(peers, options)))
 }

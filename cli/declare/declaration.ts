@@ -1,50 +1,90 @@
-import type { Command } from 'commander'
+import type { Command, CommandUnknownOpts, OptionValues } from 'commander'
+import { readTimeout } from '../input/read-option.ts'
 
-/** Runs a subcommand and returns its exit code; default 0. */
-type Perform<A extends unknown[]> = (...args: A) => Promise<number | void>
+/** The usual `--timeout` option. */
+export const TIMEOUT = ['--timeout <time>', 'how long to wait for replies, such as 500ms or 5s', readTimeout] as const
 
-/** Wraps a subcommand as a commander action that records its exit code. */
-export type Act = <A extends unknown[]>(perform: Perform<A>) => (...args: A) => Promise<void>
+/** Adds subcommands to the program. Each passes its exit code to `onEnd`. */
+export type CommandGroup = (program: Command, onEnd: (code: number | void) => void) => void
 
-/** Declares the subcommands of one help group, with their shared options and examples. */
-export class Declaration {
-  readonly act: Act
-  readonly #program: Command
-  readonly #group: string
+type Commands = Readonly<Record<string, CommandUnknownOpts>>
 
-  constructor(program: Command, group: string, act: Act) {
-    this.act = act
-    this.#program = program
-    this.#group = group
+/** Runs a subcommand with its arguments and options. Returns the exit code; default 0. */
+type Action<Declared> =
+  Declared extends Command<infer Args, infer Options, OptionValues>
+    ? (...given: [...Args, Options]) => Promise<number | void>
+    : never
+
+/** The parsed options of each subcommand that a function declares. */
+export type OptionsOf<Declare extends (declaration: Declaration) => Commands> = {
+  readonly [Name in keyof ReturnType<Declare>]: Readonly<ReturnType<ReturnType<Declare>[Name]['opts']>>
+}
+
+/**
+ * Defines a group of subcommands for the list in `program.ts`.
+ *
+ * @param heading the heading in `--help`, which groups may share
+ * @param declare declares the arguments and options, from which the actions get their types
+ * @param actions imports each action when its subcommand runs, so that `--help` does not load the library
+ */
+export function commandGroup<Declared extends Commands>(
+  heading: string,
+  declare: (declaration: Declaration) => Declared,
+  actions: { readonly [Name in keyof Declared]: () => Promise<Action<Declared[Name]>> },
+): CommandGroup {
+  return (program, onEnd) => {
+    for (const [name, command] of Object.entries(declare(new Declaration(program, heading))))
+      command.action(async () => {
+        const action = (await actions[name]!()) as Action<CommandUnknownOpts>
+        onEnd(await action(...command.processedArgs, command.opts()))
+      })
   }
+}
 
-  /** A subcommand with `--json`. */
-  sub(usage: string, description: string, examples: readonly string[]): Command {
-    return this.plain(usage, description, examples).option('--json', 'prints results and errors as JSON')
+/** Declares subcommands under one heading, with their shared options and examples. */
+export class Declaration {
+  readonly #program: Command
+  readonly #heading: string
+
+  constructor(program: Command, heading: string) {
+    this.#program = program
+    this.#heading = heading
   }
 
   /** A subcommand without shared options. */
-  plain(usage: string, description: string, examples: readonly string[]): Command {
-    return withExamples(this.#program.command(usage).description(description).helpGroup(this.#group), examples)
+  plain(name: string, description: string, examples: readonly string[]): Command {
+    return subcommand(this.#program, name, description, examples).helpGroup(this.#heading)
+  }
+
+  /** A subcommand with `--json`. */
+  sub(name: string, description: string, examples: readonly string[]) {
+    return withJson(this.plain(name, description, examples))
   }
 
   /** A subcommand with `--json`, `--mesh` and `--context`. */
-  ofMesh(usage: string, description: string, examples: readonly string[]): Command {
-    return withMeshOptions(this.sub(usage, description, examples))
+  ofMesh(name: string, description: string, examples: readonly string[]) {
+    return withMeshOptions(this.sub(name, description, examples))
   }
 
   /** A subcommand with `--mesh` and `--context`. */
-  screenOf(usage: string, description: string, examples: readonly string[]): Command {
-    return withMeshOptions(this.plain(usage, description, examples))
+  screenOf(name: string, description: string, examples: readonly string[]) {
+    return withMeshOptions(this.plain(name, description, examples))
   }
 }
 
-function withMeshOptions(command: Command): Command {
+export function subcommand(parent: Command, name: string, description: string, examples: readonly string[]): Command {
+  return parent
+    .command(name)
+    .description(description)
+    .addHelpText('after', `\nExamples:\n${examples.map((example) => `  ${example}`).join('\n')}`)
+}
+
+export function withJson(command: Command) {
+  return command.option('--json', 'prints results and errors as JSON')
+}
+
+function withMeshOptions<Options extends OptionValues>(command: Command<[], Options>) {
   return command
     .option('-m, --mesh <name>', "mesh name; default GREENROOM_MESH, else the current context's mesh")
     .option('-c, --context <name>', "uses this context's mesh; see 'greenroom context'")
-}
-
-export function withExamples(command: Command, examples: readonly string[]): Command {
-  return command.addHelpText('after', `\nExamples:\n${examples.map((example) => `  ${example}`).join('\n')}`)
 }

@@ -1,174 +1,141 @@
 import { Option } from 'commander'
 import { EVENT_TYPES, LEVELS, TOP_ORDERS } from '../input/choices.ts'
-import { readConditions, readCount, readPort, readRecent, readTimeout, readWords } from '../input/read-option.ts'
-import type { Declaration } from './declaration.ts'
-import { readSince } from '../input/read-since.ts'
+import { readConditions, readCount, readPort, readRecent, readTimeout } from '../input/read-option.ts'
+import { commandGroup, type Declaration, type OptionsOf, TIMEOUT } from './declaration.ts'
 
-const TIMEOUT = ['--timeout <time>', 'how long to wait for replies, such as 500ms or 5s', readTimeout] as const
+/** The subcommands that inspect a mesh. */
+export const inspectCommands = commandGroup('Inspect a mesh:', declare, {
+  members: async () => (await import('../commands/members.ts')).members,
+  actors: async () => (await import('../commands/actors.ts')).actors,
+  tree: async () => (await import('../commands/tree.ts')).tree,
+  top: async () => (await import('../commands/top.ts')).top,
+  logs: async () => (await import('../commands/logs.ts')).logs,
+  events: async () => (await import('../commands/events.ts')).events,
+  watch: async () => (await import('../commands/watch.ts')).watch,
+  arbiter: async () => (await import('../commands/arbiter.ts')).arbiter,
+  describe: async () => (await import('../commands/describe.ts')).describe,
+  ping: async () => (await import('../commands/ping.ts')).ping,
+  rtt: async () => (await import('../commands/ping.ts')).rtt,
+  health: async () => (await import('../commands/health.ts')).health,
+  doctor: async () => (await import('../commands/doctor.ts')).doctor,
+})
 
-/** Declares the subcommands that inspect a mesh. */
-export function declareInspect(declaration: Declaration): void {
-  const { act } = declaration
+export type InspectOptions = OptionsOf<typeof declare>
+
+function declare(declaration: Declaration) {
   const look = declaration.ofMesh.bind(declaration)
-  look('members', 'lists the roots of a mesh and their health; * marks the arbiter', [
-    'greenroom members',
-    'greenroom members --json | jq -r \'.[] | select(.health != "up") | .name\'',
-  ])
-    .option(...TIMEOUT)
-    .action(act(async (options) => await (await import('../commands/members.ts')).members(options)))
-  look('actors', 'lists the live actors as a tree; * marks the arbiter', [
-    'greenroom actors',
-    'greenroom actors --mesh studio --where tag=gpu,version=1.2.0',
-    "greenroom actors --where 'name=worker-*' --json",
-  ])
-    .option(
+  return {
+    members: look('members', 'lists the roots of a mesh and their health; * marks the arbiter', [
+      'greenroom members',
+      'greenroom members --json | jq -r \'.[] | select(.health != "up") | .name\'',
+    ]).option(...TIMEOUT),
+    actors: look('actors', 'lists the live actors as a tree; * marks the arbiter', [
+      'greenroom actors',
+      'greenroom actors --mesh studio --where tag=gpu,version=1.2.0',
+      "greenroom actors --where 'name=worker-*' --json",
+    ]).option(
       '-w, --where <conditions>',
       'filters, all of which must match: tag=, group=, module=, version=, name= (* is a wildcard), root=, status=',
       readConditions,
-    )
-    .action(act(async (options) => await (await import('../commands/actors.ts')).actors(options)))
-  look('tree', 'shows supervision trees, with running and waiting calls, restart counts and the last failure', [
-    'greenroom tree',
-    'greenroom tree theatre --json',
-  ])
-    .argument('[actor]', 'actor to start from; default every root')
-    .option(...TIMEOUT)
-    .action(
-      act(
-        async (actor: string | undefined, options) => await (await import('../commands/tree.ts')).tree(actor, options),
-      ),
-    )
-  look('top', 'lists the busiest actors: calls, failures, latency, bytes, CPU, memory, event loop', [
-    'greenroom top',
-    'greenroom top --sort cpu --limit 5 --follow',
-    "greenroom top --json | jq '.[0].name'",
-  ])
-    .addOption(new Option('-s, --sort <order>', 'metric to sort by').choices(TOP_ORDERS).default('calls'))
-    .option('-n, --limit <number>', 'number of actors to show; default 20', readCount)
-    .option('-i, --interval <time>', 'sampling interval; default 1s', readTimeout)
-    .option('-f, --follow', 'refreshes until Ctrl-C')
-    .option(...TIMEOUT)
-    .action(act(async (options) => await (await import('../commands/top.ts')).top(options)))
-  look('logs', 'prints the logs of all actors, or of the given actors', [
-    'greenroom logs',
-    'greenroom logs gretchen --follow --level debug',
-    'greenroom logs --json --recent 1000 | jq \'select(.level == "error")\'',
-  ])
-    .argument('[actor...]', 'actor names, ids or id suffixes; a name also matches actors that start later')
-    .option('-f, --follow', 'keeps printing new lines until Ctrl-C')
-    .addOption(
-      new Option('-l, --level <level>', "lowest level to show; 'greenroom level' sets which levels actors log").choices(
-        LEVELS,
-      ),
-    )
-    .option('-n, --recent <number>', 'number of past lines, at most 1000; default 100', readRecent)
-    .option(...TIMEOUT)
-    .action(act(async (actors: string[], options) => await (await import('../commands/logs.ts')).logs(actors, options)))
-  look('events', 'prints mesh events and their causes: joins, deaths, elections, restarts, operator actions', [
-    'greenroom events',
-    'greenroom events --follow',
-    'greenroom events theatre --follow --type restarting ended --json',
-  ])
-    .argument('[actor...]', 'actor names, ids or id suffixes; default all')
-    .option('-f, --follow', 'keeps printing new events until Ctrl-C')
-    .option('-n, --recent <number>', 'number of past events, at most 1000; default 50', readRecent)
-    .addOption(
-      new Option(
-        '-t, --type <type...>',
-        'event types to show, such as up, down, arbiter, suspected, spawned, restarting, ended, act',
-      ).choices(EVENT_TYPES),
-    )
-    .option(...TIMEOUT)
-    .action(
-      act(async (actors: string[], options) => await (await import('../commands/events.ts')).events(actors, options)),
-    )
-  look('history', "prints the stored history of all hosts, or this machine's if the mesh is not running", [
-    'greenroom history --since 1h',
-    'greenroom history --type ended,act --actor gretchen --json',
-    'greenroom history --verify',
-  ])
-    .option('--since <time>', 'a time ago, such as 30m, or a date, such as 2026-03-01T14:30', readSince)
-    .option('-a, --actor <actor...>', 'actor names, ids or id suffixes; default all')
-    .option(
-      '-t, --type <type...>',
-      "entry types, such as spawned, ended, error, act, or names of a program's own entries",
-      readWords,
-    )
-    .option('-f, --follow', 'keeps printing new entries until Ctrl-C')
-    .addOption(
-      new Option(
-        '--verify',
-        'checks hashes, signatures and copies instead; exits with 1 if anything was changed',
-      ).conflicts(['since', 'actor', 'type', 'follow']),
-    )
-    .option(...TIMEOUT)
-    .action(act(async (options) => await (await import('../../features/history/cli/history.ts')).history(options)))
-  look('why', 'explains from the history why an actor ended, back to the first error, signal or act', [
-    'greenroom why gretchen',
-    'greenroom why GBRWcoNn --json',
-  ])
-    .argument('<actor>', 'actor name, id or id suffix; of several, the last that ended')
-    .option(...TIMEOUT)
-    .action(
-      act(
-        async (actor: string, options) => await (await import('../../features/history/cli/why.ts')).why(actor, options),
-      ),
-    )
-  declaration
-    .screenOf('watch', 'shows a live, interactive dashboard of the mesh', [
-      'greenroom watch --demo',
-      'greenroom watch --web --act',
-      'greenroom watch --mesh studio --interval 5s',
+    ),
+    tree: look('tree', 'shows supervision trees, with running and waiting calls, restart counts and the last failure', [
+      'greenroom tree',
+      'greenroom tree theatre --json',
     ])
-    .option('-i, --interval <time>', 'refresh interval, at least 250ms; default 1s', readTimeout)
-    .option('--web [address]', 'serves it to a browser, on a loopback port such as :7070; default any free port')
-    .option('--act', 'with --web: lets the page cancel, drain and kill actors and set log levels')
-    .option('--demo', 'shows a demo mesh that runs in this process')
-    .action(act(async (options) => await (await import('../commands/watch.ts')).watch(options)))
-  look('arbiter', 'shows the arbiter of a mesh and its electors', [
-    'greenroom arbiter',
-    'greenroom arbiter --json',
-  ]).action(act(async (options) => await (await import('../commands/arbiter.ts')).arbiter(options)))
-  look('describe', "shows one actor's functions, call counts and latency", [
-    'greenroom describe gretchen',
-    'greenroom describe GBRWcoNn --json',
-  ])
-    .argument('<actor>', 'actor name, id or id suffix')
-    .option(...TIMEOUT)
-    .action(
-      act(async (actor: string, options) => await (await import('../commands/describe.ts')).describe(actor, options)),
+      .argument('[actor]', 'actor to start from; default every root')
+      .option(...TIMEOUT),
+    top: look('top', 'lists the busiest actors: calls, failures, latency, bytes, CPU, memory, event loop', [
+      'greenroom top',
+      'greenroom top --sort cpu --limit 5 --follow',
+      "greenroom top --json | jq '.[0].name'",
+    ])
+      .addOption(new Option('-s, --sort <order>', 'metric to sort by').choices(TOP_ORDERS).default('calls'))
+      .option('-n, --limit <number>', 'number of actors to show; default 20', readCount)
+      .option('-i, --interval <time>', 'sampling interval; default 1s', readTimeout)
+      .option('-f, --follow', 'refreshes until Ctrl-C')
+      .option(...TIMEOUT),
+    logs: look('logs', 'prints the logs of all actors, or of the given actors', [
+      'greenroom logs',
+      'greenroom logs gretchen --follow --level debug',
+      'greenroom logs --json --recent 1000 | jq \'select(.level == "error")\'',
+    ])
+      .argument('[actor...]', 'actor names, ids or id suffixes; a name also matches actors that start later')
+      .option('-f, --follow', 'keeps printing new lines until Ctrl-C')
+      .addOption(
+        new Option(
+          '-l, --level <level>',
+          "lowest level to show; 'greenroom level' sets which levels actors log",
+        ).choices(LEVELS),
+      )
+      .option('-n, --recent <number>', 'number of past lines, at most 1000; default 100', readRecent)
+      .option(...TIMEOUT),
+    events: look(
+      'events',
+      'prints mesh events and their causes: joins, deaths, elections, restarts, operator actions',
+      [
+        'greenroom events',
+        'greenroom events --follow',
+        'greenroom events theatre --follow --type restarting ended --json',
+      ],
     )
-  look('ping', 'pings an actor and prints the round-trip times', [
-    'greenroom ping gretchen',
-    'greenroom ping gretchen --count 100 --interval 10ms --json',
-  ])
-    .argument('<actor>', 'actor name, id or id suffix')
-    .option('-n, --count <number>', 'number of pings; default 5', readCount)
-    .option('-i, --interval <time>', 'pause between a reply and the next ping; default 200ms', readTimeout)
-    .option(...TIMEOUT)
-    .action(act(async (actor: string, options) => await (await import('../commands/ping.ts')).ping(actor, options)))
-  look('rtt', 'measures round-trip times to several actors, by default the roots', [
-    'greenroom rtt',
-    'greenroom rtt donny gretchen --count 20',
-  ])
-    .argument('[actor...]', 'actor names, ids or id suffixes')
-    .option('-n, --count <number>', 'number of pings per actor; default 5', readCount)
-    .option(...TIMEOUT)
-    .action(act(async (actors: string[], options) => await (await import('../commands/ping.ts')).rtt(actors, options)))
-  look('health', "exits with 0 if this machine's host peer answers or, without one, all its programs of the mesh do", [
-    'greenroom health',
-    'greenroom health --mesh studio --timeout 2s',
-  ])
-    .option(...TIMEOUT)
-    .action(act(async (options) => await (await import('../commands/health.ts')).health(options)))
-  look('doctor', 'checks this machine and the mesh for problems, and suggests fixes', [
-    'greenroom doctor',
-    'greenroom doctor --verbose --port 4001',
-    'greenroom doctor --json | jq \'.findings[] | select(.severity == "problem")\'',
-  ])
-    .option('-v, --verbose', 'also shows the checks that passed')
-    .option('--strict', 'treats warnings as failures')
-    .option('--port <number>', 'checks that a peer could listen on this port', readPort)
-    .option(...TIMEOUT)
-    .action(act(async (options) => await (await import('../commands/doctor.ts')).doctor(options)))
+      .argument('[actor...]', 'actor names, ids or id suffixes; default all')
+      .option('-f, --follow', 'keeps printing new events until Ctrl-C')
+      .option('-n, --recent <number>', 'number of past events, at most 1000; default 50', readRecent)
+      .addOption(
+        new Option(
+          '-t, --type <type...>',
+          'event types to show, such as up, down, arbiter, suspected, spawned, restarting, ended, act',
+        ).choices(EVENT_TYPES),
+      )
+      .option(...TIMEOUT),
+    watch: declaration
+      .screenOf('watch', 'shows a live, interactive dashboard of the mesh', [
+        'greenroom watch --demo',
+        'greenroom watch --web --act',
+        'greenroom watch --mesh studio --interval 5s',
+      ])
+      .option('-i, --interval <time>', 'refresh interval, at least 250ms; default 1s', readTimeout)
+      .option('--web [address]', 'serves it to a browser, on a loopback port such as :7070; default any free port')
+      .option('--act', 'with --web: lets the page cancel, drain and kill actors and set log levels')
+      .option('--demo', 'shows a demo mesh that runs in this process'),
+    arbiter: look('arbiter', 'shows the arbiter of a mesh and its electors', [
+      'greenroom arbiter',
+      'greenroom arbiter --json',
+    ]),
+    describe: look('describe', "shows one actor's functions, call counts and latency", [
+      'greenroom describe gretchen',
+      'greenroom describe GBRWcoNn --json',
+    ])
+      .argument('<actor>', 'actor name, id or id suffix')
+      .option(...TIMEOUT),
+    ping: look('ping', 'pings an actor and prints the round-trip times', [
+      'greenroom ping gretchen',
+      'greenroom ping gretchen --count 100 --interval 10ms --json',
+    ])
+      .argument('<actor>', 'actor name, id or id suffix')
+      .option('-n, --count <number>', 'number of pings; default 5', readCount)
+      .option('-i, --interval <time>', 'pause between a reply and the next ping; default 200ms', readTimeout)
+      .option(...TIMEOUT),
+    rtt: look('rtt', 'measures round-trip times to several actors, by default the roots', [
+      'greenroom rtt',
+      'greenroom rtt donny gretchen --count 20',
+    ])
+      .argument('[actor...]', 'actor names, ids or id suffixes')
+      .option('-n, --count <number>', 'number of pings per actor; default 5', readCount)
+      .option(...TIMEOUT),
+    health: look(
+      'health',
+      "exits with 0 if this machine's host peer answers or, without one, all its programs of the mesh do",
+      ['greenroom health', 'greenroom health --mesh studio --timeout 2s'],
+    ).option(...TIMEOUT),
+    doctor: look('doctor', 'checks this machine and the mesh for problems, and suggests fixes', [
+      'greenroom doctor',
+      'greenroom doctor --verbose --port 4001',
+      'greenroom doctor --json | jq \'.findings[] | select(.severity == "problem")\'',
+    ])
+      .option('-v, --verbose', 'also shows the checks that passed')
+      .option('--strict', 'treats warnings as failures')
+      .option('--port <number>', 'checks that a peer could listen on this port', readPort)
+      .option(...TIMEOUT),
+  }
 }

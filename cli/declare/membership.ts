@@ -1,155 +1,134 @@
 import { Option } from 'commander'
-// Importing index.ts would make --help load the library.
-import { profiles } from '../../discovery/records/profile.ts'
+import { PROFILES } from '../input/choices.ts'
 import { readCount, readDuration, readPort } from '../input/read-option.ts'
-import { chooseMesh } from '../mesh/choose-mesh.ts'
-import type { Declaration } from './declaration.ts'
+import { commandGroup, type Declaration, type OptionsOf } from './declaration.ts'
 
-/** Declares the subcommands that manage mesh membership. */
-export function declareMembership(declaration: Declaration): void {
-  const { act } = declaration
-  declaration
-    .ofMesh('up', 'runs a host peer, which keeps this machine in the mesh until it is stopped', [
-      'greenroom up',
-      'greenroom up --port 4001 --detach',
-      'greenroom up --metrics :9464',
-      'greenroom up --gateway :4002',
-      'greenroom up --allow-spawn --max-actors 8 --tag gpu',
-    ])
-    .option('--port <number>', 'TCP port to listen on, on all interfaces, IPv4 and IPv6', readPort, 4001)
-    .option(
-      '--listen <address...>',
-      'host:port, :port, ws:// or sp+tcp:// URLs or multiaddrs to listen on, instead of --port',
-    )
-    .option('--announce <address...>', 'host:port, URLs or multiaddrs to advertise, behind NAT or a proxy')
-    .option('--join <invitation>', 'accepts an invitation first; - reads it from standard input')
-    .addOption(
-      new Option(
-        '--relay <how>',
-        'offer: relays for members that cannot be dialled; use: is reached through the members it joins by; auto: uses a relay only if it cannot be dialled',
-      ).choices(['offer', 'use', 'auto']),
-    )
-    .option('--port-mapping', 'asks the router to forward a port to this peer (UPnP)')
-    .option('--mdns', 'discovers peers with the same mesh secret on the local network (mDNS)')
-    .option('--name <name>', "this peer's name; default the hostname")
-    .addOption(
-      new Option('--profile <profile>', 'network type, which sets the failure detection timeouts: loopback, lan or wan')
-        .choices(Object.keys(profiles))
-        .default('lan'),
-    )
-    .option('--metrics <address>', 'serves Prometheus metrics: :9464 on loopback, 0.0.0.0:9464 on all interfaces')
-    .option('--dashboard [address]', 'serves the web dashboard on a loopback port; default :7070')
-    .option('--act', 'with --dashboard: lets the page cancel, drain and kill actors and set log levels')
-    .option('--tag <word...>', 'tags that programs can select this peer by')
-    .option(
-      '--allow-spawn [directory]',
-      'lets mesh members start actors here, from modules in the directory (default the current one) or packages installed for it',
-    )
-    .option('--max-actors <number>', 'maximum number of hosted actors, 1 to 4096; default 64', readCount)
-    .option(
-      '--max-actors-per-peer <number>',
-      'maximum number of hosted actors per requesting actor; default 32, or --max-actors if lower',
-      readCount,
-    )
-    .option('--allow-chaos', "lets 'greenroom chaos' kill, freeze, cut off and slow this peer and its actors")
-    .option('--allow-debug', 'lets mesh members debug this peer and its actors, and so run any code here')
-    .option('--gateway <address...>', 'accepts guests at host:port, :port or, for browsers, ws://host:port')
-    .option('--gateway-announce <address...>', "addresses for guests' invitations, such as wss://host behind a proxy")
-    .addOption(
-      new Option(
-        '--grants <mode>',
-        "required: answers only members with a grant, see 'greenroom grant'; default open",
-      ).choices(['open', 'required']),
-    )
-    .option('--no-history', 'records no history, and keeps no copies for other hosts')
-    .option('--detach', 'runs in the background once started')
-    .action(act(async (options) => await (await import('../commands/up.ts')).up(options)))
-  declaration
-    .ofMesh('invite', 'prints an invitation that lets other machines join the mesh', [
-      'greenroom invite',
-      'greenroom invite --expires 1h --uses 5',
-      "greenroom invite --can 'call shop#price' --expires 30d",
-    ])
-    .option(
-      '--expires <time>',
-      'how long the invitation is valid, such as 90s, 30m, 12h or 7d; default for ever, or 7d for a guest',
-      readDuration,
-    )
-    .option('--uses <number>', 'how many machines may use the invitation', readCount)
-    .option(
-      '--can <right...>',
-      "invites a guest of this machine's gateway, with only these rights and without the secret",
-    )
-    .option('--max-connections <number>', 'connections that its guests may have at a time; default 256', readCount)
-    .option('--max-calls <number>', 'calls and streams that its guests may run at a time; default 1024', readCount)
-    .option('--max-bytes-per-second <number>', "its guests' traffic, from 65536; default 67108864", readCount)
-    .option(
-      '--address <address...>',
-      'host:port or multiaddrs to put in the invitation; default the addresses that local programs listen on',
-    )
-    .action(
-      act(
-        async (options) =>
-          await (await import('../commands/membership.ts')).printInvitation({ ...options, mesh: chooseMesh(options) }),
+/** The subcommands that manage mesh membership. */
+export const membershipCommands = commandGroup('Manage membership:', declare, {
+  up: async () => (await import('../commands/up.ts')).up,
+  invite: async () => (await import('../commands/membership.ts')).printInvitation,
+  join: async () => (await import('../commands/membership.ts')).joinByInvitation,
+  rotate: async () => (await import('../commands/rotate.ts')).rotate,
+  ban: async () => (await import('../commands/ban.ts')).ban,
+  unban: async () => (await import('../commands/ban.ts')).unban,
+  leave: async () => (await import('../commands/membership.ts')).leaveMesh,
+})
+
+export type MembershipOptions = OptionsOf<typeof declare>
+
+function declare(declaration: Declaration) {
+  return {
+    up: declaration
+      .ofMesh('up', 'runs a host peer, which keeps this machine in the mesh until it is stopped', [
+        'greenroom up',
+        'greenroom up --port 4001 --detach',
+        'greenroom up --metrics :9464',
+        'greenroom up --gateway :4002',
+        'greenroom up --allow-spawn --max-actors 8 --tag gpu',
+      ])
+      .option('--port <number>', 'TCP port to listen on, on all interfaces, IPv4 and IPv6', readPort, 4001)
+      .option(
+        '--listen <address...>',
+        'host:port, :port, ws:// or sp+tcp:// URLs or multiaddrs to listen on, instead of --port',
+      )
+      .option('--announce <address...>', 'host:port, URLs or multiaddrs to advertise, behind NAT or a proxy')
+      .option('--join <invitation>', 'accepts an invitation first; - reads it from standard input')
+      .addOption(
+        new Option(
+          '--relay <how>',
+          'offer: relays for members that cannot be dialled; use: is reached through the members it joins by; auto: uses a relay only if it cannot be dialled',
+        ).choices(['offer', 'use', 'auto']),
+      )
+      .option('--port-mapping', 'asks the router to forward a port to this peer (UPnP)')
+      .option('--mdns', 'discovers peers with the same mesh secret on the local network (mDNS)')
+      .option('--name <name>', "this peer's name; default the hostname")
+      .addOption(
+        new Option(
+          '--profile <profile>',
+          'network type, which sets the failure detection timeouts: loopback, lan or wan',
+        )
+          .choices(PROFILES)
+          .default('lan'),
+      )
+      .option('--metrics <address>', 'serves Prometheus metrics: :9464 on loopback, 0.0.0.0:9464 on all interfaces')
+      .option('--dashboard [address]', 'serves the web dashboard on a loopback port; default :7070')
+      .option('--act', 'with --dashboard: lets the page cancel, drain and kill actors and set log levels')
+      .option('--tag <word...>', 'tags that programs can select this peer by')
+      .option(
+        '--allow-spawn [directory]',
+        'lets mesh members start actors here, from modules in the directory (default the current one) or packages installed for it',
+      )
+      .option('--max-actors <number>', 'maximum number of hosted actors, 1 to 4096; default 64', readCount)
+      .option(
+        '--max-actors-per-peer <number>',
+        'maximum number of hosted actors per requesting actor; default 32, or --max-actors if lower',
+        readCount,
+      )
+      .option('--allow-chaos', "lets 'greenroom chaos' kill, freeze, cut off and slow this peer and its actors")
+      .option('--allow-debug', 'lets mesh members debug this peer and its actors, and so run any code here')
+      .option('--gateway <address...>', 'accepts guests at host:port, :port or, for browsers, ws://host:port')
+      .option('--gateway-announce <address...>', "addresses for guests' invitations, such as wss://host behind a proxy")
+      .addOption(
+        new Option(
+          '--grants <mode>',
+          "required: answers only members with a grant, see 'greenroom grant'; default open",
+        ).choices(['open', 'required']),
+      )
+      .option('--no-history', 'records no history, and keeps no copies for other hosts')
+      .option('--detach', 'runs in the background once started'),
+    invite: declaration
+      .ofMesh('invite', 'prints an invitation that lets other machines join the mesh', [
+        'greenroom invite',
+        'greenroom invite --expires 1h --uses 5',
+        "greenroom invite --can 'call shop#price' --expires 30d",
+      ])
+      .option(
+        '--expires <time>',
+        'how long the invitation is valid, such as 90s, 30m, 12h or 7d; default for ever, or 7d for a guest',
+        readDuration,
+      )
+      .option('--uses <number>', 'how many machines may use the invitation', readCount)
+      .option(
+        '--can <right...>',
+        "invites a guest of this machine's gateway, with only these rights and without the secret",
+      )
+      .option('--max-connections <number>', 'connections that its guests may have at a time; default 256', readCount)
+      .option('--max-calls <number>', 'calls and streams that its guests may run at a time; default 1024', readCount)
+      .option('--max-bytes-per-second <number>', "its guests' traffic, from 65536; default 67108864", readCount)
+      .option(
+        '--address <address...>',
+        'host:port or multiaddrs to put in the invitation; default the addresses that local programs listen on',
       ),
-    )
-  declaration
-    .sub('join', 'accepts an invitation, so that programs on this machine can join its mesh by name', [
-      'greenroom join greenroom:AbCd…',
-      'ssh studio greenroom invite --uses 1 | greenroom join -',
-    ])
-    .argument(
-      '<invitation>',
-      "output of 'greenroom invite'; - reads it from standard input, which keeps it out of process lists",
-    )
-    .action(
-      act(
-        async (invitation: string, options) =>
-          await (await import('../commands/membership.ts')).joinByInvitation(invitation, options),
+    join: declaration
+      .sub('join', 'accepts an invitation, so that programs on this machine can join its mesh by name', [
+        'greenroom join greenroom:AbCd…',
+        'ssh studio greenroom invite --uses 1 | greenroom join -',
+      ])
+      .argument(
+        '<invitation>',
+        "output of 'greenroom invite'; - reads it from standard input, which keeps it out of process lists",
       ),
-    )
-  declaration
-    .ofMesh('rotate', 'replaces the secret of a running mesh; banned members do not receive the new one', [
-      'greenroom rotate',
-      'greenroom rotate --mesh studio --overlap 10m',
-    ])
-    .option('--overlap <time>', 'how long the old secret stays valid, 1s to 1h; default 1m', readDuration)
-    .action(
-      act(
-        async (options) =>
-          await (await import('../commands/rotate.ts')).rotate({ ...options, mesh: chooseMesh(options) }),
-      ),
-    )
-  declaration
-    .ofMesh('ban', 'bans a member and its descendants from the mesh; without an argument, lists the bans', [
-      'greenroom ban stolen-laptop --why "stolen on Monday" --rotate',
-      'greenroom ban',
-    ])
-    .argument('[member]', 'member name, peer id or id suffix; the member may be offline')
-    .option('--why <text>', 'reason, shown in the list of bans')
-    .option('--rotate', 'also replaces the secret; otherwise the member could rejoin under a new identity')
-    .action(
-      act(
-        async (member: string | undefined, options) =>
-          await (await import('../commands/ban.ts')).ban(member, { ...options, mesh: chooseMesh(options) }),
-      ),
-    )
-  declaration
-    .ofMesh('unban', 'lifts a ban; if the secret has changed since, the member also needs a new invitation', [
-      'greenroom unban stolen-laptop',
-    ])
-    .argument('<member>', 'member name, peer id or id suffix')
-    .action(
-      act(
-        async (member: string, options) =>
-          await (await import('../commands/ban.ts')).unban(member, { ...options, mesh: chooseMesh(options) }),
-      ),
-    )
-  declaration
-    .ofMesh('leave', "stops this machine's host peer and deletes its stored membership of the mesh", [
+    rotate: declaration
+      .ofMesh('rotate', 'replaces the secret of a running mesh; banned members do not receive the new one', [
+        'greenroom rotate',
+        'greenroom rotate --mesh studio --overlap 10m',
+      ])
+      .option('--overlap <time>', 'how long the old secret stays valid, 1s to 1h; default 1m', readDuration),
+    ban: declaration
+      .ofMesh('ban', 'bans a member and its descendants from the mesh; without an argument, lists the bans', [
+        'greenroom ban stolen-laptop --why "stolen on Monday" --rotate',
+        'greenroom ban',
+      ])
+      .argument('[member]', 'member name, peer id or id suffix; the member may be offline')
+      .option('--why <text>', 'reason, shown in the list of bans')
+      .option('--rotate', 'also replaces the secret; otherwise the member could rejoin under a new identity'),
+    unban: declaration
+      .ofMesh('unban', 'lifts a ban; if the secret has changed since, the member also needs a new invitation', [
+        'greenroom unban stolen-laptop',
+      ])
+      .argument('<member>', 'member name, peer id or id suffix'),
+    leave: declaration.ofMesh('leave', "stops this machine's host peer and deletes its stored membership of the mesh", [
       'greenroom leave --mesh studio',
-    ])
-    .action(
-      act(async (options) => await (await import('../commands/membership.ts')).leaveMesh(chooseMesh(options), options)),
-    )
+    ]),
+  }
 }

@@ -1,4 +1,9 @@
+// Importing a value from index.ts would make --help load the library.
+import { type ProfileName, profiles } from '../../discovery/records/profile.ts'
 import type { LogLevel, MeshEvent } from '../../index.ts'
+
+/** The values of `--profile`. */
+export const PROFILES = Object.keys(profiles) as readonly ProfileName[]
 
 /** Log levels, from most to least verbose. */
 export const LEVELS: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'silent']

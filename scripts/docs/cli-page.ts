@@ -1,5 +1,5 @@
 // The subcommand sections of docs/cli.md.
-import type { Command, Option } from 'commander'
+import type { CommandUnknownOpts as Command, Option } from 'commander'
 import { greenroomCommand } from '../../cli/program.ts'
 
 /** Options that the page describes once for all subcommands. */
@@ -12,7 +12,7 @@ const MARK = '<!-- written by npm run docs from here on -->'
 
 /** Rewrites the sections from the command's declarations. Without new `examples`, it keeps those of the page. */
 export function cliPage(page: string, examples = examplesIn(page)): string {
-  const commands = greenroomCommand(() => async () => {}).commands.filter((one) => one.name() !== 'help')
+  const commands = greenroomCommand().commands.filter((one) => one.name() !== 'help')
   const [before = ''] = page.split(MARK)
   return `${before}${MARK}\n\n${commands.map((one) => section(one, examples.get(one.name()) ?? [])).join('\n\n')}\n`
 }

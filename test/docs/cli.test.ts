@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { greenroomCommand } from '../../cli/program.ts'
 
 const page = readFileSync(new URL('../../docs/cli.md', import.meta.url), 'utf8')
-const commands = greenroomCommand(() => async () => {}).commands.filter((one) => one.name() !== 'help')
+const commands = greenroomCommand().commands.filter((one) => one.name() !== 'help')
 /** The section of one subcommand. */
 const sectionOf = (name: string): string =>
   page.split(/^(?=## greenroom )/m).find((section) => section.startsWith(`## greenroom ${name}\n`)) ?? ''

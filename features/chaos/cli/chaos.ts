@@ -12,23 +12,12 @@ import {
 import { planFaults, randomSeed } from '../plan-faults.ts'
 import * as option from '../../../node/input/option-types.ts'
 import { EXIT } from '../../../cli/exit-code.ts'
-import { type Condition, holds } from '../../../cli/input/where.ts'
-import { type MeshCommandOptions, withMesh } from '../../../cli/mesh/with-mesh.ts'
+import { holds } from '../../../cli/input/where.ts'
+import { withMesh } from '../../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../../cli/output/output.ts'
 import type { Column } from '../../../cli/output/table.ts'
 import { showMs, showRef, visible } from '../../../cli/output/text.ts'
-
-export interface ChaosCommandOptions extends MeshCommandOptions {
-  readonly seed?: number
-  readonly for?: number
-  readonly where?: readonly Condition[]
-  readonly kinds?: readonly string[]
-  readonly killRoots?: boolean
-  readonly pause?: number
-  readonly maxFault?: number
-  readonly recoverWithin?: number
-  readonly dryRun?: boolean
-}
+import type { ChaosOptions } from './declare.ts'
 
 const PLAN: readonly Column<Fault & { readonly number: number }>[] = [
   { title: '#', cell: ({ number }) => String(number), right: true },
@@ -42,7 +31,7 @@ const RESULTS: readonly Column<FaultResult>[] = [
 ]
 
 /** Runs a seeded schedule of faults and reports the recoveries. Returns the exit code. */
-export async function chaos(options: ChaosCommandOptions): Promise<number> {
+export async function chaos(options: ChaosOptions['chaos']): Promise<number> {
   const { seed = randomSeed(), for: forMs = 60_000, where = [], killRoots = false } = options
   const { pause: pauseMs = Math.min(5_000, forMs / 20), recoverWithin: recoverMs = RECOVER_MS } = options
   const { maxFault = Math.min(15_000, Math.ceil(forMs / 5)) } = options

@@ -4,14 +4,15 @@ import { CommandError } from '../../../cli/command-error.ts'
 import { serveDevTools } from './devtools-server.ts'
 import { withAgent } from './with-agent.ts'
 import { EXIT } from '../../../cli/exit-code.ts'
-import { type MeshCommandOptions, withMesh } from '../../../cli/mesh/with-mesh.ts'
+import { withMesh } from '../../../cli/mesh/with-mesh.ts'
 import { showRef } from '../../../cli/output/text.ts'
+import type { DebugOptions } from './declare.ts'
 
 /** Messages of the client that wait before its socket is paused. */
 const BUFFERED_MESSAGES = 256
 
 /** Tunnels one DevTools client to an actor, and ends with that client. Returns the exit code. */
-export async function attach(given: string, options: MeshCommandOptions & { readonly port?: number }): Promise<number> {
+export async function attach(given: string, options: DebugOptions['attach']): Promise<number> {
   return await withMesh(options, async (meshView, output) => {
     const member = meshView.member(given)
     const { name, id } = member

@@ -4,20 +4,27 @@ import { isDiskFull } from '../../../node/files/private-files.ts'
 import { CommandError } from '../../../cli/command-error.ts'
 import { withAgent } from './with-agent.ts'
 import { EXIT } from '../../../cli/exit-code.ts'
-import { type MeshCommandOptions, withMesh } from '../../../cli/mesh/with-mesh.ts'
+import { withMesh } from '../../../cli/mesh/with-mesh.ts'
 import { visible } from '../../../cli/output/text.ts'
+import type { DebugOptions } from './declare.ts'
 
 const PROFILE_MS = 10_000
 const EXTENSIONS = { profile: 'cpuprofile', heap: 'heapsnapshot' } as const
 
-interface CaptureOptions extends MeshCommandOptions {
-  readonly output?: string
-  readonly for?: number
-  readonly force?: boolean
+export async function profile(given: string, options: DebugOptions['profile']): Promise<number> {
+  return await capture('profile', given, options)
+}
+
+export async function heap(given: string, options: DebugOptions['heap']): Promise<number> {
+  return await capture('heap', given, options)
 }
 
 /** Writes an actor's CPU profile or heap snapshot to a new file. Returns the exit code. */
-export async function capture(kind: keyof typeof EXTENSIONS, given: string, options: CaptureOptions): Promise<number> {
+async function capture(
+  kind: keyof typeof EXTENSIONS,
+  given: string,
+  options: DebugOptions['profile'] & DebugOptions['heap'],
+): Promise<number> {
   return await withMesh(options, async (meshView, output) => {
     const member = meshView.member(given)
     const { name, id } = member

@@ -9,18 +9,16 @@ import { readStuckRoot } from './stuck-root.ts'
 import { withAgent } from './with-agent.ts'
 import { EXIT } from '../../../cli/exit-code.ts'
 import { type MeshView, openMeshView } from '../../../cli/mesh/mesh-view.ts'
-import { type MeshCommandOptions, within, withMesh, withMeshName } from '../../../cli/mesh/with-mesh.ts'
+import { withMesh, withMeshName } from '../../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../../cli/output/output.ts'
 import { showRef } from '../../../cli/output/text.ts'
+import type { DebugOptions } from './declare.ts'
 
 /** Milliseconds between the pings that make an idle actor run some JavaScript, so that it can be interrupted. */
 const WAKE_MS = 250
 
 /** Opens the debugger's prompt for an actor, or prints where it is stuck. Returns the exit code. */
-export async function debug(
-  given: string,
-  options: MeshCommandOptions & { readonly stuck?: boolean },
-): Promise<number> {
+export async function debug(given: string, options: DebugOptions['debug']): Promise<number> {
   const { stuck = false, json = false } = options
   if (!stuck && (json || !process.stdin.isTTY || !process.stdout.isTTY))
     throw new CommandError(
@@ -30,7 +28,7 @@ export async function debug(
     )
   if (stuck)
     return await withMeshName(options, async (mesh, output) => {
-      const report = (await readStuckRoot(mesh, given)) ?? (await readStuckMember(mesh, given, options.timeout))
+      const report = (await readStuckRoot(mesh, given)) ?? (await readStuckMember(mesh, given))
       await printStack(report, output)
     })
   return await withMesh(options, async (meshView, output) => {
@@ -59,8 +57,8 @@ async function runPrompt(agent: AgentClient, member: MemberSnapshot, output: Out
   })
 }
 
-async function readStuckMember(mesh: string, given: string, timeoutMs?: number): Promise<ActorRef & StuckReport> {
-  await using meshView = await within(timeoutMs, async () => await openMeshView(mesh))
+async function readStuckMember(mesh: string, given: string): Promise<ActorRef & StuckReport> {
+  await using meshView = await openMeshView(mesh)
   const member = findMember(meshView, given)
   const portal = meshView.portal(member)
   return await withAgent(meshView, member, 'stuck', async (agent) => {

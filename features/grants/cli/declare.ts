@@ -1,47 +1,49 @@
 import { Option } from 'commander'
+import { commandGroup, type Declaration, type OptionsOf } from '../../../cli/declare/declaration.ts'
 import { readDuration } from '../../../cli/input/read-option.ts'
-import type { Declaration } from '../../../cli/declare/declaration.ts'
 
-/** Declares the subcommands that manage grants. */
-export function declareGrants(declaration: Declaration): void {
-  const { act } = declaration
-  declaration
-    .ofMesh('grant', "gives a member rights in this machine's trees that require grants, and prints the grant", [
-      "greenroom grant 12D3KooW… 'call shop#price' see --at shop --expires 7d",
-      "greenroom grant 12D3KooW… 'call shop#price' --from 5f0c9a…",
-      'greenroom grant --accept greenroom-grant:AbCd…',
-    ])
-    .argument('[holder]', "the id that 'greenroom can' prints on a machine, or an actor's peer id or name")
-    .argument(
-      '[rights...]',
-      "'call FUNCTION', 'publish TOPIC', 'subscribe TOPIC', see, logs, level, end, spawn, debug, chaos, observe or all; a target may end in *",
-    )
-    .option('--at <name>', 'the root that honours the grant; default all on this machine')
-    .option('--expires <time>', 'how long the grant is valid, such as 30m or 7d; default 30d', readDuration)
-    .option('--from <grant>', 'passes on part of a grant that this machine holds, by its id')
-    .addOption(
-      new Option(
-        '--accept <grant>',
-        'stores a grant that was given to this machine; - reads it from standard input',
-      ).conflicts(['at', 'expires', 'from']),
-    )
-    .action(
-      act(
-        async (holder: string | undefined, rights: string[], options) =>
-          await (await import('./grants.ts')).grant(holder, rights, options),
+/** The subcommands that manage grants. */
+export const grantsCommands = commandGroup('Manage rights:', declare, {
+  grant: async () => (await import('./grants.ts')).grant,
+  revoke: async () => (await import('./grants.ts')).revoke,
+  can: async () => (await import('./grants.ts')).can,
+})
+
+export type GrantsOptions = OptionsOf<typeof declare>
+
+function declare(declaration: Declaration) {
+  return {
+    grant: declaration
+      .ofMesh('grant', "gives a member rights in this machine's trees that require grants, and prints the grant", [
+        "greenroom grant 12D3KooW… 'call shop#price' see --at shop --expires 7d",
+        "greenroom grant 12D3KooW… 'call shop#price' --from 5f0c9a…",
+        'greenroom grant --accept greenroom-grant:AbCd…',
+      ])
+      .argument('[holder]', "the id that 'greenroom can' prints on a machine, or an actor's peer id or name")
+      .argument(
+        '[rights...]',
+        "'call FUNCTION', 'publish TOPIC', 'subscribe TOPIC', see, logs, level, end, spawn, debug, chaos, observe or all; a target may end in *",
+      )
+      .option('--at <name>', 'the root that honours the grant; default all on this machine')
+      .option('--expires <time>', 'how long the grant is valid, such as 30m or 7d; default 30d', readDuration)
+      .option('--from <grant>', 'passes on part of a grant that this machine holds, by its id')
+      .addOption(
+        new Option(
+          '--accept <grant>',
+          'stores a grant that was given to this machine; - reads it from standard input',
+        ).conflicts(['at', 'expires', 'from']),
       ),
-    )
-  declaration
-    .ofMesh('revoke', "ends a grant or a guest's invitation, and cancels the calls that run under it", [
-      'greenroom revoke 5f0c9a… --why "the contract has ended"',
-    ])
-    .argument('<grant>', "the grant's id or text, or its holder's peer id for all its grants")
-    .option('--why <text>', 'reason, shown to the holder and in the history')
-    .action(act(async (grant: string, options) => await (await import('./grants.ts')).revoke(grant, options)))
-  declaration
-    .ofMesh('can', "prints this machine's id, and lists who may do what", ['greenroom can', 'greenroom can 12D3KooW…'])
-    .argument('[holder]', 'lists only the grants to this peer id or actor name')
-    .action(
-      act(async (holder: string | undefined, options) => await (await import('./grants.ts')).can(holder, options)),
-    )
+    revoke: declaration
+      .ofMesh('revoke', "ends a grant or a guest's invitation, and cancels the calls that run under it", [
+        'greenroom revoke 5f0c9a… --why "the contract has ended"',
+      ])
+      .argument('<grant>', "the grant's id or text, or its holder's peer id for all its grants")
+      .option('--why <text>', 'reason, shown to the holder and in the history'),
+    can: declaration
+      .ofMesh('can', "prints this machine's id, and lists who may do what", [
+        'greenroom can',
+        'greenroom can 12D3KooW…',
+      ])
+      .argument('[holder]', 'lists only the grants to this peer id or actor name'),
+  }
 }

@@ -7,7 +7,7 @@ import { EXIT } from '../../../cli/exit-code.ts'
 import { readInput, readInputLine } from '../../../cli/input/read-input.ts'
 import { checkConfirmed } from '../../../cli/mesh/check-confirmed.ts'
 import { openMeshView } from '../../../cli/mesh/mesh-view.ts'
-import { type MeshCommandOptions, withMeshName } from '../../../cli/mesh/with-mesh.ts'
+import { withMeshName } from '../../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../../cli/output/output.ts'
 import { showActor } from '../../../cli/output/show-entry.ts'
 import type { Column } from '../../../cli/output/table.ts'
@@ -17,19 +17,13 @@ import { checkInvitation } from '../../guest/gateway-link.ts'
 import { guestInvitationOf, readJoinTarget } from '../../joining/find-seeds.ts'
 import { printGuest } from '../../../cli/commands/membership.ts'
 import { currentIo } from '../../../cli/io.ts'
-
-export interface GrantCommandOptions extends MeshCommandOptions {
-  readonly at?: string
-  readonly expires?: number
-  readonly from?: string
-  readonly accept?: string
-}
+import type { GrantsOptions } from './declare.ts'
 
 /** Issues a grant and prints its text, or accepts one. */
 export async function grant(
   holder: string | undefined,
   rights: readonly string[],
-  options: GrantCommandOptions,
+  options: GrantsOptions['grant'],
 ): Promise<number> {
   const { at, expires, from, accept } = options
   if (accept !== undefined && holder === undefined) {
@@ -63,7 +57,7 @@ export async function grant(
   })
 }
 
-export async function revoke(given: string, options: MeshCommandOptions & { readonly why?: string }): Promise<number> {
+export async function revoke(given: string, options: GrantsOptions['revoke']): Promise<number> {
   return await withMeshName(options, async (mesh, output) => {
     const { revoked, confirmed, unconfirmed } = await revokeGrant(given, { mesh, reason: options.why ?? '' })
     if (output.json) await output.document({ revoked, told: confirmed, untold: unconfirmed })
@@ -72,7 +66,7 @@ export async function revoke(given: string, options: MeshCommandOptions & { read
   })
 }
 
-export async function can(holder: string | undefined, options: MeshCommandOptions): Promise<number> {
+export async function can(holder: string | undefined, options: GrantsOptions['can']): Promise<number> {
   return await withMeshName(options, async (mesh, output) => {
     const invitation = holder === undefined ? await guestInvitationOf(readJoinTarget(mesh)) : undefined
     if (invitation !== undefined)

@@ -1,22 +1,15 @@
 import { type HistorySourceOptions, readHistory, verifyHistory } from '../../../index.ts'
 import { EXIT } from '../../../cli/exit-code.ts'
-import { type MeshCommandOptions, withMeshName } from '../../../cli/mesh/with-mesh.ts'
+import { withMeshName } from '../../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../../cli/output/output.ts'
 import { ENTRY_TYPES, showEntry, showHistoryGap } from '../../../cli/output/show-entry.ts'
 import { shortId, visible } from '../../../cli/output/text.ts'
-
-export interface HistoryCommandOptions extends MeshCommandOptions {
-  /** Milliseconds since the epoch. */
-  readonly since?: number
-  readonly actor?: readonly string[]
-  readonly type?: readonly string[]
-  readonly verify?: boolean
-}
+import type { HistoryCommandOptions } from './declare.ts'
 
 const HOW_TO_RECORD = "'greenroom up' records history, and so do programs with the option history: true"
 
 /** Prints or verifies the merged history of a mesh. Returns the exit code. */
-export async function history(options: HistoryCommandOptions): Promise<number> {
+export async function history(options: HistoryCommandOptions['history']): Promise<number> {
   const { since, actor: actors, type: types, follow, timeout: timeoutMs } = options
   return await withMeshName(options, async (mesh, output) => {
     if (options.verify === true) return await verify({ mesh, timeoutMs }, output)

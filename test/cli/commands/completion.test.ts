@@ -64,7 +64,7 @@ describe('completion', () => {
   })
 
   test('finds the option or argument that the last word belongs to', () => {
-    const program = greenroomCommand(() => async () => {})
+    const program = greenroomCommand()
     const place = (...words: string[]): object => completionPosition(program, words)
     expect(place('call', '-m', 'studio', 'tenor', '')).toMatchObject({
       command: 'call',

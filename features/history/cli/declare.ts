@@ -1,0 +1,45 @@
+import { Option } from 'commander'
+import { commandGroup, type Declaration, type OptionsOf, TIMEOUT } from '../../../cli/declare/declaration.ts'
+import { readWords } from '../../../cli/input/read-option.ts'
+import { readSince } from '../../../cli/input/read-since.ts'
+
+/** The subcommands that read the history. */
+export const historyCommands = commandGroup('Inspect a mesh:', declare, {
+  history: async () => (await import('./history.ts')).history,
+  why: async () => (await import('./why.ts')).why,
+})
+
+export type HistoryCommandOptions = OptionsOf<typeof declare>
+
+function declare(declaration: Declaration) {
+  return {
+    history: declaration
+      .ofMesh('history', "prints the stored history of all hosts, or this machine's if the mesh is not running", [
+        'greenroom history --since 1h',
+        'greenroom history --type ended,act --actor gretchen --json',
+        'greenroom history --verify',
+      ])
+      .option('--since <time>', 'a time ago, such as 30m, or a date, such as 2026-03-01T14:30', readSince)
+      .option('-a, --actor <actor...>', 'actor names, ids or id suffixes; default all')
+      .option(
+        '-t, --type <type...>',
+        "entry types, such as spawned, ended, error, act, or names of a program's own entries",
+        readWords,
+      )
+      .option('-f, --follow', 'keeps printing new entries until Ctrl-C')
+      .addOption(
+        new Option(
+          '--verify',
+          'checks hashes, signatures and copies instead; exits with 1 if anything was changed',
+        ).conflicts(['since', 'actor', 'type', 'follow']),
+      )
+      .option(...TIMEOUT),
+    why: declaration
+      .ofMesh('why', 'explains from the history why an actor ended, back to the first error, signal or act', [
+        'greenroom why gretchen',
+        'greenroom why GBRWcoNn --json',
+      ])
+      .argument('<actor>', 'actor name, id or id suffix; of several, the last that ended')
+      .option(...TIMEOUT),
+  }
+}
