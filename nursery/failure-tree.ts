@@ -2,9 +2,10 @@ import { isSuppressed } from '../node/scopes/cancellation-errors.ts'
 import { describeError, RemoteActorError, showActor } from '../node/errors/errors.ts'
 import { isError } from '../node/errors/is-error.ts'
 
-/** Maximum lines in a failed nursery's message. The last line counts the omitted failures. */
+/** Lines in a failed nursery's message. @limit Supervision */
+// The last line counts the omitted failures.
 export const MAX_TREE_LINES = 200
-/** Maximum depth of the `cause` chain shown for one failure. */
+/** Causes shown for each failure. @limit Supervision */
 export const MAX_TREE_CAUSES = 8
 
 export interface Failure {

@@ -12,7 +12,8 @@ import { FailureList } from './failure-list.ts'
 import { failureTree } from './failure-tree.ts'
 import { asCause, because } from '../node/history/causes.ts'
 
-/** Maximum promises that one nursery waits for. A task uses one, an actor three (process, record and main task). */
+/** Per nursery. A task counts as one, an actor as three. @limit Actors */
+// These are the promises that it waits for: an actor's process, record and main task.
 export const MAX_CHILDREN = 30_000
 
 /** Waits for a nursery's children and collects their failures. The first failure cancels the nursery. */

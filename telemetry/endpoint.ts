@@ -4,9 +4,10 @@ import { describeError, GreenroomError } from '../node/errors/errors.ts'
 import { areaLog } from '../node/actor/log.ts'
 import { HttpServer } from '../node/network/http-server.ts'
 
-/** Concurrent connections. Further ones are closed. */
+/** HTTP connections. @limit Telemetry */
+// Further ones are closed.
 export const MAX_SCRAPERS = 16
-/** Milliseconds that a request may take to arrive. */
+/** Time to send a request. A client has twice as long to read the response. @limit Telemetry */
 export const SCRAPE_REQUEST_MS = 5_000
 
 export interface EndpointAddress {

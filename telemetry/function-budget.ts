@@ -1,7 +1,7 @@
 import { MAX_MEASURED_FUNCTIONS } from './metrics.ts'
 import type { ActorReading } from './reading.ts'
 
-/** Functions of all actors together that get their own series in a scrape. */
+/** Functions with their own series, per scrape. @limit Telemetry */
 export const MAX_SCRAPED_FUNCTIONS = 5_000
 
 interface Share {

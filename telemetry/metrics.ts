@@ -17,7 +17,7 @@ export interface Metric {
   readonly read: (reading: ActorReading) => Series
 }
 
-/** Functions of one actor that get their own series, in the order of their first calls. The rest are summed as `*`. */
+/** Functions with their own series, per actor. Later ones are summed as `*`. @limit Telemetry */
 export const MAX_MEASURED_FUNCTIONS = 500
 
 const OUTCOMES = ['succeeded', 'failed', 'cancelled'] as const

@@ -7,7 +7,8 @@ import { useMeshClock } from '../node/scopes/mesh-clock.ts'
 import { isDialling } from './memory-host.ts'
 import { SkippingClock } from './skipping-clock.ts'
 
-/** Timers that may fire in one {@link FakeClock.advance}. This stops an endless loop of zero-length sleeps. */
+/** Timers per `advance()`. @limit Tests and the command */
+// This stops an endless loop of zero-length sleeps.
 export const MAX_FIRINGS = 100_000
 /** Event loop turns without a timer change after which woken code is assumed to be waiting again. */
 const QUIET_TURNS = 25

@@ -4,7 +4,7 @@ import { sleep } from '../node/scopes/timeouts.ts'
 import type { GuestInvitation } from '../rpc/guest/guest-invitation.ts'
 import { Connection } from './connection.ts'
 
-/** Milliseconds for one attempt to connect. */
+/** One attempt to connect. @limit Pages */
 export const PAGE_DIAL_MS = 20_000
 /** Milliseconds by which each address starts after the previous one (RFC 8305). */
 const STAGGER_MS = 250

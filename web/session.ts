@@ -5,9 +5,9 @@ import type { Target } from '../rpc/caller/target.ts'
 import type { Connection } from './connection.ts'
 import type { WebStatus, WebStatusListener } from './types.ts'
 
-/** Default milliseconds that a call waits for a reconnect. */
+/** Default `offlineWaitMs`. @limit Pages */
 export const PAGE_OFFLINE_WAIT_MS = 30_000
-/** The pause before a reconnect doubles up to this many milliseconds. */
+/** Longest pause before a reconnect. @limit Pages */
 export const PAGE_MAX_BACKOFF_MS = 10_000
 const FIRST_BACKOFF_MS = 200
 

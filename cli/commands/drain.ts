@@ -6,7 +6,8 @@ import { showRef } from '../output/text.ts'
 import type { EndReport } from './end.ts'
 import type { ControlOptions } from '../declare/control.ts'
 
-/** Default milliseconds that the command waits. The drain goes on without it. */
+/** Default `drain --timeout`. @limit Services */
+// The drain goes on without it.
 export const DRAIN_WAIT_MS = 600_000
 
 /** Drains an actor, which then stops. The mesh events record the operator. Returns the exit code. */

@@ -9,7 +9,7 @@ import { type ActorRow, type Focus, PAGE_HEARTBEAT_MS, type Update } from './mes
 import { raceTasks } from './race-tasks.ts'
 import { Wakeup } from './wakeup.ts'
 
-/** Milliseconds after which a page that reads nothing is disconnected. */
+/** Milliseconds after which a page that reads nothing is disconnected. @limit Internal */
 export const PAGE_STALL_MS = 60_000
 /** The shortest time between two updates, in milliseconds. */
 const UPDATE_MS = 200

@@ -11,11 +11,11 @@ import { performAct } from './perform-act.ts'
 import { ACT, FOCUS, readBody, TIMELINE, WHY } from './read-request.ts'
 import { readTimeline } from './read-timeline.ts'
 
-/** Pages that are visible at once. */
+/** Pages visible at once. @limit Dashboard */
 export const MAX_DASHBOARD_PAGES = 32
-/** History queries and acts that run at once. */
+/** Concurrent history queries and actions. @limit Dashboard */
 export const MAX_DASHBOARD_TASKS = 16
-/** Milliseconds that a history query may take. */
+/** Milliseconds that a history query may take. @limit Internal */
 export const DASHBOARD_QUERY_MS = 60_000
 
 export interface DashboardOptions {

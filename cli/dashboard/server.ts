@@ -12,9 +12,10 @@ import { guard, HttpError, SECURITY_HEADERS } from './guard.ts'
 import { readDashboardAddress } from './read-address.ts'
 import { type DashboardOptions, Routes } from './routes.ts'
 
-/** Concurrent connections. Further ones are closed. */
+/** HTTP connections. @limit Dashboard */
+// Further ones are closed.
 export const MAX_DASHBOARD_CONNECTIONS = 256
-/** Milliseconds that a request may take to arrive. */
+/** Milliseconds that a request may take to arrive. @limit Internal */
 export const DASHBOARD_REQUEST_MS = 10_000
 
 export interface Dashboard extends AsyncDisposable {

@@ -5,7 +5,7 @@ import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { currentIo } from '../io.ts'
 
-/** Maximum bytes read from stdin. */
+/** Standard input. @limit Tests and the command */
 export const MAX_INPUT_BYTES = 64 * 1024 * 1024
 /** Maximum bytes read in search of one line, such as an invitation. */
 export const MAX_INPUT_LINE_BYTES = 64 * 1024

@@ -8,6 +8,7 @@ import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { parseJson } from '../input/parse-json.ts'
 
+/** Saved contexts. @limit Tests and the command */
 export const MAX_CONTEXTS = 256
 /** Maximum size of the contexts file. */
 export const MAX_CONTEXTS_BYTES = 64 * 1024

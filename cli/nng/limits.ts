@@ -1,14 +1,15 @@
-/** Default milliseconds that one call may take. */
+/** Default `nng --timeout`. @limit WebSocket and nanomsg */
 export const NNG_CALL_MS = 600_000
-/** Maximum bytes in a request. */
+/** One request to `greenroom nng`. @limit WebSocket and nanomsg */
 export const MAX_NNG_REQUEST_BYTES = 64 * 1024 * 1024
-/** Maximum requests in progress, and their bytes. */
+/** Requests in progress. More get `LIMIT_EXCEEDED`. @limit WebSocket and nanomsg */
 export const MAX_NNG_RUNNING = 4_096
 export const MAX_NNG_RUNNING_BYTES = 256 * 1024 * 1024
-/** Milliseconds for which a finished request is remembered. REQ resends after one minute by default. */
+/** How long a resend is recognised. @limit WebSocket and nanomsg */
+// REQ resends after one minute by default.
 export const NNG_REMEMBER_MS = 600_000
-/** Maximum finished requests remembered, and bytes of their replies. */
+/** Finished requests remembered; their replies. @limit WebSocket and nanomsg */
 export const MAX_NNG_REMEMBERED = 100_000
 export const MAX_NNG_REPLY_BYTES = 64 * 1024 * 1024
-/** Bytes that may wait for one subscriber. */
+/** Waiting for one SUB socket. Newer messages are dropped and counted. @limit WebSocket and nanomsg */
 export const MAX_NNG_BACKLOG_BYTES = 16 * 1024 * 1024

@@ -7,6 +7,7 @@ import { type FormerSecret, Ledger, type LedgerContent, MAX_FORMER_SECRETS, type
 import { readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
 import { MAX_ROSTER, openRotation, type SignedRotation } from './rotation.ts'
 
+/** The ledger file. @limit Membership */
 export const MAX_LEDGER_FILE_BYTES: number = 12 * 1024 * 1024
 const VERSION = 1
 

@@ -16,11 +16,12 @@ import {
 } from './rotation.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
 
-/** Former secrets that the join endpoint still accepts from members that missed a rotation. */
+/** Old secrets accepted from members that missed a rotation. @limit Membership */
 export const MAX_FORMER_SECRETS = 3
-/** How long it accepts them. After that, an absent member needs a new invitation. */
+/** How long they are accepted. @limit Membership */
+// After that, an absent member needs a new invitation.
 export const RENEW_MS: number = 7 * 24 * 3_600_000
-/** How long a member is remembered after it was last seen. */
+/** How long an absent member is remembered. @limit Membership */
 export const KNOWN_MEMBER_MS: number = 30 * 24 * 3_600_000
 
 /** A secret that was replaced. */

@@ -7,16 +7,16 @@ import { isSignedBy, SIGNATURE_BYTES, signBytes } from '../records/signing.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
 import { isCount } from '../records/untrusted-values.ts'
 
-/** Maximum members on a rotation's roster. The most recently seen are kept. */
+/** Most recently seen members that a rotation includes. @limit Membership */
 export const MAX_ROSTER = 4_096
-/** Maximum size of an encoded rotation. */
+/** Maximum size of an encoded rotation. @limit Internal */
 export const MAX_ROTATION_BYTES = 512 * 1024
-/** Default time for which the old secret stays valid for new connections. */
+/** Default `overlapMs`. @limit Membership */
 export const OVERLAP_MS = 60_000
-/** Bounds of that time, in milliseconds. */
+/** Range of `overlapMs`. @limit Membership */
 export const MIN_OVERLAP_MS = 1_000
 export const MAX_OVERLAP_MS = 3_600_000
-/** Former secrets that a rotation names. */
+/** Old secrets that a rotation names. @limit Membership */
 export const MAX_ANCESTORS = 4
 /** Milliseconds by which a rotation may be dated ahead of our clock: more than any wrong time zone. */
 const MAX_SKEW_MS = 48 * 3_600_000

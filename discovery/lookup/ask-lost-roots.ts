@@ -4,7 +4,7 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { DiscoverySnapshot } from './snapshot.ts'
 
-/** Roots that are asked which roots they have lost, and the timeout of that request in milliseconds. */
+/** Roots that a revocation, ban or rotation asks which roots they declared dead; the timeout. @limit Observing */
 export const MAX_ASKED_FOR_LOST = 3
 export const ASK_LOST_MS = 2_000
 

@@ -5,7 +5,7 @@ import type { ActorRecord } from '../records/record.ts'
 import { select, type Selection } from './selection.ts'
 import type { Directory } from '../shell/discovery.ts'
 
-/** Maximum recipients of one broadcast. */
+/** Recipients of one broadcast. @limit Calls */
 export const MAX_BROADCAST_ACTORS = 10_000
 
 /** The recipients of one message. */

@@ -4,11 +4,11 @@ import { isPeerId, isSignedBy, SIGNATURE_BYTES, signBytes } from './signing.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { isCount } from './untrusted-values.ts'
 
-/** Maximum ban entries per mesh, including lifted bans. */
+/** Per mesh. The oldest lifted ban is dropped first. @limit Membership */
 export const MAX_BANS = 1_024
-/** Characters of the reason of a ban. */
+/** Characters per reason. @limit Membership */
 export const MAX_BAN_REASON = 256
-/** Maximum size of an encoded ban. */
+/** An encoded ban; the name in it. @limit Membership */
 export const MAX_BAN_BYTES = 2_048
 const MAX_NAME_BYTES = 256
 const LAYOUT = 1

@@ -21,15 +21,15 @@ export interface MetadataOptions {
   readonly version?: string
 }
 
-/** Tags of one actor. */
+/** Tags per actor. @limit Discovery */
 export const MAX_TAGS = 32
-/** UTF-8 bytes of a tag. */
+/** One tag. @limit Discovery */
 export const MAX_TAG_BYTES = 128
-/** Groups that one actor is a member of. */
+/** Groups per actor. @limit Discovery */
 export const MAX_GROUPS = 16
-/** UTF-8 bytes of the name of a group. */
+/** A group's name. @limit Discovery */
 export const MAX_GROUP_BYTES = 128
-/** UTF-8 bytes of a program's version. */
+/** A `version`. @limit Discovery */
 export const MAX_VERSION_BYTES = 64
 
 export const METADATA_OPTIONS: OptionTypes<Required<MetadataOptions>> = {

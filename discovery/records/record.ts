@@ -50,7 +50,7 @@ export interface SignedRecord {
 
 /** Bounds of a record; lengths are in UTF-8 bytes. */
 export const recordLimits = {
-  /** Size of the encoded record. */
+  /** An actor's encoded record, and its parts. @limit Discovery */
   bytes: 8192,
   meshBytes: 64,
   nameBytes: 256,

@@ -15,6 +15,7 @@ import {
 import { secretIdOf } from '../records/secret-proof.ts'
 import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
+/** The membership file. @limit Membership */
 export const MAX_MEMBERSHIP_BYTES = 64 * 1024
 const FOUNDED = 'founded:'
 

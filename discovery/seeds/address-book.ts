@@ -8,11 +8,14 @@ import type { Observation } from '../shell/observation.ts'
 import { readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 
-/** Maximum remote roots whose addresses are saved. */
+/** Maximum remote roots whose addresses are saved. @limit Internal */
 export const MAX_KEPT_ROOTS = 64
-/** Maximum size of the file that holds them. */
+/** Maximum size of the file that holds them. @limit Internal */
 export const MAX_ADDRESS_BOOK_BYTES = 128 * 1024
-/** How many of them are seeds at the start. Dials of more dead roots would delay the links to live ones. */
+/**
+ * How many of them are seeds at the start. Dials of more dead roots would delay the links to live ones.
+ * @limit Internal
+ */
 export const MAX_KEPT_SEEDS = 16
 /** Changes are batched for this long before they are saved. */
 const KEEP_ADDRESSES_MS = 1_000

@@ -8,7 +8,10 @@ import type { Observation } from '../shell/observation.ts'
 import { recordLimits } from '../records/record.ts'
 import { sameStrings } from '../core/registry/version.ts'
 
-/** Polling interval of the local addresses. An address is gone when it is replaced, or missing twice in a row. */
+/**
+ * Polling interval of the local addresses. An address is gone when it is replaced, or missing twice in a row.
+ * @limit Internal
+ */
 export const ADDRESS_CHECK_MS = 500
 
 export interface AddressChangesOptions {

@@ -5,9 +5,9 @@ import type { PeerHint } from '../core/state/input.ts'
 import { coreLimits } from '../core/registry/limits.ts'
 import { isSp, isWebSocket } from '../../node/network/transports/transport-addresses.ts'
 
-/** Maximum join addresses with a peer id. */
+/** `join` addresses with a peer id. @limit Membership */
 export const MAX_JOIN_ADDRESSES: number = coreLimits.seeds
-/** Maximum join addresses without a peer id. */
+/** `join` addresses without one; characters of any address. @limit Membership */
 export const MAX_JOIN_PLACES = 16
 const MAX_ADDRESS_CHARACTERS = 512
 

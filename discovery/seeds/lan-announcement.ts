@@ -2,7 +2,7 @@ import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
 import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 
-/** Announcements are padded to this size, so that their length reveals nothing. */
+/** Announcements are padded to this size, so that their length reveals nothing. @limit Internal */
 export const LAN_ANNOUNCEMENT_BYTES = 1_024
 const NONCE_BYTES = 12
 const TAG_BYTES = 16

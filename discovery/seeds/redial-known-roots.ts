@@ -11,7 +11,10 @@ import { isSecretRefused } from '../shell/dial-outcome.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import type { AddressBook, KeptRoot } from './address-book.ts'
 
-/** Roots redialled per round by a root that sees none of those it has known. Any other root redials one. */
+/**
+ * Roots redialled per round by a root that sees none of those it has known. Any other root redials one.
+ * @limit Internal
+ */
 export const MAX_REDIALS = 16
 
 export interface RedialOptions {

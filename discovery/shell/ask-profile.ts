@@ -8,7 +8,8 @@ import { isProfileName, type ProfileName } from '../records/profile.ts'
 import type { ActorRecord } from '../records/record.ts'
 import type { Discovery } from './discovery.ts'
 
-/** Milliseconds that an older root has to tell its profile. It is asked again on its next link. */
+/** Wait for a root of 0.1.0 or 0.2.0 to tell its profile. @limit Membership */
+// It is asked again on its next link.
 export const ASK_PROFILE_MS = 60_000
 
 /** Reads a root's profile from its snapshot, which every release serves to members. Undefined if that fails. */

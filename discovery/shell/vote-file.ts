@@ -15,6 +15,7 @@ import {
 import { lockForProcess, type ProcessLock } from '../../node/files/process-lock.ts'
 import { isCount } from '../records/untrusted-values.ts'
 
+/** The vote file. @limit Membership */
 export const MAX_VOTE_FILE_BYTES = 64 * 1024
 
 /** Where the votes of an elector are kept. */

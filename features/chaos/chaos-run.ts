@@ -8,12 +8,10 @@ import { EVENT_FLUSH_MS } from '../../nursery/runtime/requester.ts'
 import { type ChaosMesh, lifeOf, type MeshSurvey } from './chaos-mesh.ts'
 import type { ChaosReport, Fault, FaultResult } from './fault.ts'
 
-/** Default milliseconds that the mesh has to recover from one fault. */
+/** Default `recoverMs`. @limit Tests and the command */
 export const RECOVER_MS = 30_000
-/**
- * A recovery must last for a quarter of the fault's time, up to this many milliseconds. Actors that were given up during
- * a long fault look healthy for a moment after it.
- */
+/** A recovery must last for a quarter of the fault's time, up to this. @limit Tests and the command */
+// Actors that were given up during a long fault look healthy for a moment after it.
 export const MAX_STABLE_MS = 2_000
 /** The shortest pause between two recovery checks. It grows to a twentieth of the time waited. */
 const POLL_MS = 20

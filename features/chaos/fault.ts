@@ -1,9 +1,9 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 
 export const FAULT_KINDS = ['kill', 'freeze', 'partition', 'delay'] as const
-/** The longest freeze, partition or delay, in milliseconds. */
+/** Longest freeze, partition or delay. @limit Tests and the command */
 export const MAX_FAULT_MS = 600_000
-/** Faults in one schedule. */
+/** Faults in a chaos schedule. @limit Tests and the command */
 export const MAX_FAULTS = 10_000
 
 /** What a fault does to its target. */

@@ -3,7 +3,7 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import type { MeshSurvey } from './chaos-mesh.ts'
 import { type Fault, FAULT_KINDS, type FaultKind } from './fault.ts'
 
-/** The most milliseconds that a planned delay adds in each direction. */
+/** Latency that a seeded delay adds each way. @limit Tests and the command */
 export const MAX_PLANNED_DELAY_MS = 500
 
 interface PlanOptions {

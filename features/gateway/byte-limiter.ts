@@ -1,7 +1,7 @@
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import type { Wire } from '../../rpc/wire/wire.ts'
 
-/** Bytes by which an invitation's traffic may be ahead of its rate. Beyond that, a stream that sends more is aborted. */
+/** Traffic ahead of an invitation's rate. A stream that sends more is aborted. @limit Guests */
 export const MAX_GUEST_EXCESS_BYTES = 256 * 1024 * 1024
 
 /** A token bucket that holds one second of traffic. It may be overdrawn, and later traffic then waits. */

@@ -21,7 +21,7 @@ import { isRights } from '../../rpc/access/rights.ts'
 import { isGuestId } from '../../rpc/guest/guest-invitation.ts'
 import type { GrantInfo } from '../grants/grant-info.ts'
 
-/** Unexpired guest invitations of one gateway. */
+/** Valid invitations per gateway. @limit Guests */
 export const MAX_GUEST_INVITATIONS = 10_000
 const MAX_FILE_BYTES = 1024 * 1024
 

@@ -6,7 +6,10 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { type GatewayFiles, hashOfToken, infoOfInvitation, type StoredInvitation } from './gateway-files.ts'
 import { GuestAccount } from './guest-account.ts'
 
-/** How often expiry is checked for running calls. A single timer would miss a suspend or a change of the clock. */
+/**
+ * How often expiry is checked for running calls. A single timer would miss a suspend or a change of the clock.
+ * @limit Internal
+ */
 export const GUEST_EXPIRY_CHECK_MS = 250
 
 /** Checks, lists, expires and revokes a gateway's invitations. */

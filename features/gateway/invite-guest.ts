@@ -15,7 +15,7 @@ import { addressesType } from '../joining/network-options.ts'
 import { GatewayFiles, hashOfToken, infoOfInvitation, type StoredInvitation } from './gateway-files.ts'
 import type { GuestLimits } from './gateway-options.ts'
 
-/** The defaults of an invitation. */
+/** An invitation's defaults. It may have two streams for each call and connection, plus 256. @limit Guests */
 export const GUEST_INVITATION_MS = 7 * 24 * 3_600_000
 export const GUEST_CONNECTIONS = 256
 export const GUEST_CALLS = 1_024

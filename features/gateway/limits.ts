@@ -1,6 +1,9 @@
-/** Connections of admitted guests at one gateway. */
+/** Admitted connections per gateway. @limit Guests */
 export const MAX_GATEWAY_CONNECTIONS = 3_072
-/** Connections that have not shown a valid invitation. Beyond this, the oldest is closed. */
+/** Connections that have yet to show an invitation, within 10 s. One more closes the oldest. @limit Guests */
 export const MAX_UNADMITTED_GUESTS = 512
-/** A guest has no failure detector. It probes its gateway this often, and waits this long for the answer. */
+/**
+ * A guest has no failure detector. It probes its gateway this often, and waits this long for the answer.
+ * @limit Internal
+ */
 export const GATEWAY_PROBE_MS = 30_000

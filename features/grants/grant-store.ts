@@ -18,7 +18,8 @@ import type { Signer } from './format/signed.ts'
 import { grantFolders } from './grant-folders.ts'
 import type { GrantInfo } from './grant-info.ts'
 
-/** Milliseconds that files outlive their grant, to explain refusals and to allow for wrong clocks. */
+/** How long files outlive their grant. @limit Grants */
+// They explain refusals, and allow for wrong clocks.
 export const EXPIRED_GRANT_MS = 7 * 24 * 3_600_000
 /** The identity name of the machine key. */
 const MACHINE = '\0grants'

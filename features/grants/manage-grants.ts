@@ -26,7 +26,7 @@ import type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokeOptions, Revoke
 import { askRoots, type GrantSession, openSession, type RootAnswer } from './grant-session.ts'
 import { recordGrant } from './record-access.ts'
 
-/** The default and the longest lifetime of a grant, in milliseconds. */
+/** Default and longest lifetime. @limit Grants */
 export const GRANT_MS = 30 * 24 * 3_600_000
 export const MAX_GRANT_MS = 3_653 * 24 * 3_600_000
 

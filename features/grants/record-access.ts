@@ -2,7 +2,8 @@ import type { ActorRef, NotGranted } from '../../node/errors/errors.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
 import type { GrantInfo } from './grant-info.ts'
 
-/** Different refusals that one actor records each minute. A peer must not be able to flush the history. */
+/** Different refusals that an actor records. @limit Grants */
+// A peer must not be able to flush the history.
 export const REFUSALS_PER_MINUTE = 20
 
 /** Records that a grant or a guest's invitation was issued or revoked. */

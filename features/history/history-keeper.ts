@@ -14,9 +14,12 @@ import { openLogKey } from './store/history-files.ts'
 import { sealSpool } from './store/seal-spool.ts'
 import { SegmentLog } from './store/segment-log.ts'
 
-/** Milliseconds between two rounds of sealing and copying. */
+/** Between rounds of sealing and copying. @limit History */
 export const SEAL_INTERVAL_MS = 1_000
-/** Milliseconds that a stopping root waits for its last entries to be copied. */
+/**
+ * A stopping root's wait for sealing and copying; after a signal, at most a quarter of the time left.
+ * @limit History
+ */
 export const HISTORY_FLUSH_MS = 400
 
 /** A root's background work on its host's store. A failure is logged once, and the next round tries again. */

@@ -14,7 +14,7 @@ import type {
 } from './history-types.ts'
 import type * as Syncing from './store/sync-spool.ts'
 
-/** Bytes of JSON in the data of a program's own entry. */
+/** JSON data of a program's entry. @limit History */
 export const MAX_ENTRY_DATA_BYTES = 64 * 1024
 const MAX_NAME_LENGTH = 256
 

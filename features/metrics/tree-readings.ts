@@ -7,9 +7,9 @@ import type { ActorVitals } from '../../nursery/events/actor-vitals.ts'
 import { readVitalsOf } from '../../nursery/inspect/read-vitals.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 
-/** Maximum descendants included in a root's metrics, oldest first. The rest are only counted. */
+/** Per root, oldest first. The rest count as silent. @limit Telemetry */
 export const MAX_SCRAPED_ACTORS = 256
-/** Scrape timeouts for one actor and for the whole tree. */
+/** Timeout per actor and per scrape. @limit Telemetry */
 export const SCRAPE_ACTOR_MS = 1_000
 export const SCRAPE_MS = 5_000
 /** Maximum concurrent requests. */

@@ -5,11 +5,12 @@ import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 
-/** Maximum actors that one request to many queries concurrently. */
+/** Maximum actors that one request to many queries concurrently. @limit Internal */
 export const MAX_ASKED_AT_ONCE = 64
 /** Default timeout for each actor, in milliseconds. */
 export const ANSWER_MS = 1_000
-/** How long an observer's cancelled call waits for the callee to stop. A frozen one would use up the usual second. */
+/** Wait of a cancelled observer request for the callee to stop. @limit Observing */
+// A frozen one would use up the usual second.
 export const OBSERVER_ACK_MS = 50
 
 /** An actor that failed, refused or did not answer in time. */

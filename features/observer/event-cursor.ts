@@ -3,9 +3,9 @@ import { MAX_KEPT_NEWS } from '../../discovery/lookup/recent-events.ts'
 import { type EndedSnapshot, type MemberSnapshot, SNAPSHOT_ENDED } from '../../discovery/lookup/snapshot.ts'
 import type { ActorInfo } from '../../discovery/records/actor-info.ts'
 
-/** Two roots' reports of one change count as the same event if they are at most this far apart. */
+/** Two roots' reports of a change within this time count as one. @limit Observing */
 export const SAME_EVENT_MS = 5_000
-/** Maximum yielded events that a follower remembers, to recognise them at its next gate. */
+/** Discovery events remembered, against duplicates after a failover. @limit Observing */
 export const MAX_COMPARED_EVENTS = 4_096
 
 /** A gate's view of the mesh. Times are on the gate's clock. */

@@ -4,7 +4,7 @@ import { cancelScope } from '../../node/scopes/timeouts.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { OBSERVER_ACK_MS } from './ask-all.ts'
 
-/** Maximum roots that an observer dials concurrently. The first to answer becomes its gate. */
+/** Maximum roots that an observer dials concurrently. The first to answer becomes its gate. @limit Internal */
 export const MAX_GATES_TRIED = 3
 /** Delay between those dials. */
 const HEAD_START_MS = 250

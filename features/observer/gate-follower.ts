@@ -12,9 +12,9 @@ import type { Gap } from './mesh-observer.ts'
 import type { ObserverConnection } from './observer-connection.ts'
 import { OBSERVE_AGAIN_MS } from './tree-follower.ts'
 
-/** Interval between a follower's pings to its gate. */
+/** Between a follower's pings to the actor whose view it reads. @limit Observing */
 export const GATE_PROBE_MS = 1_000
-/** A follower looks for another gate when a ping has no answer for this long. */
+/** Silence before it looks for another. @limit Observing */
 export const GATE_SILENCE_MS = 3_000
 
 /** Selects a root's discovery events, with all that it has kept. */

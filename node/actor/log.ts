@@ -12,7 +12,7 @@ import { isError } from '../errors/is-error.ts'
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'silent'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]
 type Severity = Exclude<LogLevel, 'silent'>
-/** Maximum duration of a temporary log level, in milliseconds. */
+/** Longest temporary log level. @limit Observing */
 export const MAX_LEVEL_MS = 24 * 60 * 60 * 1_000
 
 /** Writes lines that carry time, level, actor name, id and area. */

@@ -1,13 +1,15 @@
 import { type EventLoopUtilization, monitorEventLoopDelay, performance } from 'node:perf_hooks'
 import { threadCpuUsage } from '../system/node-compat.ts'
 
-/** Milliseconds between samples of the event loop's delay. Kept long, because each sample wakes an idle process. */
+/** Between samples of the event loop's delay. @limit Observing */
+// Kept long, because each sample wakes an idle process.
 const SAMPLE_MS = 250
 /** The shorter interval used until the second reading, so that a one-off query gets a result soon. */
 const FIRST_SAMPLE_MS = 8
 /** Milliseconds after the last reading at which measuring stops. */
 export const METER_LINGER_MS = 75_000
-/** The same for a dashboard, which either polls often or has scrolled past the actor. */
+/** Sampling stops this long after the last request for brief vitals. @limit Observing */
+// A dashboard either polls often or has scrolled past the actor.
 export const BRIEF_METER_LINGER_MS = 5_000
 /** Minimum milliseconds that a reading covers. An earlier request gets the previous reading. */
 export const METER_WINDOW_MS = 500

@@ -2,7 +2,7 @@ import { type CancelScope, currentScope } from '../scopes/cancel-scope.ts'
 import { InvalidArgument } from '../errors/errors.ts'
 import { Fifo } from './fifo.ts'
 
-/** Sends, or reads, of one stream that may wait at a time. */
+/** Pending sends, or reads, per stream. @limit Streams */
 export const MAX_WAITERS = 10_000
 
 /** A bounded FIFO queue of waiters. A cancelled waiter is removed immediately. */

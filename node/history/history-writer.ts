@@ -10,7 +10,8 @@ import type { HistoryFact, StoredEntry } from './history-entry.ts'
 import { HybridClock } from './hybrid-clock.ts'
 import { appendToSpool, LOST_FILE, SPOOL_FILE } from './spool.ts'
 
-/** Errors recorded each minute only because they cancelled a call. Those that stop an actor are always recorded. */
+/** Errors per actor that are recorded only because they cancelled a call. @limit History */
+// Those that stop an actor are always recorded.
 export const CALL_ERRORS_PER_MINUTE = 60
 /** How far to follow the `cause` properties of an error. */
 const MAX_ERROR_DEPTH = 16

@@ -1,4 +1,5 @@
-/** A peer's clock is ignored if it is further ahead, in milliseconds. One wrong clock would otherwise drag all. */
+/** A peer's logical clock is ignored if it is further ahead. @limit History */
+// One wrong clock would otherwise drag all.
 export const MAX_CLOCK_LEAD_MS = 60_000
 
 /** Hexadecimal digits of a stamp: 12 of milliseconds, then 4 of a counter. */

@@ -3,7 +3,10 @@ import type { Duplex } from 'node:stream'
 import { LoopTimer } from '../scopes/loop-timer.ts'
 import { dropHttpClient } from './libp2p-internals/drop-http-client.ts'
 
-/** Unanswered requests on one HTTP connection. One more closes it. */
+/**
+ * Unanswered requests on a connection to the metrics, the dashboard or `attach`. One more closes it.
+ * @limit Telemetry
+ */
 export const MAX_PIPELINED_REQUESTS = 8
 
 interface Client {

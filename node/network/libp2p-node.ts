@@ -27,18 +27,17 @@ import { clearLeftoverTimers } from './libp2p-internals/leftover-timers.ts'
 import type { SocketComponents } from './libp2p-internals/tcp-sockets.ts'
 import { directTransports } from './transports/direct-transports.ts'
 
-/** Streams of one protocol that one peer may hold open at a time, in each direction. */
+/** Per protocol, connection and direction. @limit Connections */
 export const MAX_STREAMS_PER_PEER = 2_048
 /** Extra streams per connection, for other protocols (lanes, gossip, identify) and streams that are closing. */
 export const OTHER_STREAMS = 256
-/** Maximum connections per actor. */
+/** Per actor. Beyond it, libp2p closes some. @limit Connections */
 export const MAX_CONNECTIONS = 4_096
-/**
- * Beyond this, a peer's oldest connection is aborted. Simultaneous dials need two, and reconnects after unnoticed
- * failures need more.
- */
+/** One more closes the oldest. @limit Connections */
+// Simultaneous dials need two, and reconnects after unnoticed failures need more.
 export const MAX_CONNECTIONS_PER_PEER = 8
-/** Yamux grows a stream's window up to this. It must fit the read buffer, whose overflow resets a paused stream. */
+/** Bytes of a yamux window, except on call streams, which credits bound. @limit Connections */
+// It must fit the read buffer, whose overflow resets a paused stream.
 export const MAX_STREAM_WINDOW = 16 * 1024 * 1024
 const MAX_READ_BUFFER = 2 * MAX_STREAM_WINDOW
 const DAY_MS = 24 * 60 * 60 * 1_000

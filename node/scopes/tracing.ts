@@ -1,4 +1,5 @@
-/** Maximum length of a trace context: a `traceparent`, then optionally a space and a 512-character `tracestate`. */
+/** A trace context. @limit Telemetry */
+// A `traceparent`, then optionally a space and a 512-character `tracestate`.
 export const MAX_TRACE_CHARACTERS = 568
 
 type SpanKind = 'internal' | 'client' | 'server'

@@ -3,9 +3,10 @@ import type { LogLevel } from '../../node/actor/log.ts'
 import type { ActorReading } from '../../telemetry/reading.ts'
 import type { StartMethod } from './start-method.ts'
 
-/** Maximum connections and streams listed in vitals, each. The rest are only counted. */
+/** Connections, or streams, in vitals. @limit Observing */
+// The rest are only counted.
 export const MAX_VITAL_ENTRIES = 256
-/** Maximum streams listed in brief vitals. */
+/** Streams in brief vitals. @limit Observing */
 export const MAX_BRIEF_STREAMS = 16
 
 /** A plain-data snapshot of an actor's health and resource use. Times are milliseconds since 1970. */

@@ -2,10 +2,10 @@ import type { Observed, ObserveFilter } from './observed.ts'
 import { ObservedQueue } from './observed-queue.ts'
 import type { Observation } from './observation.ts'
 
-/** How long log lines are batched before they are forwarded. Events are sent at once. */
+/** How long log lines are batched before they are forwarded. Events are sent at once. @limit Internal */
 export const PASS_UP_MS = 50
 
-/** After this time an unacknowledged batch counts as lost, and the next one is sent. */
+/** After this time an unacknowledged batch counts as lost, and the next one is sent. @limit Internal */
 export const UNTAKEN_MS = 5_000
 
 /**

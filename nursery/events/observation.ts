@@ -15,7 +15,8 @@ import {
 } from './observed.ts'
 import { ObservedQueue } from './observed-queue.ts'
 
-/** Maximum concurrent observers of one actor. It is twice `MAX_BUILTIN_CALLS`, so one peer cannot take them all. */
+/** Per actor. @limit Observing */
+// It is twice `MAX_BUILTIN_CALLS`, so one peer cannot take them all.
 export const MAX_OBSERVERS = 128
 /** A running child actor that can be observed. */
 export interface Observable extends ActorRef {

@@ -17,7 +17,7 @@ export interface ObserveFilter {
   readonly lineActors?: readonly string[]
 }
 
-/** Maximum actors that one observer can name. */
+/** Entries in the `actors` filter. @limit Observing */
 export const MAX_NAMED_ACTORS = 64
 
 export interface ObserveRequest extends ObserveFilter {
@@ -46,7 +46,7 @@ export interface RecallBounds extends ObserveFilter {
   readonly timeoutMs: number
 }
 
-/** Limits of one history request, in items and in characters. */
+/** One request for past events or log lines. @limit Observing */
 export const MAX_RECALLED_ITEMS = 1_000
 export const MAX_RECALLED_CHARACTERS = 1024 * 1024
 

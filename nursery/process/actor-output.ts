@@ -11,10 +11,13 @@ import type { StartMethod } from '../events/start-method.ts'
 export type ActorStdio = (typeof STDIO)[number]
 export const STDIO = ['inherit', 'prefix', 'log'] as const
 
-/** Maximum characters of one line. A longer line is split. */
+/** Characters per output line. Longer lines are split. @limit Actors */
 export const MAX_OUTPUT_LINE = 64 * 1024
 
-/** An exited process's pipes are closed after this much silence, because its subprocesses may hold them open. */
+/**
+ * An exited process's pipes are closed after this much silence, because its subprocesses may hold them open.
+ * @limit Internal
+ */
 export const OUTPUT_REST_MS = 250
 
 /** @throws InvalidArgument if output is redirected for a warm process, which is already running */

@@ -1,6 +1,9 @@
 import type { ParentMessage } from './boot-message.ts'
 
-/** How long to wait for an acknowledgement, which may have been lost, before sending the next message. */
+/**
+ * How long to wait for an acknowledgement, which may have been lost, before sending the next message.
+ * @limit Internal
+ */
 export const SAY_AGAIN_MS = 5_000
 
 /**

@@ -5,9 +5,10 @@ import type { OptionTypes } from '../../node/input/read-options.ts'
 import { hasSignals } from '../../node/system/platform.ts'
 import type { StartMethod } from '../events/start-method.ts'
 
-/** Interval between checks of a limited actor's memory and CPU use. */
+/** Between checks of memory and CPU limits. @limit Actors */
 export const LIMIT_CHECK_MS = 50
-/** An actor cannot boot with fewer MiB than this. */
+/** Lowest `limits.memoryMb`. @limit Actors */
+// An actor cannot boot with less.
 export const MIN_MEMORY_MB = 64
 
 /** Resource limits for an actor. */

@@ -5,9 +5,10 @@ import { type ActorLimits, LIMIT_CHECK_MS, LIMIT_SIGNALS } from './limits.ts'
 
 /** File descriptor of a child's first guard socket. 0 to 2 are the standard streams, and 3 is the IPC channel. */
 const FIRST_GUARD_FD = 4
-/** Time for clean-up after an ancestor dies, before the actor kills itself. */
+/** From an ancestor's death to SIGKILL. @limit Actors */
 export const ORPHAN_GRACE_MS = 400
-/** Maximum depth of an actor tree. Each level inherits one more file descriptor. */
+/** Levels in a tree. @limit Actors */
+// Each level inherits one more file descriptor.
 export const MAX_DEPTH = 64
 
 /** File descriptors of this process's guard sockets: one per ancestor, nearest first. */

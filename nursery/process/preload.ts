@@ -1,9 +1,9 @@
 import { inspect } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 
-/** Maximum entries in the `preload` option. */
+/** `preload` modules. @limit Telemetry */
 export const MAX_PRELOADED = 16
-/** Maximum characters of a preload URL. */
+/** Characters per URL. @limit Telemetry */
 export const MAX_PRELOAD_URL = 4_096
 
 /** @throws InvalidArgument unless `urls` is a short list of absolute URLs */

@@ -2,7 +2,8 @@ import { closeSync, openSync } from 'node:fs'
 import { devNull } from 'node:os'
 import { shortageOf } from '../../node/system/shortage.ts'
 
-/** File descriptors that must be free to start an actor. A process takes up to 12 while it starts, and a thread 10. */
+/** File descriptors that must be free to start an actor. @limit Actors */
+// A process takes up to 12 while it starts, and a thread 10.
 export const SPARE_FILES = 16
 
 /**

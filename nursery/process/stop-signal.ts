@@ -1,4 +1,5 @@
-/** Signals within this many milliseconds are one request: npm repeats a terminal's signal, and systemd signals each process. */
+/** Signals this close together count as one. @limit Actors */
+// npm repeats a terminal's signal, and systemd signals each process.
 export const SAME_SIGNAL_MS = 300
 
 let isReceived = false

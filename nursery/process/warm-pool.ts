@@ -7,14 +7,12 @@ import type { Carrier, CarrierEvents } from './carrier.ts'
 import { startProcess } from './process-carrier.ts'
 import { changesSince, type ProcessEnvironment, processEnvironment } from './environment.ts'
 
-/** Default size of the warm pool. */
+/** Default and highest `warmActors`. @limit Actors */
 export const WARM_ACTORS = 2
 export const MAX_WARM_ACTORS = 64
 
-/**
- * Delay before the pool is refilled. Booting at once would take CPU from the new actor's first calls and from other
- * warm starts.
- */
+/** Delay before the warm pool is refilled. @limit Actors */
+// Booting at once would take CPU from the new actor's first calls and from other warm starts.
 export const REFILL_MS = 100
 /** The longest that a series of warm starts can postpone the refill. */
 export const MAX_REFILL_MS = 1_000

@@ -2,7 +2,7 @@ import type { Operator } from '../../node/actor/actor-events.ts'
 import { showActor } from '../../node/errors/errors.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 
-/** Maximum characters in the reason for a request, and in an observer's name. */
+/** Characters kept of a reason or name. @limit Observing */
 export const MAX_REASON = 1_000
 export const MAX_OBSERVER_NAME = 256
 /** Milliseconds by which a cancel or kill is delayed, so that observers receive its event first. */

@@ -9,7 +9,10 @@ import { closeSync, existsSync, fstatSync, ftruncateSync, openSync, readSync, rm
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Bytes of results in one batch. A result that does not fit ends the batch and travels in its reply. */
+/**
+ * Bytes of results in one batch. A result that does not fit ends the batch and travels in its reply.
+ * @limit Internal
+ */
 export const MAX_JOURNAL_BYTES = 256 * 1024
 
 const FLAG_BYTES = 1

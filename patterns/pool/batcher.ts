@@ -4,11 +4,14 @@ import { encode } from '../../rpc/codec/codec.ts'
 import { isPlain } from '../../rpc/codec/transferable.ts'
 import type { PoolTask } from './pool-task.ts'
 
-/** Milliseconds of expected work in one batch. It exceeds the time that a busy machine takes to wake a worker. */
+/**
+ * Milliseconds of expected work in one batch. It exceeds the time that a busy machine takes to wake a worker.
+ * @limit Internal
+ */
 export const POOL_BATCH_MS = 12
-/** Tasks in one batch. */
+/** Tasks in one batch. @limit Internal */
 export const MAX_POOL_BATCH = 256
-/** Bytes of arguments in one batch, roughly. */
+/** Bytes of arguments in one batch, roughly. @limit Internal */
 export const MAX_POOL_BATCH_BYTES = 48 * 1024
 
 /** Decides which tasks are tiny enough to share a call, from how long their function took last time. */

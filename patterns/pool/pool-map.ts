@@ -11,7 +11,7 @@ import { PoolTask } from './pool-task.ts'
 import type { PoolMapOptions, PoolStream, PoolTaskOptions } from './pool-types.ts'
 import type { Scheduler } from './scheduler.ts'
 
-/** The default of `readAhead`, unless the pool is very large. */
+/** Default `readAhead`, unless the pool is very large. @limit Pools */
 export const POOL_READ_AHEAD = 1_024
 
 const MAP_OPTIONS: OptionTypes<PoolMapOptions> = {

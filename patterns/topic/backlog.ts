@@ -1,7 +1,7 @@
 import { Fifo } from '../../node/async/fifo.ts'
 import { type Batch, countOf, type Messages, weightOf } from './batch.ts'
 
-/** Bytes of unread messages in one subscription. */
+/** Unread per subscription. Beyond this or `buffer`, the oldest messages are dropped and counted. @limit Topics */
 export const MAX_TOPIC_BUFFER_BYTES = 64 * 1024 * 1024
 
 interface Entry {

@@ -15,7 +15,7 @@ import type { Router } from './router.ts'
 import { MAX_TOPIC_BUFFER, type TopicSubscribeOptions, TopicSubscription } from './subscription.ts'
 import { readTopicName } from './topic-name.ts'
 
-/** Open subscriptions of one actor, over all topics. */
+/** Open subscriptions per actor. @limit Topics */
 export const MAX_TOPIC_SUBSCRIPTIONS = 10_000
 
 /** One actor's publishing and subscribing. */

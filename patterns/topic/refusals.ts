@@ -5,9 +5,9 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
 import { lacksTopics, Peer } from './peer.ts'
 
-/** Refused rights that are reported to one peer, and logged for one peer. */
+/** Refused rights that are reported to one peer, and logged for one peer. @limit Internal */
 export const MAX_TOPIC_REFUSALS = 16
-/** Characters of a refusal that are logged. */
+/** Characters of a refusal that are logged. @limit Internal */
 export const MAX_TOPIC_REFUSAL_TEXT = 2_000
 
 type RightsByPeer = Map<string, Set<string>>

@@ -3,7 +3,7 @@ import { showGiven } from '../../node/input/read-options.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { BUILTIN_NAMESPACE, MAX_FUNCTION_ID } from '../functions/exposed.ts'
 
-/** Rights in one grant. */
+/** Rights in one grant. @limit Grants */
 export const MAX_RIGHTS = 256
 
 const PLAIN_VERBS = ['see', 'logs', 'level', 'end', 'spawn', 'debug', 'chaos'] as const

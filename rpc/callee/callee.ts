@@ -37,10 +37,11 @@ import { LatestCalls } from './time-slice.ts'
 import type { Wire } from '../wire/wire.ts'
 import { debugHooks } from '../debug-hooks.ts'
 
-/** Open lanes per peer; the oldest is closed first. A peer needs more than one only while it reconnects. */
+/** One more closes the oldest. @limit Connections */
+// A peer needs more than one only while it reconnects.
 export const MAX_LANES_PER_PEER = 8
 
-/** Milliseconds that an ending actor waits for its peers to read the last replies, at most. */
+/** A stopping root's wait for peers to read its replies. A child uses its grace period. @limit Calls */
 export const REPLIES_READ_MS = 500
 
 /** The callers that a draining actor refuses. */

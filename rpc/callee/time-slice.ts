@@ -1,7 +1,10 @@
 import type { BatchTime } from '../stats/stats.ts'
 import { threadCpuUsage } from '../../node/system/node-compat.ts'
 
-/** Milliseconds per event-loop turn in which one lane may start calls. A running call is never interrupted. */
+/**
+ * Milliseconds per event-loop turn in which one lane may start calls. A running call is never interrupted.
+ * @limit Internal
+ */
 export const MAX_TURN_MS = 4
 /** Async calls started per turn: the initial limit, before their cost is measured, and the highest limit. */
 const INITIAL_ASYNC_CALLS = 32

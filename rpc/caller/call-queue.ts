@@ -1,9 +1,12 @@
 import type { PendingCall } from './pending-call.ts'
 import { Fifo } from '../../node/async/fifo.ts'
 
-/** Calls to one actor that may wait whatever their size. Further calls count against {@link MAX_WAITING_BYTES}. */
+/** Queued calls, or unopened streams, per peer, whatever their size. @limit Calls */
 export const MAX_CALLS_WAITING = 65_536
-/** Estimated bytes of memory that those further calls may hold. */
+/**
+ * Memory for further calls, about 1.3 million small ones. Beyond both, calls throw with the first name.
+ * @limit Calls
+ */
 export const MAX_WAITING_BYTES = 1024 * 1024 * 1024
 /** Bytes that a waiting call holds beside its arguments. */
 const CALL_BYTES = 768

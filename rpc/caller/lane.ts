@@ -55,6 +55,7 @@ import { causeToSend } from '../../node/history/history-writer.ts'
 /**
  * Streams being opened at a time; more are queued. This is a quarter of `MAX_UNCLAIMED_STREAMS`, because each round
  * trip can add this many before the earlier ones have sent HELLO.
+ * @limit Internal
  */
 export const MAX_STREAMS_OPENING = 64
 

@@ -6,7 +6,8 @@ import { MAX_CALLS_WAITING } from './call-queue.ts'
 import { MAX_STREAMS_OPENING } from './lane.ts'
 import { Semaphore } from '../../node/async/semaphore.ts'
 
-/** Milliseconds in which a peer that is not known to be alive has to accept a stream. libp2p gives the opener as long. */
+/** For a peer to accept a stream, unless it is known to be alive. @limit Connections */
+// libp2p gives the opener as long.
 export const NEGOTIATION_TIMEOUT_MS = 10_000
 
 const negotiations = new WeakMap<Connection, Semaphore>()

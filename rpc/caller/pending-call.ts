@@ -14,9 +14,9 @@ import type { CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
 import type { ValueGraph } from '../codec/encode-graph.ts'
 import { afterHolds, isHeld, postpone } from '../../node/scopes/holds.ts'
 
-/** Milliseconds that a cancelled call waits for the remote task to end. */
+/** Wait for a cancelled call to end. A cancelled nursery's calls wait for its shutdown escalation. @limit Calls */
 export const CANCEL_ACK_MS = 1_000
-/** Milliseconds by which a deadline may fire earlier on the callee than on the caller. */
+/** Milliseconds by which a deadline may fire earlier on the callee than on the caller. @limit Internal */
 export const DEADLINE_SKEW_MS = 1_000
 
 /** Limits that apply to a call in addition to its scope. */

@@ -4,7 +4,8 @@ import { COST, HeapMeter } from './heap-budget.ts'
 import { describeUnsupported } from './unsupported-values.ts'
 import { type Place, ValuePath } from './value-path.ts'
 
-/** Array holes allowed in one value. Holes are free to send but expensive to iterate. */
+/** Array holes in a value. @limit Values */
+// Holes are free to send but expensive to iterate.
 export const MAX_HOLES = 1_000_000
 /** Levels that are walked by recursion. Deeper objects are queued, so a long chain cannot overflow the stack. */
 const RECURSION_LEVELS = 100

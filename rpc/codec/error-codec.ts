@@ -6,11 +6,11 @@ import { COST, HeapMeter } from './heap-budget.ts'
 import { indexCost } from './record-shape.ts'
 import { isPlain, transferable } from './transferable.ts'
 
-/** Levels of `cause` and nested `errors` that are sent. */
+/** Levels of `cause` and `errors` sent. @limit Values */
 export const MAX_ERROR_DEPTH = 16
-/** Errors sent per failure, nested ones included, and own properties sent per error. */
+/** Errors sent per failure, and properties per error. @limit Values */
 export const MAX_ERROR_PARTS = 1_000
-/** Characters sent of a message or stack. */
+/** Characters sent of a message or stack. @limit Values */
 export const MAX_ERROR_TEXT = 64 * 1024
 /** The same limit for a `brief` error. */
 const MAX_BRIEF_TEXT = 4 * 1024

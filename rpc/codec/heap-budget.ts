@@ -3,15 +3,22 @@
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { heapRoom, heapSize } from '../../node/system/heap-size.ts'
 
-/** The share of the heap for one decoded value, and for the arguments of all running calls together. */
+/**
+ * Of the heap, for the decoded values of all running calls. Failures that peers do not read may take another eighth;
+ * then a lane is closed.
+ * @limit Values
+ */
 export const MAX_HEAP_SHARE = 0.5
-/** Beyond that share, members' values pass while the measured heap is less full than this. V8 may abort from 0.8. */
+/** Beyond its share, a member's value passes while the measured heap stays below this. @limit Values */
+// V8 may abort from 0.8.
 export const MAX_HEAP_FILL = 0.75
-/** The part of the heap for strangers' values. It is lower, because a gateway or bridge also encodes them again. */
+/** The same for guests and nanomsg clients. @limit Values */
+// It is lower, because a gateway or bridge also encodes them again.
 export const STRANGERS_HEAP_SHARE = 0.25
-/** Heap bytes of a value that passes even when the budget is spent. */
+/** Heap of a value that always passes. @limit Values */
 export const SMALL_VALUE_BYTES = 1024
-/** Heap bytes of a request whose rights cannot be checked first, and of a guest's built-in call. */
+/** Heap of a request that names its target in its arguments, or of a guest's built-in call. @limit Values */
+// The rights for such a request cannot be checked before it is decoded.
 export const MAX_UNCHECKED_BYTES = 4 * 1024 * 1024
 
 /** The share for a value that is not an argument, however many calls run. Any result that fits a lane needs less. */

@@ -1,8 +1,11 @@
 import { COST } from './heap-budget.ts'
 
-/** Encoded bytes of the key sets that are remembered between messages. The cache is emptied when it is full. */
+/**
+ * Encoded bytes of the key sets that are remembered between messages. The cache is emptied when it is full.
+ * @limit Internal
+ */
 export const MAX_SHAPE_CACHE_BYTES = 64 * 1024
-/** Remembered key sets that get a function of their own. */
+/** Remembered key sets that get a function of their own. @limit Internal */
 export const MAX_COMPILED_SHAPES = 128
 /** Objects read before compiling pays. */
 const COMPILE_AFTER = 512

@@ -2,7 +2,7 @@ import { isDeepStrictEqual, types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isPlainText, toGraph, TYPED_ARRAYS } from './encode-graph.ts'
 
-/** Maximum nesting depth of a sent value. */
+/** Nesting levels of a value. @limit Values */
 export const MAX_VALUE_DEPTH = 100_000
 /** Deeper values are sent as a graph, which is flat, so that the codec does not recurse. */
 export const MAX_TREE_DEPTH = 100

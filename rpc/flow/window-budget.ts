@@ -1,11 +1,17 @@
 /**
- * Bytes that an actor's streams may hold unread. A third is for growing windows. The rest covers 1,024 streams with
- * their initial window, which is never refused, and the frame that may overdraw it.
+ * An actor's unread stream data, as encoded: a third for growing windows, the rest for 1,024 streams. Further streams
+ * still get their initial window.
+ * @limit Streams
  */
+// Each of those streams counts with its initial window and the frame that may overdraw it.
 export const WINDOW_BUDGET_BYTES = 384 * 1024 * 1024
 /** A stream gets at most this part of what the others have left, so that a few stalled streams do not slow the rest. */
 const SHARE = 1 / 4
-/** Milliseconds without new credit after which a stream must give up its window if others need the budget. */
+/**
+ * After this long without new credit, and at least four round trips, a stream gives up its grown window if others need
+ * the budget.
+ * @limit Streams
+ */
 export const IDLE_WINDOW_MS = 1_000
 
 /** One stream's part of the budget. */

@@ -2,7 +2,7 @@ import { LimitExceeded } from '../../node/errors/errors.ts'
 import { BUILTIN_NAMESPACE, type ExposedFunction, type FunctionKind } from './exposed.ts'
 import type { CallKind } from '../wire/protocol.ts'
 
-/** Concurrent built-in calls per peer, streams included. */
+/** Running built-in calls and streams per peer. More throw. @limit Calls */
 export const MAX_BUILTIN_CALLS = 64
 
 const PREFIX = `${BUILTIN_NAMESPACE}#`

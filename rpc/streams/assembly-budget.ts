@@ -1,4 +1,4 @@
-/** Bytes of large values being reassembled per peer. Further values wait in FIFO order. */
+/** Large values being received per peer. More wait in order. @limit Streams */
 export const MAX_ASSEMBLING_BYTES = 256 * 1024 * 1024
 
 interface Waiting {

@@ -9,7 +9,7 @@ import { Subscriber } from './subscriber.ts'
 /** Default number of items buffered for slow subscribers. */
 export const FAN_OUT_BUFFER = 1_024
 export const MAX_FAN_OUT_BUFFER = 65_536
-/** Subscriptions of one fan-out at a time. */
+/** Subscriptions per fan-out. @limit Streams */
 export const MAX_SUBSCRIBERS = 10_000
 
 export interface FanOutOptions {

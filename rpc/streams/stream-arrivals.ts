@@ -6,9 +6,12 @@ import { Channel, type ChannelEvents } from './channel.ts'
 import { cancelForCut } from './stream-cut.ts'
 import type { Wire } from '../wire/wire.ts'
 
-/** Milliseconds that a call waits for its stream, and a stream for its call, unless the peer is known to be alive. */
+/**
+ * Milliseconds that a call waits for its stream, and a stream for its call, unless the peer is known to be alive.
+ * @limit Internal
+ */
 export const ARRIVAL_TIMEOUT_MS = 10_000
-/** Streams of one peer that may wait for their call at a time. */
+/** Streams of one peer that may wait for their call at a time. @limit Internal */
 export const MAX_UNCLAIMED_STREAMS = 256
 
 interface Arrival extends PromiseWithResolvers<Channel> {

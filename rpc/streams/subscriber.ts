@@ -4,7 +4,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { MAX_WAITERS } from '../../node/async/wait-queue.ts'
 import { addObservableInterop } from './observable.ts'
 
-/** Milliseconds for which a subscription to a topic or shared stream waits for another read after an error. */
+/** A subscription of `share` or a topic closes if it is not read this long after an error. @limit Streams */
 export const ABANDONED_SUBSCRIPTION_MS = 60_000
 
 /** The part of a fan-out or topic that a subscriber uses. */

@@ -4,7 +4,8 @@ import { skipValue } from '../codec/skip-value.ts'
 import { ValueReader } from '../codec/value-reader.ts'
 import { CALL } from './protocol.ts'
 
-/** Heap bytes of a frame's own fields, apart from the text in them. The largest is a peer's list of grants. */
+/** Heap of a request's decoded fields, without its arguments. @limit Connections */
+// Their text does not count. The largest is a peer's list of grants.
 export const MAX_FIELDS_BYTES = 128 * 1024
 const ARGUMENTS = 3
 

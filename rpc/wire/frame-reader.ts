@@ -5,7 +5,7 @@ import { HeapMeter } from '../codec/heap-budget.ts'
 import { ValueReader } from '../codec/value-reader.ts'
 import { HEADER_BYTES } from './frame-writer.ts'
 
-/** Bytes of one frame, header excluded. */
+/** One frame, without its header. @limit Connections */
 export const MAX_FRAME_BYTES = 1024 * 1024
 /** A chunk below this size is merged with the previous one. */
 const SMALL_BYTES = 1024

@@ -4,7 +4,11 @@ import { FrameWriter } from './frame-writer.ts'
 import { FRAME_TIMEOUT_MS, type Stallable, unwatchStall, watchStall } from './frame-timeout.ts'
 import type { Wire } from './wire.ts'
 
-/** Bytes that may wait here for a peer that does not read. */
+/**
+ * Unsent data for a peer. Calls and results wait for room, and throw if they still do not fit. Cancels are exempt. A
+ * call's stream holds its largest window too, and is aborted above that.
+ * @limit Connections
+ */
 export const MAX_QUEUED_BYTES = 16 * 1024 * 1024
 /** Batch size at which {@link FrameStream.drained} makes senders wait. */
 const FULL_BATCH_BYTES = 1024 * 1024

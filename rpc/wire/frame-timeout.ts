@@ -1,7 +1,10 @@
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 
-/** Milliseconds that a peer has to complete a started frame, or to close its side of a half-closed stream. */
+/**
+ * For a partial frame or half-closed stream (up to a fifth more), unless the peer is known to be alive.
+ * @limit Connections
+ */
 export const FRAME_TIMEOUT_MS = 10_000
 const TICKS = 5
 

@@ -45,13 +45,13 @@ export const PART_ARGUMENTS = 1
 export const PART_RESULT = 2
 export const PART_FIRST_ARGUMENT = 16
 
-/** An encoded item above `MAX_PIECE_BYTES` is sent in pieces of `PIECE_BYTES`. */
+/** Largest value sent whole; size of a piece. @limit Streams */
 export const MAX_PIECE_BYTES = 128 * 1024
 export const PIECE_BYTES = 64 * 1024
-/** Maximum encoded size of an item, an argument list or a result. Users must stream larger data. */
+/** One encoded argument list, result or item. Stream larger data. @limit Values */
 export const MAX_VALUE_BYTES = 64 * 1024 * 1024
 
-/** Arguments of one call that may stream. */
+/** Streaming arguments per call. @limit Streams */
 export const MAX_STREAM_ARGUMENTS = 16
 
 /**

@@ -3,13 +3,13 @@ import type { CallingHost } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { Stats } from '../stats/stats.ts'
 
-/** Protocol violations allowed per peer within {@link STRIKES_WINDOW_MS}. One more drops the peer. */
+/** Protocol violations tolerated per peer. @limit Connections */
 export const MAX_STRIKES = 8
-/** Milliseconds after which a strike is forgotten. */
+/** How long a violation counts. @limit Connections */
 export const STRIKES_WINDOW_MS = 10_000
-/** Milliseconds for which a dropped peer is banned. */
+/** How long one violation too many blocks the peer. @limit Connections */
 export const BAN_MS = 10_000
-/** Refused streams that add up to one strike. An honest but busy peer can hit a limit too. */
+/** Refused streams that add up to one strike. An honest but busy peer can hit a limit too. @limit Internal */
 export const REFUSED_STREAMS_PER_STRIKE = 128
 /** Peers tracked at a time. The least recent offender is evicted first. */
 export const MAX_WATCHED_PEERS = 1_024

@@ -20,7 +20,8 @@ import { sameStrings } from '../registry/version.ts'
  * previous arbiter that was declared dead and may still hold a lease.
  */
 
-/** The fraction by which an arbiter shortens its lease, to allow for clock drift. */
+/** Tolerated difference in clock rates. @limit Discovery */
+// An arbiter shortens its lease by this fraction.
 export const CLOCK_MARGIN = 0.01
 
 /** Starts leading. Votes count as acknowledgements from the time that they were requested. */

@@ -7,9 +7,10 @@ import { HttpServer } from '../../../node/network/http-server.ts'
 import { CommandError } from '../../../cli/command-error.ts'
 import { EXIT } from '../../../cli/exit-code.ts'
 
-/** Concurrent connections. Further ones are closed. */
+/** HTTP connections to `attach`. @limit Debugging */
+// Further ones are closed.
 export const MAX_DEVTOOLS_CONNECTIONS = 64
-/** Milliseconds that a request may take to arrive. */
+/** Time to send a request. @limit Debugging */
 export const DEVTOOLS_REQUEST_MS = 10_000
 
 export interface DevToolsServer extends Disposable {

@@ -4,7 +4,7 @@ import type { EntryFilter } from '../store/entry-filter.ts'
 import { mergeStores } from './merge-stores.ts'
 import type { Survey } from './mesh-stores.ts'
 
-/** The latest entries about one actor or name that an explanation considers. */
+/** Latest entries considered per actor or name. @limit History */
 export const MAX_EXPLAINED_ENTRIES = 20_000
 
 /** Finds single entries, and the entries about an actor, in the stores of one survey. */

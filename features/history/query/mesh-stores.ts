@@ -19,7 +19,7 @@ import { remoteSource } from './remote-source.ts'
 import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
 import { guestInvitationOf, readJoinTarget } from '../../joining/find-seeds.ts'
 
-/** Default milliseconds to wait for one answer of a host. */
+/** Default wait for each answer. @limit History */
 export const HISTORY_TIMEOUT_MS = 10_000
 const DEFAULT_MESH = 'default'
 

@@ -5,7 +5,7 @@ import type { Page } from '../store/history-source.ts'
 import { mergeStores } from './merge-stores.ts'
 import { MeshStores } from './mesh-stores.ts'
 
-/** Milliseconds between two polls of a followed history. */
+/** Between polls of `follow`. @limit History */
 export const HISTORY_POLL_MS = 500
 /** Entries and gaps that a follower remembers, so that it yields each once. */
 const MAX_REMEMBERED = 100_000

@@ -6,9 +6,9 @@ import { logsIn } from './history-files.ts'
 import { withLogLock } from './log-lock.ts'
 import { SegmentLog, sizeOf } from './segment-log.ts'
 
-/** Bytes of all copies that a host keeps of other hosts' logs. */
+/** Its copies of other hosts' logs. @limit History */
 export const MAX_COPY_BYTES = 128 * 1024 * 1024
-/** Logs of other hosts that one host keeps. */
+/** Logs that one host copies. The longest unchanged is dropped. @limit History */
 export const MAX_COPIED_LOGS = 64
 
 export interface CopyRequest {

@@ -12,7 +12,7 @@ import { readSpool } from './read-spool.ts'
 import { SegmentLog } from './segment-log.ts'
 import { syncSpool } from './sync-spool.ts'
 
-/** Bytes of a host's own log. Beyond it the oldest segments are deleted. */
+/** A host's own log, per mesh. The oldest segments are deleted. @limit History */
 export const MAX_LOG_BYTES = 64 * 1024 * 1024
 const MAX_BATCH_ENTRIES = 100
 const MAX_BATCH_CHARACTERS = 64 * 1024

@@ -4,7 +4,8 @@ import { namesIn, replacePrivateFile, syncDirectory } from '../../../node/files/
 import { type ChainEnd, EMPTY_CHAIN, headOf, openBatch, splitBatches, untornLength } from './batch.ts'
 import { unlessMissing, withLineFeeds } from './history-files.ts'
 
-/** A segment of this size takes no more batches. It is the unit of reading and of deleting. */
+/** Logs are trimmed when a segment begins, so each may exceed its share by one. @limit History */
+// A segment of this size takes no more batches. It is the unit of reading and of deleting.
 export const SEGMENT_BYTES = 512 * 1024
 const SEGMENT_NAME = /^\d{10}\.jsonl$/
 

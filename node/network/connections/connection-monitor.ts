@@ -6,9 +6,11 @@ import { ping, tcpSocketOf } from '../libp2p-internals/connection-fields.ts'
 import { readTcpTable, type TcpBacklog } from './tcp-table.ts'
 import { answers, isReplaced } from './unresponsive-connections.ts'
 
-/** Milliseconds between checks. A connection that received nothing between two checks is pinged. */
+/** Between checks for dead connections. @limit Connections */
+// A connection that received nothing between two checks is pinged.
 export const CONNECTION_CHECK_MS = 5_000
-/** Milliseconds of silence before the kernel sends keep-alives. They go on while both event loops are blocked. */
+/** Silence before the kernel sends keep-alives. @limit Connections */
+// They go on while both event loops are blocked.
 export const TCP_KEEPALIVE_MS = 20_000
 /** Silent checks in a row after which the ping is overdue. */
 const OVERDUE_CHECKS = 2

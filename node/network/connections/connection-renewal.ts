@@ -4,10 +4,9 @@ import { describeError } from '../../errors/errors.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { socketOf } from '../libp2p-internals/connection-fields.ts'
 
-/**
- * Bytes in one direction after which a connection is replaced. Noise ends a connection after 2^32 frames, and hides its
- * count. A frame has at least 30 bytes, so this leaves about half of them for the streams that are still open.
- */
+/** In one direction, before a new connection replaces the old. @limit Connections */
+// Noise ends a connection after 2^32 frames, and hides its count. A frame has at least 30 bytes, so this leaves about
+// half of them for the streams that are still open.
 export const RENEW_AFTER_BYTES = 2 ** 36
 /** The side that accepted a connection may be unable to dial, so it waits a little longer for the other. */
 const ACCEPTED_FACTOR = 1.25

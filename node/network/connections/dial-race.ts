@@ -1,4 +1,4 @@
-/** Milliseconds before the next address is dialled in parallel (RFC 8305, section 5). */
+/** Milliseconds before the next address is dialled in parallel (RFC 8305, section 5). @limit Internal */
 export const ATTEMPT_DELAY_MS = 250
 
 /**

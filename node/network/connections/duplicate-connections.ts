@@ -8,9 +8,12 @@ import { isRelayed, relayedBy } from './multiaddrs.ts'
 /** Marks a temporary connection on which a relay reports the dialler's address: see nat/observed-ports.ts. */
 export const OBSERVED_ADDRESS_PROTOCOL = '/greenroom/seen/1'
 
-/** Milliseconds before a duplicate connection is handled. A peer that has just connected is about to make calls. */
+/**
+ * Milliseconds before a duplicate connection is handled. A peer that has just connected is about to make calls.
+ * @limit Internal
+ */
 export const SETTLE_MS = 1_000
-/** Milliseconds that a peer has to answer a probe. Without an answer, both connections stay open. */
+/** Milliseconds that a peer has to answer a probe. Without an answer, both connections stay open. @limit Internal */
 export const ANSWER_MS = 60_000
 
 /**

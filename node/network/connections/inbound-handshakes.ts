@@ -2,7 +2,7 @@ import type { ConnectionGater, MultiaddrConnection } from '@libp2p/interface'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
 import type { InboundFilter } from '../handoff/handoff-listener.ts'
 
-/** Milliseconds that an inbound connection has for its handshake. */
+/** For an inbound handshake, not counting time in which this event loop is blocked. @limit Connections */
 export const HANDSHAKE_TIMEOUT_MS = 10_000
 /** Milliseconds of real time, blocked time included, that one attempt at a handshake with a busy actor may take. */
 export const MAX_HANDSHAKE_MS = 3_600_000

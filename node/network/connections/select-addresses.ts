@@ -1,7 +1,8 @@
 import { framingOf, reachOf } from './local-interfaces.ts'
 import { relayIn } from './multiaddrs.ts'
 
-/** Maximum addresses that an actor advertises. A record holds no more. */
+/** Addresses that an actor or gateway announces. One of each kind has priority. @limit Membership */
+// A record holds no more.
 export const MAX_ADVERTISED_ADDRESSES = 8
 
 /**

@@ -1,9 +1,11 @@
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { warnMissing } from './warn-missing.ts'
 
-/** Burst limit for new streams on one connection. A well-behaved actor has at most 64 opens pending. */
+/** Burst of new streams per connection. @limit Connections */
+// A well-behaved actor has at most 64 opens pending.
 export const MAX_OPENS_AT_ONCE = 256
-/** The refill rate, which is higher than a peer can reach if it waits for each stream to be accepted. */
+/** Their rate. More disconnect the peer. @limit Connections */
+// A peer cannot reach this if it waits for each stream to be accepted.
 export const OPENS_PER_SECOND = 10_000
 
 /** As much of `YamuxMuxer` as the guard needs; without the private field there is no guard. */

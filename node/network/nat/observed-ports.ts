@@ -8,9 +8,9 @@ import { LoopTimer } from '../../scopes/loop-timer.ts'
 import { ipOf } from '../connections/local-interfaces.ts'
 import { OBSERVED_ADDRESS_PROTOCOL } from '../connections/duplicate-connections.ts'
 
-/** Timeout in milliseconds for an observed-address request, on both sides. */
+/** Timeout in milliseconds for an observed-address request, on both sides. @limit Internal */
 export const SEEN_MS = 5_000
-/** Maximum bytes in an address. */
+/** Maximum bytes in an address. @limit Internal */
 export const MAX_SEEN_BYTES = 128
 
 /** Below Linux's ephemeral port range. */

@@ -1,10 +1,11 @@
 // The limits of port mapping. `port-mapper.ts` does the work, and is loaded only when a root asks for it.
 
-/** Milliseconds without a mapping before a warning is logged. */
+/** Until a failed mapping is logged. @limit NAT */
 export const PORT_MAPPING_WAIT_MS = 20_000
-/** Maximum routers per root. */
+/** Router URLs per root. @limit NAT */
 export const MAX_GATEWAYS = 4
-/** Milliseconds between checks of a router's public address, and the longest pause between retries. */
+/** Between checks of the public address. Retries back off from 5 s to this. @limit NAT */
 export const PORT_MAPPING_CHECK_MS = 30_000
-/** Milliseconds after which a mapping is renewed. A router that has restarted has forgotten it. */
+/** Between renewals of a mapping. @limit NAT */
+// A router that has restarted has forgotten it.
 export const PORT_MAPPING_RENEW_MS = 300_000

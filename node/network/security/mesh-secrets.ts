@@ -1,8 +1,8 @@
 import { hkdfSync } from 'node:crypto'
 
-/** Maximum secrets valid at once: the newest, and older ones during a rotation's overlap. */
+/** Maximum secrets valid at once: the newest, and older ones during a rotation's overlap. @limit Internal */
 export const MAX_SECRETS = 4
-/** Maximum peers whose last proven secret is remembered. The oldest entry is dropped first. */
+/** Maximum peers whose last proven secret is remembered. The oldest entry is dropped first. @limit Internal */
 export const MAX_PROVED_PEERS = 8_192
 
 /** A secret and its expiry time. */

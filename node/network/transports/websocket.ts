@@ -8,9 +8,11 @@ import { dialWith, listenWith } from '../libp2p-internals/websocket-sockets.ts'
 import { SOCKET_CONNECTED, webSocketEndpoint } from './transport-addresses.ts'
 import { RelayUnreachable } from '../nat/relay-unreachable.ts'
 
-/** Milliseconds between pings. Proxies close connections that are silent, commonly after 30 or 60 s. */
+/** Between keep-alive pings. @limit WebSocket and nanomsg */
+// Proxies close connections that are silent, commonly after 30 or 60 s.
 export const WEBSOCKET_PING_MS = 10_000
-/** Maximum bytes in a received WebSocket message. Peers send at most one Noise frame of 64 KiB in each. */
+/** One WebSocket message. Larger values are split. @limit WebSocket and nanomsg */
+// Peers send at most one Noise frame of 64 KiB in each.
 export const MAX_WEBSOCKET_MESSAGE_BYTES = 1024 * 1024
 
 /** libp2p's WebSocket transport, with a keep-alive. */

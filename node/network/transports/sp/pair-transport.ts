@@ -19,9 +19,11 @@ import { KIND, PairConnection, sendControl, sessionOf } from './pair-connection.
 import { SpPipe } from './sp-pipe.ts'
 import { listenSp, netOptionsOf, type SpServer } from './sp-server.ts'
 
-/** Maximum bytes in a received PAIR message. Peers send at most one Noise frame of 64 KiB in each. */
+/** One PAIR message. Larger values are split. @limit WebSocket and nanomsg */
+// Peers send at most one Noise frame of 64 KiB in each.
 export const MAX_PAIR_MESSAGE_BYTES = 128 * 1024
-/** Milliseconds that a pipe may stay without a session. A forwarder then dials again. */
+/** Life of a PAIR pipe without a session. @limit WebSocket and nanomsg */
+// A forwarder then dials again.
 export const IDLE_PIPE_MS = 60_000
 
 const PAIR = { protocol: 'PAIR0', maxBytes: MAX_PAIR_MESSAGE_BYTES } as const

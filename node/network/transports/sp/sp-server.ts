@@ -6,7 +6,8 @@ import { HANDSHAKE_TIMEOUT_MS } from '../../connections/inbound-handshakes.ts'
 import type { SpEndpoint } from '../transport-addresses.ts'
 import { SpPipe, type SpPipeOptions } from './sp-pipe.ts'
 
-/** Maximum connections to one nanomsg socket. Further ones are closed. */
+/** Connections to one nanomsg socket. @limit WebSocket and nanomsg */
+// Further ones are closed.
 export const MAX_SP_PIPES = 4_096
 /** Node 22 silently truncates a longer socket path. */
 const MAX_PATH_BYTES = process.platform === 'linux' ? 107 : 103
