@@ -37,7 +37,7 @@ describe('the recipes for real machines', () => {
 
   test('are full of commands', () => {
     expect(uses.length).toBeGreaterThan(15)
-    expect([...used.keys()].toSorted()).toEqual(['health', 'invite', 'join', 'leave', 'members', 'run', 'up'])
+    expect([...used.keys()].toSorted()).toEqual(['health', 'invite', 'join', 'leave', 'run', 'up'])
     expect(uses.flatMap(({ options }) => options)).toContain('--announce')
   })
 

@@ -42,7 +42,7 @@ npm run simulate -- --profile wan --mixed         roots of all three profiles, f
 npm run simulate -- --disturbed 60000             milliseconds of faults
 npm run simulate -- --warm                        children are told from the start what their parents know
 npm run simulate -- --seed 42 --keep 0,3,7        only these happenings of the plan
-npm run simulate -- --targets                     measures the table of docs/discovery.md; --only crash,idle some rows,
+npm run simulate -- --targets                     measures the table of test/simulator/README.md; --only crash,idle some rows,
                                                   --nodes 100 at one size, --long at the largest (half an hour, 4 GB),
                                                   --write puts what was measured into the docs
 npm run simulate -- --json                        as JSON

@@ -29,14 +29,35 @@ export async function measureTargets(
   return results
 }
 
-/** The results as a table in Markdown. */
+/** All results beside their targets, as a table in Markdown. */
 export function tableOf(results: readonly Result[]): string {
   const lines = ['| what | others | target | measured |', '| --- | --- | --- | --- |']
   for (const { id, what, anchor, target } of targets) {
     const measured = results
       .filter((result) => result.id === id)
-      .map(({ roots, text, met }) => `${roots.toLocaleString('en')}: ${text}${met ? '' : ' **not met**'}`)
+      .map((result) => `${result.roots.toLocaleString('en')}: ${cellOf(result)}`)
     lines.push(`| ${what} | ${anchor} | ${target} | ${measured.join('<br>') || 'not measured'} |`)
   }
   return lines.join('\n')
+}
+
+/** The rows and mesh sizes that the user's guide shows. */
+const SUMMARY_ROWS = ['change', 'crash', 'hang', 'succession', 'heal', 'storm', 'idle']
+const SUMMARY_SIZES = [10, 100, 1_000, 10_000]
+
+/** The main results as a table in Markdown, with a column for each size. */
+export function summaryOf(results: readonly Result[]): string {
+  const head = ['roots', ...SUMMARY_SIZES.map((roots) => roots.toLocaleString('en'))]
+  const rows = SUMMARY_ROWS.map((id) => [
+    targets.find((target) => target.id === id)!.what,
+    ...SUMMARY_SIZES.map((roots) => {
+      const found = results.find((result) => result.id === id && result.roots === roots)
+      return found === undefined ? 'not measured' : cellOf(found)
+    }),
+  ])
+  return [head, head.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
+}
+
+function cellOf({ text, met }: Result): string {
+  return met ? text : `${text} **not met**`
 }

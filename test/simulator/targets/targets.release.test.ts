@@ -9,23 +9,24 @@ import { targets } from './measures.ts'
 import { formLargeMesh } from './large-mesh.ts'
 import { isWhole, longId, quantile, startMesh, timeUntil } from './mesh.ts'
 import { drawPlot } from './plot.ts'
-import { measureTargets, tableOf } from './results.ts'
+import { measureTargets, summaryOf, tableOf } from './results.ts'
 import { plotsOf, readMeasured, withNewer } from './write-docs.ts'
 
 const docs = new URL('../../../docs/', import.meta.url)
 const page = readFileSync(new URL('discovery.md', docs), 'utf8')
 
-describe('docs/discovery.md', () => {
-  test('shows the latest measurements, each row for at least its default sizes', () => {
+describe('docs/discovery.md and the README', () => {
+  test('show the latest measurements, each row for at least its default sizes', () => {
     const measured = readMeasured()
-    expect(page).toContain(tableOf(measured))
+    expect(page).toContain(summaryOf(measured))
+    expect(readFileSync(new URL('../README.md', import.meta.url), 'utf8')).toContain(tableOf(measured))
     const missing = targets.flatMap(({ id, sizes }) =>
       sizes.filter((size) => !measured.some((result) => result.id === id && result.roots === size)),
     )
     expect(missing).toEqual([])
   })
 
-  test('shows the existing plots', () => {
+  test('show the existing plots', () => {
     const shown = [...page.matchAll(/\]\((plots\/[^)]+)\)/g)].map(([, file = '']) => file)
     expect(shown.length).toBeGreaterThan(3)
     expect(shown.filter((file) => !existsSync(new URL(file, docs)))).toEqual([])
@@ -74,6 +75,7 @@ describe('the report', () => {
       .find((line) => line.startsWith('| a crash'))
     expect(row).toContain('10: 0.20 s / 0.40 s<br>1,000: 0.30 s / 3.00 s **not met**')
     expect(tableOf(results)).toContain('not measured')
+    expect(summaryOf(results)).toContain('| 0.20 s / 0.40 s | not measured | 0.30 s / 3.00 s **not met** |')
   })
 
   test('keeps the rows that were not measured again', () => {

@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { drawPlot } from './plot.ts'
 import type { Series } from './plot.ts'
-import { tableOf } from './results.ts'
+import { summaryOf, tableOf } from './results.ts'
 import type { Result } from './results.ts'
 
 const docs = new URL('../../../docs/', import.meta.url)
@@ -12,22 +12,25 @@ const end = '<!-- end of targets -->'
 const measured = new URL('plots/measured.json', docs)
 
 /**
- * Puts the table into docs/discovery.md, and the plots beside it. What was not measured this time stays as it was measured
- * last.
+ * Puts the full table into the simulator's README, and its summary and the plots into the docs. What was not measured
+ * this time stays as it was measured last.
  */
 export function writeDocs(newer: readonly Result[]): void {
   const results = withNewer(readMeasured(), newer)
   writeFileSync(measured, `${JSON.stringify(results, null, 2)}\n`)
-  const page = new URL('discovery.md', docs)
-  const text = readFileSync(page, 'utf8')
-  const [before, rest] = text.split(begin)
-  const after = rest?.split(end)[1]
-  if (before === undefined || after === undefined) {
-    throw new Error(`docs/discovery.md has no place for the table: it needs the lines ${begin} and ${end}`)
-  }
-  writeFileSync(page, `${before}${begin}\n${tableOf(results)}\n${end}${after}`)
+  writeTable(new URL('../README.md', import.meta.url), tableOf(results))
+  writeTable(new URL('discovery.md', docs), summaryOf(results))
   mkdirSync(new URL('plots/', docs), { recursive: true })
   for (const [name, svg] of plotsOf(results)) writeFileSync(new URL(`plots/${name}.svg`, docs), svg)
+}
+
+function writeTable(page: URL, table: string): void {
+  const [before, rest] = readFileSync(page, 'utf8').split(begin)
+  const after = rest?.split(end)[1]
+  if (before === undefined || after === undefined) {
+    throw new Error(`${page.pathname} has no place for the table: it needs the lines ${begin} and ${end}`)
+  }
+  writeFileSync(page, `${before}${begin}\n${table}\n${end}${after}`)
 }
 
 /** The results that the docs show. */
