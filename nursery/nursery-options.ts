@@ -70,7 +70,7 @@ export interface NurseryOptions {
 export interface ActorOptions<Args extends unknown[] = AnyArguments> extends MetadataOptions, SetupOptions<Args> {
   /**
    * The modules that the actor serves, as returned by `expose`. No other function can be called. With `on`, a string
-   * names a module on the host, by package (`some-package/worker.js`) or relative to the host's directory
+   * names a module on that machine, by package (`some-package/worker.js`) or relative to the hosting root's directory
    * (`./worker.js`). Everything that such a module exposes is served.
    */
   readonly modules?: readonly (ExposedModule | string)[]
@@ -116,10 +116,10 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
    */
   readonly stdio?: ActorStdio
   /**
-   * Runs the actor on a host that accepts actors (`allowSpawn`, or `greenroom up --allow-spawn`). Give a name, `{ id
-   * }`, a filter such as `{ where: { tags: ['gpu'] } }`, or a list of these. The matching host with the fewest actors
-   * is tried first, and the next if it refuses or is lost during the start. The actor still ends with this nursery.
-   * Default: a child of this process.
+   * Runs the actor under a hosting root (`allowSpawn`, or `greenroom up --allow-spawn`). Give a name, `{ id }`,
+   * a filter such as `{ where: { tags: ['gpu'] } }`, or a list of these. The matching root with the fewest
+   * actors is tried first, and the next if it refuses or is lost during the start. The actor still ends with this
+   * nursery. Default: a child of this process.
    */
   readonly on?: PlacementTarget | readonly PlacementTarget[]
   /** Memory, CPU and priority limits. Default: none. */

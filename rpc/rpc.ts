@@ -116,7 +116,7 @@ export interface Rpc {
   close(readMs?: number): Promise<void>
 }
 
-/** Starts the calling and serving sides on a libp2p host. */
+/** Starts the calling and serving sides on a libp2p node. */
 export async function startRpc(options: RpcOptions): Promise<Rpc> {
   const treeAuth = new TreeAuth(options.self.id, options.treeKey, options.stacks)
   const stats = options.stats ?? new Stats()

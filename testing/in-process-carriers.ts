@@ -25,7 +25,7 @@ export class InProcessCarriers implements CarrierStarter {
   readonly waiting = 0
   /** The actor whose children these are, once it has started. */
   parent: ActorRuntime | undefined
-  /** A host gets its orders outside any scope, and its children must still run on its machine. */
+  /** A hosting root gets its orders outside any scope, and its children must still run on its machine. */
   readonly machine: SimulatedMachine | undefined = machineOf()
   readonly #started = new Set<Carrier>()
 

@@ -5,7 +5,7 @@ import { Lane } from '../rpc/caller/lane.ts'
 import type { CallOpener } from '../rpc/caller/open-call.ts'
 import { awaitOutcome } from '../rpc/caller/pending-call.ts'
 import type { Target } from '../rpc/caller/target.ts'
-import { Link } from '../rpc/flow/link.ts'
+import { FlowLink } from '../rpc/flow/link.ts'
 import { WindowBudget } from '../rpc/flow/window-budget.ts'
 import { gatewayIdOf, type GuestInvitation } from '../rpc/guest/guest-invitation.ts'
 import { greet, GUEST_PROTOCOL, unwrapFailuresOf, type Welcome } from '../rpc/guest/guest-protocol.ts'
@@ -37,7 +37,7 @@ export class Connection implements CallOpener {
   readonly #muxer: Muxer
   readonly #lane: Lane
   readonly #life = new CancelScope()
-  readonly #link = new Link(new WindowBudget())
+  readonly #link = new FlowLink(new WindowBudget())
   // The pings detect a dead gateway, so streams need no timeouts of their own.
   readonly #owner: WireOwner = { traffic: { calls: 0, bytesSent: 0, bytesReceived: 0 }, isPeerAlive: () => this.isOpen }
   #pingTimer: ReturnType<typeof setTimeout> | undefined

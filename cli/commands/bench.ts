@@ -21,7 +21,7 @@ export interface BenchReport extends BenchNumbers {
   readonly forMs: number
 }
 
-/** Benchmarks calls and streams between two host peers, or from here to one. Returns the exit code. */
+/** Benchmarks calls and streams between two resident roots, or from here to one. Returns the exit code. */
 export async function bench(given: readonly string[], options: ControlOptions['bench']): Promise<number> {
   const forMs = options.for ?? BENCH_MS
   if (forMs > MAX_BENCH_MS)
@@ -46,8 +46,8 @@ function choose(meshView: MeshView, given: readonly string[]): [from: MemberSnap
       'NO_BENCH',
       EXIT.failed,
       meshView.isPartial
-        ? `this guest sees no host peer to benchmark: ask for an invitation with --can 'call ${NAMESPACE}#*'`
-        : "the mesh has no host peer to benchmark: start one with 'greenroom up'",
+        ? `this guest sees no resident root to benchmark: ask for an invitation with --can 'call ${NAMESPACE}#*'`
+        : "the mesh has no resident root to benchmark: start one with 'greenroom up'",
     )
   return second === undefined ? [undefined, first] : [first, second]
 }
@@ -58,7 +58,7 @@ function checked(member: MemberSnapshot): MemberSnapshot {
   throw new CommandError(
     'NO_BENCH',
     EXIT.failed,
-    `${showRef(member)} cannot be benchmarked: choose a host peer started with 'greenroom up'`,
+    `${showRef(member)} cannot be benchmarked: choose a resident root started with 'greenroom up'`,
   )
 }
 

@@ -23,8 +23,8 @@ export interface HealthReport {
 }
 
 /**
- * Pings this machine's host peer or, if it has none, all its programs of the mesh. Other machines are never asked, so
- * an outage elsewhere restarts no container.
+ * Pings this machine's resident root or, if it has none, all its programs of the mesh. Other machines are never asked,
+ * so an outage elsewhere restarts no container.
  *
  * @throws CommandError `UNHEALTHY` when none runs or one does not answer
  */

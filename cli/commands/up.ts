@@ -41,11 +41,11 @@ export interface UpReport {
   readonly gateway?: readonly string[]
 }
 
-/** Start-up timeout of a detached peer, in milliseconds. */
+/** Start-up timeout of a detached resident root, in milliseconds. */
 const UP_MS = 30_000
 const DASHBOARD_ADDRESS = ':7070'
 
-/** Runs a host peer, in the foreground or as a detached process. */
+/** Runs a resident root, in the foreground or as a detached process. */
 export async function up(options: MembershipOptions['up']): Promise<void> {
   if (options.allowSpawn === undefined && (options.maxActors ?? options.maxActorsPerPeer) !== undefined)
     throw new CommandError('BAD_OPTION', EXIT.usage, '--max-actors and --max-actors-per-peer require --allow-spawn')
@@ -59,7 +59,7 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
   const { pid, logFile, hasSecret } = await hostPeerOf(mesh)
   if (pid !== undefined)
-    throw new GreenroomError('ALREADY_UP', `process ${pid} is the peer of this host in mesh '${mesh}' already`)
+    throw new GreenroomError('ALREADY_UP', `process ${pid} is the resident root of this host in mesh '${mesh}' already`)
   if (options.detach === true) await upInBackground(mesh, logFile, invitation, options.json === true)
   else await upHere(mesh, !hasSecret, options)
 }
@@ -67,7 +67,7 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
 /** The invitation's mesh overrides the environment and the current context, but not `--mesh` or `--context`. */
 async function joinFirst(invitation: string, options: MeshChoice): Promise<string> {
   if (isGuestInvitation(invitation))
-    throw new GreenroomError('ONLY_A_GUEST', "a guest runs no host peer: use 'greenroom join' with this invitation")
+    throw new GreenroomError('ONLY_A_GUEST', "a guest runs no resident root: use 'greenroom join' with this invitation")
   const isNamed = (options.mesh ?? options.context) !== undefined
   return (await acceptInvitation(invitation, isNamed ? { mesh: chooseMesh(options) } : {})).mesh
 }
@@ -178,7 +178,7 @@ async function upInBackground(
   child.stdin?.on('error', () => {}).end(`${invitation}\n`)
   const outcome = Promise.withResolvers<UpReport>()
   const fail = (why: string, exitCode: ExitCode = EXIT.failed): void =>
-    outcome.reject(new CommandError('NOT_UP', exitCode, `the host peer did not start: ${why}; see ${file}`))
+    outcome.reject(new CommandError('NOT_UP', exitCode, `the resident root did not start: ${why}; see ${file}`))
   const late = setTimeout(() => {
     child.kill('SIGKILL')
     fail(`it was not ready within ${UP_MS} ms`)
@@ -197,7 +197,7 @@ async function upInBackground(
     if (json) await openOutput(true).document(report)
     else
       console.log(
-        `process ${child.pid} is the peer of this host in mesh '${mesh}': 'greenroom leave --mesh ${mesh}' ends it and deletes this machine's copy of the secret; 'kill ${child.pid}' only stops it\n${describeOrigin(report, invitation !== undefined)}`,
+        `process ${child.pid} is the resident root of this host in mesh '${mesh}': 'greenroom leave --mesh ${mesh}' ends it and deletes this machine's copy of the secret; 'kill ${child.pid}' only stops it\n${describeOrigin(report, invitation !== undefined)}`,
       )
     if (!json && report.dashboard !== undefined) console.log(`the dashboard is at ${report.dashboard}`)
   } finally {

@@ -5,7 +5,7 @@ import type { ActorView, MeshModel } from '../model/mesh-model.ts'
 import { patternKey } from '../model/rates.ts'
 import { shortId, showMs, visible } from '../output/text.ts'
 import { healthOf } from '../watch/health.ts'
-import type { ActorDetail, ActorRow, Link, Reading, Ref, Tone } from './messages.ts'
+import type { ActorDetail, ActorRow, TreeLink, Reading, Ref, Tone } from './messages.ts'
 
 /** The terminal's labels are cut to fit a column. */
 const HEALTH_WORDS: Readonly<Record<string, string>> = { unasked: 'not polled', drains: 'draining', late: 'lagging' }
@@ -66,7 +66,7 @@ function latencyOf(
 }
 
 /** The traffic between trees, busiest first. Both ends count it; the end that has seen more is taken. */
-export function linksOf(model: MeshModel): Link[] {
+export function linksOf(model: MeshModel): TreeLink[] {
   const ends = new Map<string, { own: string; other: string; calls: number; sent: number; received: number }>()
   for (const { member, rates } of model.actors)
     for (const { root, calls, bytesSent, bytesReceived } of rates?.traffic ?? []) {
@@ -77,7 +77,7 @@ export function linksOf(model: MeshModel): Link[] {
       end.received += bytesReceived
       ends.set(member.root + root, end)
     }
-  const links = new Map<string, Link>()
+  const links = new Map<string, TreeLink>()
   for (const { own, other, calls, sent, received } of ends.values()) {
     const pair = own < other ? own + other : other + own
     const bytes = Math.round(sent + received)

@@ -15,7 +15,7 @@ import { Wakeup } from './wakeup.ts'
 const RECONNECT_MS = 2_000
 /** The shortest pause between two rounds, however often pages change their focus. */
 const MIN_PAUSE_MS = 200
-/** One round in this many polls the actors that no page shows. Visible ones would use up their host's budget. */
+/** One round in this many polls the actors that no page shows. Visible ones would use up their root's budget. */
 const UNSEEN_ROUND = 4
 
 /** An open page. */

@@ -47,7 +47,7 @@ export interface Reading {
 export type PatternRow = PatternStats & { readonly rate: number | undefined }
 
 /** Calls and bytes per second between two trees, in both directions. `from` sends more bytes than `to`. */
-export interface Link {
+export interface TreeLink {
   readonly from: string
   readonly to: string
   readonly calls: number
@@ -114,7 +114,7 @@ export interface Update {
   arbiter?: (Ref & { readonly term: number; readonly provisional: boolean }) | null
   /** With `reset`, `set` lists every actor. */
   actors?: { readonly reset: boolean; readonly set: readonly ActorRow[]; readonly remove: readonly string[] }
-  links?: readonly Link[]
+  links?: readonly TreeLink[]
   /** The latest events, newest first. */
   events?: readonly TimelineRow[]
   detail?: ActorDetail | null

@@ -145,7 +145,7 @@ function judgePort({ number, taken }: NonNullable<MachineFacts['port']>): Findin
     `port ${number} cannot be listened on: ${taken}`,
     taken.includes('EACCES')
       ? 'use a port from 1024 up, or allow the program to bind privileged ports'
-      : `unless the host peer is using it, stop the program that is ('ss -ltnp sport = :${number}' shows it), or choose another port with 'greenroom up --port'`,
+      : `unless the resident root is using it, stop the program that is ('ss -ltnp sport = :${number}' shows it), or choose another port with 'greenroom up --port'`,
   )
 }
 

@@ -46,5 +46,5 @@ function portalTo(id: string): Portal {
   throw new GreenroomError('NO_SUCH_ACTOR', `${currentActor().name} knows no actor with the peer id ${id.slice(0, 64)}`)
 }
 
-/** The module that a host peer serves for `greenroom bench`. */
+/** The module that a resident root serves for `greenroom bench`. */
 export const benchService = expose(import.meta, { echo, items, measureTo }, 'greenroom-bench')

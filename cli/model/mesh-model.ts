@@ -43,7 +43,7 @@ export interface GoneView {
   readonly source: number
 }
 
-/** The hosts, actors, rates and events read from a mesh. Its history is bounded, and it uses no clock or I/O. */
+/** The roots, actors, rates and events read from a mesh. Its history is bounded, and it uses no clock or I/O. */
 export class MeshModel {
   #actors = new Map<string, ActorView>()
   #arbiter: ArbiterSnapshot | null = null

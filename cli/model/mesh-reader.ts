@@ -7,9 +7,9 @@ import { MeshModel } from './mesh-model.ts'
 export const MAX_ASKED_A_ROUND = 64
 /** Maximum off-screen actors polled per round, least recently polled first. */
 export const MAX_UNSEEN_A_ROUND = 8
-/** Polls per second for a root and its descendants together, which bounds the load on each host. */
+/** Polls per second for a root and its descendants together, which bounds the load on each root. */
 export const MAX_ASKED_A_SECOND_A_HOST = 2
-/** The burst size of that rate limit, so that the first round covers all of a small host. */
+/** The burst size of that rate limit, so that the first round covers all of a small root. */
 export const MAX_ASKED_AT_ONCE_A_HOST = 8
 /** Milliseconds between refreshes of the member list when no event signals a change. */
 export const REFRESH_MS = 5_000
@@ -25,7 +25,7 @@ export interface ReadOptions {
   readonly seen?: readonly string[]
   /** Maximum actors to poll; default 64. */
   readonly most?: number
-  /** Skip the per-host rate limit, for commands that poll only once or twice. */
+  /** Skip the per-root rate limit, for commands that poll only once or twice. */
   readonly unthrottled?: boolean
   readonly timeoutMs?: number | undefined
 }

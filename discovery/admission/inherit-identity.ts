@@ -16,7 +16,7 @@ import { rendezvousLimits } from '../rendezvous/rendezvous-entry.ts'
 import { type MeshFiles, openMesh } from './mesh-files.ts'
 
 /*
- * Identities are stored by name, and a host peer's default name is the host name, which changes when a container is
+ * Identities are stored by name, and a resident root's default name is the host name, which changes when a container is
  * recreated. Invitations hold an address and a peer id, so the identity follows the address. The state directory alone
  * would not do: hosts share one over NFS, and cloned machines start with copies of one.
  */

@@ -23,7 +23,7 @@ const ID_BYTES = 16
 const MAC_BYTES = 32
 
 /** The part of an invitation that a joiner presents at the join endpoint. */
-export interface Grant {
+export interface InvitationToken {
   readonly mesh: string
   readonly id: string
   /** Milliseconds since the epoch, by the issuer's clock; undefined if it never expires. */
@@ -35,7 +35,7 @@ export interface Grant {
 }
 
 /** Everything that a new machine needs to join a mesh. */
-export interface Invitation extends Grant {
+export interface Invitation extends InvitationToken {
   /** The key for the join endpoint's handshake. */
   readonly doorKey: Uint8Array
   /** Multiaddrs, with peer ids, of the issuing machine's roots. */
@@ -47,20 +47,20 @@ export function joinKeyOf(secret: Uint8Array): Uint8Array {
   return deriveFrom(secret, 'greenroom/door-key/1')
 }
 
-/** Makes a grant that every member of the mesh recognises. */
-export function newGrant(
+/** Makes a token that every member of the mesh recognises. */
+export function newInvitationToken(
   secret: Uint8Array,
   mesh: string,
   { expires, uses }: { readonly expires?: number | undefined; readonly uses?: number | undefined },
-): Grant {
+): InvitationToken {
   const id = randomBytes(ID_BYTES).toString('hex')
   const unsigned = { mesh, id, expires, uses }
   return { ...unsigned, mac: macOf(secret, unsigned) }
 }
 
-/** Whether a member of the mesh with this secret made a grant. */
-export function isGenuine(secret: Uint8Array, grant: Grant): boolean {
-  return timingSafeEqual(macOf(secret, grant), grant.mac)
+/** Whether a member of the mesh with this secret made a token. */
+export function isGenuine(secret: Uint8Array, token: InvitationToken): boolean {
+  return timingSafeEqual(macOf(secret, token), token.mac)
 }
 
 /** Encodes an invitation as one line of text. */
@@ -88,15 +88,15 @@ export function readInvitation(text: string): Invitation {
   const [version, mesh, id, expires, uses, mac, doorKey, addresses] = value as unknown[]
   if (version !== VERSION) throw bad(`it has version ${String(version)}: this greenroom reads version ${VERSION}`)
   if (!isBytes(doorKey, KEY_BYTES) || !isAddresses(addresses)) throw bad('its content is malformed')
-  return { ...readGrant([mesh, id, expires, uses, mac]), doorKey: new Uint8Array(doorKey), addresses }
+  return { ...readInvitationToken([mesh, id, expires, uses, mac]), doorKey: new Uint8Array(doorKey), addresses }
 }
 
-export function encodeGrant({ mesh, id, expires, uses, mac }: Grant): Uint8Array {
+export function encodeInvitationToken({ mesh, id, expires, uses, mac }: InvitationToken): Uint8Array {
   return encode([mesh, id, expires ?? null, uses ?? null, mac])
 }
 
-/** @throws GreenroomError `BAD_INVITATION` when the value is not a valid grant */
-export function readGrant(value: unknown): Grant {
+/** @throws GreenroomError `BAD_INVITATION` when the value is not a valid token */
+export function readInvitationToken(value: unknown): InvitationToken {
   if (!Array.isArray(value)) throw bad('its content is malformed')
   const [mesh, id, expires, uses, mac] = value as unknown[]
   if (
@@ -125,7 +125,7 @@ function isAddresses(value: unknown): value is string[] {
   return value.every((address) => typeof address === 'string')
 }
 
-function macOf(secret: Uint8Array, { mesh, id, expires, uses }: Omit<Grant, 'mac'>): Uint8Array {
+function macOf(secret: Uint8Array, { mesh, id, expires, uses }: Omit<InvitationToken, 'mac'>): Uint8Array {
   const key = deriveFrom(secret, 'greenroom/invitations/1')
   const told = JSON.stringify([mesh, id, expires ?? null, uses ?? null])
   return new Uint8Array(createHmac('sha256', key).update(told).digest())

@@ -4,7 +4,13 @@ import { dirname, join } from 'node:path'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
-import { type Grant, isGenuine, MAX_INVITATION_MS, MAX_INVITATION_USES, newGrant } from './invitation-format.ts'
+import {
+  type InvitationToken,
+  isGenuine,
+  MAX_INVITATION_MS,
+  MAX_INVITATION_USES,
+  newInvitationToken,
+} from './invitation-format.ts'
 import {
   codeOf,
   isDenied,
@@ -56,22 +62,22 @@ export class InvitationIssuer {
   }
 
   /** @throws GreenroomError `TOO_MANY_INVITATIONS` */
-  async issue({ expiresInMs, uses }: InvitationLimits): Promise<Grant> {
+  async issue({ expiresInMs, uses }: InvitationLimits): Promise<InvitationToken> {
     const expires = expiresInMs === undefined ? undefined : Date.now() + Math.ceil(expiresInMs)
-    const grant = newGrant(this.#secret(), this.#mesh, { expires, uses })
-    if (uses === undefined) return grant
+    const token = newInvitationToken(this.#secret(), this.#mesh, { expires, uses })
+    if (uses === undefined) return token
     await this.#makeRoom()
-    await this.#open(nameOf(grant))
-    return grant
+    await this.#open(nameOf(token))
+    return token
   }
 
-  /** Checks a grant and counts one use per peer. Returns the reason if it is refused. */
-  async admit(grant: Grant, peer: string): Promise<Refusal | undefined> {
-    if (grant.mesh !== this.#mesh || !isGenuine(this.#secret(), grant))
+  /** Checks a token and counts one use per peer. Returns the reason if it is refused. */
+  async admit(token: InvitationToken, peer: string): Promise<Refusal | undefined> {
+    if (token.mesh !== this.#mesh || !isGenuine(this.#secret(), token))
       return 'it is for another mesh, or from before the secret of the mesh was changed: ask for a new one'
-    if (grant.expires !== undefined && Date.now() >= grant.expires)
-      return `it expired at ${new Date(grant.expires).toISOString()}: ask for a new one`
-    return grant.uses === undefined ? undefined : await this.#count(nameOf(grant), grant.uses, peer)
+    if (token.expires !== undefined && Date.now() >= token.expires)
+      return `it expired at ${new Date(token.expires).toISOString()}: ask for a new one`
+    return token.uses === undefined ? undefined : await this.#count(nameOf(token), token.uses, peer)
   }
 
   /** Copies the counts of open invitations to the folders that lack them. */
@@ -142,7 +148,7 @@ export class InvitationIssuer {
   }
 }
 
-function nameOf({ id, expires, uses }: Grant): string {
+function nameOf({ id, expires, uses }: InvitationToken): string {
   return `${id}.${expires ?? 0}.${uses}`
 }
 

@@ -6,7 +6,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { HeapMeter } from '../../rpc/codec/heap-budget.ts'
 import { isSecretRefused } from '../shell/dial-outcome.ts'
-import { joinKeyOf, encodeGrant, type Invitation, readGrant } from './invitation-format.ts'
+import { joinKeyOf, encodeInvitationToken, type Invitation, readInvitationToken } from './invitation-format.ts'
 import type { InvitationIssuer, Refusal } from './invitations.ts'
 import { type LedgerUpdate, packUpdate, unpackUpdate } from './ledger-messages.ts'
 import type { Ledger } from './ledger.ts'
@@ -40,9 +40,9 @@ export function joinRequestHandler(ledger: Ledger, invitations: InvitationIssuer
       if (isNewest) return NOT_BEHIND
       return `it was not known here when the secret of the mesh was changed: ${newInvitationAdvice(ledger.mesh)}`
     }
-    const grant = readGrant(question)
+    const token = readInvitationToken(question)
     if (!isNewest) return 'it is from before the secret of the mesh was changed: ask for a new one'
-    return await invitations.admit(grant, peer)
+    return await invitations.admit(token, peer)
   }
   return {
     keys: () => ledger.joinSecrets(Date.now()).map(joinKeyOf),
@@ -67,7 +67,7 @@ export async function redeem(invitation: Invitation, identity: Identity, signal?
   const { mesh, addresses, doorKey } = invitation
   let answer: Uint8Array
   try {
-    answer = await requestJoin(addresses, identity, doorKey, encodeGrant(invitation), signal)
+    answer = await requestJoin(addresses, identity, doorKey, encodeInvitationToken(invitation), signal)
   } catch (cause) {
     signal?.throwIfAborted()
     throw new GreenroomError(

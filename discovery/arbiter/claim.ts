@@ -30,7 +30,7 @@ export const MAX_CLAIMS_PER_ACTOR = coreLimits.claimsPerActor
 export const MAX_CLAIMS = coreLimits.claims
 /** Claims that may wait for one name. */
 export const MAX_CLAIMS_WAITING = coreLimits.claimLine
-/** Bytes of a claimed name. */
+/** Maximum length of a claim's name, in bytes. */
 export const MAX_CLAIM_NAME_BYTES = coreLimits.claimName
 
 export interface ClaimOptions {

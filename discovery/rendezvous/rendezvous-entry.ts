@@ -12,10 +12,10 @@ export const rendezvousLimits = {
   entries: 1024,
 } as const
 
-/** The settings that a host peer offers to the other programs on its machine. */
+/** The settings that a resident root offers to the other programs on its machine. */
 export interface HostPeerOffer {
   readonly profile: ProfileName
-  /** The address, with peer id, of the relay to listen at. Missing if other machines cannot reach the host peer. */
+  /** The address, with peer id, of the relay to listen at. Missing if other machines cannot reach the resident root. */
   readonly relay?: string | undefined
 }
 

@@ -59,7 +59,7 @@ export class Rendezvous {
     }
   }
 
-  /** Adds a host peer's offer to this root's entry. */
+  /** Adds a resident root's offer to this root's entry. */
   async offer(hostPeer: HostPeerOffer): Promise<void> {
     this.#offer = { hostPeer }
     if (this.#announced !== undefined) await this.announce(this.#announced)

@@ -123,7 +123,7 @@ export class ChaosMesh {
   }
 }
 
-/** Identifies one run of an actor. A host peer keeps its peer id when it restarts. */
+/** Identifies one run of an actor. A resident root keeps its peer id when it restarts. */
 export function lifeOf({ id, incarnation }: MemberSnapshot): string {
   return `${id}/${incarnation}`
 }

@@ -4,7 +4,7 @@ import { type Cancelled, LimitExceeded } from '../../node/errors/errors.ts'
 import { BroadcastRelay } from '../../rpc/callee/broadcast-relay.ts'
 import { Callee } from '../../rpc/callee/callee.ts'
 import type { Task } from '../../rpc/callee/task.ts'
-import { Link } from '../../rpc/flow/link.ts'
+import { FlowLink } from '../../rpc/flow/link.ts'
 import type { WindowBudget } from '../../rpc/flow/window-budget.ts'
 import { Stats } from '../../rpc/stats/stats.ts'
 import { MAX_UNCLAIMED_STREAMS } from '../../rpc/streams/stream-arrivals.ts'
@@ -25,7 +25,7 @@ export class GuestConnection {
   readonly #connection: Connection
   readonly #callee: Callee
   readonly #owner: WireOwner
-  readonly #link: Link
+  readonly #link: FlowLink
 
   constructor(session: GuestSession, connection: Connection, budget: WindowBudget) {
     const { runtime, gateway: self, guest, account } = session
@@ -33,7 +33,7 @@ export class GuestConnection {
     const violations = new Violations((_peer, reason) => connection.abort(reason), stats)
     this.#session = session
     this.#connection = connection
-    this.#link = new Link(budget)
+    this.#link = new FlowLink(budget)
     this.#owner = {
       blame: (error) => violations.report(guest.id, error),
       stats,

@@ -11,7 +11,7 @@ export const MAX_PLACED_ACTORS_PER_PEER = 32
 /** Upper bound of both limits. */
 export const PLACED_ACTORS_BOUND = 4_096
 
-/** Options for `allowSpawn`, which lets other members start actors on this host. */
+/** Options for `allowSpawn`, which lets other members start actors under this root. */
 export interface HostingOptions {
   /**
    * The directory that module names are resolved from. Members can load files below it, its enclosing package and the

@@ -19,7 +19,9 @@ export function resolveModule(name: string, directory: string): string {
   const file = candidates.find(isFile) ?? (name.startsWith('./') ? undefined : resolvedByNode(name, directory))
   if (file !== undefined) return pathToFileURL(file).href
   // The owner names a module of an unnamed package this way.
-  const cure = name.startsWith('./') ? ". Run the host in the package's folder, or give its package.json a name" : ''
+  const cure = name.startsWith('./')
+    ? ". Run the hosting root in the package's folder, or give its package.json a name"
+    : ''
   throw new InvalidArgument(`module '${name}' was not found: looked for ${candidates.join(', ')}${cure}`)
 }
 

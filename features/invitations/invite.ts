@@ -75,8 +75,8 @@ export async function invite(mesh: string, options: InviteOptions = {}): Promise
       .map((address) => withPeerId(address, roots, mesh))
     const addresses = given ?? externalAddresses(roots, options.uses !== undefined)
     if (addresses.length === 0) throw noOpenRoot(mesh)
-    const grant = await invitations.issue(options)
-    const invitation: Invitation = { ...grant, doorKey: joinKeyOf(ledger.newest), addresses }
+    const token = await invitations.issue(options)
+    const invitation: Invitation = { ...token, doorKey: joinKeyOf(ledger.newest), addresses }
     return encodeInvitation(invitation)
   } finally {
     await rendezvous.close()

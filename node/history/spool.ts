@@ -28,7 +28,8 @@ export function appendToSpool(path: string, json: string, maxBytes = MAX_SPOOL_B
     const file = openSync(path, 'a', 0o600)
     try {
       const { size, ino } = fstatSync(file, { bigint: true })
-      if (size >= maxBytes) throw new Error(`${maxBytes} bytes of entries are waiting to be sealed`)
+      if (size >= maxBytes)
+        throw new Error(`the history spool is full (${maxBytes} bytes): no root is moving it to the log`)
       if (writeSync(file, record) < Buffer.byteLength(record)) throw new Error('the disk is full')
       // If a root took the file meanwhile, it may have missed the entry. Readers drop a duplicate.
       if (statSync(path, { bigint: true, throwIfNoEntry: false })?.ino === ino) return

@@ -97,7 +97,7 @@ export interface Host extends CallingHost {
   /** Only roots gossip. */
   readonly gossip: GossipSub | undefined
   /**
-   * Asks a relay whether it can dial this host.
+   * Asks a relay whether it can dial this node.
    *
    * @param relay its address, ending in its peer id
    * @throws Error when the relay is unreachable or does not relay for members

@@ -90,7 +90,7 @@ export interface LastRestart {
 /** A live child of a nursery. */
 export interface ChildTree extends ActorRef {
   readonly kind: 'actor' | 'one-shot' | 'task'
-  /** The host peer of an actor started with `on`. */
+  /** The hosting root of an actor started with `on`. */
   readonly host?: ActorRef | undefined
   readonly outcome: 'starting' | 'running' | 'restarting'
   readonly pid: number | undefined
@@ -118,7 +118,7 @@ export interface TreeBounds {
 /** A child actor that can be asked for its tree. */
 export interface Describable {
   readonly pid: number | undefined
-  /** The host peer of an actor started with `on`. */
+  /** The hosting root of an actor started with `on`. */
   readonly host: ActorRef | undefined
   readonly startMethod: StartMethod
   /** @throws Error when it does not answer in time */

@@ -161,7 +161,10 @@ async function describeChild(recorder: ChildRecorder, bounds: TreeBounds): Promi
   }
   if (recorder.process === undefined || outcome !== 'running') return child
   if (guardedOnOpenHost.has(recorder.process))
-    return { ...child, silent: "it requires the right 'see', which its open host cannot check: ask the actor itself" }
+    return {
+      ...child,
+      silent: "it requires the right 'see', which its hosting root cannot check: ask the actor itself",
+    }
   try {
     return { ...child, actor: await recorder.process.describe(bounds) }
   } catch (error) {

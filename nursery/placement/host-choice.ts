@@ -12,10 +12,10 @@ import type { HostSelection } from '../process/actor-spec.ts'
 export const HOSTS_GROUP = 'greenroom:hosts'
 /** Maximum entries in an `on` list. */
 export const MAX_HOST_CHOICES = 64
-/** Maximum hosts listed in an error message. */
+/** Maximum hosting roots listed in an error message. */
 const MAX_SHOWN_HOSTS = 8
 
-/** Selects a host peer by name, by peer id (a portal to it works too), or with a `where` filter. */
+/** Selects a hosting root by name, by peer id (a portal to it works too), or with a `where` filter. */
 export type PlacementTarget = string | { readonly id: string } | { readonly where: Where; readonly name?: string }
 
 /** Parses the `on` option. @throws InvalidArgument naming the invalid entry */
@@ -23,7 +23,7 @@ export function hostSelection(on: PlacementTarget | readonly PlacementTarget[]):
   if (!Array.isArray(on)) return selectionFrom(on as PlacementTarget, 'on')
   const list: readonly PlacementTarget[] = on
   if (list.length === 0 || list.length > MAX_HOST_CHOICES)
-    throw new InvalidArgument(`on must be a list of 1 to ${MAX_HOST_CHOICES} hosts, got ${list.length}`)
+    throw new InvalidArgument(`on must be a list of 1 to ${MAX_HOST_CHOICES} hosting roots, got ${list.length}`)
   const selections = list.map((choice, index) => selectionFrom(choice, `on[${index}]`))
   return {
     matches: (record) => selections.some(({ matches }) => matches(record)),
@@ -46,22 +46,23 @@ function selectionFrom(choice: PlacementTarget, path: string): HostSelection {
     }
     const { id } = given
     if (typeof id === 'string')
-      return { matches: ({ peerId }) => peerId === id, words: `a host with the peer id …${id.slice(-8)}` }
+      return { matches: ({ peerId }) => peerId === id, words: `a hosting root with the peer id …${id.slice(-8)}` }
   }
   throw new InvalidArgument(
-    `${path} must be the name of a host peer, { id }, { where } or a list of those, got ${inspect(choice, { depth: 0 })}`,
+    `${path} must be the name of a hosting root, { id }, { where } or a list of those, got ${inspect(choice, { depth: 0 })}`,
   )
 }
 
 function ofLookUp(name: string | undefined, options: FindOptions | undefined): HostSelection {
   const { matches, description: words } = name === undefined ? selectionOf(options!) : selectionOf(name, options)
-  return { matches, words: words.replace(/^an actor/, 'a host') }
+  return { matches, words: words.replace(/^an actor/, 'a hosting root') }
 }
 
 /**
- * Returns the matching hosts, ordered by fewest actors and then by peer id. The host `avoid` comes last.
+ * Returns the matching hosting roots, ordered by fewest actors and then by peer id. The hosting root `avoid` comes
+ * last.
  *
- * @param actorsOn returns the known number of actors on a host
+ * @param actorsOn returns the known number of actors on a hosting root
  */
 export function rankHosts(
   registry: Registry,
@@ -77,7 +78,7 @@ export function rankHosts(
     .map(({ record }) => record)
 }
 
-/** The error text for when no host matches. It lists the available hosts. */
+/** The error text for when no hosting root matches. It lists the available hosting roots. */
 export function noHost(registry: Registry, { words }: HostSelection): string {
   const there = hosts(registry)
   const shown = there.slice(0, MAX_SHOWN_HOSTS).map(showHost)

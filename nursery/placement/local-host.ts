@@ -4,8 +4,8 @@ import { isRunning } from '../../node/system/platform.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 
 /**
- * Looks for a host among this machine's running roots. Returns a function that asks the operating system whether the
- * host's process has exited, or undefined if the host is not found here.
+ * Looks for a hosting root among this machine's running roots. Returns a function that asks the operating system
+ * whether the hosting root's process has exited, or undefined if the hosting root is not found here.
  */
 export async function watchLocalHost({ options }: ActorRuntime, host: string): Promise<(() => boolean) | undefined> {
   try {
@@ -14,7 +14,7 @@ export async function watchLocalHost({ options }: ActorRuntime, host: string): P
     const entry = (await roots.entries()).find(({ peerId }) => peerId === host)
     return entry && (() => !isRunning(entry.pid, entry.startedAt))
   } catch {
-    // The owner then waits for the lease, as for a host on another machine.
+    // The owner then waits for the lease, as for a hosting root on another machine.
     return undefined
   }
 }

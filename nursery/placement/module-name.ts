@@ -6,7 +6,7 @@ import { MAX_MODULE_NAME, MAX_PLACED_MODULES, type ModuleName } from './spawn-pr
 
 /**
  * Names a module by package and path, because its absolute path differs between hosts. A module of an unnamed package
- * is named relative to the host's directory.
+ * is named relative to the hosting root's directory.
  *
  * @throws InvalidArgument if the module is not in a package or its name is too long
  */
@@ -26,7 +26,7 @@ export function checkModuleName(name: unknown): string {
   const isName = typeof name === 'string' && name !== '' && name.length <= MAX_MODULE_NAME
   if (!isName || /^[/\\]|:|\\|\0/.test(name) || /(^|\/)\.\.(\/|$)/.test(name))
     throw new InvalidArgument(
-      `a module on another host must be named by package and path, as in 'some-package/worker.js', or as './worker.js' below the host's directory, in at most ${MAX_MODULE_NAME} characters; got ${inspect(name, { maxStringLength: 64 })}`,
+      `a module on another host must be named by package and path, as in 'some-package/worker.js', or as './worker.js' below the hosting root's directory, in at most ${MAX_MODULE_NAME} characters; got ${inspect(name, { maxStringLength: 64 })}`,
     )
   return name
 }

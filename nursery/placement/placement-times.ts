@@ -1,18 +1,18 @@
 import type { Profile } from '../../discovery/records/profile.ts'
 import { ROOT_BLOCK_ADVICE } from '../../node/network/connections/liveness.ts'
 
-/** Heartbeat timing between a host and an owner. */
+/** Heartbeat timing between a hosting root and an owner. */
 export interface PlacementTimes {
-  /** Interval between the host's heartbeats, which the owner answers. */
+  /** Interval between the hosting root's heartbeats, which the owner answers. */
   readonly beatMs: number
-  /** After this much silence the host stops the actor, and the owner counts it as lost. */
+  /** After this much silence the hosting root stops the actor, and the owner counts it as lost. */
   readonly lostAfterMs: number
 }
 
 /** Possible causes of missed heartbeats, for error messages. */
 export const SILENCE_CAUSES = `the network is down, or a root has blocked its event loop: ${ROOT_BLOCK_ADVICE}`
 
-/** The range that a host accepts for `beatMs` and `lostAfterMs`. */
+/** The range that a hosting root accepts for `beatMs` and `lostAfterMs`. */
 export const MIN_BEAT_MS = 50
 export const MAX_LOST_AFTER_MS = 600_000
 
@@ -27,19 +27,20 @@ export function placementTimes({ probe, suspicion }: Profile): PlacementTimes {
 
 /** The longest grace period for an actor whose owner is lost. The owner may have asked for days. */
 export const LOST_GRACE_MS = 1_000
-/** The longest grace period, in milliseconds, that a stopping host gives the actors of others. */
+/** The longest grace period, in milliseconds, that a stopping hosting root gives the actors of others. */
 export const HOST_STOP_GRACE_MS = 60_000
 /** Margin after SIGKILL by which a process and its descendants have exited. */
 export const LATE_END_MS = 500
 
-/** The longest time from a host giving up on an actor to that actor's exit. */
+/** The longest time from a hosting root giving up on an actor to that actor's exit. */
 export function lostEndMs(graceMs: number): number {
   return 1.25 * Math.min(graceMs, LOST_GRACE_MS) + LATE_END_MS
 }
 
 /**
- * The longest time from the last answered heartbeat to the actor's exit. A host of an older release notices the timeout
- * only when its next heartbeat is due. All times come from the order, so the profile of the host does not matter.
+ * The longest time from the last answered heartbeat to the actor's exit. A hosting root of an older release notices the
+ * timeout only when its next heartbeat is due. All times come from the order, so the profile of the hosting root does
+ * not matter.
  */
 export function goneAfterMs({ beatMs, lostAfterMs }: PlacementTimes, graceMs: number): number {
   return lostAfterMs + beatMs + lostEndMs(graceMs)

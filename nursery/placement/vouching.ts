@@ -9,14 +9,16 @@ import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { MAX_LOST_AFTER_MS } from './placement-times.ts'
 import { PLACEMENT_ID_LENGTH } from './spawn-protocol.ts'
 
-/** Lost placements that a root remembers for its tree. A host asks about one only until its lease has expired. */
+/**
+ * Lost placements that a root remembers for its tree. A hosting root asks about one only until its lease has expired.
+ */
 export const MAX_DISOWNED = 16_384
 
 /** The root's side. */
 export function vouchingBuiltins({ self, discovery }: ActorRuntime): Pick<BuiltinTable, 'vouch' | 'disown'> {
   /** By placement id, oldest first. */
   const disowned = new Set<unknown>()
-  /** By host: when this root last vouched for any of its placements. */
+  /** By hosting root: when this root last vouched for any of its placements. */
   const vouchedAt = new Map<string, number>()
   const { registry } = discovery.state
   return {

@@ -24,13 +24,13 @@ export interface ActorSpec {
   readonly startMethod: StartMethod
   readonly stdio: ActorStdio
   readonly limits: ActorLimits
-  /** The hosts that it may run on, or `undefined` for a child of this process. */
+  /** The hosting roots that it may run on, or `undefined` for a child of this process. */
   readonly on: HostSelection | undefined
 }
 
-/** Which host peers an actor may be placed on. */
+/** Which hosting roots an actor may be placed on. */
 export interface HostSelection {
   readonly matches: (record: ActorRecord) => boolean
-  /** A description for messages, such as `a host named 'alpha'`. */
+  /** A description for messages, such as `a hosting root named 'alpha'`. */
   readonly words: string
 }

@@ -11,11 +11,11 @@ export interface CarrierEvents {
   onError(error: Error): void
   /** Called once, when the exit is confirmed. @param how such as `its process was killed by SIGKILL` */
   onExit(how: string, code: number | null): void
-  /** A remote host took a shutdown step. */
+  /** A hosting root took a shutdown step. */
   onStep?(step: StepName, why: string): void
   /** The end that is reported next was planned. */
   onPlanned?(why: string): void
-  /** The actor's remote host was lost. @param how the reason, for error messages */
+  /** The actor's hosting root was lost. @param how the reason, for error messages */
   onLost?(how: string, cause?: unknown): void
 }
 
@@ -28,7 +28,7 @@ export interface Carrier {
   /** Set for a local process: a pipe to its guard thread, which starts a debug agent on request. */
   readonly debugPipe?: Duplex | undefined
   readonly gone: boolean
-  /** The host peer of an actor started with `on`. */
+  /** The hosting root of an actor started with `on`. */
   readonly host?: ActorRef | undefined
   /** The word for this carrier in messages. */
   readonly noun: 'process' | 'thread'
@@ -42,7 +42,7 @@ export interface Carrier {
   killAfter?(ms: number | undefined): void
   /** Hands the events over to another owner. */
   listen(events: CarrierEvents): void
-  /** Set if a remote host runs the shutdown escalation instead of the owner. */
+  /** Set if a hosting root runs the shutdown escalation instead of the owner. */
   readonly shutdown?: Shutdown
 }
 

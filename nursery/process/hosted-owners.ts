@@ -1,10 +1,10 @@
 import type { ActorProcess } from './actor-process.ts'
 
-/** The peer id of each hosted actor's owner. At its host, the actor has the rights of its owner. */
+/** The peer id of each hosted actor's owner. At its hosting root, the actor has the rights of its owner. */
 export const hostedOwners = new WeakMap<ActorProcess, string>()
 
 /**
- * Hosted actors that require grants although their host does not. The host cannot tell who has a right to them, so it
- * shows nothing of their calls or variables.
+ * Hosted actors that require grants although their hosting root does not. The hosting root cannot tell who has a right
+ * to them, so it shows nothing of their calls or variables.
  */
 export const guardedOnOpenHost = new WeakSet<object>()

@@ -20,7 +20,7 @@ export class ProcessHistory {
     this.#child = child
   }
 
-  /** @param host the host peer of a child on another host */
+  /** @param host the hosting root of a child on another host */
   spawned(pid: number | undefined, host: ActorRef | undefined): void {
     this.#record({ type: 'spawned', data: { pid, on: host } })
   }
@@ -41,12 +41,12 @@ export class ProcessHistory {
     this.#cause &&= id ?? this.#cause
   }
 
-  /** The child's host is unreachable or has abandoned it. */
+  /** The child's hosting root is unreachable or has abandoned it. */
   lost(why: string, host: ActorRef | undefined): void {
     this.#cause ??= this.#record({ type: 'lost', why, cause: host?.id })
   }
 
-  /** The child's host is leaving, and stops it. */
+  /** The child's hosting root is leaving, and stops it. */
   abandoned(why: string, host: ActorRef | undefined): void {
     this.#reason ??= why
     this.#cause ??= this.#record({ type: 'cancel', why, cause: host?.id })

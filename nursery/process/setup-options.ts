@@ -76,7 +76,7 @@ export function readSetup(
   if (setup === undefined) return undefined
   const [fn, ...args]: readonly [AnyFunction, ...unknown[]] = typeof setup === 'function' ? [setup] : setup
   const exposed = exposedFunction(fn)
-  // Only the host knows what a module that is named by a string exposes.
+  // Only the hosting root knows what a module that is named by a string exposes.
   checkSetupFunction(
     exposed,
     modules.some((module) => typeof module === 'string' || module.namespace === exposed.namespace),

@@ -70,6 +70,6 @@ export function setupFailure(name: string, { functionId, timeoutMs }: Setup, err
   // An error that came from a further actor stays wrapped.
   const cause = error instanceof RemoteActorError && error.path.length === 1 ? error.cause : error
   if (cause instanceof NotExposed && cause.functionName === builtinId('setUp'))
-    return fail("its host runs a build without the option 'setup': upgrade greenroom there", cause)
+    return fail("its hosting root runs a build without the option 'setup': upgrade greenroom there", cause)
   return fail(`${its} ${cause instanceof Cancelled ? 'was stopped' : 'failed'}: ${describeError(cause)}`, cause)
 }

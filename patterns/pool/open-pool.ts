@@ -9,7 +9,7 @@ import type { Pool, PoolOptions } from './pool-types.ts'
  * If the body throws or is cancelled, all tasks are cancelled. No worker outlives the call.
  *
  * @throws BootFailed if no worker starts
- * @throws GreenroomError `NO_WORKER` if no host matches `on` within `waitMs`
+ * @throws GreenroomError `NO_WORKER` if no hosting root matches `on` within `waitMs`
  * @throws InvalidArgument naming the invalid option
  * @example
  * ```ts

@@ -17,7 +17,7 @@ export const POOL_WAIT_MS = 30_000
 /** Checked pool options with their defaults. */
 export interface PoolSettings {
   readonly name: string
-  /** `undefined` in `min` or `max` stands for the number of cores, which changes as hosts come and go. */
+  /** `undefined` in `min` or `max` stands for the number of cores, which changes as hosting roots come and go. */
   readonly min: number | undefined
   readonly max: number | undefined
   readonly idleMs: number

@@ -19,14 +19,16 @@ export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit
   readonly modules: NonNullable<ActorOptions['modules']>
   /** The name of the pool and of its workers. Default `pool`. */
   readonly name?: string
-  /** The number of workers, 1 to 1,024. Default: the cores of this machine or, with `on`, of all matching hosts. */
+  /**
+   * The number of workers, 1 to 1,024. Default: the cores of this machine or, with `on`, of all matching hosting roots.
+   */
   readonly size?: number | PoolSize
   /**
    * Tasks that one worker runs at a time, 1 to 1,024. Default 1. Raise it for tasks that mostly wait, or to hide a
    * network's round trips. Tasks in one worker delay each other while they compute, and fail together if it dies.
    */
   readonly concurrency?: number
-  /** Milliseconds to wait for a host while the pool has no worker. Default 30,000. */
+  /** Milliseconds to wait for a hosting root while the pool has no worker. Default 30,000. */
   readonly waitMs?: number
 }
 

@@ -18,7 +18,7 @@ export interface Demand {
   failQueued(error: Error): void
 }
 
-/** Keeps the right number of workers, spread over the matching hosts, until the scope is cancelled. */
+/** Keeps the right number of workers, spread over the matching hosting roots, until the scope is cancelled. */
 export class WorkerSet {
   /** Workers that died or were killed. */
   replaced = 0
@@ -91,7 +91,10 @@ export class WorkerSet {
     return best
   }
 
-  /** Whether a worker that `accepts` exists or is expected. If none does, this tries the hosts that have no worker. */
+  /**
+   * Whether a worker that `accepts` exists or is expected. If none does, this tries the hosting roots that have no
+   * worker.
+   */
   provide(accepts: (worker: Worker) => boolean): boolean {
     const hosts = this.#hosts.all
     const isExpected = (): boolean => hosts.some((host) => host.isRecovering || host.workers.values().some(accepts))
@@ -137,7 +140,7 @@ export class WorkerSet {
     this.#checkAvailability(wanted)
   }
 
-  /** @param donor the host that gives up a worker once this one is ready */
+  /** @param donor the hosting root that gives up a worker once this one is ready */
   #start(host: PoolHost, donor?: PoolHost): void {
     const worker = new Worker(this.#runtime, this.#settings, this.#scope, host.id, {
       onReady: () => {
@@ -164,7 +167,7 @@ export class WorkerSet {
       onDrained: (why, isHostLeaving) => {
         this.#scope.run(() => this.#log.info(`pool '${this.#settings.name}': replacing a worker: ${why}`))
         host.workers.delete(worker)
-        // The registry may still list the host, which would refuse the next worker.
+        // The registry may still list the hosting root, which would refuse the next worker.
         if (isHostLeaving) host.onBootFailed()
         this.#onChange()
       },
@@ -182,7 +185,7 @@ export class WorkerSet {
     if (now() - worker.readySince >= POOL_BACKOFF_MAX_MS) host.crashes = 0
     const hasCrashed = !worker.hasWorked && !worker.wasKilled
     if (host.workers.delete(worker) && hasCrashed) host.onCrash(worker, this.ready.length === 0)
-    // The whole host may be gone, and a retried task must not use up its attempts there.
+    // The whole machine may be gone, and a retried task must not use up its attempts there.
     if (host.id !== undefined) for (const other of host.workers) void this.#verify(other)
     this.#onChange()
   }
@@ -228,7 +231,7 @@ export class WorkerSet {
     }
     if (this.#opening === undefined && this.#demand.unfinished === 0) return this.#stopWaiting()
     if (this.#hosts.all.some(({ isRecovering }) => isRecovering)) return this.#stopWaiting()
-    // Once the pool is open, a host may be rebooting, so a failed start there is not final.
+    // Once the pool is open, a hosting root may be rebooting, so a failed start there is not final.
     const hasFailed = this.#bootError !== undefined && (this.#opening !== undefined || on === undefined)
     if ((hasFailed || this.#hasWaited) && !isStarting) return this.#giveUp()
     if (this.#waitTimer !== undefined) return

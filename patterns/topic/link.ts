@@ -63,7 +63,7 @@ export interface Feed {
 }
 
 /** Sends topics to one peer, one call at a time. It keeps each batch until the peer confirms it. */
-export class Link {
+export class TopicLink {
   readonly peer: Peer
   readonly feeds = new Map<string, Feed>()
   readonly #stallMs: number

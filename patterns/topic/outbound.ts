@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto'
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { type Batch, countOf, weightOf } from './batch.ts'
 import { IdleKeys } from './idle-keys.ts'
-import { type Feed, Link, type LinkTimes, type Queued, type Sequence } from './link.ts'
+import { type Feed, TopicLink, type LinkTimes, type Queued, type Sequence } from './link.ts'
 import type { Interest, NumberedBatch } from './messages.ts'
 import type { Peer } from './peer.ts'
 import { Timeline } from './timeline.ts'
@@ -19,10 +19,10 @@ interface SentTopic extends Sequence {
   /** A leaky bucket of recent batches: the time at which it is empty. */
   quietAt: number
   /** Shared while it is empty, because most numbered topics never have a subscriber. */
-  feeds: Map<Link, Feed>
+  feeds: Map<TopicLink, Feed>
 }
 
-const NO_FEEDS = new Map<Link, Feed>()
+const NO_FEEDS = new Map<TopicLink, Feed>()
 
 export interface OutboundOptions extends LinkTimes {
   /** Whether a peer may have subscribed long before its interest arrives. A descendant waits for its root instead. */
@@ -38,7 +38,7 @@ export interface OutboundOptions extends LinkTimes {
 /** Numbers messages and queues them for the peers that want them. A root has one for roots and one for descendants. */
 export class Outbound {
   readonly #options: OutboundOptions
-  readonly #links = new Map<string, Link>()
+  readonly #links = new Map<string, TopicLink>()
   readonly #topics = new Map<string, SentTopic>()
   /** Topics without subscribers are still numbered, because one may subscribe while it is cut off. */
   readonly #idle = new IdleKeys((name) => this.#evict(name), MAX_NUMBERED_TOPICS)
@@ -99,8 +99,8 @@ export class Outbound {
   }
 
   /** The links that publishers of these topics should wait for. */
-  congested(topics: readonly string[]): Link[] {
-    const links = new Set<Link>()
+  congested(topics: readonly string[]): TopicLink[] {
+    const links = new Set<TopicLink>()
     for (const name of new Set(topics))
       for (const link of this.#topics.get(name)?.feeds.keys() ?? []) if (link.isCongested) links.add(link)
     return [...links]
@@ -135,9 +135,9 @@ export class Outbound {
     )
   }
 
-  #open(peerId: string): Link {
+  #open(peerId: string): TopicLink {
     const peer = this.#options.connect(peerId)
-    const link: Link = new Link(peer, this.#options, (feed) => this.#unsubscribe(link, feed))
+    const link: TopicLink = new TopicLink(peer, this.#options, (feed) => this.#unsubscribe(link, feed))
     this.#links.set(peerId, link)
     peer.onClose(() => {
       this.#links.delete(peerId)
@@ -171,7 +171,7 @@ export class Outbound {
     if (this.#options.hasLatePeers) this.#forgottenUntil = Math.max(this.#forgottenUntil, timeline.lastAt)
   }
 
-  #subscribe(link: Link, name: string, id: number, ageMs: number): void {
+  #subscribe(link: TopicLink, name: string, id: number, ageMs: number): void {
     if (link.feeds.size >= MAX_TOPICS_PER_PEER)
       throw new LimitExceeded('MAX_TOPICS_PER_PEER', `${link.peer.name} already receives ${link.feeds.size} topics`)
     const topic = this.#topic(name)
@@ -181,7 +181,7 @@ export class Outbound {
     this.#options.onSubscribe?.(name)
   }
 
-  #unsubscribe(link: Link, feed: Feed): void {
+  #unsubscribe(link: TopicLink, feed: Feed): void {
     const name = feed.sequence.topic
     const topic = this.#topic(name)
     link.remove(feed)

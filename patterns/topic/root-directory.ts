@@ -55,7 +55,7 @@ export class RootDirectory {
     return root
   }
 
-  /** Takes the interests that a root has sent. */
+  /** Records the topics that a root subscribes to. */
   receive(peerId: string, interests: readonly Interest[]): void {
     this.greet(peerId).usesTopics = true
     this.#onInterests(peerId, interests)

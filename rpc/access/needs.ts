@@ -46,7 +46,7 @@ export const BUILTIN_NEEDS: Readonly<Record<BuiltinName, Need | ((args: readonly
   // These two only report on the sender itself.
   memberDraining: 'membership',
   witness: 'membership',
-  // A placement's id is known only to its host and its owner.
+  // A placement's id is known only to its hosting root and its owner.
   vouch: 'membership',
   disown: 'membership',
   // These three answer only a parent, owner or child, which may be on another host.

@@ -113,7 +113,7 @@ export class ServedLane {
     return this.#frames.ended
   }
 
-  /** Leaves out placed actors, so that a host gains no rights over their owner. */
+  /** Leaves out placed actors, so that a hosting root gains no rights over their owner. */
   get sameTree(): boolean {
     return this.#peerAuth.sameTree && !this.#peerAuth.hasPeerKey
   }

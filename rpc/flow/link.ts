@@ -35,7 +35,7 @@ interface Ping {
  * Credits cannot do this: they return when an item is consumed, not when it arrives. So streams put PINGs between their
  * data. A connection keeps its order, so a PONG acknowledges the earlier bytes of every stream.
  */
-export class Link {
+export class FlowLink {
   /** The actor's memory for receive windows. */
   readonly budget: WindowBudget
   /** Whether the peer knows PINGs and growing windows. Until it says so, the link limits nothing. */

@@ -1,5 +1,5 @@
 import { ProtocolError } from '../../node/errors/errors.ts'
-import type { Link } from './link.ts'
+import type { FlowLink } from './link.ts'
 import { IDLE_WINDOW_MS, type Lease } from './window-budget.ts'
 
 /** A stream's initial and smallest window. One frame may overdraw the bytes. */
@@ -20,7 +20,7 @@ const LARGE_VALUE_BYTES = 8 * 1024 * 1024
  * for the link, and shrinks when the consumer is slow. Without a negotiated link it keeps its initial size.
  */
 export class ReceiveWindow {
-  readonly #link: Link | undefined
+  readonly #link: FlowLink | undefined
   readonly #grant: (items: number, bytes: number) => void
   readonly #reclaim: () => void
   readonly #lease: Lease = { bytes: 0, reclaim: () => this.#reclaimIfIdle() }
@@ -38,7 +38,7 @@ export class ReceiveWindow {
   #closed = false
 
   /** @param reclaim asks the sender to return unused credit */
-  constructor(link: Link | undefined, grant: (items: number, bytes: number) => void, reclaim: () => void) {
+  constructor(link: FlowLink | undefined, grant: (items: number, bytes: number) => void, reclaim: () => void) {
     this.#link = link
     this.#grant = grant
     this.#reclaim = reclaim

@@ -1,7 +1,7 @@
 import type { FrameStream } from '../wire/frame-stream.ts'
 import { PING } from '../wire/protocol.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
-import type { Link, LinkUser } from './link.ts'
+import type { FlowLink, LinkUser } from './link.ts'
 import { WINDOW_BYTES } from './receive-window.ts'
 
 /**
@@ -17,7 +17,7 @@ const TURN_BYTES = 16 * 1024
 /** Holds one stream's data back, so that calls on the same connection do not queue behind too much of it. */
 export class SendGate implements LinkUser {
   readonly #frames: FrameStream
-  readonly #link: Link | undefined
+  readonly #link: FlowLink | undefined
   readonly #traffic: Readonly<PeerTraffic>
   readonly #onOpen: () => void
   #callsSeen: number

@@ -4,7 +4,7 @@ import type { EncodedFailure } from '../codec/error-codec.ts'
 import type { HeapAccount } from '../codec/heap-budget.ts'
 import { MAX_FIELDS_BYTES } from '../wire/call-frame.ts'
 import { MAX_WINDOW_BYTES, ReceiveWindow } from '../flow/receive-window.ts'
-import type { Link } from '../flow/link.ts'
+import type { FlowLink } from '../flow/link.ts'
 import { SendGate } from '../flow/send-gate.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
 import { ItemReceiver } from './item-receiver.ts'
@@ -58,7 +58,7 @@ export class Channel implements CountedStream {
   readonly #events: ChannelEvents
   readonly #stats: Stats | undefined
   readonly since = performance.now()
-  readonly #link: Link | undefined
+  readonly #link: FlowLink | undefined
   readonly #gate: SendGate
   readonly #window: ReceiveWindow
   readonly #sender: ItemSender

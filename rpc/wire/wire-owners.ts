@@ -1,6 +1,6 @@
 import type { Connection } from '@libp2p/interface'
 import { isRelayed } from '../../node/network/connections/multiaddrs.ts'
-import { Link } from '../flow/link.ts'
+import { FlowLink } from '../flow/link.ts'
 import { WindowBudget } from '../flow/window-budget.ts'
 import type { ProtocolError } from '../../node/errors/errors.ts'
 import type { Violations } from './violations.ts'
@@ -16,7 +16,7 @@ export class WireOwners {
   readonly #stats: Stats
   readonly #isAlive: (peer: string) => boolean
   readonly #traffic = new Map<string, PeerTraffic>()
-  readonly #links = new WeakMap<Connection, Link | undefined>()
+  readonly #links = new WeakMap<Connection, FlowLink | undefined>()
   readonly #budget = new WindowBudget()
 
   constructor(violations: Violations, stats: Stats, isAlive: (peer: string) => boolean = () => false) {
@@ -40,12 +40,12 @@ export class WireOwners {
     }
   }
 
-  #linkOf(connection: Connection): Link | undefined {
+  #linkOf(connection: Connection): FlowLink | undefined {
     if (!this.#links.has(connection)) {
       const address = String(connection.remoteAddr)
       // Loopback TCP counts too, because it may be one end of a tunnel.
       const mayBeFar = address.includes('/tcp/') || isRelayed(address)
-      this.#links.set(connection, mayBeFar ? new Link(this.#budget) : undefined)
+      this.#links.set(connection, mayBeFar ? new FlowLink(this.#budget) : undefined)
     }
     return this.#links.get(connection)
   }

@@ -3,7 +3,7 @@ import type { ProtocolError } from '../../node/errors/errors.ts'
 import type { Stats } from '../stats/stats.ts'
 import { onBytes, sendParts } from '../../node/network/libp2p-internals/fast-path/on-bytes.ts'
 import { widenStreamWindow } from '../../node/network/libp2p-internals/stream-window.ts'
-import type { Link } from '../flow/link.ts'
+import type { FlowLink } from '../flow/link.ts'
 import { noteBuffer } from '../../node/system/early-gc.ts'
 import { type Stallable, unwatchStall, watchStall } from './frame-timeout.ts'
 
@@ -36,7 +36,7 @@ export interface Wire {
   readonly stats?: Stats | undefined
   readonly traffic?: PeerTraffic | undefined
   /** The flow control of the wire's connection. Connections that cannot leave the machine have none. */
-  readonly link?: Link | undefined
+  readonly link?: FlowLink | undefined
   /** Raises the transport's own receive window to this many bytes. */
   readonly widen?: (bytes: number) => void
   /** Whether the peer is known to be alive; no timeout ends the wire then. */

@@ -6,14 +6,14 @@ import { RESCAN_MS } from '../../discovery/rendezvous/rendezvous.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { isRunning, stopProcess } from '../../node/system/platform.ts'
 
-/** Milliseconds to wait for the host peer to exit after SIGTERM, and again after SIGKILL. */
+/** Milliseconds to wait for the resident root to exit after SIGTERM, and again after SIGKILL. */
 const END_MS = 5_000
 const POLL_MS = 20
 const LOCK_FILE = 'host-peer.json'
 
 /**
- * Marks this process as the host's peer in each rendezvous folder, and again whenever a cleaner removes a mark. Returns
- * the function that unlocks.
+ * Marks this process as the resident root in each rendezvous folder, and again whenever a cleaner removes a mark.
+ * Returns the function that unlocks.
  *
  * @throws GreenroomError `ALREADY_UP`
  */
@@ -28,7 +28,10 @@ export async function lockHostPeer(mesh: string, folders: readonly string[]): Pr
         return undefined
       })
       if (typeof lock === 'number')
-        throw new GreenroomError('ALREADY_UP', `process ${lock} is the peer of this host in mesh '${mesh}' already`)
+        throw new GreenroomError(
+          'ALREADY_UP',
+          `process ${lock} is the resident root of this host in mesh '${mesh}' already`,
+        )
       if (lock !== undefined) locks.set(folder, lock)
     }
   }
@@ -56,7 +59,7 @@ export async function lockHostPeer(mesh: string, folders: readonly string[]): Pr
   }
 }
 
-/** Returns the host peer's process, if one is running. */
+/** Returns the resident root's process, if one is running. */
 export async function hostPeerIn(folders: readonly string[]): Promise<LockHolder | undefined> {
   for (const folder of folders) {
     const holder = await lockHolder(join(folder, LOCK_FILE))
@@ -65,7 +68,7 @@ export async function hostPeerIn(folders: readonly string[]): Promise<LockHolder
   return undefined
 }
 
-/** Stops the peer of this host. @throws GreenroomError `MESH_IN_USE` if its pid may belong to another program by now */
+/** Stops the resident root. @throws GreenroomError `MESH_IN_USE` if its pid may belong to another program by now */
 export async function endHostPeer(folders: readonly string[]): Promise<void> {
   const peer = await hostPeerIn(folders)
   if (peer === undefined) return
@@ -73,7 +76,7 @@ export async function endHostPeer(folders: readonly string[]): Promise<void> {
   if (!isVerified) {
     throw new GreenroomError(
       'MESH_IN_USE',
-      `cannot verify that process ${pid} is still the host peer: stop it if it is, otherwise remove ${LOCK_FILE} from ${folders.join(' and ')}`,
+      `cannot verify that process ${pid} is still the resident root: stop it if it is, otherwise remove ${LOCK_FILE} from ${folders.join(' and ')}`,
     )
   }
   for (const signal of ['SIGTERM', 'SIGKILL'] as const) {

@@ -7,18 +7,18 @@ import { readOptions } from '../../node/input/read-options.ts'
 import { hostPeerIn, lockHostPeer } from './host-peer-lock.ts'
 import { RUN_OPTIONS, runChecked, type RunOptions } from './run.ts'
 
-/** The host peer of a mesh: a long-running program that keeps this machine in the mesh. */
+/** The resident root of a mesh: a long-running program that keeps this machine in the mesh. */
 export interface HostPeer {
   /** Its process id, or undefined if it is not running. */
   readonly pid: number | undefined
-  /** The log file of a host peer that runs in the background. Only this user can read it. */
+  /** The log file of a resident root that runs in the background. Only this user can read it. */
   readonly logFile: string
   /** Whether this machine has the mesh's secret. If not, the next program that names the mesh founds a new one. */
   readonly hasSecret?: boolean
 }
 
 /**
- * Returns the status of this machine's host peer in a named mesh.
+ * Returns the status of this machine's resident root in a named mesh.
  *
  * @throws InvalidArgument when the mesh name is invalid
  * @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE`
@@ -37,12 +37,12 @@ export async function hostPeerOf(mesh: string): Promise<HostPeer> {
 }
 
 /**
- * Like {@link run}, but registers this process as the host peer of a named mesh. By default it keeps its peer id across
- * restarts. A host has at most one host peer for each mesh.
+ * Like {@link run}, but registers this process as the resident root of a named mesh. By default it keeps its peer id
+ * across restarts. A host has at most one resident root for each mesh.
  *
  * Other programs of the mesh on this machine are reached through its port, and take its profile, unless they set their own.
  *
- * @throws GreenroomError `ALREADY_UP` while another process is the host peer
+ * @throws GreenroomError `ALREADY_UP` while another process is the resident root
  * @throws whatever `run` and the function throw
  * @example
  * ```ts

@@ -9,12 +9,12 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import { endHostPeer, hostPeerIn } from './host-peer-lock.ts'
 
 /**
- * Stops the host peer of a named mesh and deletes the mesh from this machine: its secret, kept identities, bans and
+ * Stops the resident root of a named mesh and deletes the mesh from this machine: its secret, kept identities, bans and
  * membership.
  *
  * @returns whether this machine knew the mesh
  * @throws InvalidArgument when the mesh name is invalid
- * @throws GreenroomError `MESH_IN_USE` while other programs of the mesh run here. The host peer then keeps running.
+ * @throws GreenroomError `MESH_IN_USE` while other programs of the mesh run here. The resident root then keeps running.
  * @example
  * ```ts
  * if (await leaveMesh('studio')) console.log('this machine has left the studio')
@@ -33,7 +33,7 @@ export async function leaveMesh(mesh: string): Promise<boolean> {
       (await rendezvous.entries()).filter(({ pid }) => pid !== peer?.pid),
     )
     await endHostPeer(folders)
-    // A program may have started while the host peer was stopping.
+    // A program may have started while the resident root was stopping.
     refuseWhileUsed(mesh, await rendezvous.entries())
     for (const folder of folders) await rm(folder, { recursive: true, force: true, maxRetries: 3 })
     // Otherwise the state directory holds another mesh of this name.

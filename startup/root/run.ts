@@ -27,7 +27,7 @@ export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: o
  * Cancelling an enclosing scope cancels it. Without a mesh name the mesh is private: it has a fresh secret, stays on
  * this machine and stores nothing unless `history` is on.
  *
- * SIGINT, SIGTERM and SIGHUP cancel the root scope. After clean-up the process exits with 130, 143 or 129. Clean-up may
+ * SIGINT, SIGTERM and SIGHUP cancel the actor. After clean-up the process exits with 130, 143 or 129. Clean-up may
  * take 1,800 ms, or as long as `graceMs` allows. A second SIGINT or SIGTERM forces the exit. SIGUSR2
  * writes the actor tree to stderr. With `drainMs`, SIGTERM first lets the calls in flight finish. If
  * `greenroom drain` cancels the function, the process exits with 0.

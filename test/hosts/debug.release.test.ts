@@ -8,7 +8,7 @@ import { whyNoNetwork } from './support/network.ts'
 
 const reason = whyNoNetwork()
 
-/** Starts the host peer `berlin` on the second host. Returns a function that opens terminals on the first. */
+/** Starts the resident root `berlin` on the second host. Returns a function that opens terminals on the first. */
 async function startBerlin(machines: Machines, ...flags: string[]): Promise<(...args: string[]) => Session> {
   const [laptop, berlin] = [machines.hosts[0]!, machines.hosts[1]!]
   const args = [

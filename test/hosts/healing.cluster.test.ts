@@ -7,7 +7,7 @@ import { expectRoots, ip, MESH, named, up } from './support/peers.ts'
 
 const reason = whyNoNetwork()
 
-describe.skipIf(reason !== undefined)(`a host peer${reason === undefined ? '' : `: ${reason}`}`, () => {
+describe.skipIf(reason !== undefined)(`a resident root${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft(10_000)
 
   test('that starts before its IPv6-only network invites others once the address is there', async () => {

@@ -56,7 +56,7 @@ export class Machine {
     return program.stderr.join('\n')
   }
 
-  /** Starts the host peer. @param before an earlier peer whose port it takes */
+  /** Starts the resident root. @param before an earlier peer whose port it takes */
   async up(name: string, before?: Peer): Promise<Peer> {
     const listen = before?.addresses[0]?.split('/p2p/')[0] ?? '/ip4/127.0.0.1/tcp/0'
     const program = await this.start('up', '--name', name, '--listen', listen, '--profile', 'loopback', '--json')

@@ -164,5 +164,5 @@ function Main({ view }: { view: string }): VNode {
 
 function troubleNow(): string | undefined {
   if (connection.value === 'lost') return refusal.value ?? 'The dashboard’s server does not answer'
-  return status.value.state === 'unreachable' ? `No host answers: ${status.value.why}` : undefined
+  return status.value.state === 'unreachable' ? `No root answers: ${status.value.why}` : undefined
 }

@@ -29,7 +29,7 @@ export function byName(a: { name: string }, b: { name: string }): number {
   return collator.compare(a.name, b.name)
 }
 
-/** Sorted by name, so that a restarted host or actor keeps its place. */
+/** Sorted by name, so that a restarted root or actor keeps its place. */
 export function hostsOf(actors: readonly ActorRow[]): Host[] {
   const ids = new Set(actors.map(({ id }) => id))
   const children = Map.groupBy(actors, ({ parent }) => (parent !== null && ids.has(parent) ? parent : ''))

@@ -3,7 +3,7 @@ import { batch, computed, signal } from '@preact/signals'
 import {
   type ActorDetail,
   type ActorRow,
-  type Link,
+  type TreeLink,
   type LogRow,
   MAX_PAGE_LOG_LINES,
   type MeshStatus,
@@ -17,7 +17,7 @@ import { route } from './route.ts'
 
 /** Milliseconds that plots cover. */
 const PLOT_MS = 5 * 60_000
-/** Milliseconds for which a departed host stays on the map. */
+/** Milliseconds for which a departed root stays on the map. */
 const DEPARTED_MS = 20_000
 /** Departed actors whose names and plots are kept. */
 const MAX_DEPARTED = 500
@@ -32,7 +32,7 @@ export const now = signal(0)
 export const arbiter = signal<Update['arbiter']>()
 export const actors = signal<ReadonlyMap<string, ActorRow>>(new Map())
 export const departed = signal<readonly (ActorRow & { readonly goneAt: number })[]>([])
-export const links = signal<readonly Link[]>([])
+export const links = signal<readonly TreeLink[]>([])
 export const events = signal<readonly TimelineRow[]>([])
 export const detail = signal<ActorDetail | null>(null)
 export const log = signal({ actor: '', lines: [] as readonly LogRow[], dropped: 0 })

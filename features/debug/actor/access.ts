@@ -20,7 +20,7 @@ export async function authorise({ options, rpc }: ActorRuntime, peer: string, gi
   const request = (given ?? {}) as DebugRequest
   if (!PURPOSES.includes(request.purpose) || !['string', 'undefined'].includes(typeof request.terminal))
     throw new InvalidArgument(`a debug request needs a purpose: ${PURPOSES.join(', ')}`)
-  // An owner shares the tree key of its placed actors, but their host lets it run only installed modules.
+  // An owner shares the tree key of its placed actors, but their hosting root lets it run only installed modules.
   const isOwnTree = options.isHosted !== true && rpc.isSameTree(peer)
   if (options.allowDebug === true || isOwnTree) return request
   if (await isSameUser(options.mesh, peer, request.proof)) return request
@@ -31,7 +31,8 @@ export async function authorise({ options, rpc }: ActorRuntime, peer: string, gi
 }
 
 /**
- * An open host cannot check the right to debug a guarded actor, so `allowDebug` does not open that actor to every member.
+ * A hosting root with open grants cannot check the right to debug a guarded actor, so `allowDebug` does not open that
+ * actor to every member.
  *
  * @throws GreenroomError `DEBUG_REFUSED`
  */
@@ -45,7 +46,7 @@ export async function authoriseForChild(
   if (await isSameUser(options.mesh, peer, proof)) return
   throw new GreenroomError(
     'DEBUG_REFUSED',
-    `${child.name} requires the right 'debug', which its open host cannot check: debug on ${hostname()} as the host's user, or start the host with '--grants required'`,
+    `${child.name} requires the right 'debug', which its hosting root cannot check: debug on ${hostname()} as that root's user, or start it with '--grants required'`,
   )
 }
 

@@ -162,7 +162,7 @@ export class StopHold {
 
   async #holdForPause(order: HoldOrder & { readonly type: 'paused' }): Promise<HoldReport> {
     const { options, self, children } = this.#runtime
-    // A hosted actor may be unable to dial its owner, but its host has a connection.
+    // A hosted actor may be unable to dial its owner, but its hosting root has a connection.
     const reports = [this.#send(this.#ownerOf(order.via), { ...order, via: self.id })]
     if (this.#spreadRound < this.#round.round) {
       this.#spreadRound = this.#round.round

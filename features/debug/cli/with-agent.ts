@@ -55,7 +55,7 @@ async function requestAgent(meshView: MeshView, member: MemberSnapshot, purpose:
     )) !== undefined
   const askActor = async (): Promise<Target> =>
     (await meshView.portal(member).call(builtinId('debug'), request)) as Target
-  // An open host cannot check the grants that its actor requires. An actor that answers can.
+  // A hosting root with open grants cannot check the grants that its actor requires. An actor that answers can.
   const askIfRefused = async (remote: unknown): Promise<Target> => {
     if ((unwrapped(remote) as { code?: unknown }).code !== 'DEBUG_REFUSED' || !(await answers(member))) throw remote
     return await askActor()

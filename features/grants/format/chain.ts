@@ -25,7 +25,7 @@ export interface Terms {
   readonly expires: number
 }
 
-interface Link extends Terms {
+interface ChainLink extends Terms {
   readonly id: string
   readonly by: string
   readonly parent: string | null
@@ -38,7 +38,7 @@ export interface Chain extends Terms {
   readonly id: string
   /** The first signer. */
   readonly issuer: string
-  readonly links: readonly Link[]
+  readonly links: readonly ChainLink[]
   readonly bytes: Uint8Array
 }
 
@@ -60,7 +60,7 @@ export function parseChain(given: unknown): Chain {
     throw badGrant('it is empty or too large')
   // The source may be a view of a large receive buffer.
   const bytes = new Uint8Array(given)
-  const links: Link[] = []
+  const links: ChainLink[] = []
   for (let start = 0; start < bytes.length; start += links.at(-1)!.signed.bytes.length) {
     if (links.length === SHOWN_LINKS) throw badGrant('it was passed on too often')
     links.push(parseLink(readSigned(DOMAIN, bytes.subarray(start))))
@@ -71,7 +71,7 @@ export function parseChain(given: unknown): Chain {
 
 /** Checks that each link is signed by the holder before it, and only narrows. @throws GreenroomError `BAD_GRANT` */
 export function verifyChain(chain: Chain, mesh: string): Chain {
-  let before: Link | undefined
+  let before: ChainLink | undefined
   for (const link of chain.links) {
     if (link.mesh !== mesh) throw badGrant(`it is not for mesh '${mesh}'`)
     if (link.parent !== (before?.hash ?? null) || link.by !== (before?.to ?? link.by))
@@ -99,7 +99,7 @@ function narrows(link: Terms, before: Terms): boolean {
   )
 }
 
-function parseLink(signed: Signed): Link {
+function parseLink(signed: Signed): ChainLink {
   const [mesh, by, to, at, can, expires, parent] = signed.fields
   // An unknown field could be a restriction, so none is ignored.
   if (

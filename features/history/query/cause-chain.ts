@@ -79,7 +79,10 @@ export class CauseChain {
     return lost === undefined || isStamped(lost) ? undefined : await this.#whyLost(lost, entry)
   }
 
-  /** The entry with which the end of the same actor began. Its owner, its host and the actor itself may each write one. */
+  /**
+   * The entry with which the end of the same actor began. Its owner, its hosting root and the actor itself may each
+   * write one.
+   */
   async #earlierEnding(entry: HistoryEntry): Promise<HistoryEntry | undefined> {
     const lives = livesIn(await this.#lookup.about(entry.subject?.id ?? ''))
     const others = lives.find((life) => life.some(({ id }) => id === entry.id))?.filter(this.#isNew)

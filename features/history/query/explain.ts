@@ -63,7 +63,7 @@ function endOf(life: readonly HistoryEntry[]): HistoryEntry | undefined {
   // A root that was declared dead during a partition comes up again.
   const sinceUp = life.slice(life.findLastIndex(({ type }) => type === 'up') + 1)
   return (
-    // A host sees only a cancel where the owner knows the outcome.
+    // A hosting root sees only a cancel where the owner knows the outcome.
     ends.findLast(({ what }) => what !== 'cancelled') ??
     ends.at(-1) ??
     life.findLast(isEnding) ??

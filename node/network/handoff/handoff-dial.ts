@@ -57,7 +57,7 @@ async function preferHandoff(
   void direct.then(() => (isDirect = true), ignore).then(() => headStart.resolve())
   const giveUp = (): void => {
     relayDial.abort(signal.reason)
-    // A socket stays tied to the signal that it was dialled with.
+    // Aborting this signal would close the connected socket.
     if (!isDirect) directDial.abort(signal.reason)
   }
   signal.addEventListener('abort', giveUp)

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, test, vi } from 'vitest'
-import { encodeInvitation, newGrant } from '../../../discovery/admission/invitation-format.ts'
+import { encodeInvitation, newInvitationToken } from '../../../discovery/admission/invitation-format.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { ID } from '../support/detached-peer.ts'
@@ -57,7 +57,7 @@ test.each([[['--mesh', 'stage']], [['--context', 'work']]])(
     await greenroomInProcess('context', 'add', 'work', 'stage')
     const doorKey = new Uint8Array(32)
     const invitation = encodeInvitation({
-      ...newGrant(doorKey, 'studio', {}),
+      ...newInvitationToken(doorKey, 'studio', {}),
       doorKey,
       addresses: [`/ip4/127.0.0.1/tcp/1/p2p/${ID}`],
     })

@@ -52,7 +52,7 @@ describe.skipIf(!hasChromium)('the dashboard in Chromium', () => {
       await shows(page, `${operatorName()}, an observer, sets the log level of donny: error`)
       await page.keyboard.press('1')
       root.kill()
-      await shows(page.getByRole('alert'), 'No host answers')
+      await shows(page.getByRole('alert'), 'No root answers')
       command.kill('SIGINT')
       await shows(page.getByRole('alert'), 'server does not answer')
       expect((await command.waitForExit()).code).toBe(130)
@@ -134,7 +134,7 @@ describe.skipIf(!hasChromium)('npm start -- --web', () => {
       args: ['--web'],
     })
     const page = await openPage(browser, addressIn(await demo.waitForLine('#token=', 30_000)))
-    await shows(page, 'on 4 hosts')
+    await shows(page, 'in 4 trees')
     await shows(region(page, 'Mesh'), /^[\d.]+ calls\/s$/)
     await page.keyboard.press('3')
     await shows(region(page, 'pool receipts'), 'on rex')

@@ -2,15 +2,15 @@ import { randomBytes } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import {
   joinKeyOf,
-  encodeGrant,
+  encodeInvitationToken,
   encodeInvitation,
   type Invitation,
   isGenuine,
   MAX_INVITATION_ADDRESSES,
   MAX_INVITATION_MS,
   MAX_INVITATION_USES,
-  newGrant,
-  readGrant,
+  newInvitationToken,
+  readInvitationToken,
   readInvitation,
 } from '../../../discovery/admission/invitation-format.ts'
 import { InvitationIssuer, MAX_COUNTED_INVITATIONS } from '../../../discovery/admission/invitations.ts'
@@ -25,8 +25,11 @@ const runtime = useRuntimeDir()
 const secret = new Uint8Array(randomBytes(32))
 const address = '/ip4/192.0.2.7/tcp/4001/p2p/12D3KooWGj1SUB9VXFtGohS9sKkLMQNtUsmchZ1NVFwkgcm4tCTc'
 
-function invitation(limits: Parameters<typeof newGrant>[2] = {}, addresses: string[] = [address]): Invitation {
-  return { ...newGrant(secret, 'studio', limits), doorKey: joinKeyOf(secret), addresses }
+function invitation(
+  limits: Parameters<typeof newInvitationToken>[2] = {},
+  addresses: string[] = [address],
+): Invitation {
+  return { ...newInvitationToken(secret, 'studio', limits), doorKey: joinKeyOf(secret), addresses }
 }
 
 describe('an invitation', () => {
@@ -80,12 +83,12 @@ describe('an invitation', () => {
   })
 })
 
-describe('a grant', () => {
+describe('a token', () => {
   // Security: Change its expiry, count or mesh
   test('is valid only in its own mesh and unmodified', () => {
-    const grant = newGrant(secret, 'studio', { expires: 5, uses: 2 })
-    expect(isGenuine(secret, readGrant(decode(encodeGrant(grant))))).toBe(true)
-    expect(isGenuine(new Uint8Array(randomBytes(32)), grant)).toBe(false)
+    const token = newInvitationToken(secret, 'studio', { expires: 5, uses: 2 })
+    expect(isGenuine(secret, readInvitationToken(decode(encodeInvitationToken(token))))).toBe(true)
+    expect(isGenuine(new Uint8Array(randomBytes(32)), token)).toBe(false)
     for (const changed of [
       { expires: 6 },
       { expires: undefined },
@@ -93,7 +96,7 @@ describe('a grant', () => {
       { mesh: 'other' },
       { id: 'f'.repeat(32) },
     ])
-      expect(isGenuine(secret, { ...grant, ...changed })).toBe(false)
+      expect(isGenuine(secret, { ...token, ...changed })).toBe(false)
   })
 
   test.each([
@@ -103,7 +106,7 @@ describe('a grant', () => {
     [['../etc', 'a'.repeat(32), null, null, new Uint8Array(32)]],
     [['m', '../..', 1, 1]],
   ])('cannot be read from %j', (value) => {
-    expect(() => readGrant(value)).toThrow('invalid invitation')
+    expect(() => readInvitationToken(value)).toThrow('invalid invitation')
   })
 })
 
@@ -112,33 +115,33 @@ describe('a machine', () => {
     new InvitationIssuer(mesh, () => its, runtime.path)
 
   test('admits any number with an unlimited invitation, even one made on another machine', async () => {
-    const grant = newGrant(secret, 'studio', {})
-    for (let i = 0; i < 50; i++) expect(await machine().admit(grant, `peer${i}`)).toBeUndefined()
+    const token = newInvitationToken(secret, 'studio', {})
+    for (let i = 0; i < 50; i++) expect(await machine().admit(token, `peer${i}`)).toBeUndefined()
   })
 
   test('admits sequential requests up to the use limit', async () => {
-    const grant = await machine().issue({ uses: 5 })
-    for (let peer = 0; peer < 5; peer++) expect(await machine().admit(grant, `peer${peer}`)).toBeUndefined()
-    expect(await machine().admit(grant, 'sixth')).toContain('5 times already')
+    const token = await machine().issue({ uses: 5 })
+    for (let peer = 0; peer < 5; peer++) expect(await machine().admit(token, `peer${peer}`)).toBeUndefined()
+    expect(await machine().admit(token, 'sixth')).toContain('5 times already')
   })
 
   // Security: Use it late or too often
   test('enforces the use limit on concurrent requests, and readmits the same peer', async () => {
     const uses = 3
-    const grant = await machine().issue({ uses })
-    const ask = async (peer: number): Promise<boolean> => (await machine().admit(grant, `peer${peer}`)) === undefined
+    const token = await machine().issue({ uses })
+    const ask = async (peer: number): Promise<boolean> => (await machine().admit(token, `peer${peer}`)) === undefined
     const admitted = await Promise.all(Array.from({ length: 20 }, async (_, peer) => await ask(peer)))
     expect(admitted.filter(Boolean)).toHaveLength(uses)
     expect(await ask(admitted.indexOf(true))).toBe(true)
-    expect(await machine().admit(grant, 'late')).toContain('3 times already')
+    expect(await machine().admit(token, 'late')).toContain('3 times already')
   })
 
   // Security: Change its expiry, count or mesh
   test('refuses an invitation whose limits were removed or raised', async () => {
-    const grant = await machine().issue({ uses: 1, expiresInMs: 60_000 })
+    const token = await machine().issue({ uses: 1, expiresInMs: 60_000 })
     for (const change of [{ uses: undefined }, { uses: 2 }, { expires: undefined }, { expires: 2 * Date.now() }])
-      expect(await machine().admit({ ...grant, ...change }, 'peer')).toContain('for another mesh')
-    expect(await machine().admit(grant, 'peer')).toBeUndefined()
+      expect(await machine().admit({ ...token, ...change }, 'peer')).toContain('for another mesh')
+    expect(await machine().admit(token, 'peer')).toBeUndefined()
   })
 
   // Security: Use it late or too often
@@ -147,9 +150,13 @@ describe('a machine', () => {
     expect(await machine().admit(brief, 'peer')).toBeUndefined()
     await eventually('it expires', async () => (await machine().admit(brief, 'peer'))?.includes('expired') === true)
     const other = new Uint8Array(randomBytes(32))
-    expect(await machine('studio', other).admit(newGrant(secret, 'studio', {}), 'peer')).toContain('for another mesh')
-    expect(await machine('other').admit(newGrant(secret, 'studio', {}), 'peer')).toContain('for another mesh')
-    expect(await machine().admit(newGrant(secret, 'studio', { uses: 2 }), 'peer')).toContain('machine that made it')
+    expect(await machine('studio', other).admit(newInvitationToken(secret, 'studio', {}), 'peer')).toContain(
+      'for another mesh',
+    )
+    expect(await machine('other').admit(newInvitationToken(secret, 'studio', {}), 'peer')).toContain('for another mesh')
+    expect(await machine().admit(newInvitationToken(secret, 'studio', { uses: 2 }), 'peer')).toContain(
+      'machine that made it',
+    )
   })
 
   test('counts MAX_COUNTED_INVITATIONS at a time; those that have expired make room', async () => {

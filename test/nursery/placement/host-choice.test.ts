@@ -53,10 +53,10 @@ describe('host choice', () => {
 
   test('lists the available hosts when none matches', () => {
     expect(noHost(registry, hostSelection('nobody'))).toMatch(
-      /no host named 'nobody' among .*gamma \(c\) \[gpu\], alpha/,
+      /no hosting root named 'nobody' among .*gamma \(c\) \[gpu\], alpha/,
     )
     expect(noHost(registryOf(), hostSelection(['x', { id: 'y' }]))).toMatch(
-      /no host named 'x' or a host with the peer id …y: 9 roots are known, and none starts actors/,
+      /no hosting root named 'x' or a hosting root with the peer id …y: 9 roots are known, and none starts actors/,
     )
   })
 

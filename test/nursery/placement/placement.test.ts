@@ -93,11 +93,13 @@ describe('a host', () => {
           expect(error).toBeInstanceOf(BootFailed)
           return (error as Error).message
         }
-        expect(await refused({ on: 'closed' })).toMatch(/no host named 'closed' among .*: open \(\w+\) \[disk\]/)
-        expect(await refused({ on: { where: { tags: ['gpu'] } } })).toMatch(/no host where .*gpu.* open/)
+        expect(await refused({ on: 'closed' })).toMatch(
+          /no hosting root named 'closed' among .*: open \(\w+\) \[disk\]/,
+        )
+        expect(await refused({ on: { where: { tags: ['gpu'] } } })).toMatch(/no hosting root where .*gpu.* open/)
         // oxlint-disable-next-line typescript/no-explicit-any
         await expect(nursery.startActor('walter', { on: 7 as any })).rejects.toThrow(
-          'on must be the name of a host peer',
+          'on must be the name of a hosting root',
         )
         await expect(nursery.startActor('walter', { on: 'open', startMethod: 'thread' })).rejects.toThrow(
           'on another host is always a process',

@@ -34,7 +34,7 @@ test.each(Object.keys(RELEASES) as Release[])(
         openNursery(async (nursery) => {
           await waitForActor({ where: { groups: ['greenroom:hosts'] } })
           await expect(nursery.startActor('with', { ...replica, setup: prepare })).rejects.toThrow(
-            "its host runs a build without the option 'setup': upgrade greenroom there",
+            "its hosting root runs a build without the option 'setup': upgrade greenroom there",
           )
           await nursery.startActor('without', replica)
           expect(await host.waitForLine(/^member /)).toBe('member without')

@@ -335,6 +335,8 @@ describe('a pool on hosts', () => {
   test('runs with fewer workers when a host is full, and names the hosts when none matches', async () => {
     await mesh.startActor('small', { allowSpawn: { maxActors: 1 } })
     expect(await withPool({ on: 'small', size: 3 }, hostsOf)).toBe('small')
-    await expect(withPool({ on: 'smal', waitMs: 10 }, () => {})).rejects.toThrow(/no host named 'smal' among .*small/)
+    await expect(withPool({ on: 'smal', waitMs: 10 }, () => {})).rejects.toThrow(
+      /no hosting root named 'smal' among .*small/,
+    )
   })
 })

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { LimitExceeded, ProtocolError } from '../../../node/errors/errors.ts'
-import { Link, LINK_PROBE_MS } from '../../../rpc/flow/link.ts'
+import { FlowLink, LINK_PROBE_MS } from '../../../rpc/flow/link.ts'
 import { MAX_WINDOW_BYTES, ReceiveWindow, WINDOW_BYTES, WINDOW_ITEMS } from '../../../rpc/flow/receive-window.ts'
 import { IDLE_WINDOW_MS, WINDOW_BUDGET_BYTES, WindowBudget } from '../../../rpc/flow/window-budget.ts'
 import { Channel } from '../../../rpc/streams/channel.ts'
@@ -203,7 +203,7 @@ describe('receive windows', () => {
 
 describe('negotiation', () => {
   function accept(...frames: unknown[][]): { wire: RecordingWire; channel: Channel } {
-    const wire = Object.assign(new RecordingWire(), { link: new Link(new WindowBudget()) })
+    const wire = Object.assign(new RecordingWire(), { link: new FlowLink(new WindowBudget()) })
     const channel = new Channel(wire, { onHello: () => {} })
     wire.onData?.(framed(...frames))
     return { wire, channel }

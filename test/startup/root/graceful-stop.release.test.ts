@@ -6,7 +6,7 @@ import { TERMINATED, start, pidOf } from './support/stopping-root.ts'
 
 expectNothingLeft()
 
-describe('an actor on a host peer', () => {
+describe('an actor under a hosting root', () => {
   async function startHost(): Promise<{ host: Program; mesh: string }> {
     const mesh = randomUUID()
     const host = await start('host', 0, 0, mesh)

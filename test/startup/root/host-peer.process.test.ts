@@ -10,7 +10,7 @@ expectNothingLeft()
 
 const command = fileURLToPath(new URL('../../../cli/index.ts', import.meta.url))
 
-test('exactly one of several simultaneous `greenroom up` commands becomes the host peer', async () => {
+test('exactly one of several simultaneous `greenroom up` commands becomes the resident root', async () => {
   const programs = await Promise.all(
     ['one', 'two', 'three'].map(
       async (name) => await startProgram(command, { args: ['up', '--mesh', 'studio', '--port', '0', '--name', name] }),

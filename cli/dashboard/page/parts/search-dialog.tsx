@@ -70,7 +70,7 @@ function resultsFor(q: string): Result[] {
   const found = [...actors.value.values()].filter(actorMatcher(q))
   found.sort((a, b) => Number(b.name === q) - Number(a.name === q))
   const results = found.slice(0, SHOWN_ACTORS).map(({ name, id, tone, root }): Result => {
-    const note = root === id ? 'host' : `on ${actors.value.get(root)?.name ?? 'an unknown host'}`
+    const note = root === id ? 'root' : `on ${actors.value.get(root)?.name ?? 'an unknown root'}`
     return { label: name, note, tone, to: href('actor', { id }) }
   })
   if (found.length > SHOWN_ACTORS)

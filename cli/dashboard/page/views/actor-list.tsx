@@ -32,7 +32,7 @@ const COLUMNS: readonly Column<TreeRow>[] = [
     ),
   },
   {
-    title: 'Host',
+    title: 'Root',
     cell: ({ actor }) => (
       <a class="muted" href={href('actors', { host: actor.root })}>
         {actors.value.get(actor.root)?.name}
@@ -82,7 +82,7 @@ export function ActorList(): VNode {
           name="only"
           options={[
             ['', 'All'],
-            ['hosts', 'Hosts'],
+            ['hosts', 'Roots'],
             ['unhealthy', 'Unhealthy'],
             ['failing', 'Failing'],
           ]}

@@ -1,6 +1,6 @@
 import { byName, type Host } from '../hosts.ts'
 
-/** With more hosts, or less width, only the cards below the map show the trees. */
+/** With more roots, or less width, only the cards below the map show the trees. */
 const MAX_HOSTS_WITH_TREES = 6
 const MIN_WIDTH_WITH_TREES = 720
 /** Pixels beside the ring for a tree. */
@@ -21,12 +21,12 @@ export interface MapLayout {
   readonly radius: number
   /** Lines of each tree; 0 for no trees. */
   readonly treeRows: number
-  /** Names stand below the hosts, point away from the centre, or appear only under the pointer. */
+  /** Names stand below the roots, point away from the centre, or appear only under the pointer. */
   readonly labels: 'below' | 'radial' | 'none'
   readonly hosts: readonly PlacedHost[]
 }
 
-/** Places hosts on a ring around the point 0,0. */
+/** Places roots on a ring around the point 0,0. */
 export function layOut(all: readonly Host[], width: number): MapLayout {
   const { length } = all
   const hasTrees = length <= MAX_HOSTS_WITH_TREES && width >= MIN_WIDTH_WITH_TREES
@@ -48,7 +48,7 @@ export function layOut(all: readonly Host[], width: number): MapLayout {
   }
 }
 
-/** Scales a value so that all of them fill -1 to 1. A few hosts would otherwise sit off centre. */
+/** Scales a value so that all of them fill -1 to 1. A few roots would otherwise sit off centre. */
 function stretched(values: readonly number[], index: number): number {
   const [least, most] = [Math.min(...values), Math.max(...values)]
   return most - least < 0.01 ? 0 : (2 * (values[index]! - least)) / (most - least) - 1

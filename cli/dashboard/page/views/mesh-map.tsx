@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { Link } from '../../messages.ts'
+import type { TreeLink } from '../../messages.ts'
 import { bytes, count, plural, rate } from '../format.ts'
 import { Card } from '../parts/basics.tsx'
 import { ICONS } from '../parts/icon.tsx'
@@ -16,7 +16,7 @@ const MAX_LABELLED_LINKS = 8
 const ROW_HEIGHT = 26
 const LETTER_WIDTH = 7
 
-/** Hosts with their trees, and the traffic between them. Pointing at a host shows only its links. */
+/** Roots with their trees, and the traffic between them. Pointing at a root shows only its links. */
 export function MeshMap(): VNode {
   const [box, width] = useWidth()
   const [pointed, setPointed] = useState<string>()
@@ -40,7 +40,7 @@ export function MeshMap(): VNode {
       title="Mesh"
       aside={
         <small>
-          {traffic} between hosts{cut}
+          {traffic} between roots{cut}
         </small>
       }
     >
@@ -68,7 +68,7 @@ export function MeshMap(): VNode {
   )
 }
 
-function LinkLabel({ link, at }: { link: Link; at: Point }): VNode {
+function LinkLabel({ link, at }: { link: TreeLink; at: Point }): VNode {
   const text = link.calls >= 1 ? `${rate(link.calls)} calls/s` : `${bytes(link.bytes)}/s`
   const width = text.length * 5.6 + 16
   return (
@@ -139,7 +139,7 @@ function HostNode({ host, layout: { radius, labels }, onPoint }: HostNodeProps):
   )
 }
 
-/** A host's descendants, fanned out on its outer side. Deeper actors hang below their parents. */
+/** A root's descendants, fanned out on its outer side. Deeper actors hang below their parents. */
 function Tree({ host: { root, tree, x: hostX }, rows }: { host: PlacedHost; rows: number }): VNode {
   const side = hostX < -1 ? -1 : 1
   const shown = tree.slice(1, tree.length - 1 > rows ? rows : undefined)
@@ -186,7 +186,7 @@ function Tree({ host: { root, tree, x: hostX }, rows }: { host: PlacedHost; rows
   )
 }
 
-/** Shortens a name in the middle, because names of hosts and workers often differ only at the end. */
+/** Shortens a name in the middle, because names of roots and workers often differ only at the end. */
 function fit(text: string, most: number): string {
   const letters = Array.from(text)
   return letters.length <= most ? text : `${letters.slice(0, most - 5).join('')}…${letters.slice(-4).join('')}`

@@ -39,8 +39,8 @@ export function NoMesh(): VNode {
   if (status.value.state !== 'unreachable') return <p class="nothing">Connecting…</p>
   const mesh = hello.value?.mesh
   return (
-    <Empty icon="host" title={`No host of “${mesh}” answers`}>
-      <p>Start a program in this mesh, or a host peer. It will appear here.</p>
+    <Empty icon="host" title={`No root of “${mesh}” answers`}>
+      <p>Start a program in this mesh, or a resident root. It will appear here.</p>
       <code>greenroom up --mesh {mesh}</code>
       <a class="button" href={href('history', { span: 'all' })}>
         Read this machine’s history

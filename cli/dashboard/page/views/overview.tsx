@@ -54,7 +54,7 @@ function Tiles(): VNode {
   const partial = measured < size ? `${count(measured)} of ${count(size)} actors measured` : undefined
   const known = (value: number): number | undefined => (measured > 0 ? value : undefined)
   const leader = actors.value.get(arbiter.value?.id ?? '')
-  const hostsNote = `on ${plural(hosts.value.length, 'host')}`
+  const hostsNote = `in ${plural(hosts.value.length, 'tree')}`
   return (
     <div class="tiles">
       <Tile
@@ -140,7 +140,7 @@ function HostCard({ host: { root, tree, totals: sums } }: { host: Host }): VNode
   const unhealthy = hidden.filter(({ actor }) => isUnhealthy(actor)).length
   const known = (value: number): number | undefined => (sums.measured > 0 ? value : undefined)
   return (
-    <section class="card host" aria-label={`Host ${root.name}`}>
+    <section class="card host" aria-label={`Root ${root.name}`}>
       <header>
         <h2>
           <ActorLink actor={root} />
