@@ -84,9 +84,8 @@ export type {
   ServedCall,
   PendingWait,
 } from './nursery/events/actor-tree.ts'
-export { type Service, service, type ServiceResult } from './patterns/service/service.ts'
+export { type Service, service, type ServiceResult, type ServiceStream } from './patterns/service/service.ts'
 export type { ServiceOptions } from './patterns/service/service-options.ts'
-export type { ServiceStream } from './patterns/service/service-stream.ts'
 export type { DrainOptions, DrainOutcome } from './rpc/caller/drain-options.ts'
 export type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-figures.ts'
 export type { ActorVitals, ConnectionVitals, StreamVitals } from './nursery/events/actor-vitals.ts'

@@ -1,7 +1,14 @@
-import { type ActorRef, Cancelled, InvalidArgument } from '../node/errors/errors.ts'
+import { type ActorRef, InvalidArgument } from '../node/errors/errors.ts'
 import { readOptions, showGiven } from '../node/input/read-options.ts'
 import { CallGroup } from '../rpc/caller/call-group.ts'
-import { CALL_OPTIONS, type CallOptions, type Layered, layerOptions, NO_OPTIONS } from '../rpc/caller/call-options.ts'
+import {
+  assertNoRetry,
+  CALL_OPTIONS,
+  type CallOptions,
+  type Layered,
+  layerOptions,
+  NO_OPTIONS,
+} from '../rpc/caller/call-options.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
 import type { ContextFunction, RunResult } from '../rpc/caller/call-types.ts'
 import { openCall } from '../rpc/caller/open-call.ts'
@@ -49,7 +56,7 @@ export class PagePortal implements WebPortal {
   }
 
   async call(functionId: string, ...args: unknown[]): Promise<unknown> {
-    if (args.some(isStream)) this.#assertNoRetry('a call whose arguments stream')
+    if (args.some(isStream)) assertNoRetry(this.#options, 'a call whose arguments stream')
     const retries = this.#options.retry !== undefined
     const values = retries ? snapshot(args) : args
     const { scope, end } = this.#begin(functionId)
@@ -65,7 +72,7 @@ export class PagePortal implements WebPortal {
   }
 
   stream(functionId: string, ...args: unknown[]): RemoteStream<unknown> {
-    this.#assertNoRetry('a stream')
+    assertNoRetry(this.#options, 'a stream')
     const { gateway } = this.#session
     const { scope, end } = this.#begin(functionId)
     const opened = this.#start(functionId, args, scope, (connection, id, sent) =>
@@ -78,7 +85,7 @@ export class PagePortal implements WebPortal {
     fn: Named<ContextFunction<Send, Receive, Started, Args, R>>,
     ...args: Args
   ): Promise<RemoteContext<Receive, Send, Started, R>> {
-    this.#assertNoRetry('a context')
+    assertNoRetry(this.#options, 'a context')
     const { scope, end } = this.#begin(idOf(fn))
     try {
       const { context, ended } = await this.#start(fn.id, args, scope, (connection, id, sent) =>
@@ -102,8 +109,7 @@ export class PagePortal implements WebPortal {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#calls.cancel(new Cancelled('the caller', 'the portal was disposed'))
-    await this.#calls.idle()
+    await this.#calls.dispose()
   }
 
   #begin(functionId: string): { readonly scope: CallScope; readonly end: () => void } {
@@ -114,12 +120,7 @@ export class PagePortal implements WebPortal {
       this.#options,
       `calling ${functionId} in ${this.name}`,
     )
-    this.#calls.enter()
-    const end = (): void => {
-      scope.close()
-      this.#calls.leave()
-    }
-    return { scope, end }
+    return { scope, end: this.#calls.track(scope) }
   }
 
   async #start<T>(functionId: string, args: readonly unknown[], scope: CallScope, start: Start<T>): Promise<T> {
@@ -134,11 +135,6 @@ export class PagePortal implements WebPortal {
     } finally {
       if (!hasStarted) await leaveArguments(args)
     }
-  }
-
-  #assertNoRetry(what: string): void {
-    if (this.#options.retry !== undefined)
-      throw new InvalidArgument(`${what} cannot be retried: use a portal without retry for it`)
   }
 }
 

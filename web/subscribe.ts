@@ -3,13 +3,10 @@ import * as option from '../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../node/input/read-options.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
-import { type Batch, BatchWriter } from '../patterns/topic/batch.ts'
+import { readSubscription, sinkOf } from '../patterns/topic/read-subscription.ts'
 import { ReadTurns } from '../patterns/topic/read-turns.ts'
 import { TOPIC_SUBSCRIBE_OPTIONS, TopicSubscription } from '../patterns/topic/subscription.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
-import { encodeInPlace } from '../rpc/codec/codec.ts'
-import { transferable } from '../rpc/codec/transferable.ts'
-import { builtinId } from '../rpc/functions/builtins.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'
 import { PagePortal } from './portal.ts'
 import type { Session } from './session.ts'
@@ -50,14 +47,12 @@ export async function subscribe(
     else if (typeof buffering.onLag === 'function') subscription.push(Infinity)
     else console.warn(`messages of topic '${name}' may have been lost in a reconnect: pass onResubscribe`)
   }
-  const receive = async (): Promise<void> => {
-    for await (const item of gateway.stream(builtinId('subscribe'), name) as AsyncIterable<[unknown] | number>) {
-      if (item !== 0) subscription.push(typeof item === 'number' ? item : batchOf(item[0]))
-      else if (hasSubscribed) reportGap()
-      else subscribed.resolve()
-      hasSubscribed = true
-    }
-  }
+  const sink = sinkOf(subscription, () => {
+    if (hasSubscribed) reportGap()
+    hasSubscribed = true
+    subscribed.resolve()
+  })
+  const receive = (): Promise<void> => readSubscription(gateway, name, sink)
   const keepReceiving = async (): Promise<never> => {
     for (;;) {
       try {
@@ -76,11 +71,4 @@ export async function subscribe(
   })
   await subscribed.promise
   return reader
-}
-
-/** A backlog keeps messages encoded, which bounds its memory. */
-function batchOf(message: unknown): Batch {
-  const writer = new BatchWriter(false)
-  writer.add(encodeInPlace(transferable(message, 'message')))
-  return writer.finish()
 }

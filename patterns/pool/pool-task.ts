@@ -5,7 +5,7 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import type { Layered } from '../../rpc/caller/call-options.ts'
-import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
+import type { StreamAttempt } from '../../rpc/caller/deferred-stream.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import type { PoolTaskOptions } from './pool-types.ts'
 
@@ -20,7 +20,7 @@ export class PoolTask extends CancelListener {
   readonly args: readonly unknown[]
   readonly options: Layered<PoolTaskOptions>
   /** Set for an `async function*`. It receives the stream of each attempt, and the task ends when the producer does. */
-  readonly onStream: ((stream: RemoteStream<unknown>) => void) | undefined
+  readonly onStream: StreamAttempt<unknown> | undefined
   /** A task with a streaming result or argument cannot be batched or run again. */
   readonly hasStreams: boolean
   /** Restores the submitter's trace, since the task is sent later from other code. */

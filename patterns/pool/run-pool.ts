@@ -4,13 +4,13 @@ import { openNursery } from '../../nursery/nursery.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { loadPlacement } from '../../nursery/spawn/spawn.ts'
 import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { DeferredStream } from '../../rpc/caller/deferred-stream.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
 import { poolMap } from './pool-map.ts'
 import { poolSettings } from './pool-settings.ts'
 import { PoolTask } from './pool-task.ts'
 import type { Pool, PoolOptions, PoolResult, PoolTaskOptions } from './pool-types.ts'
 import { Scheduler } from './scheduler.ts'
-import { TaskStream } from './task-stream.ts'
 
 /** Implements `openPool`. */
 export async function runPool<T>(options: PoolOptions, body: (pool: Pool) => T | Promise<T>): Promise<T> {
@@ -46,7 +46,7 @@ function poolView(scheduler: Scheduler, options: Layered<PoolTaskOptions>): Pool
       const { id, kind } = exposedFunction(fn)
       const result =
         kind === 'stream'
-          ? new TaskStream(scheduler, id, args, options)
+          ? submitStream(scheduler, id, args, options)
           : scheduler.submit(new PoolTask(id, args, options))
       return result as PoolResult<F>
     },
@@ -54,4 +54,18 @@ function poolView(scheduler: Scheduler, options: Layered<PoolTaskOptions>): Pool
     mapSettled: (fn, inputs, given) => poolMap('pool.mapSettled', scheduler, options, fn, inputs, given),
     with: (more) => poolView(scheduler, layerOptions(options, readOptions('pool.with', more, CALL_OPTIONS))),
   }
+}
+
+function submitStream(
+  scheduler: Scheduler,
+  functionId: string,
+  args: readonly unknown[],
+  options: PoolTask['options'],
+): DeferredStream<unknown> {
+  return new DeferredStream((attempt) => {
+    const task = new PoolTask(functionId, args, options, attempt)
+    const outcome = scheduler.submit(task)
+    const unlink = scheduler.streams.onCancel((reason) => task.cancel(reason))
+    return { outcome: outcome.finally(unlink), cancel: (reason) => task.cancel(reason) }
+  })
 }

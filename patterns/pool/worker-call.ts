@@ -113,15 +113,7 @@ export class WorkerCall implements TaskHolder {
     const { functionId, args, onStream } = this.#tasks[0]!
     this.#armTimeout()
     if (onStream === undefined) return [await portal.call(functionId, ...args)]
-    const stream = portal.stream(functionId, ...args)
-    onStream(stream)
-    try {
-      return [await stream.finished()]
-    } catch (error) {
-      // A worker that refuses the call may never end its data stream.
-      if (wasRefused(error)) await stream.return().catch(() => {})
-      throw error
-    }
+    return [await onStream(portal.stream(functionId, ...args))]
   }
 
   /** Reduces a batch to the one task that may be running: delivers the results before it and requeues the rest. */

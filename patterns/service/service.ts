@@ -1,12 +1,13 @@
 import { checkGroup } from '../../discovery/records/metadata.ts'
-import { InvalidArgument } from '../../node/errors/errors.ts'
+import type { Cancelled } from '../../node/errors/errors.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
 import { type ActorRuntime, currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { assertNoRetry, type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import type { RunResult } from '../../rpc/caller/call-types.ts'
+import { DeferredStream } from '../../rpc/caller/deferred-stream.ts'
 import { type Portal, WITH_OPTIONS } from '../../rpc/caller/portal.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import type { RemoteStream } from '../../rpc/caller/remote-stream.ts'
@@ -19,7 +20,12 @@ import { isStream } from '../../rpc/streams/stream-sources.ts'
 import type { RoutedCall } from './router.ts'
 import type { Routers } from './routers.ts'
 import { SERVICE_OPTIONS, type ServiceOptions } from './service-options.ts'
-import { ServiceStream } from './service-stream.ts'
+
+/**
+ * The values of an `async function*` that runs in one member of a service. It is used like a `RemoteStream`, and has its
+ * `finished()` and `subscribe()`.
+ */
+export type ServiceStream<T> = DeferredStream<T>
 
 /** The return type of `service.run(fn)`: a stream for an `async function*`, otherwise a promise of the value. */
 export type ServiceResult<F extends AnyFunction> =
@@ -91,11 +97,19 @@ export class Service {
   /** Like {@link call}, for an `async function*`. */
   stream(functionId: string, ...args: unknown[]): ServiceStream<unknown> {
     checkFunctionId(functionId)
-    if (this.#options.retry !== undefined) throw noRetryError('a stream')
+    assertNoRetry(this.#options, 'a stream', 'service')
     const scope = this.#open(functionId)
-    return new ServiceStream(scope, async (attempt) => {
-      const open: Invoke = async (portal, values) => await attempt(portal.stream(functionId, ...values))
-      return await this.#route({ functionId, scope, isStream: true, failures: new Map() }, args, open)
+    return new DeferredStream((attempt) => {
+      let left: Cancelled | undefined
+      const open: Invoke = async (portal, values) =>
+        await attempt(portal.stream(functionId, ...values)).catch((error: unknown) => {
+          // A stream that its consumer leaves counts as served.
+          if (error !== left) throw error
+        })
+      return {
+        outcome: this.#route({ functionId, scope, isStream: true, failures: new Map() }, args, open),
+        cancel: (reason) => scope.cancel((left = reason)),
+      }
     })
   }
 
@@ -127,7 +141,7 @@ export class Service {
     args: unknown[],
     failures: RoutedCall['failures'] = new Map(),
   ): Promise<unknown> {
-    if (this.#options.retry !== undefined && args.some(isStream)) throw noRetryError('a call whose arguments stream')
+    if (args.some(isStream)) assertNoRetry(this.#options, 'a call whose arguments stream', 'service')
     const call: Invoke = async (portal, values) => await portal.call(functionId, ...values)
     return await this.#route({ functionId, scope: this.#open(functionId), isStream: false, failures }, args, call)
   }
@@ -178,8 +192,4 @@ async function loadRouters(runtime: ActorRuntime): Promise<Routers> {
   const routers = routersOfActors.get(runtime) ?? new loaded.Routers(runtime)
   routersOfActors.set(runtime, routers)
   return routers
-}
-
-function noRetryError(what: string): InvalidArgument {
-  return new InvalidArgument(`${what} cannot be retried: use a service without retry for it`)
 }

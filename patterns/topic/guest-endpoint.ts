@@ -3,13 +3,11 @@ import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/can
 import type { GatewayLink } from '../../features/guest/gateway-link.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { encodeInPlace } from '../../rpc/codec/codec.ts'
-import { transferable } from '../../rpc/codec/transferable.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Subscription } from '../../rpc/streams/fan-out.ts'
-import { type Batch, BatchWriter } from './batch.ts'
 import { LocalTopics } from './local-topics.ts'
 import { Outbox } from './outbox.ts'
+import { batchOf, readSubscription, sinkOf } from './read-subscription.ts'
 import { ReadTurns } from './read-turns.ts'
 import { type TopicSubscribeOptions, TopicSubscription } from './subscription.ts'
 
@@ -66,15 +64,12 @@ export class GuestEndpoint {
     subscription.reader.closeWith(scope)
     subscription.reader.closeWith(this.#scope)
     const subscribed = Promise.withResolvers<void>()
-    const read = async (): Promise<void> => {
-      for await (const item of this.#gateway.stream(builtinId('subscribe'), name) as AsyncIterable<[unknown] | number>)
-        if (item === 0) subscribed.resolve()
-        else subscription.push(typeof item === 'number' ? item : batchOf(item[0]))
-    }
-    reading.run(read).catch((error: Error) => {
-      subscribed.reject(error)
-      subscription.fail(error)
-    })
+    reading
+      .run(readSubscription, this.#gateway, name, sinkOf(subscription, subscribed.resolve))
+      .catch((error: Error) => {
+        subscribed.reject(error)
+        subscription.fail(error)
+      })
     try {
       await untilCancelled(scope, subscribed.promise)
     } catch (error) {
@@ -87,10 +82,4 @@ export class GuestEndpoint {
   async #send(...args: unknown[]): Promise<void> {
     await this.#scope.run(async () => await this.#gateway.call(builtinId('publish'), ...args))
   }
-}
-
-function batchOf(message: unknown): Batch {
-  const writer = new BatchWriter(false)
-  writer.add(encodeInPlace(transferable(message, 'message')))
-  return writer.finish()
 }

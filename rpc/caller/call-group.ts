@@ -1,3 +1,4 @@
+import { Cancelled } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 
 /** The calls of one portal, which are cancelled and awaited together. */
@@ -16,8 +17,18 @@ export class CallGroup extends CancelScope {
     this.#idle = undefined
   }
 
-  /** Resolves when no call is active. */
-  async idle(): Promise<void> {
+  /** Counts a call as active until the returned function is called, which also closes its scope. */
+  track(scope: CancelScope): () => void {
+    this.enter()
+    return () => {
+      scope.close()
+      this.leave()
+    }
+  }
+
+  /** Cancels the calls and waits for them to end. */
+  async dispose(): Promise<void> {
+    this.cancel(new Cancelled('the caller', 'the portal was disposed'))
     if (this.#active === 0) return
     this.#idle ??= Promise.withResolvers<void>()
     await this.#idle.promise

@@ -1,3 +1,4 @@
+import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionType, type OptionTypes, renamedTo } from '../../node/input/read-options.ts'
 
@@ -46,4 +47,9 @@ export function layerOptions<Options extends CallOptions>(
   if (signal === undefined && 'signal' in options) signals = []
   else if (signal !== undefined && !signals.includes(signal)) signals = [...signals, signal]
   return { ...earlier, ...others, signals }
+}
+
+/** @throws InvalidArgument if the options of a portal or service retry `what`, which cannot be sent twice */
+export function assertNoRetry({ retry }: Pick<CallOptions, 'retry'>, what: string, owner = 'portal'): void {
+  if (retry !== undefined) throw new InvalidArgument(`${what} cannot be retried: use a ${owner} without retry for it`)
 }

@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { Cancelled, GreenroomError, InvalidArgument, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
 import { filterByName } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions } from '../../node/input/read-options.ts'
@@ -23,7 +23,14 @@ import { type Need, needsOfCall } from '../access/needs.ts'
 import { parseRights, type Right } from '../access/rights.ts'
 import { builtinId, isBuiltin } from '../functions/builtins.ts'
 import { CallGroup } from './call-group.ts'
-import { CALL_OPTIONS, type CallOptions, type Layered, layerOptions, NO_OPTIONS } from './call-options.ts'
+import {
+  assertNoRetry,
+  CALL_OPTIONS,
+  type CallOptions,
+  type Layered,
+  layerOptions,
+  NO_OPTIONS,
+} from './call-options.ts'
 import { CallScope } from './call-scope.ts'
 import { callSpan, endWithCall, traced } from '../tracing/call-span.ts'
 import { atCallSite } from '../codec/call-site.ts'
@@ -144,7 +151,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   /** Like {@link call}, for an `async function*`. */
   stream(functionId: string, ...args: unknown[]): RemoteStream<unknown> {
     checkFunctionId(functionId)
-    this.#assertNoRetry('a stream')
+    assertNoRetry(this.#options, 'a stream')
     const sentId = this.#authorise(functionId, args)
     const scope = this.#open(functionId)
     const open = (events?: ChannelEvents): Promise<OpenedCall> =>
@@ -153,7 +160,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
       tracing === undefined || isBuiltin(functionId)
         ? open()
         : openStreamInSpan(this.#span(tracing, functionId, 'stream'), scope, open)
-    return new RemoteStream(opened, this.#target, scope, this.#tracked(scope))
+    return new RemoteStream(opened, this.#target, scope, this.#calls.track(scope))
   }
 
   /**
@@ -180,10 +187,10 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   }
 
   async [OPEN_CONTEXT](id: string, args: readonly unknown[]): Promise<RemoteContext> {
-    this.#assertNoRetry('a context')
+    assertNoRetry(this.#options, 'a context')
     const sentId = this.#authorise(id, args)
     const scope = this.#open(id)
-    const end = this.#tracked(scope)
+    const end = this.#calls.track(scope)
     try {
       const open = async (): Promise<OpenedContext> =>
         await openRemoteContext(this.#caller, this.#target, this.#caller.wireId(this.#target, sentId), args, scope)
@@ -375,8 +382,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 
   /** Cancels this portal's calls in flight and waits for them to end. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#calls.cancel(new Cancelled('the caller', 'the portal was disposed'))
-    await this.#calls.idle()
+    await this.#calls.dispose()
   }
 
   /** The hot path: one object, one promise and no `await`. */
@@ -436,7 +442,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 
   /** The slow path, for streaming arguments, loans, retries and actors that may be restarting. */
   async #performInSteps(functionId: string, args: readonly unknown[]): Promise<unknown> {
-    if (args.some(isStream)) this.#assertNoRetry('a call whose arguments stream')
+    if (args.some(isStream)) assertNoRetry(this.#options, 'a call whose arguments stream')
     const sentId = this.#authorise(functionId, args)
     const scope = this.#open(functionId)
     try {
@@ -457,11 +463,6 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     )
   }
 
-  #assertNoRetry(what: string): void {
-    if (this.#options.retry !== undefined)
-      throw new InvalidArgument(`${what} cannot be retried: use a portal without retry for it`)
-  }
-
   #open(functionId: string): CallScope {
     this.#calls.throwIfCancelled()
     const scope = new CallScope(currentScope(), this.#calls, this.#options, this.#calling(functionId))
@@ -471,15 +472,6 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 
   #calling(functionId: string): string {
     return `calling ${functionId} in ${this.name}`
-  }
-
-  /** Makes disposal wait until the returned function is called. */
-  #tracked(scope: CallScope): () => void {
-    this.#calls.enter()
-    return () => {
-      scope.close()
-      this.#calls.leave()
-    }
   }
 
   async #track<T>(work: Promise<T>): Promise<T> {
