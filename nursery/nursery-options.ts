@@ -28,9 +28,10 @@ import { type StartMethod, startMethodType } from './events/start-method.ts'
 import type { ActorSpec } from './process/actor-spec.ts'
 import { type AnyArguments, readSetup, SETUP_OPTIONS, type SetupOptions } from './process/setup-options.ts'
 
-/** Default grace period of a root's child: the time from cancel to SIGTERM. */
+/** Default `graceMs` of a root's child. @limit Actors */
 export const CANCEL_GRACE_MS = 1_000
-/** The grace period shrinks by this factor per tree level, so a parent has time to kill its own children. */
+/** Factor of `graceMs` per level, down to 60 ms. @limit Actors */
+// A parent needs time to kill its own children.
 export const GRACE_PER_LEVEL = 0.75
 const MIN_GRACE_MS = 60
 

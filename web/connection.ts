@@ -17,9 +17,11 @@ import { libp2pWire, type Wire, type WireOwner } from '../rpc/wire/wire.ts'
 import { handshake, type Muxer, newStream } from './handshake.ts'
 import { Socket } from './socket.ts'
 
-/** Milliseconds between pings, which also keep proxies from closing an idle connection. */
+/** Between pings. @limit Pages */
+// They also keep proxies from closing an idle connection.
 export const PAGE_PING_MS = 5_000
-/** Ping intervals without any input that end a connection. Time is no measure, because hidden tabs delay timers. */
+/** Ping intervals without input before a reconnect. @limit Pages */
+// Time is no measure, because hidden tabs delay timers.
 export const PAGE_SILENT_PINGS = 4
 
 export function gatewayOf(invitation: GuestInvitation): Target {

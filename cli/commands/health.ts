@@ -11,7 +11,7 @@ import { type MeshCommandOptions, withMeshName } from '../mesh/with-mesh.ts'
 import { withOwnConnection } from '../mesh/with-own-connection.ts'
 import { showMs, visible } from '../output/text.ts'
 
-/** Default timeout of the health check, in milliseconds. */
+/** Default `health --timeout`. @limit Membership */
 export const HEALTH_MS = 5_000
 
 /** A program that answered, as `health --json` prints it. */

@@ -1,11 +1,11 @@
 // The JSON between the dashboard's server and its page. The page is compiled apart, so this file imports no Node code.
 import type { PatternStats } from '../../telemetry/pattern-figures.ts'
 
-/** Milliseconds between two lines of an idle live stream. A page reconnects after four are missing. */
+/** Milliseconds between two lines of an idle live stream. A page reconnects after four are missing. @limit Internal */
 export const PAGE_HEARTBEAT_MS = 5_000
-/** Actors that a page may report as visible. */
+/** Actors polled first, per page. @limit Dashboard */
 export const MAX_VISIBLE_ACTORS = 256
-/** Log lines that a page shows, and that wait for a slow page. */
+/** Log lines shown, or queued, per page. @limit Dashboard */
 export const MAX_PAGE_LOG_LINES = 1_000
 
 export interface Ref {

@@ -7,9 +7,10 @@ import { MeshModel } from './mesh-model.ts'
 export const MAX_ASKED_A_ROUND = 64
 /** Maximum off-screen actors polled per round, least recently polled first. */
 export const MAX_UNSEEN_A_ROUND = 8
-/** Polls per second for a root and its descendants together, which bounds the load on each root. */
+/** Requests per tree from `watch` and `top --follow`. @limit Observing */
 export const MAX_ASKED_A_SECOND_A_HOST = 2
-/** The burst size of that rate limit, so that the first round covers all of a small root. */
+/** Their burst. @limit Observing */
+// The first round covers all of a small host.
 export const MAX_ASKED_AT_ONCE_A_HOST = 8
 /** Milliseconds between refreshes of the member list when no event signals a change. */
 export const REFRESH_MS = 5_000

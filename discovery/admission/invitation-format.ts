@@ -10,11 +10,11 @@ import { decode, encode } from '../../rpc/codec/codec.ts'
 import { isMeshName } from '../rendezvous/mesh-paths.ts'
 import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
 
-/** Addresses that one invitation holds. */
+/** Addresses in an invitation. @limit Membership */
 export const MAX_INVITATION_ADDRESSES = 16
-/** The longest expiry: one year. */
+/** Highest `expiresInMs`. @limit Membership */
 export const MAX_INVITATION_MS = 366 * 24 * 60 * 60 * 1_000
-/** Times that a counted invitation may be used. */
+/** Highest `uses`. @limit Membership */
 export const MAX_INVITATION_USES = 10_000
 
 const VERSION = 1

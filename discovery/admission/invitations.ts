@@ -20,7 +20,7 @@ import {
   syncDirectory,
 } from '../../node/files/private-files.ts'
 
-/** Maximum open invitations with a use limit, per mesh and machine. */
+/** Open invitations with `uses`, per mesh and machine. @limit Membership */
 export const MAX_COUNTED_INVITATIONS = 256
 
 /** The expiry and use limit of an invitation. */

@@ -24,13 +24,13 @@ import { memberDiscovery, type Discovery } from '../shell/discovery.ts'
 import { fencingToken, type FencingToken } from './fencing-token.ts'
 import type { Observation } from '../shell/observation.ts'
 
-/** Names that one actor may hold or wait for at a time. */
+/** Claims held or awaited. @limit Discovery */
 export const MAX_CLAIMS_PER_ACTOR = coreLimits.claimsPerActor
-/** Claims of a whole mesh, waiting ones included. */
+/** Per mesh, including waiting ones. @limit Discovery */
 export const MAX_CLAIMS = coreLimits.claims
-/** Claims that may wait for one name. */
+/** Waiters per name. @limit Discovery */
 export const MAX_CLAIMS_WAITING = coreLimits.claimLine
-/** Maximum length of a claim's name, in bytes. */
+/** A claimed name. @limit Discovery */
 export const MAX_CLAIM_NAME_BYTES = coreLimits.claimName
 
 export interface ClaimOptions {

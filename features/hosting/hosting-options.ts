@@ -5,10 +5,10 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 
-/** Default limits on hosted actors, in total and per owner. */
+/** Default `maxActors` and `maxActorsPerPeer`. @limit Placement */
 export const MAX_PLACED_ACTORS = 64
 export const MAX_PLACED_ACTORS_PER_PEER = 32
-/** Upper bound of both limits. */
+/** Highest value of both. @limit Placement */
 export const PLACED_ACTORS_BOUND = 4_096
 
 /** Options for `allowSpawn`, which lets other members start actors under this root. */

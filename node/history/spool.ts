@@ -8,7 +8,7 @@ export const SEALING_FILE = 'sealing'
 /** An empty file that marks lost entries. A full disk usually still has room for it. */
 export const LOST_FILE = 'lost'
 
-/** Bytes of entries that may wait to be sealed. Further entries are counted as lost. */
+/** Entries that wait to be sealed. More become a gap. @limit History */
 export const MAX_SPOOL_BYTES = 8 * 1024 * 1024
 const MAX_ATTEMPTS = 4
 

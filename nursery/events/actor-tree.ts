@@ -3,18 +3,19 @@ import * as option from '../../node/input/option-types.ts'
 import type { OptionType } from '../../node/input/read-options.ts'
 import type { StartMethod } from './start-method.ts'
 
-/** Maximum children (actors and tasks) in one tree description. The rest are only counted. */
+/** Children per described tree. The rest are counted. @limit Observing */
 export const MAX_TREE_CHILDREN = 2_000
-/** Maximum waits, served calls and nurseries listed per actor, each. The oldest are kept. */
+/** Oldest waits, calls and nurseries per actor, each. @limit Observing */
 export const MAX_TREE_ENTRIES = 50
-/** Maximum ended children listed per nursery. The latest are kept. */
+/** Latest ended children per nursery. @limit Observing */
 export const MAX_TREE_ENDED = 10
-/** Maximum waits, served calls and ended children in a whole description. */
+/** Waits, calls and ended children per tree. The rest are counted. @limit Observing */
 export const MAX_TREE_ALL_ENTRIES = 20_000
-/** Maximum characters of each text in a description. */
+/** Characters per text in a tree. @limit Observing */
 export const MAX_TREE_TEXT = 200
+/** Highest timeout of `describeTree`. @limit Observing */
 export const MAX_TREE_TIMEOUT_MS = 60_000
-/** Default timeout for a tree's actors to answer. Each level gets 0.75 times its parent's timeout. */
+/** Default timeout of `describeTree`, times 0.75 per level. @limit Observing */
 export const TREE_TIMEOUT_MS = 1_000
 
 /** A plain-data snapshot of an actor, its waits and its descendants. Times are milliseconds since 1970. */

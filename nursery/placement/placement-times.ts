@@ -12,7 +12,7 @@ export interface PlacementTimes {
 /** Possible causes of missed heartbeats, for error messages. */
 export const SILENCE_CAUSES = `the network is down, or a root has blocked its event loop: ${ROOT_BLOCK_ADVICE}`
 
-/** The range that a hosting root accepts for `beatMs` and `lostAfterMs`. */
+/** The range that a hosting root accepts for `beatMs` and `lostAfterMs`. @limit Internal */
 export const MIN_BEAT_MS = 50
 export const MAX_LOST_AFTER_MS = 600_000
 
@@ -25,11 +25,12 @@ export function placementTimes({ probe, suspicion }: Profile): PlacementTimes {
   return { beatMs: interval, lostAfterMs: interval + timeout + indirect + 2 * suspicion.min }
 }
 
-/** The longest grace period for an actor whose owner is lost. The owner may have asked for days. */
+/** Longest grace period once the owner is lost. @limit Placement */
+// The owner may have asked for days.
 export const LOST_GRACE_MS = 1_000
-/** The longest grace period, in milliseconds, that a stopping hosting root gives the actors of others. */
+/** Longest grace period on a stopping host. @limit Placement */
 export const HOST_STOP_GRACE_MS = 60_000
-/** Margin after SIGKILL by which a process and its descendants have exited. */
+/** Margin after SIGKILL until the actor counts as gone. @limit Placement */
 export const LATE_END_MS = 500
 
 /** The longest time from a hosting root giving up on an actor to that actor's exit. */

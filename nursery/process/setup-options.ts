@@ -11,7 +11,8 @@ import {
 } from '../../rpc/functions/exposed.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 
-/** Default `setupTimeoutMs`. Loading a model can take minutes. */
+/** Default `setupTimeoutMs`. @limit Actors */
+// Loading a model can take minutes.
 export const SETUP_TIMEOUT_MS = 600_000
 
 // As for `AnyFunction`, only `any[]` accepts the parameters of every function.

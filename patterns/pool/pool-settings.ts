@@ -7,11 +7,11 @@ import type { HostSelection } from '../../nursery/process/actor-spec.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { PoolOptions, PoolSize } from './pool-types.ts'
 
-/** The most workers of a pool, and the most tasks that one of them runs at a time. */
+/** Highest `size` and `concurrency`. @limit Pools */
 export const MAX_POOL_SIZE = 1_024
-/** The default of `size.idleMs`. */
+/** Default `size.idleMs`. @limit Pools */
 export const POOL_IDLE_MS = 30_000
-/** The default of `waitMs`. */
+/** Default `waitMs`. @limit Pools */
 export const POOL_WAIT_MS = 30_000
 
 /** Checked pool options with their defaults. */

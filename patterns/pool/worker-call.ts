@@ -17,7 +17,10 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { PoolTask, TaskHolder } from './pool-task.ts'
 import type { Worker } from './worker.ts'
 
-/** Milliseconds after which the tasks of a batch that have not started go back to the queue, even if no worker is idle. */
+/**
+ * Milliseconds after which the tasks of a batch that have not started go back to the queue, even if no worker is idle.
+ * @limit Internal
+ */
 export const POOL_RECALL_MS = 20
 
 /** Receives each task of a call exactly once. */

@@ -3,7 +3,7 @@ import { decode } from '../../rpc/codec/codec.ts'
 import { splitList } from '../../rpc/codec/skip-value.ts'
 import { Encoded } from '../../rpc/codec/value-writer.ts'
 
-/** Encoded bytes of one message. */
+/** One encoded message. @limit Topics */
 export const MAX_TOPIC_MESSAGE_BYTES = 1024 * 1024
 /** The most weight in a batch of several messages, on slow links and on fast ones. */
 export const BATCH_WEIGHT = 16 * 1024

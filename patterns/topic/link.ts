@@ -8,9 +8,9 @@ import { Pace } from './pace.ts'
 import { isStopping, type Peer } from './peer.ts'
 import type { Timeline } from './timeline.ts'
 
-/** Unconfirmed bytes that a root keeps for one peer. Beyond that it drops the oldest of the busiest topics. */
+/** Unconfirmed by one peer before the oldest messages of the busiest topics are dropped and counted. @limit Topics */
 export const MAX_TOPIC_LINK_BYTES = 16 * 1024 * 1024
-/** Unconfirmed bytes for one peer at which publishers wait, unless that peer is slow. */
+/** Unconfirmed by one peer before publishers wait, unless it is slow. @limit Topics */
 export const TOPIC_WINDOW_BYTES = 8 * 1024 * 1024
 /** Milliseconds after which a peer is asked whether gossip or a post has reached it. */
 const CONFIRM_MS = 50

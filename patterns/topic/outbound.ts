@@ -8,11 +8,18 @@ import type { Peer } from './peer.ts'
 import { Timeline } from './timeline.ts'
 import { DIRECT_ROOTS } from './topic-gossip.ts'
 
-/** Topics that a root sends to one peer. */
+/** Subscribed topics per tree. @limit Topics */
 export const MAX_TOPICS_PER_PEER = 100_000
-/** Topics without subscribers whose messages a root still numbers, for a subscriber that it has yet to hear of. */
+/**
+ * Topics without subscribers whose messages a root counts, for subscriptions made in a partition. Beyond that, `missed`
+ * may be `Infinity`.
+ * @limit Topics
+ */
 export const MAX_NUMBERED_TOPICS = 32_000
-/** Batches per second above which a topic is busy. Gossipsub and calls cost several times as much as a stream. */
+/**
+ * Batches per second above which a topic is busy. Gossipsub and calls cost several times as much as a stream.
+ * @limit Internal
+ */
 export const BUSY_TOPIC_BATCHES_PER_S = 32
 
 interface SentTopic extends Sequence {

@@ -5,7 +5,7 @@ import type { Inbound } from './inbound.ts'
 import { type Interest, readInterests } from './messages.ts'
 import { isStopping, lacksTopics, type Peer } from './peer.ts'
 
-/** Milliseconds that `subscribe()`, and a tree's first use of a topic, wait for a silent root. */
+/** Wait of `subscribe()`, and of a tree's first `publish()`, for a silent root. @limit Topics */
 export const TOPIC_ANNOUNCE_MS = 5_000
 
 interface Root {

@@ -42,7 +42,8 @@ import type { PeerTraffic, Wire } from '../wire/wire.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { because } from '../../node/history/causes.ts'
 
-/** Concurrent calls per peer. A peer of this version queues calls itself before it reaches this. */
+/** Calls that a callee runs for one peer. More throw. @limit Calls */
+// A peer of this version queues calls itself before it reaches this.
 export const MAX_TASKS_PER_PEER = 8_192
 
 interface WaitingTask {

@@ -51,7 +51,7 @@ import { retrying } from './retry.ts'
 import { isStream } from '../streams/stream-sources.ts'
 import { debugHooks } from '../debug-hooks.ts'
 
-/** Milliseconds within which an actor acknowledges that it was cancelled. */
+/** Without an acknowledgement by then, `cancelActor()` throws and asks the actor's parent. @limit Calls */
 export const CANCEL_ACTOR_ACK_MS = 1_000
 
 /** Keys of the methods with which a gateway forwards calls of functions that it has not imported. */

@@ -2,7 +2,10 @@ import { PIECE_BYTES } from '../wire/protocol.ts'
 import { LinkEstimate } from './link-estimate.ts'
 import type { WindowBudget } from './window-budget.ts'
 
-/** Milliseconds between probes, which measure the round trip of the empty link. The first intervals are shorter. */
+/**
+ * Milliseconds between probes, which measure the round trip of the empty link. The first intervals are shorter.
+ * @limit Internal
+ */
 export const LINK_PROBE_MS = 10_000
 const FIRST_PROBE_MS = 1_000
 /** A PING follows each such part of the limit, but no fewer bytes than the minimum. */

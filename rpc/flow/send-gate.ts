@@ -7,9 +7,10 @@ import { WINDOW_BYTES } from './receive-window.ts'
 /**
  * The part of a fixed window that is used while calls share the connection. It must exceed the receiver's threshold for
  * granting credits, or the stream would stall.
+ * @limit Internal
  */
 export const SHARED_WINDOW_BYTES = 64 * 1024
-/** Bytes sent after the last call before a stream counts as alone again. */
+/** Bytes sent after the last call before a stream counts as alone again. @limit Internal */
 export const CALM_BYTES = 4 * 1024 * 1024
 /** Bytes that a stream sends before it asks the link for room again, so that small items rarely wait behind bulk. */
 const TURN_BYTES = 16 * 1024

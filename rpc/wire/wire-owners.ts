@@ -7,7 +7,7 @@ import type { Violations } from './violations.ts'
 import type { Stats } from '../stats/stats.ts'
 import type { PeerTraffic, WireOwner } from './wire.ts'
 
-/** Peers with a traffic counter. The oldest is evicted first, and restarts at zero. */
+/** Peers with a traffic counter. The oldest is evicted first, and restarts at zero. @limit Internal */
 export const MAX_PEERS_IN_TRAFFIC = 1_024
 
 /** Creates each peer's {@link WireOwner}. */

@@ -5,7 +5,7 @@ import { isRights, isSubset, type Right } from '../../../rpc/access/rights.ts'
 import { isCount } from '../../../rpc/wire/protocol.ts'
 import { badGrant, checkSignature, readSigned, type Signed, type Signer, writeSigned } from './signed.ts'
 
-/** Limits of a grant that users issue and store. */
+/** Size of one grant. @limit Grants */
 export const MAX_GRANT_LINKS = 8
 export const MAX_GRANT_BYTES = 6_000
 /** A holder adds two links before it shows a grant: to its tree, and from there to the calling actor. */
