@@ -53,16 +53,16 @@ export interface NurseryOptions {
   readonly maxRestarts?: number
   /** The window for `maxRestarts` in milliseconds, 1 to 2^31-1. Default 5,000. */
   readonly withinMs?: number
-  /** The delay before a restart. Default 50 ms, doubled for each consecutive restart up to 5,000 ms, with jitter. */
+  /** The delay before a restart. It doubles for each consecutive restart, with jitter. Default 50 to 5,000 ms. */
   readonly backoff?: Backoff
   /**
    * Milliseconds from cancelling a child to SIGTERM, 0 to 2^31-1. SIGKILL follows after another quarter of that time; 0
-   * kills at once. Default 1,000 for a root's children, multiplied by 0.75 for each level below.
+   * kills at once. Default 1,000, times 0.75 for each level below a root's children.
    */
   readonly graceMs?: number
   /**
-   * Milliseconds that a child may take to start, 1 to 2^31-1. Default 60,000, because many children may boot at once on
-   * few cores. A child's `setup` comes afterwards, and has its own timeout.
+   * Milliseconds that a child may take to start, 1 to 2^31-1. Default 60,000. Many children may boot at once on few
+   * cores. A child's `setup` comes afterwards, and has its own timeout.
    */
   readonly bootTimeoutMs?: number
 }
@@ -72,12 +72,12 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
   /**
    * The modules that the actor serves, as returned by `expose`. No other function can be called. With `on`, a string
    * names a module on that machine, by package (`some-package/worker.js`) or relative to the hosting root's directory
-   * (`./worker.js`). Everything that such a module exposes is served.
+   * (`./worker.js`). Everything that such a module exposes is served. Default: none.
    */
   readonly modules?: readonly (ExposedModule | string)[]
-  /** Initial state, copied into the actor. Each restart gets the same copy as the first start. */
+  /** Initial state, copied into the actor. Each restart gets the same copy as the first start. Default: empty. */
   readonly statespace?: Record<string, unknown>
-  /** Default: the parent's level. */
+  /** The lowest level that is logged. Default: the parent's level. */
   readonly logLevel?: LogLevel
   /**
    * When to restart the actor. Needs a nursery with a restart strategy. Default `permanent`.
@@ -88,16 +88,16 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
    */
   readonly restart?: RestartPolicy
   /**
-   * This actor's grace period in milliseconds, 0 to 2^31-1. 0 kills it at once, like Erlang's `brutal_kill`. `Infinity`
-   * means the maximum, which suits an actor that supervises others. Default: the nursery's `graceMs`.
+   * This actor's grace period. Give 0 to 2^31-1 milliseconds. 0 kills it at once, like Erlang's `brutal_kill`.
+   * `Infinity` means the maximum, which suits an actor that supervises others. Default: the nursery's `graceMs`.
    */
   readonly graceMs?: number
   /** @deprecated Use {@link graceMs}. */
   readonly shutdownMs?: number
   /**
-   * Milliseconds, 0 to 2^31-1, in which the actor finishes its calls after leaving its groups. It drains when it or its
-   * parent gets SIGTERM, and when its parent drains or calls `leave()`. A cancel does not drain. Default: it drains only
-   * with its parent, for the parent's time.
+   * Time to finish its calls after leaving its groups. Give 0 to 2^31-1 milliseconds. It drains when it or its parent
+   * gets SIGTERM, and when its parent drains or calls `leave()`. A cancel does not drain. Default: it drains only with
+   * its parent, for the parent's time.
    */
   readonly drainMs?: number
   /**
@@ -117,10 +117,10 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
    */
   readonly stdio?: ActorStdio
   /**
-   * Runs the actor under a hosting root (`allowSpawn`, or `greenroom up --allow-spawn`). Give a name, `{ id }`,
-   * a filter such as `{ where: { tags: ['gpu'] } }`, or a list of these. The matching root with the fewest
-   * actors is tried first, and the next if it refuses or is lost during the start. The actor still ends with this
-   * nursery. Default: a child of this process.
+   * Runs the actor under a hosting root. That takes `allowSpawn`, or `greenroom up --allow-spawn`. Give a name, `{ id
+   * }`, a filter such as `{ where: { tags: ['gpu'] } }`, or a list of these. The matching root with the fewest actors
+   * is tried first, and the next if it refuses or is lost during the start. The actor still ends with this nursery.
+   * Default: a child of this process.
    */
   readonly on?: PlacementTarget | readonly PlacementTarget[]
   /** Memory, CPU and priority limits. Default: none. */
@@ -136,7 +136,7 @@ export interface OneShotOptions extends Omit<ActorOptions, 'modules' | 'restart'
 /** Options for `nursery.start`. */
 export interface TaskOptions {
   /**
-   * Supervises the task. Needs a nursery with a restart strategy. By default a task is not supervised, and its failure
+   * Supervises the task. Needs a nursery with a restart strategy. Default: none. The failure of an unsupervised task
    * cancels the nursery.
    *
    * - `permanent`: restart it whenever it ends.

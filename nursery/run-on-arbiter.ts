@@ -9,6 +9,7 @@ import { cancelScope } from '../node/scopes/timeouts.ts'
 import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
 import { openNursery } from './nursery.ts'
 
+/** Options for `runOnArbiter` with a module. */
 export interface RunOnArbiterOptions {
   /** Name of the actor that serves the module, 1 to 256 bytes. Default: the module's namespace. */
   readonly name?: string

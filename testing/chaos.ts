@@ -28,7 +28,7 @@ const CHECK_MS = 20
 export interface ChaosOptions {
   /** Fixes the schedule; a whole number from 0. Default: random. */
   readonly seed?: number
-  /** Must hold before, during and after the faults. It fails by throwing or by returning `false`. */
+  /** Must hold before, during and after the faults. It fails by throwing or by returning `false`. Default: none. */
   readonly invariant?: () => unknown
   /**
    * Must hold again within `recoverMs` of each fault; an error or `false` means not yet. Default: as many selected actors
@@ -37,7 +37,7 @@ export interface ChaosOptions {
   readonly recovered?: () => unknown
   /** The number of faults, 1 to 10,000; default 10. */
   readonly count?: number
-  /** Default: all kinds that have a target. */
+  /** The kinds of faults. Default: all kinds that have a target. */
   readonly kinds?: readonly FaultKind[]
   /** Selects the targets among the actors of roots that allow chaos; default all. */
   readonly where?: Where
@@ -49,9 +49,15 @@ export interface ChaosOptions {
   readonly pauseMs?: number
   /** The time allowed for each recovery, 1 to 600,000 milliseconds; default 30,000. */
   readonly recoverMs?: number
-  /** Runs these faults instead of drawing them, for example a part of a schedule that failed. */
+  /**
+   * Runs these faults instead of drawing them, for example a part of a schedule that failed. Default: drawn from the
+   * seed.
+   */
   readonly schedule?: readonly Fault[]
-  /** Called and awaited when a fault has begun, for example to start a killed root again. Numbers start at 1. */
+  /**
+   * Called and awaited when a fault has begun, for example to start a killed root again. Numbers start at 1. Default:
+   * none.
+   */
   readonly onFault?: (fault: Fault, number: number) => unknown
   /** The name of a running mesh. Default: the current actor's mesh. */
   readonly mesh?: string

@@ -2,8 +2,8 @@ import { eventually } from './eventually.ts'
 import { watchProcesses } from './process-watcher.ts'
 
 /**
- * Detects leaks. Records this process's descendants, sockets, handles and timers, and returns a check that waits until
- * no additional ones remain.
+ * Returns a check for leaked processes, sockets, handles and timers. It records the present ones, and the check waits
+ * until no additional ones remain.
  *
  * @param ms the timeout of the check in milliseconds; default 5,000
  * @returns the check to call after the test. It throws an Error that lists the leaks, and kills leaked processes.

@@ -18,6 +18,7 @@ export interface Named<F> {
   readonly type?: F
 }
 
+/** Options for `joinMesh` in a page. */
 export interface WebJoinOptions {
   /** The page's name in the gateway's log and history. Default: `page`. */
   readonly name?: string
@@ -55,7 +56,11 @@ export interface WebMesh extends Disposable {
   portal(actor: string | ActorRef): WebPortal
   /** The actors that the invitation lets this page see. */
   actors(): Promise<ActorRef[]>
-  /** @throws InvalidArgument unless the name has 1 to 256 bytes */
+  /**
+   * Returns a handle to a topic.
+   *
+   * @throws InvalidArgument unless the name has 1 to 256 bytes
+   */
   topic<T = unknown>(name: string): WebTopic<T>
   /** Leaves the mesh. Calls and streams reject with `Cancelled`, and subscriptions end. */
   close(this: void): void
@@ -88,12 +93,13 @@ export interface WebPortal extends AsyncDisposable {
   describe(): Promise<FunctionDescription[]>
 }
 
+/** Options for subscribing in a page. */
 export interface WebSubscribeOptions extends TopicSubscribeOptions {
-  /** Aborting it ends the subscription, whose reads reject with the signal's reason. */
+  /** Aborting it ends the subscription, whose reads reject with the signal's reason. Default: none. */
   readonly signal?: AbortSignal
   /**
-   * Called when the subscription works again after a reconnect. An unknown number of messages was missed. Default: an
-   * `onLag` function is called with `Infinity`, or else a warning is logged.
+   * Called when the subscription works again after a reconnect. An unknown number of messages was missed. Default:
+   * `onLag(Infinity)`, else a warning.
    */
   readonly onResubscribe?: () => void
 }

@@ -13,8 +13,9 @@ import { isPeerId } from '../records/signing.ts'
 /** Minimum length of a peer id suffix. */
 const MIN_ID_CHARACTERS = 4
 
+/** Options for `banMember`. */
 export interface BanOptions {
-  /** The reason, shown in the list of bans; at most 256 characters. */
+  /** The reason, shown in the list of bans; at most 256 characters. Default: none. */
   readonly reason?: string
   /** @deprecated Use {@link reason}. */
   readonly why?: string

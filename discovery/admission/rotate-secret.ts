@@ -4,6 +4,7 @@ import type { Confirmations } from './confirmations.ts'
 import { currentLedger } from './ledger-keeper.ts'
 import { MAX_OVERLAP_MS, MIN_OVERLAP_MS, OVERLAP_MS } from './rotation.ts'
 
+/** Options for `rotateSecret`. */
 export interface RotateOptions {
   /** How long the old secret stays valid for new connections, in milliseconds: 1 second to 1 hour; default 60,000. */
   readonly overlapMs?: number

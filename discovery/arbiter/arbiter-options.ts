@@ -14,7 +14,7 @@ export interface ArbiterOptions {
    * roots to meet become the electors, so start no more than that until they have met. Every root needs the same
    * setting.
    *
-   * In a named mesh the default is `GREENROOM_QUORUM` (a count or comma-separated names). Without either, the five
+   * Default: `GREENROOM_QUORUM` in a named mesh. That holds a count or comma-separated names. Without either, the five
    * oldest live roots vote.
    */
   readonly quorum?: readonly string[] | number

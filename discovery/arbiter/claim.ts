@@ -33,6 +33,7 @@ export const MAX_CLAIMS_WAITING = coreLimits.claimLine
 /** A claimed name. @limit Discovery */
 export const MAX_CLAIM_NAME_BYTES = coreLimits.claimName
 
+/** Options for `claim`. */
 export interface ClaimOptions {
   /** Whether to wait while another actor holds the name; default true. */
   readonly wait?: boolean
@@ -49,7 +50,10 @@ export interface Claim extends AsyncDisposable {
   readonly held: boolean
   /** Aborts with {@link FencedOut} when the name is lost or released. */
   readonly signal: AbortSignal
-  /** Call this before each side effect. @throws FencedOut when this actor no longer holds the name */
+  /**
+   * Throws unless the name is still held. Call this before each side effect. @throws FencedOut when this actor no
+   * longer holds the name
+   */
   check(): void
   /**
    * Runs a function in a scope that is cancelled when the name is lost.

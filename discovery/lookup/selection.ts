@@ -11,19 +11,19 @@ import { compareAge } from '../core/registry/version.ts'
 import { checkGroup, checkTags, MAX_GROUPS } from '../records/metadata.ts'
 import { type ActorRecord, recordLimits } from '../records/record.ts'
 
-/** Conditions on an actor. All given conditions must hold. */
+/** Conditions on an actor. All given conditions must hold. @options */
 export interface Conditions {
-  /** Tags that the actor must all have; at most 32. */
+  /** Tags that the actor must all have; at most 32. Default: any. */
   readonly tags?: readonly string[]
-  /** Groups that the actor must all be in; at most 16. */
+  /** Groups that the actor must all be in; at most 16. Default: any. */
   readonly groups?: readonly string[]
-  /** Modules that the actor must all serve, as results of `expose` or as namespaces; at most 64. */
+  /** Modules that the actor must all serve, as results of `expose` or as namespaces; at most 64. Default: any. */
   readonly modules?: readonly (ExposedModule | string)[]
-  /** The exact version of the actor's program. */
+  /** The exact version of the actor's program. Default: any. */
   readonly version?: string
-  /** The actor's root: a peer id, or an object with an `id`, such as a portal. */
+  /** The actor's root: a peer id, or an object with an `id`, such as a portal. Default: any. */
   readonly root?: string | { readonly id: string }
-  /** The actor's parent, in the same form as `root`. */
+  /** The actor's parent, in the same form as `root`. Default: any. */
   readonly parent?: string | { readonly id: string }
 }
 
@@ -35,7 +35,7 @@ export type Where = Conditions | ((actor: ActorInfo) => boolean)
 
 /** Options of look-ups and watchers. */
 export interface FindOptions {
-  /** Default: all actors. */
+  /** Selects actors. Default: all actors. */
   readonly where?: Where
 }
 

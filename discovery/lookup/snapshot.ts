@@ -11,10 +11,11 @@ export const MAX_SNAPSHOT_ENTRIES = 10_000
 /** Maximum ended actors in a snapshot. */
 export const SNAPSHOT_ENDED = 100
 
+/** Options for `discovery.snapshot`. */
 export interface SnapshotOptions {
   /** Page size, 0 to 10,000 members; default 1,000. */
   readonly limit?: number
-  /** The `next` cursor of the previous page. */
+  /** The `next` cursor of the previous page. Default: the first page. */
   readonly after?: string
 }
 
@@ -94,6 +95,7 @@ export interface SelfSnapshot extends ActorRef {
   readonly heard: number
 }
 
+/** The arbiter in a snapshot. */
 export interface ArbiterSnapshot extends ActorRef {
   readonly term: number
   readonly incarnation: number
@@ -103,6 +105,7 @@ export interface ArbiterSnapshot extends ActorRef {
   readonly provisional: boolean
 }
 
+/** The state of the election in a snapshot. */
 export interface ElectionSnapshot {
   /** `elastic`: the oldest live roots elect; `quorum`: declared electors do. */
   readonly mode: 'elastic' | 'quorum'
@@ -135,6 +138,7 @@ export interface MemberSnapshot extends ActorRef {
   readonly linked: boolean
 }
 
+/** A member that is suspected to be dead. */
 export interface SuspicionSnapshot {
   readonly accused: ActorRef
   /** The accusers; at most 4. */
@@ -145,6 +149,7 @@ export interface SuspicionSnapshot {
   readonly inMs: number
 }
 
+/** An actor that has ended, in a snapshot. */
 export interface EndedSnapshot {
   readonly id: string
   readonly incarnation: number
@@ -163,6 +168,7 @@ export interface DialSnapshot extends ActorRef {
   readonly failures: number
 }
 
+/** A name that the actor holds or waits for. */
 export interface ClaimSnapshot {
   readonly name: string
   /** The fencing token's term and serial number when it is held. */

@@ -15,7 +15,7 @@ export interface Metadata {
 export interface MetadataOptions {
   /** Labels that look-ups can select by, such as `gpu` or `zone=eu`. At most 32, of 1 to 128 bytes; default none. */
   readonly tags?: readonly string[]
-  /** Groups that the actor is a member of as long as it lives, at most 16 of 1 to 128 bytes; default none. */
+  /** Groups to join for life, at most 16 of 1 to 128 bytes; default none. */
   readonly groups?: readonly string[]
   /** Version of the program, free text of at most 64 bytes; default the parent's. */
   readonly version?: string

@@ -3,7 +3,7 @@ import type { GrantInfo } from './grant-info.ts'
 
 /** Options that all grant functions take. */
 export interface GrantMeshOptions {
-  /** Default: the current actor's mesh, or `GREENROOM_MESH` outside an actor. */
+  /** The name of the mesh. Default: the current actor's mesh, or `GREENROOM_MESH` outside an actor. */
   readonly mesh?: string
 }
 
@@ -13,11 +13,11 @@ export interface GrantOptions extends GrantMeshOptions {
   readonly to: string
   /** Rights such as `'call shop#price'`, `'call shop#*'`, `'subscribe prices'` or `'see'`. */
   readonly can: string | readonly string[]
-  /** Up to ten years. Default 30 days. A grant that is passed on ends with its source at the latest. */
+  /** Its lifetime, up to ten years. Default 30 days. A grant that is passed on ends with its source at the latest. */
   readonly expiresInMs?: number
   /** The name of the root that honours it, or `'*'` for all on this machine. Default: the current root, or else `'*'`. */
   readonly at?: string
-  /** The id or text of a grant that is held here. The new grant passes on part of it. */
+  /** The id or text of a grant that is held here. The new grant passes on part of it. Default: none. */
   readonly from?: string
 }
 
@@ -31,7 +31,7 @@ export interface IssuedGrant extends GrantInfo {
 
 /** Options for `revokeGrant`. */
 export interface RevokeOptions extends GrantMeshOptions {
-  /** The reason, shown to the holder; at most 256 characters. */
+  /** The reason, shown to the holder; at most 256 characters. Default: none. */
   readonly reason?: string
   /** @deprecated Use {@link reason}. */
   readonly why?: string

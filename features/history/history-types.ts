@@ -4,8 +4,8 @@ import type { HistoryEntry } from '../../node/history/history-entry.ts'
 /** Chooses the mesh whose history is read. */
 export interface HistorySourceOptions {
   /**
-   * Default: the current actor's mesh, else `GREENROOM_MESH`, else `default`. The history of `default` includes this
-   * machine's programs that named no mesh.
+   * The name of the mesh. Default: the current actor's mesh, else `GREENROOM_MESH`, else `default`. The history of
+   * `default` includes this machine's programs that named no mesh.
    */
   readonly mesh?: string | undefined
   /** Milliseconds to wait for each answer of a host before it counts as missing; default 10,000. */
@@ -14,11 +14,13 @@ export interface HistorySourceOptions {
 
 /** Options for `readHistory`. An entry must pass all filters. */
 export interface HistoryOptions extends HistorySourceOptions {
-  /** The earliest time, as a date or in milliseconds since the epoch. */
+  /** The earliest time, as a date or in milliseconds since the epoch. Default: the start. */
   readonly since?: Date | number | undefined
-  /** At most 64 names, peer ids or id suffixes. Selects entries that these actors recorded or appear in. */
+  /**
+   * At most 64 names, peer ids or id suffixes. Selects entries that these actors recorded or appear in. Default: all.
+   */
   readonly actors?: readonly string[] | undefined
-  /** At most 64 entry types, or names given to `recordHistory`. */
+  /** At most 64 entry types, or names given to `recordHistory`. Default: all. */
   readonly types?: readonly string[] | undefined
   /** Whether to go on with new entries until the loop is left; default false. */
   readonly follow?: boolean | undefined

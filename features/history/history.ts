@@ -33,7 +33,8 @@ const HISTORY_OPTIONS: OptionTypes<HistoryOptions> = {
 
 /**
  * Adds an entry of type `custom` to the history. It survives a kill of the process as soon as the function returns, and
- * a power cut once the promise resolves with true.
+ * a power cut once the promise resolves with true. In `data`, maps and sets become arrays, and errors and bigints
+ * become text.
  *
  * @param name 1 to 256 characters; it becomes the entry's `what`
  * @param data an object that is stored as JSON, at most 64 KiB

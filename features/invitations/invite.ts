@@ -18,14 +18,15 @@ import { parseRights } from '../../rpc/access/rights.ts'
 import { GUEST_LIMITS, type GuestLimits } from '../gateway/gateway-options.ts'
 import { storedGuestInvitation } from '../../discovery/rendezvous/membership.ts'
 
+/** Options for `invite`. */
 export interface InviteOptions extends InvitationLimits, GuestLimits {
   /**
    * Invites a guest with these rights, such as `['call shop#price', 'subscribe prices']`. It connects to this machine's
-   * gateway and never gets the mesh secret. The invitation expires after 7 days by default.
+   * gateway and never gets the mesh secret. The invitation expires after 7 days by default. Default: a full member.
    */
   readonly can?: string | readonly string[]
   /**
-   * At most 16 addresses (`host:port` or multiaddrs) at which a joiner can reach a root on this machine. Default the
+   * Addresses of this machine's roots for the joiner. Give at most 16, as `host:port` or multiaddrs. Default the
    * non-loopback addresses of all roots of the mesh here.
    */
   readonly addresses?: readonly string[]

@@ -40,8 +40,9 @@ export interface MeshObserver extends AsyncDisposable {
    */
   trees(options?: TreeOptions): Promise<MeshTrees>
   /**
-   * Yields the discovery events of {@link via} and the lifecycle events of all actors, with their causes. Leave the loop
-   * to stop. If that root fails or freezes, the events continue from another one, and a {@link Gap} marks any loss.
+   * Yields the discovery events of {@link via} and the lifecycle events of all actors, with their causes. Leave the
+   * loop to stop. If that root fails or freezes, the events continue from another one, and a {@link Gap} marks what
+   * cannot be recovered.
    *
    * @throws GreenroomError `MESH_UNREACHABLE` if no root answers
    */
@@ -104,7 +105,7 @@ export interface ActionOutcome {
   readonly why?: string
 }
 
-/** Marks missing items in a stream of events or log lines. */
+/** Marks where items may be missing in a stream of events or log lines. */
 export type Gap = {
   /** Milliseconds since 1970, on the observer's clock. */
   readonly at: number
@@ -126,6 +127,7 @@ export type Gap = {
 /** An item of `MeshObserver.events`. */
 export type MeshEvent = ActorEvent | (DiscoveryEvent & { readonly seenBy: ActorRef }) | Gap
 
+/** Options that `MeshObserver.events` and `logs` share. */
 export interface FollowOptions {
   /** Names or peer ids of up to 64 actors to include, even if they start later. Default: all. */
   readonly actors?: readonly string[]
@@ -136,6 +138,7 @@ export interface FollowOptions {
   readonly timeoutMs?: number
 }
 
+/** Options for `MeshObserver.events`. */
 export interface EventOptions extends FollowOptions {
   /** Number of past events to yield first, 0 to 1,000. Default 0. */
   readonly recent?: number
@@ -143,6 +146,7 @@ export interface EventOptions extends FollowOptions {
   readonly follow?: boolean
 }
 
+/** Options for `MeshObserver.logs`. */
 export interface LogOptions extends FollowOptions {
   /** Minimum level to include. Actors only write lines at their own level or above. Default `trace`. */
   readonly level?: LogLevel

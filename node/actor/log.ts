@@ -10,6 +10,7 @@ import { isError } from '../errors/is-error.ts'
 
 /** From most to least verbose. */
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'silent'] as const
+/** The lowest severity that is logged, or `silent` for none. */
 export type LogLevel = (typeof LOG_LEVELS)[number]
 type Severity = Exclude<LogLevel, 'silent'>
 /** Longest temporary log level. @limit Observing */

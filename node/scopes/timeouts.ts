@@ -44,7 +44,8 @@ export async function cancelScope<T>(body: (scope: CancelScopeHandle) => T | Pro
 }
 
 /**
- * Runs a function with a timeout. On timeout, cancels it, waits for it to end and returns `{ cancelled: true }`.
+ * Runs a function and returns `{ cancelled: true }` if it runs out of time. It first cancels the function and waits for
+ * it to end.
  *
  * @param ms milliseconds, 0 to {@link MAX_TIMEOUT_MS}; an earlier deadline of an enclosing scope still applies
  * @throws the body's error, unless it is this scope's own cancellation
@@ -60,7 +61,7 @@ export async function moveOnAfter<T>(ms: number, body: () => T | Promise<T>): Pr
 }
 
 /**
- * Runs a function with a timeout. On timeout, cancels it, waits for it to end and throws.
+ * Runs a function and throws if it runs out of time. It first cancels the function and waits for it to end.
  *
  * @param ms milliseconds, 0 to {@link MAX_TIMEOUT_MS}; an earlier deadline of an enclosing scope still applies
  * @throws DeadlineExceeded on timeout, unless the body still returns a value. An error that the body throws after the

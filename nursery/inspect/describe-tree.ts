@@ -27,6 +27,7 @@ import { wallClock } from './wall-clock.ts'
 /** Children get this share of their parent's timeout, so the parent has time to report those that do not answer. */
 const SHARE_BELOW = 0.75
 
+/** Options for `describeTree`. */
 export interface TreeOptions {
   /** Milliseconds to wait for descendants to answer: above 0, at most 60,000. Default 1,000. */
   readonly timeoutMs?: number

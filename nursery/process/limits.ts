@@ -14,13 +14,16 @@ export const MIN_MEMORY_MB = 64
 /** Resource limits for an actor. */
 export interface ActorLimits {
   /**
-   * Memory limit in MiB, at least 64: resident memory for a process, or live JavaScript heap for a thread. It is checked
-   * every 50 ms. An actor that exceeds it dies with an error that names the limit.
+   * Memory limit in MiB, at least 64: resident memory for a process, or live JavaScript heap for a thread. It is
+   * checked every 50 ms. An actor that exceeds it dies with an error that names the limit. Default: none.
    */
   readonly memoryMb?: number
-  /** Total CPU time in seconds, above 0. An actor that exceeds it dies. Processes only. */
+  /** Total CPU time in seconds, above 0. An actor that exceeds it dies. Processes only. Default: none. */
   readonly cpuSeconds?: number
-  /** Scheduling priority, from -20 (highest) to 19 (lowest). Negative values need privileges. Processes only. */
+  /**
+   * Scheduling priority, from -20 (highest) to 19 (lowest). Negative values need privileges. Processes only. Default:
+   * unchanged.
+   */
   readonly nice?: number
 }
 

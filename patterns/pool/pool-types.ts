@@ -4,11 +4,11 @@ import type { AnyArguments } from '../../nursery/process/setup-options.ts'
 import type { AnyFunction } from '../../rpc/functions/exposed.ts'
 import type { Source } from '../operators/open-source.ts'
 
-/** The bounds of a pool that grows while tasks wait and shrinks when workers are idle. */
+/** The bounds of a pool that grows while tasks wait and shrinks when workers are idle. @options */
 export interface PoolSize {
   /** Workers that stay when idle, 0 to 1,024. Default 0. */
   readonly min?: number
-  /** 1 to 1,024. Default: the number of cores, or `min` if that is more. */
+  /** The most workers, 1 to 1,024. Default: the number of cores, or `min` if that is more. */
   readonly max?: number
   /** Milliseconds without a task after which a worker above `min` stops. Default 30,000. */
   readonly idleMs?: number
@@ -16,6 +16,7 @@ export interface PoolSize {
 
 /** Options for `openPool`. Those of `startActor` apply to each worker. */
 export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit<ActorOptions<Args>, 'restart'> {
+  /** The modules that the workers serve. */
   readonly modules: NonNullable<ActorOptions['modules']>
   /** The name of the pool and of its workers. Default `pool`. */
   readonly name?: string
@@ -34,7 +35,10 @@ export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit
 
 /** Options for the tasks of a pool. */
 export interface PoolTaskOptions {
-  /** Aborting the signal cancels the tasks, which reject with its reason. The signals of `pool.with` still apply. */
+  /**
+   * Aborting the signal cancels the tasks, which reject with its reason. The signals of `pool.with` still apply.
+   * Default: none.
+   */
   readonly signal?: AbortSignal
   /**
    * Milliseconds that each task may run before it is cancelled and fails with `DeadlineExceeded`. Time in the queue does
@@ -44,8 +48,8 @@ export interface PoolTaskOptions {
   /** @deprecated Use {@link timeoutMs}. */
   readonly timeout?: number
   /**
-   * Declares that tasks are safe to run more than once. A task whose worker dies then runs up to 3 times in total. Errors
-   * and timeouts are not retried. Not allowed for streams or streaming arguments.
+   * Declares that tasks are safe to run more than once. A task whose worker dies then runs up to 3 times in total.
+   * Errors and timeouts are not retried. Not allowed for streams or streaming arguments. Default: none.
    */
   readonly retry?: 'idempotent'
 }
@@ -64,11 +68,11 @@ export interface PoolMapOptions extends PoolTaskOptions {
   /** Whether results keep the order of the inputs. Default true. */
   readonly ordered?: boolean
   /**
-   * The most inputs that may be read and not yet delivered, 1 to 1,000,000. Default 1,024, or four times the tasks that
-   * the pool can run at once if that is more. The map reads only as many as keep the workers busy.
+   * The most inputs that may be read and not yet delivered, 1 to 1,000,000. Default 1,024 or more. A large pool gets
+   * four times the tasks that it can run at once. The map reads only as many as keep the workers busy.
    */
   readonly readAhead?: number
-  /** Called whenever a task ends. An error that it throws ends the map. */
+  /** Called whenever a task ends. An error that it throws ends the map. Default: none. */
   readonly onProgress?: (progress: PoolProgress) => void
 }
 

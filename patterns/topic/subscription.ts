@@ -11,13 +11,14 @@ import type { ReadTurns } from './read-turns.ts'
 export const TOPIC_BUFFER = 100_000
 export const MAX_TOPIC_BUFFER = 4_000_000
 
+/** Options for `topic.subscribe`. */
 export interface TopicSubscribeOptions {
   /** Unread messages to keep, 1 to 4,000,000, within 64 MiB. Older ones are dropped and counted. Default: 100,000. */
   readonly buffer?: number
   /**
-   * What a read does where messages were lost. `raise` (the default) throws `Lagged`, after which you can read on. A
-   * function is called with the number of lost messages, and the read continues. The number is
-   * `Infinity` if messages may have been lost that nobody could count.
+   * What a read does where messages were lost. Default `raise`. That throws `Lagged`, after which you can read on. A
+   * function is called with the number of lost messages, and the read continues. The number is `Infinity` if messages
+   * may have been lost that nobody could count.
    */
   readonly onLag?: 'raise' | ((missed: number) => void)
 }

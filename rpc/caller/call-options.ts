@@ -2,8 +2,12 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionType, type OptionTypes, renamedTo } from '../../node/input/read-options.ts'
 
+/** Options for `portal.with`. */
 export interface CallOptions {
-  /** Aborting the signal cancels the calls, which reject with its reason. The signals of earlier `with` calls still apply. */
+  /**
+   * Aborting the signal cancels the calls, which reject with its reason. The signals of earlier `with` calls still
+   * apply. Default: none.
+   */
   readonly signal?: AbortSignal
   /** Milliseconds until each call, or whole stream, rejects with DeadlineExceeded. Default: no timeout. */
   readonly timeoutMs?: number
@@ -11,8 +15,8 @@ export interface CallOptions {
   readonly timeout?: number
   /**
    * Declares that the functions are safe to run more than once. A call that loses its connection is then attempted up
-   * to 3 times in total, within its scope and timeout. By default a call is never sent twice. Not allowed for streams,
-   * contexts or streaming arguments.
+   * to 3 times in total, within its scope and timeout. Default: none. Without it, a call is never sent twice. Not
+   * allowed for streams, contexts or streaming arguments.
    */
   readonly retry?: 'idempotent'
 }

@@ -3,7 +3,10 @@ import type { OptionTypes } from '../../node/input/read-options.ts'
 
 /** Options for draining an actor from outside. */
 export interface DrainOptions {
-  /** Up to 1,000 characters, recorded in the mesh events and reported to code that depends on the actor. */
+  /**
+   * Why, in up to 1,000 characters. It is recorded in the mesh events and reported to code that depends on the actor.
+   * Default: none.
+   */
   readonly reason?: string
   /** Milliseconds that calls in flight may take, 0 to 2^31-1. Default: the actor's own `drainMs`, or else 30,000. */
   readonly drainMs?: number

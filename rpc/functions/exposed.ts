@@ -3,6 +3,7 @@ import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
 import { packagePath } from './package-path.ts'
 import { correctMainFlag } from '../../node/system/node-compat.ts'
 
+/** A function that `expose` accepts. */
 // Parameters of a function type are contravariant: only `never[]` or `any[]` accept every function.
 // oxlint-disable-next-line typescript/no-explicit-any
 export type AnyFunction = (...args: any[]) => unknown

@@ -12,6 +12,7 @@ export const MAX_FAN_OUT_BUFFER = 65_536
 /** Subscriptions per fan-out. @limit Streams */
 export const MAX_SUBSCRIBERS = 10_000
 
+/** Options for `fanOut` and `share`. */
 export interface FanOutOptions {
   /** Items buffered for slow subscribers, 1 to 65,536. Default: 1,024. */
   readonly buffer?: number
@@ -19,9 +20,10 @@ export interface FanOutOptions {
 
 export const FAN_OUT_OPTIONS: OptionTypes<FanOutOptions> = { buffer: option.integer(1, MAX_FAN_OUT_BUFFER) }
 
+/** Options for subscribing to a shared stream. */
 export interface SubscribeOptions {
   /**
-   * The policy for a subscriber that falls `buffer` items behind. `raise` (the default) throws `Lagged` and then
+   * The policy for a subscriber that falls `buffer` items behind. Default `raise`. That throws `Lagged` and then
    * continues with the oldest buffered item. `wait` pauses the source, and so the other subscribers.
    */
   readonly onLag?: 'raise' | 'wait'

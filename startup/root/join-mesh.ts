@@ -21,8 +21,7 @@ export interface JoinedMesh extends AsyncDisposable {
 }
 
 /**
- * Starts a root actor inside an existing service. Unlike `run`, it installs no signal handlers and never exits the
- * process.
+ * Starts a root actor inside an existing service, without handling signals or exiting the process as `run` does.
  *
  * @throws InvalidArgument when an option is invalid
  * @throws GreenroomError `ALREADY_RUNNING` while this process is an actor

@@ -14,8 +14,9 @@ import { ignoreUnhandledCancellations } from './unhandled-cancellations.ts'
 import { MAIN_FUNCTION, unfinishedWork, warnIfCancelIgnored } from '../../nursery/runtime/unfinished-work.ts'
 import { asCause, because } from '../../node/history/causes.ts'
 
+/** Options for `run`. */
 export interface RunOptions extends MeshOptions {
-  /** Cancels the whole actor; `run` then rejects with its reason. */
+  /** Cancels the whole actor; `run` then rejects with its reason. Default: none. */
   readonly signal?: AbortSignal
 }
 
