@@ -6,16 +6,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { type Run, recordTerminal } from '../recording/terminal-recording.ts'
 
 /** Timeout for one command, or for a root to start. */
 const LIMIT_MS = 60_000
 /** Longer output is cut. */
 const MAX_LINES = 4
-
-/** The terminal size for `watch`, and how long it runs before the screenshot. */
-const SCREEN = { columns: 80, rows: 24 }
-const WATCHED_MS = 15_000
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const command = join(root, 'cli', 'index.ts')
@@ -31,7 +26,6 @@ const EXAMPLES = [
   'members',
   'members --json',
   'actors --where name=tenor --json',
-  'tree opera',
   'top --limit 1 --json',
   'logs lion --json',
   'events --recent 1',
@@ -46,7 +40,6 @@ const EXAMPLES = [
   'cancel frank --reason upgrade',
   'kill chorus',
   'history --actor frank --type act,ended',
-  'why chorus',
   'drain gretchen',
   'chaos --seed 7 --for 10s --pause 3s --dry-run',
   'level debug lion --for 5m --json',
@@ -86,7 +79,6 @@ export async function runExamples(): Promise<Map<string, readonly string[]>> {
     await Promise.race([subscribed.promise, received])
     outputs.set('publish', [await example('publish news hello world')])
     outputs.set('subscribe', [await received])
-    outputs.set('watch', [await screenExample()])
     return outputs
   } finally {
     for (const child of children) child.kill('SIGTERM')
@@ -145,24 +137,4 @@ async function example(line: string, onStderr?: () => void): Promise<string> {
 function compactJson(text: string): string {
   const value: unknown = JSON.parse(text)
   return Array.isArray(value) && value.length > 1 ? `[${JSON.stringify(value[0])},…]` : JSON.stringify(value)
-}
-
-/** The last screen of `watch` before it quits. */
-async function screenExample(): Promise<string> {
-  const variables = ['XDG_RUNTIME_DIR', 'XDG_STATE_HOME', 'XDG_CONFIG_HOME', 'GREENROOM_MESH']
-  const settings = variables.map((name) => `${name}='${env[name] ?? ''}'`).join(' ')
-  const { frames } = await recordTerminal({
-    command: `env ${settings} '${process.execPath}' '${command}' watch`,
-    ...SCREEN,
-    limitMs: LIMIT_MS,
-    keys: [{ at: WATCHED_MS, text: 'q' }],
-  })
-  const screens = frames.map(({ lines }) => lines.map(textOf).join('\n').trimEnd())
-  const last = screens.findLast((text) => text.includes('HEALTH'))
-  if (last === undefined) throw new Error(`watch showed no actors: ${screens.at(-1) ?? 'nothing'}`)
-  return `\`\`\`console\n$ greenroom watch\n${last}\n\`\`\``
-}
-
-function textOf(line: readonly Run[]): string {
-  return line.reduce((text, run) => text.padEnd(run.column) + run.text, '').trimEnd()
 }

@@ -8,8 +8,11 @@ const commands = greenroomCommand().commands.filter((one) => one.name() !== 'hel
 const sectionOf = (name: string): string =>
   page.split(/^(?=## greenroom )/m).find((section) => section.startsWith(`## greenroom ${name}\n`)) ?? ''
 
-/** Subcommands that are interactive, keep running, write a script or a file, or need other machines. */
+/** Subcommands that are shown in a guide, are interactive, keep running, write a file, or need other machines. */
 const WITHOUT_EXAMPLE = new Set([
+  'tree',
+  'why',
+  'watch',
   'up',
   'join',
   'leave',
@@ -37,16 +40,6 @@ describe('docs/cli.md', () => {
     const wanted = [`greenroom ${name}`, ...options, ...parts.map((part) => `greenroom ${name} ${part}`)]
     const example = WITHOUT_EXAMPLE.has(name) ? [] : ['```console\n$ greenroom ']
     expect([...wanted, ...example].filter((text) => !section.includes(text))).toEqual([])
-  })
-
-  test('shows the screen of watch as it was on a mesh of three roots, in a window of 80 × 24', () => {
-    const [, screen = ''] = /```console\n\$ greenroom watch\n([^]*?)\n```/.exec(sectionOf('watch')) ?? []
-    const lines = screen.split('\n')
-    expect(lines.length).toBeLessThanOrEqual(24)
-    expect(lines.every((line) => line.length <= 80)).toBe(true)
-    expect(screen).toMatch(/^stage {2}\d roots, \d+ actors {2}arbiter \w+, term \d+/)
-    for (const name of ['theatre', 'opera', 'circus', 'tenor', 'lion'])
-      expect(screen).toMatch(new RegExp(`^[> ] +(└ )?\\*?${name} +\\w+ `, 'm'))
   })
 
   test('lists exactly the subcommands that exist', () => {
