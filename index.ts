@@ -1,25 +1,164 @@
 import './node/system/check-node-version.ts'
 import './node/system/check-launcher.ts'
 
+// docs/api.md is generated from these exports. Each `# Title` below starts one of its sections.
+
+// # Roots
+export { run, type RunOptions } from './startup/root/run.ts'
+export { joinMesh, type JoinedMesh } from './startup/root/join-mesh.ts'
+export { currentActor, type Actor } from './node/actor/current-actor.ts'
+export type { MeshOptions } from './startup/root/mesh-options.ts'
+export type { MetadataOptions } from './discovery/records/metadata.ts'
 export type { ArbiterOptions } from './discovery/arbiter/arbiter-options.ts'
+export type { HostingOptions } from './features/hosting/hosting-options.ts'
+export type { GatewayOptions, GuestLimits } from './features/gateway/gateway-options.ts'
+export type { ProfileName } from './discovery/records/profile.ts'
+export type { StartMethod } from './nursery/events/start-method.ts'
+export type { StackPolicy } from './rpc/wire/tree-auth.ts'
+
+// # Nurseries
+// See docs/actors.md and docs/supervision.md.
+export { openNursery, type LocalTask, type Nursery } from './nursery/nursery.ts'
+export type { ActorOptions, NurseryOptions, OneShotOptions, TaskOptions } from './nursery/nursery-options.ts'
+export type { Backoff, RestartPolicy, Strategy } from './nursery/supervision/restart-policy.ts'
+export type { SetupOptions } from './nursery/process/setup-options.ts'
+export type { ActorLimits } from './nursery/process/limits.ts'
+export type { PlacementTarget } from './nursery/placement/host-choice.ts'
+export type { ActorStdio } from './nursery/process/actor-output.ts'
+export {
+  nurseryReports,
+  type ChildReport,
+  type NurseryReport,
+  type RestartRecord,
+  type ShutdownStep,
+} from './nursery/events/report.ts'
+
+// # Calls
+// See docs/calls.md.
+export { expose, type AnyFunction, type ExposedModule, type FunctionKind } from './rpc/functions/exposed.ts'
+export type { Portal } from './rpc/caller/portal.ts'
+export type { CallOptions } from './rpc/caller/call-options.ts'
+export type { DrainOptions, DrainOutcome } from './rpc/caller/drain-options.ts'
+export type { ContextFunction, Invoked, RunResult } from './rpc/caller/call-types.ts'
+export type { FunctionDescription } from './rpc/wire/protocol.ts'
+export type { ActorStats, CallStats, FunctionStats, Latency } from './node/actor/actor-stats.ts'
+
+// # Streams
+// See docs/streams.md and docs/operators.md.
+export type { RemoteStream } from './rpc/caller/remote-stream.ts'
+export type { Context, ContextStream } from './rpc/streams/context.ts'
+export type { RemoteContext } from './rpc/caller/remote-context.ts'
+export {
+  fanOut,
+  type FanOut,
+  type FanOutOptions,
+  type SubscribeOptions,
+  type Subscription,
+} from './rpc/streams/fan-out.ts'
+export { batch, type BatchOptions } from './patterns/operators/batch.ts'
+export { mapConcurrent, type MapConcurrentOptions } from './patterns/operators/map-concurrent.ts'
+export { merge } from './patterns/operators/merge.ts'
+export { share, type SharedStream } from './patterns/operators/share.ts'
+
+// # Pools
+// See docs/pools.md.
+export { openPool } from './patterns/pool/open-pool.ts'
+export type {
+  Pool,
+  PoolMapOptions,
+  PoolOptions,
+  PoolOutcome,
+  PoolProgress,
+  PoolResult,
+  PoolSize,
+  PoolStream,
+  PoolTaskOptions,
+} from './patterns/pool/pool-types.ts'
+
+// # Services
+// See docs/services.md.
+export { type Service, service, type ServiceResult, type ServiceStream } from './patterns/service/service.ts'
+export type { ServiceOptions } from './patterns/service/service-options.ts'
+
+// # Topics
+// See docs/topics.md.
+export type { TopicSubscribeOptions } from './patterns/topic/subscription.ts'
+export { topic, type Topic } from './patterns/topic/topic.ts'
+
+// # Cancellation
+// See docs/cancellation.md.
+export {
+  cancelScope,
+  failAfter,
+  moveOnAfter,
+  shield,
+  sleep,
+  type CancelScopeHandle,
+  type ScopeResult,
+} from './node/scopes/timeouts.ts'
+export { currentSignal } from './node/scopes/cancel-scope.ts'
+export type { CallRef } from './node/scopes/cancel-scope.ts'
+
+// # Finding actors
+// See docs/finding.md.
+export { findActor, findActors, waitForActor } from './discovery/lookup/find.ts'
+export { watchActors, type ActorChange } from './discovery/lookup/watch.ts'
+export { joinGroup, groupMembers, watchGroup, type GroupMembership } from './discovery/lookup/groups.ts'
+export type { Conditions, FindOptions, Where } from './discovery/lookup/selection.ts'
+export type { ActorInfo } from './discovery/records/actor-info.ts'
+export { broadcast, type BroadcastOutcome, type BroadcastTo } from './discovery/lookup/broadcast.ts'
+export { getArbiter, watchArbiter, type Arbiter, type ArbiterChange } from './discovery/arbiter/arbiter.ts'
+export { claim, type Claim, type ClaimOptions } from './discovery/arbiter/claim.ts'
+export { compareFencingTokens, type FencingToken } from './discovery/arbiter/fencing-token.ts'
+export type { Leadership } from './discovery/arbiter/office.ts'
+export { runOnArbiter, type RunOnArbiterOptions } from './nursery/run-on-arbiter.ts'
+
+// # Managing a mesh
+// Bans and rotation work only in a root of a named mesh.
+export { acceptInvitation } from './features/invitations/accept-invitation.ts'
+export { invite, type InviteOptions } from './features/invitations/invite.ts'
+export { leaveMesh } from './startup/root/leave-mesh.ts'
+export { hostPeerOf, runHostPeer, type HostPeer } from './startup/root/host-peer.ts'
 export { bannedMembers, banMember, unbanMember, type BanOptions } from './discovery/admission/ban-member.ts'
 export type { BannedMember } from './discovery/admission/banned-member.ts'
-export { getArbiter, watchArbiter, type Arbiter, type ArbiterChange } from './discovery/arbiter/arbiter.ts'
-export type { ActorInfo } from './discovery/records/actor-info.ts'
-export { claim, type Claim, type ClaimOptions } from './discovery/arbiter/claim.ts'
-export { broadcast, type BroadcastOutcome, type BroadcastTo } from './discovery/lookup/broadcast.ts'
-export type { DiscoveryEvent } from './discovery/lookup/events.ts'
-export { compareFencingTokens, type FencingToken } from './discovery/arbiter/fencing-token.ts'
-export { findActor, findActors, waitForActor } from './discovery/lookup/find.ts'
-export { joinGroup, groupMembers, watchGroup, type GroupMembership } from './discovery/lookup/groups.ts'
-export { discovery } from './discovery/lookup/inspect.ts'
 export type { Confirmations } from './discovery/admission/confirmations.ts'
 export { knownMeshes, type KnownMesh } from './discovery/admission/known-meshes.ts'
-export type { MetadataOptions } from './discovery/records/metadata.ts'
-export type { Leadership } from './discovery/arbiter/office.ts'
-export type { ProfileName } from './discovery/records/profile.ts'
 export { rotateSecret, type RotateResult, type RotateOptions } from './discovery/admission/rotate-secret.ts'
-export type { Conditions, FindOptions, Where } from './discovery/lookup/selection.ts'
+
+// # Grants
+// See docs/grants.md.
+export { acceptGrant, issueGrant, listGrants, machineId, revokeGrant } from './features/grants/grants.ts'
+export type { GrantInfo } from './features/grants/grant-info.ts'
+export type {
+  GrantMeshOptions,
+  GrantOptions,
+  IssuedGrant,
+  RevokeOptions,
+  RevokeResult,
+} from './features/grants/grant-options.ts'
+
+// # Observing
+// `events` and `logs` yield a `Gap` where items may be missing; see docs/observing.md#when-a-root-fails.
+export { getConsoleLog, type Log, type LogLevel } from './node/actor/log.ts'
+export type { LogLine } from './node/actor/log-buffer.ts'
+export { setLogLevel, type LogLevelOptions } from './features/observer/set-log-level.ts'
+export { breakpoint } from './features/debug/breakpoint.ts'
+export { discovery } from './discovery/lookup/inspect.ts'
+export { describeTree, type TreeOptions } from './nursery/inspect/describe-tree.ts'
+export { readVitals, type VitalsOptions } from './nursery/inspect/read-vitals.ts'
+export { showTree } from './nursery/inspect/show-tree.ts'
+export type {
+  ActionOutcome,
+  EventOptions,
+  FollowOptions,
+  Gap,
+  LogOptions,
+  MeshEvent,
+  MeshObserver,
+  MeshTrees,
+  UnresponsiveActor,
+} from './features/observer/mesh-observer.ts'
+export { observeMesh, type ObserveOptions } from './features/observer/observe-mesh.ts'
 export type {
   ArbiterSnapshot,
   ClaimSnapshot,
@@ -32,12 +171,36 @@ export type {
   SnapshotOptions,
   SuspicionSnapshot,
 } from './discovery/lookup/snapshot.ts'
+export type { DiscoveryEvent } from './discovery/lookup/events.ts'
 export type { LeadershipSnapshot } from './discovery/shell/leadership-history.ts'
-export { watchActors, type ActorChange } from './discovery/lookup/watch.ts'
 export type { OperatorAction, Operator, ActorEvent, ActorEventData } from './node/actor/actor-events.ts'
-export type { ActorStats, CallStats, FunctionStats, Latency } from './node/actor/actor-stats.ts'
-export { currentSignal } from './node/scopes/cancel-scope.ts'
-export { currentActor, type Actor } from './node/actor/current-actor.ts'
+export type {
+  ActorTree,
+  ChildTree,
+  EndedChild,
+  LastRestart,
+  NurseryTree,
+  ServedCall,
+  PendingWait,
+} from './nursery/events/actor-tree.ts'
+export type { ActorVitals, ConnectionVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
+export type { ProcessReading } from './node/actor/process-meter.ts'
+export type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-figures.ts'
+
+// # History
+// See docs/history.md. The readers also work outside an actor.
+export type { HistoryEntry } from './node/history/history-entry.ts'
+export { explainActor, readHistory, recordHistory, verifyHistory } from './features/history/history.ts'
+export type {
+  Explanation,
+  HistoryGap,
+  HistoryOptions,
+  HistorySourceOptions,
+  HistoryVerification,
+} from './features/history/history-types.ts'
+
+// # Errors
+// See docs/errors.md.
 export { registerError, type ErrorClass } from './node/errors/error-classes.ts'
 export {
   ActorDied,
@@ -59,126 +222,5 @@ export {
   TooManyRestarts,
   type ActorRef,
 } from './node/errors/errors.ts'
-export type { CallRef } from './node/scopes/cancel-scope.ts'
-export { getConsoleLog, type Log, type LogLevel } from './node/actor/log.ts'
-export type { LogLine } from './node/actor/log-buffer.ts'
-export type { ProcessReading } from './node/actor/process-meter.ts'
-export {
-  cancelScope,
-  failAfter,
-  moveOnAfter,
-  shield,
-  sleep,
-  type CancelScopeHandle,
-  type ScopeResult,
-} from './node/scopes/timeouts.ts'
-export { breakpoint } from './features/debug/breakpoint.ts'
-export { acceptInvitation } from './features/invitations/accept-invitation.ts'
-export type { ActorStdio } from './nursery/process/actor-output.ts'
-export type {
-  ActorTree,
-  ChildTree,
-  EndedChild,
-  LastRestart,
-  NurseryTree,
-  ServedCall,
-  PendingWait,
-} from './nursery/events/actor-tree.ts'
-export { type Service, service, type ServiceResult, type ServiceStream } from './patterns/service/service.ts'
-export type { ServiceOptions } from './patterns/service/service-options.ts'
-export type { DrainOptions, DrainOutcome } from './rpc/caller/drain-options.ts'
-export type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-figures.ts'
-export type { ActorVitals, ConnectionVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
-export { describeTree, type TreeOptions } from './nursery/inspect/describe-tree.ts'
-export type { HistoryEntry } from './node/history/history-entry.ts'
-export { explainActor, readHistory, recordHistory, verifyHistory } from './features/history/history.ts'
-export type {
-  Explanation,
-  HistoryGap,
-  HistoryOptions,
-  HistorySourceOptions,
-  HistoryVerification,
-} from './features/history/history-types.ts'
-export { hostPeerOf, runHostPeer, type HostPeer } from './startup/root/host-peer.ts'
-export { invite, type InviteOptions } from './features/invitations/invite.ts'
-export { joinMesh, type JoinedMesh } from './startup/root/join-mesh.ts'
-export { leaveMesh } from './startup/root/leave-mesh.ts'
-export type { ActorLimits } from './nursery/process/limits.ts'
-export type { PlacementTarget } from './nursery/placement/host-choice.ts'
-export type { HostingOptions } from './features/hosting/hosting-options.ts'
-export type { ActorOptions, NurseryOptions, OneShotOptions, TaskOptions } from './nursery/nursery-options.ts'
-export type { SetupOptions } from './nursery/process/setup-options.ts'
-export { openNursery, type LocalTask, type Nursery } from './nursery/nursery.ts'
-export { readVitals, type VitalsOptions } from './nursery/inspect/read-vitals.ts'
-export {
-  nurseryReports,
-  type ChildReport,
-  type NurseryReport,
-  type RestartRecord,
-  type ShutdownStep,
-} from './nursery/events/report.ts'
-export type { Backoff, RestartPolicy, Strategy } from './nursery/supervision/restart-policy.ts'
-export type {
-  ActionOutcome,
-  EventOptions,
-  FollowOptions,
-  Gap,
-  LogOptions,
-  MeshEvent,
-  MeshObserver,
-  MeshTrees,
-  UnresponsiveActor,
-} from './features/observer/mesh-observer.ts'
-export { acceptGrant, issueGrant, listGrants, machineId, revokeGrant } from './features/grants/grants.ts'
-export type { GrantInfo } from './features/grants/grant-info.ts'
-export type {
-  GrantMeshOptions,
-  GrantOptions,
-  IssuedGrant,
-  RevokeOptions,
-  RevokeResult,
-} from './features/grants/grant-options.ts'
-export { observeMesh, type ObserveOptions } from './features/observer/observe-mesh.ts'
-export type { MeshOptions } from './startup/root/mesh-options.ts'
-export { run, type RunOptions } from './startup/root/run.ts'
-export { runOnArbiter, type RunOnArbiterOptions } from './nursery/run-on-arbiter.ts'
-export { setLogLevel, type LogLevelOptions } from './features/observer/set-log-level.ts'
-export { showTree } from './nursery/inspect/show-tree.ts'
-export type { StartMethod } from './nursery/events/start-method.ts'
-export { batch, type BatchOptions } from './patterns/operators/batch.ts'
-export { mapConcurrent, type MapConcurrentOptions } from './patterns/operators/map-concurrent.ts'
-export { merge } from './patterns/operators/merge.ts'
-export { share, type SharedStream } from './patterns/operators/share.ts'
-export { openPool } from './patterns/pool/open-pool.ts'
-export type {
-  Pool,
-  PoolMapOptions,
-  PoolOptions,
-  PoolOutcome,
-  PoolProgress,
-  PoolResult,
-  PoolSize,
-  PoolStream,
-  PoolTaskOptions,
-} from './patterns/pool/pool-types.ts'
-export type { TopicSubscribeOptions } from './patterns/topic/subscription.ts'
-export { topic, type Topic } from './patterns/topic/topic.ts'
-export type { Context, ContextStream } from './rpc/streams/context.ts'
-export { expose, type AnyFunction, type ExposedModule, type FunctionKind } from './rpc/functions/exposed.ts'
-export type { StackPolicy } from './rpc/wire/tree-auth.ts'
-export {
-  fanOut,
-  type FanOut,
-  type FanOutOptions,
-  type SubscribeOptions,
-  type Subscription,
-} from './rpc/streams/fan-out.ts'
-export type { CallOptions } from './rpc/caller/call-options.ts'
-export type { ContextFunction, Invoked, RunResult } from './rpc/caller/call-types.ts'
-export type { Portal } from './rpc/caller/portal.ts'
-export type { FunctionDescription } from './rpc/wire/protocol.ts'
-export type { RemoteContext } from './rpc/caller/remote-context.ts'
-export type { RemoteStream } from './rpc/caller/remote-stream.ts'
-export type { GatewayOptions, GuestLimits } from './features/gateway/gateway-options.ts'
 
 export * from './deprecated.ts'

@@ -1,6 +1,8 @@
 // greenroom/web: a page as a guest of a mesh. scripts/web-bundle.ts builds it for browsers.
 import * as errors from '../node/errors/errors.ts'
 
+// # greenroom/web
+// For browsers; see docs/web.md.
 export { registerError } from '../node/errors/error-classes.ts'
 export {
   ActorDied,

@@ -51,8 +51,9 @@ export interface Claim extends AsyncDisposable {
   /** Aborts with {@link FencedOut} when the name is lost or released. */
   readonly signal: AbortSignal
   /**
-   * Throws unless the name is still held. Call this before each side effect. @throws FencedOut when this actor no
-   * longer holds the name
+   * Throws unless the name is still held. Call this before each side effect.
+   *
+   * @throws FencedOut when this actor no longer holds the name
    */
   check(): void
   /**
