@@ -1,6 +1,7 @@
 import { countOf } from '../patterns/topic/batch.ts'
 import { Outbox } from '../patterns/topic/outbox.ts'
-import { builtinId } from '../rpc/functions/builtins.ts'
+import { ask } from '../rpc/functions/define-builtin.ts'
+import { PUBLISH } from '../patterns/topic/builtins.ts'
 import type { WebPortal } from './types.ts'
 
 interface Queue {
@@ -31,7 +32,7 @@ export class Publisher {
   #newQueue(topic: string): Queue {
     const receipts: Queue['receipts'] = []
     const outbox = new Outbox(async (publications) => {
-      const sent = this.#gateway.call(builtinId('publish'), publications)
+      const sent = ask(this.#gateway, PUBLISH, publications)
       const count = publications.reduce((sum, [, batch]) => sum + countOf(batch), 0)
       for (const receipt of receipts.splice(0, count)) receipt.resolve(sent)
       await sent.catch(() => {})

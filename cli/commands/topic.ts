@@ -4,7 +4,8 @@ import { MAX_TOPIC_MESSAGE_BYTES } from '../../patterns/topic/batch.ts'
 import { Outbox } from '../../patterns/topic/outbox.ts'
 import { isStopping, lacksTopics } from '../../patterns/topic/peer.ts'
 import { readTopicName } from '../../patterns/topic/topic-name.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
+import { PUBLISH, SUBSCRIBE } from '../../patterns/topic/builtins.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { readValue } from '../input/read-arguments.ts'
@@ -28,7 +29,7 @@ export async function publish(
   const given = texts.map((text, i) => (json ? readValue(text, `message ${i + 1}`) : text))
   const send = async (meshView: MeshView): Promise<void> => {
     const root = await rootWithTopics(meshView)
-    const outbox = new Outbox((publications) => root.call(builtinId('publish'), publications))
+    const outbox = new Outbox((publications) => ask(root, PUBLISH, publications))
     try {
       for (const message of given) await outbox.add(name, message)
       if (given.length === 0) await publishLines(outbox, name, json)
@@ -37,7 +38,7 @@ export async function publish(
       await outbox.sent()
       currentSignal().throwIfAborted()
       await outbox.flush()
-      await root.call(builtinId('publish'), [], true)
+      await ask(root, PUBLISH, [], true)
     }
   }
   return await within(options.timeout, async () => await withMesh(options, send))
@@ -68,7 +69,7 @@ export async function subscribe(topic: string, options: TopicOptions['subscribe'
     await withMesh({ ...options, follow: true }, async (meshView, output) => {
       const root = await rootWithTopics(meshView)
       try {
-        for await (const item of root.stream(builtinId('subscribe'), name) as AsyncIterable<[unknown] | number>) {
+        for await (const item of askStream(root, SUBSCRIBE, name)) {
           if (item === 0) output.note(`subscribed to ${visible(name)}`)
           else if (typeof item === 'number') {
             output.note(
@@ -98,7 +99,7 @@ async function rootWithTopics(meshView: MeshView): Promise<Portal> {
   for (const root of roots.toSorted((a, b) => Number(b.id === gate) - Number(a.id === gate))) {
     const portal = meshView.portal(root)
     try {
-      await portal.call(builtinId('publish'), [])
+      await ask(portal, PUBLISH, [])
       return portal
     } catch (error) {
       if (!(lacksTopics(error) || isStopping(error) || error instanceof ActorDied)) throw error

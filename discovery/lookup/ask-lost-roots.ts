@@ -1,8 +1,8 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
-import type { DiscoverySnapshot } from './snapshot.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { LOOK } from './builtins.ts'
 
 /** Roots that a revocation, ban or rotation asks which roots they declared dead; the timeout. @limit Observing */
 export const MAX_ASKED_FOR_LOST = 3
@@ -15,13 +15,12 @@ export const ASK_LOST_MS = 2_000
  * @param roots roots that have just answered, oldest first
  */
 export async function askLostRoots(roots: readonly Portal[]): Promise<ActorRef[]> {
-  const ask = async (root: Portal): Promise<ActorRef[]> => {
-    const look = async (): Promise<unknown> => await root.call(builtinId('look'), { limit: 0 })
-    const { lost = [] } = (await failAfterLoopTime(ASK_LOST_MS, look)) as DiscoverySnapshot
+  const askRoot = async (root: Portal): Promise<ActorRef[]> => {
+    const { lost = [] } = await failAfterLoopTime(ASK_LOST_MS, () => ask(root, LOOK, { limit: 0 }))
     return lost.filter(({ name, id }) => typeof name === 'string' && typeof id === 'string')
   }
   // The change has been made, so a root that fails now must not fail it.
-  const answers = await Promise.allSettled(roots.slice(0, MAX_ASKED_FOR_LOST).map(ask))
+  const answers = await Promise.allSettled(roots.slice(0, MAX_ASKED_FOR_LOST).map(askRoot))
   const lost = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
   return [...new Map(lost.map(({ name, id }) => [id, { name, id }])).values()]
 }

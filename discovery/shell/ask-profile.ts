@@ -2,7 +2,8 @@ import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { LOOK } from '../lookup/builtins.ts'
 import { targetOf } from '../records/actor-info.ts'
 import { isProfileName, type ProfileName } from '../records/profile.ts'
 import type { ActorRecord } from '../records/record.ts'
@@ -14,10 +15,9 @@ export const ASK_PROFILE_MS = 60_000
 
 /** Reads a root's profile from its snapshot, which every release serves to members. Undefined if that fails. */
 export async function askProfile({ rpc, scope }: Discovery, root: ActorRecord): Promise<ProfileName | undefined> {
-  const look = async (): Promise<unknown> => await rpc.portal(targetOf(root)).call(builtinId('look'), { limit: 0 })
+  const look = async (): Promise<{ profile?: unknown }> => await ask(rpc.portal(targetOf(root)), LOOK, { limit: 0 })
   try {
-    const snapshot = await outsideScopes(() => scope.run(() => failAfter(ASK_PROFILE_MS, look)))
-    const { profile } = snapshot as { profile?: unknown }
+    const { profile } = await outsideScopes(() => scope.run(() => failAfter(ASK_PROFILE_MS, look)))
     return isProfileName(profile) ? profile : undefined
   } catch (error) {
     areaLog('discovery').debug(`'${root.name}' did not tell its profile: ${describeError(error)}`)

@@ -2,7 +2,8 @@ import { onDiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import { delayInput } from '../../node/network/libp2p-internals/delay-input.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { CHAOS_LINKS } from './builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { atMost } from '../../nursery/runtime/teardown.ts'
 import type { LinkRule } from './fault.ts'
@@ -84,8 +85,6 @@ export class LinkFault {
     const { kind, target, roots, delayMs, until } = this.#rule
     const portal = rpc.portal(targetOf(record))
     // The call fails if the actor has just ended.
-    await scope
-      .run(async () => await portal.call(builtinId('chaosLinks'), kind, target, roots, delayMs, 0, until))
-      .catch(() => {})
+    await scope.run(async () => await ask(portal, CHAOS_LINKS, kind, target, roots, delayMs, 0, until)).catch(() => {})
   }
 }

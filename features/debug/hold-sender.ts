@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { DEBUG_HOLD } from './builtins.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import { DEBUG_RENEW_MS, HOLD_REPORT_MS } from './limits.ts'
@@ -29,7 +30,7 @@ export class HoldSender {
     // The next actor gives up first, so that its partial report still arrives.
     const next: HoldRound = { ...round, waitMs: round.waitMs * 0.8 }
     const reply = new CancelScope()
-      .run(async () => (await this.#rpc.portal(target).call(builtinId('debugHold'), next, order)) as HoldReport)
+      .run(async () => await ask(this.#rpc.portal(target), DEBUG_HOLD, next, order))
       .catch(() => NOTHING_HELD)
       .finally(() => this.#unanswered.delete(key))
     const report = await waitAtMost(round.waitMs, reply)

@@ -5,7 +5,8 @@ import type { ActorRecord } from '../../discovery/records/record.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { HISTORY_COPY } from './builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { keepsNoHistory } from './history-builtins.ts'
 import { headOf, openBatch, splitBatches } from './store/batch.ts'
@@ -20,13 +21,7 @@ const REQUEST_TIMEOUT_MS = 10_000
 const RETRY_MS = 5_000
 
 /** The answer to `historyCopy`. */
-export interface CopyReply {
-  /** The id of the keeper's own log, which identifies its host. */
-  readonly keeper: string
-  /** The head of its copy; undefined while it is busy. */
-  readonly head: string | undefined
-}
-
+import type { CopyReply } from './builtins.ts'
 /** What is known of another root. */
 interface Peer {
   record: ActorRecord
@@ -116,10 +111,10 @@ export class CopySender {
   /** Undefined if the root keeps no history. */
   async #request({ record }: Peer, after: string, batches: Buffer): Promise<CopyReply | undefined> {
     const portal = this.#runtime.rpc.portal(targetOf(record))
-    const call = (): Promise<unknown> => portal.call(builtinId('historyCopy'), this.#log.id, after, batches)
+    const call = (): Promise<CopyReply | null> => ask(portal, HISTORY_COPY, this.#log.id, after, batches)
     const reply = await failAfterLoopTime(REQUEST_TIMEOUT_MS, call)
     if (reply === null) return undefined
-    const { keeper, head } = reply as Record<string, unknown>
+    const { keeper, head } = reply
     return { keeper: String(keeper), head: typeof head === 'string' ? head : undefined }
   }
 

@@ -1,7 +1,8 @@
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { VITALS } from '../../nursery/events/builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { ActorVitals } from '../../nursery/events/actor-vitals.ts'
 import { readVitalsOf } from '../../nursery/inspect/read-vitals.ts'
@@ -34,16 +35,16 @@ export async function readTreeOf(runtime: ActorRuntime): Promise<TreeReadings> {
   }
   const readings = [await readVitalsOf(runtime, 0)]
   const until = performance.now() + SCRAPE_MS
-  const ask = async (record: ActorRecord): Promise<void> => {
+  const askActor = async (record: ActorRecord): Promise<void> => {
     const ms = Math.min(SCRAPE_ACTOR_MS, until - performance.now())
     try {
       if (ms <= 0) throw new Error('no time is left')
       const portal = runtime.rpc.portal(targetOf(record))
-      readings.push((await failAfter(ms, async () => await portal.call(builtinId('vitals'), 0))) as ActorVitals)
+      readings.push(await failAfter(ms, async () => await ask(portal, VITALS, 0)))
     } catch {
       silent += 1
     }
   }
-  await scope.run(async () => await mapConcurrently(below, ASKED_AT_ONCE, ask))
+  await scope.run(async () => await mapConcurrently(below, ASKED_AT_ONCE, askActor))
   return { readings, silent }
 }

@@ -13,7 +13,10 @@ import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { checkLogLevel, LOG_LEVELS, type LogLevel } from '../../node/actor/log.ts'
 import type { LogLine } from '../../node/actor/log-buffer.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { BANS } from '../../discovery/lookup/builtins.ts'
+import { END_CHILD, KILL } from '../../nursery/runtime/builtins.ts'
+import { SET_LOG_LEVEL, TREE } from '../../nursery/events/builtins.ts'
 import { DRAIN_OPTIONS, type DrainOptions, type DrainOutcome } from '../../rpc/caller/drain-options.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
@@ -86,7 +89,7 @@ export class ConnectedObserver implements MeshObserver {
     const { gate } = this.#connection
     // Only roots store bans.
     const root = roots.find(({ id }) => id === gate.id) ?? roots[0] ?? gate
-    return (await askWithin(ACT_TIMEOUT_MS, async () => await this.#ask(root, 'bans'))) as BannedMember[]
+    return await askWithin(ACT_TIMEOUT_MS, async () => await ask(this.portal(root), BANS))
   }
 
   portal(member: Target): Portal {
@@ -96,9 +99,8 @@ export class ConnectedObserver implements MeshObserver {
   async trees(options: TreeOptions = {}): Promise<MeshTrees> {
     const { timeoutMs = TREE_TIMEOUT_MS } = readOptions('trees', options, TREE_OPTIONS)
     // Descendants must time out first, so that their root can still answer.
-    const ask = async (root: Target): Promise<ActorTree> =>
-      (await this.#ask(root, 'tree', timeoutMs * 0.9)) as ActorTree
-    const answers = await askAll(await this.#connection.roots(), ask, timeoutMs)
+    const askTree = async (root: Target): Promise<ActorTree> => await ask(this.portal(root), TREE, timeoutMs * 0.9)
+    const answers = await askAll(await this.#connection.roots(), askTree, timeoutMs)
     return {
       trees: answers.flatMap(({ value }) => value ?? []),
       silent: unanswered(answers).map(({ actor, silent }) => ({ actor: refOf(actor), why: silent })),
@@ -151,8 +153,9 @@ export class ConnectedObserver implements MeshObserver {
     const members = await this.#connection.members()
     const chosen =
       where === undefined ? members.filter(({ parent }) => parent === null) : selectMembers(members, { where })
-    const ask = async (member: Target): Promise<unknown> => await this.#act(member, 'setLogLevel', level, forMs)
-    const answers = await askAll(chosen, ask, ACT_TIMEOUT_MS)
+    const set = async (member: Target): Promise<void> =>
+      await ask(this.portal(member), SET_LOG_LEVEL, level, forMs, this.self.name)
+    const answers = await askAll(chosen, set, ACT_TIMEOUT_MS)
     return answers.map(({ actor, silent }) => ({ actor: refOf(actor), ...(silent !== undefined && { why: silent }) }))
   }
 
@@ -181,7 +184,7 @@ export class ConnectedObserver implements MeshObserver {
     const { reason } = readOptions('kill', options, END_OPTIONS)
     if (member.parent !== null) return await this.#endByParent(member, true, reason)
     try {
-      await askWithin(ACT_TIMEOUT_MS, async () => await this.#act(member, 'kill', reason))
+      await askWithin(ACT_TIMEOUT_MS, async () => await ask(this.portal(member), KILL, reason, this.self.name))
     } catch (error) {
       if (!isSilence(error)) throw refusalIn(error)
       throw new GreenroomError(
@@ -207,7 +210,7 @@ export class ConnectedObserver implements MeshObserver {
     try {
       // The request itself has no timeout, because it lasts for the child's grace period.
       await this.#ping(parent)
-      await promptly(async () => await this.#act(parent, 'endChild', member.id, force, reason))
+      await promptly(async () => await ask(this.portal(parent), END_CHILD, member.id, force, reason, this.self.name))
     } catch (error) {
       if (!isSilence(error)) throw refusalIn(error)
       const message = `cannot stop ${member.name}: its parent ${parent.name} does not answer`
@@ -217,14 +220,6 @@ export class ConnectedObserver implements MeshObserver {
 
   async #ping(target: Target): Promise<void> {
     await askWithin(ACT_TIMEOUT_MS, async () => await this.#connection.ping(target))
-  }
-
-  async #act(target: Target, what: 'setLogLevel' | 'endChild' | 'kill', ...args: unknown[]): Promise<unknown> {
-    return await this.#ask(target, what, ...args, this.#connection.self.name)
-  }
-
-  async #ask(target: Target, what: Parameters<typeof builtinId>[0], ...args: unknown[]): Promise<unknown> {
-    return await this.#connection.portal(target).call(builtinId(what), ...args)
   }
 }
 

@@ -4,7 +4,10 @@ import { type ActorRef, Cancelled, GreenroomError, RemoteActorError } from '../.
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
+import { PING } from '../../rpc/builtins.ts'
+import { LOOK } from '../../discovery/lookup/builtins.ts'
+import { OBSERVE } from '../../nursery/events/builtins.ts'
 import { type Observed, type ObserveRequest, readObserved } from '../../nursery/events/observed.ts'
 import { askWithin, isSilence } from './ask-all.ts'
 import type { GateView } from './event-cursor.ts'
@@ -95,12 +98,12 @@ export class ObserverConnection {
   }
 
   async ping(target: Target): Promise<void> {
-    await this.portal(target).call(builtinId('ping'))
+    await ask(this.portal(target), PING)
   }
 
   /** Yields an actor's past items as the first batch, and then its live ones. */
   async *observe(target: Target, request: ObserveRequest): AsyncGenerator<readonly Observed[]> {
-    for await (const batch of this.portal(target).stream(builtinId('observe'), request))
+    for await (const batch of askStream(this.portal(target), OBSERVE, request))
       yield Array.isArray(batch) ? batch.flatMap((item) => readObserved(item) ?? []) : []
   }
 
@@ -169,8 +172,7 @@ export class ObserverConnection {
   }
 
   async #look(target: Target, options: SnapshotOptions): Promise<DiscoverySnapshot> {
-    const look = async (): Promise<unknown> => await this.portal(target).call(builtinId('look'), options)
-    return (await askWithin(GATE_TIMEOUT_MS, look)) as DiscoverySnapshot
+    return await askWithin(GATE_TIMEOUT_MS, async () => await ask(this.portal(target), LOOK, options))
   }
 
   #remember(roots: readonly Target[]): void {

@@ -1,7 +1,8 @@
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { checkLogLevel, type LogLevel, MAX_LEVEL_MS } from '../../node/actor/log.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { SET_LOG_LEVEL } from '../../nursery/events/builtins.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 
 export interface LogLevelOptions {
@@ -25,5 +26,5 @@ export const LOG_LEVEL_OPTIONS: OptionTypes<LogLevelOptions> = { forMs: option.i
 export async function setLogLevel(actor: Portal, level: LogLevel, options: LogLevelOptions = {}): Promise<void> {
   const { forMs } = readOptions('setLogLevel', options, LOG_LEVEL_OPTIONS)
   checkLogLevel(level)
-  await actor.call(builtinId('setLogLevel'), level, forMs)
+  await ask(actor, SET_LOG_LEVEL, level, forMs)
 }

@@ -7,12 +7,12 @@ import { BRIEF_METER_LINGER_MS, METER_LINGER_MS } from '../../node/actor/process
 import { isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import { GREENROOM_VERSION } from '../../node/system/version.ts'
 import { takeSnapshot } from '../../discovery/lookup/inspect.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { roundTripType, VITALS } from '../events/builtins.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { creditTotals } from '../../telemetry/reading.ts'
 import { type ActorRuntime, currentRuntime } from '../runtime/actor-runtime.ts'
 import type { RuntimeOptions } from '../runtime/runtime-options.ts'
-import { MAX_TREE_TIMEOUT_MS } from '../events/actor-tree.ts'
 import type { StartMethod } from '../events/start-method.ts'
 import {
   type ActorVitals,
@@ -32,7 +32,7 @@ export interface VitalsOptions {
 }
 
 export const VITALS_OPTIONS: OptionTypes<VitalsOptions> = {
-  roundTripMs: option.milliseconds(0, MAX_TREE_TIMEOUT_MS),
+  roundTripMs: roundTripType,
   brief: option.flag,
 }
 
@@ -52,7 +52,7 @@ export const VITALS_OPTIONS: OptionTypes<VitalsOptions> = {
 export async function readVitals(actor?: Portal, options: VitalsOptions = {}): Promise<ActorVitals> {
   const { roundTripMs = 0, brief = false } = readOptions('readVitals', options, VITALS_OPTIONS)
   if (actor === undefined) return await readVitalsOf(currentRuntime(), roundTripMs, brief)
-  return (await actor.call(builtinId('vitals'), roundTripMs, brief)) as ActorVitals
+  return await ask(actor, VITALS, roundTripMs, brief)
 }
 
 /** Reads the vitals of an actor of this process. @param roundTripMs timeout for round trips; 0 skips them */

@@ -3,7 +3,8 @@ import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { eventText } from '../../node/actor/actor-events.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { Cancelled, describeError } from '../../node/errors/errors.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { END_CHILD } from './builtins.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import { sendAuditCopies } from './audit-copies.ts'
@@ -53,7 +54,7 @@ export function escalateUnacknowledgedCancels({ rpc, children, discovery, actor,
     const parent = targetOf(record)
     // This actor may exit next, and an unsent request would be lost.
     await atMost(REACH_PARENT_MS, rpc.reach(parent))
-    rpc.portal(parent).call(builtinId('endChild'), id, false, why, actor.name).catch(logFailure)
+    ask(rpc.portal(parent), END_CHILD, id, false, why, actor.name).catch(logFailure)
   }
   // Usually the actor has exited by itself in the meantime.
   const logFailure = (error: unknown): void =>
