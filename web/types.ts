@@ -26,7 +26,7 @@ export interface WebJoinOptions {
   readonly url?: string | URL
   /** Milliseconds that a call waits for a reconnect before it rejects with `ActorDied`. Default: 30,000. */
   readonly offlineWaitMs?: number
-  /** Aborting it ends the attempt to join, or later closes the mesh. */
+  /** Aborting it ends the attempt to join, or later closes the mesh. Default: none. */
   readonly signal?: AbortSignal
 }
 

@@ -14,9 +14,9 @@ import type { GateView } from './event-cursor.ts'
 import { firstToAnswer } from './first-to-answer.ts'
 import { withRootsTried } from './roots-tried.ts'
 
-/** How long to wait for the gate before switching to another root. */
+/** How long to wait for the gate before switching to another root. @limit Internal */
 export const GATE_TIMEOUT_MS = 5_000
-/** Maximum fallback roots to remember. */
+/** Maximum fallback roots to remember. @limit Internal */
 export const MAX_OTHER_GATES = 16
 
 export interface ObserverConnectionOptions {

@@ -5,6 +5,7 @@ import { ask } from '../../rpc/functions/define-builtin.ts'
 import { SET_LOG_LEVEL } from '../../nursery/events/builtins.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 
+/** Options for `setLogLevel`. */
 export interface LogLevelOptions {
   /** Milliseconds until the previous level is restored, 1 to 86,400,000. Default: never. */
   readonly forMs?: number

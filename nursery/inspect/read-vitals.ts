@@ -24,6 +24,7 @@ import {
 import { treeTraffic } from './tree-traffic.ts'
 import { wallClock } from './wall-clock.ts'
 
+/** Options for `readVitals`. */
 export interface VitalsOptions {
   /** Measures round trips to up to 64 connected peers, waiting this many milliseconds, 0 to 60,000. Default 0: off. */
   readonly roundTripMs?: number
