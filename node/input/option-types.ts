@@ -1,3 +1,4 @@
+// Types of the options that users pass. Data from peers and files is checked by shapes.ts.
 import { InvalidArgument } from '../errors/errors.ts'
 import { MAX_TIMEOUT_MS } from '../scopes/timeouts.ts'
 import { SWITCH_WORDS } from './environment.ts'
