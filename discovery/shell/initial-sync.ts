@@ -1,4 +1,5 @@
-import { encodeMessage, parseMessage, type State } from '../core/state/messages.ts'
+import { encodeMessage, type State } from '../core/state/messages.ts'
+import { parseMessage } from '../core/state/parse-message.ts'
 import { initialState } from '../core/swim/pull.ts'
 import type { CoreState } from '../core/state/state.ts'
 import { openRecord } from '../records/record.ts'

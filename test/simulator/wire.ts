@@ -1,4 +1,5 @@
-import { encodeMessage, parseMessage } from '../../discovery/core/state/messages.ts'
+import { encodeMessage } from '../../discovery/core/state/messages.ts'
+import { parseMessage } from '../../discovery/core/state/parse-message.ts'
 import type { Message } from '../../discovery/core/state/messages.ts'
 import { encode } from '../../rpc/codec/codec.ts'
 import { unseal } from './actor.ts'

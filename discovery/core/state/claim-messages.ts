@@ -1,8 +1,6 @@
-import { isProfileName, type ProfileName } from '../../records/profile.ts'
-import { show } from '../../records/untrusted-values.ts'
-import { coreLimits } from '../registry/limits.ts'
+import type { ProfileName } from '../../records/profile.ts'
+import { encodeToken } from './election-messages.ts'
 import type { Fence, Token } from './token.ts'
-import { BadMessage, encodeToken, readNumber, readPeerId, readToken } from './wire-fields.ts'
 
 /** One name that an actor wants or holds. */
 export interface ClaimRequest {
@@ -28,7 +26,7 @@ export interface Claims {
   readonly round: number
   readonly wants: readonly ClaimRequest[]
   /** The actor's profile. It uses no longer lease than that. Releases up to 0.2.0 send none. */
-  readonly profile?: ProfileName
+  readonly profile?: ProfileName | undefined
 }
 
 /** The arbiter's decision on one claim. */
@@ -52,7 +50,7 @@ export interface Granted {
   readonly arbiter: Token
   readonly answers: readonly Answer[]
   /** The claimant must not use a longer lease than this profile's. Releases up to 0.2.0 send none. */
-  readonly profile?: ProfileName
+  readonly profile?: ProfileName | undefined
 }
 
 /** A granted name. */
@@ -79,82 +77,12 @@ export function encodeGrantHandover({ type, token, grants }: GrantHandover): unk
   }
 }
 
-/** @throws BadMessage */
-export function readGrantHandover(fields: Record<string, unknown>): GrantHandover {
-  const grants = readList('grants', fields['grants'], coreLimits.handedClaims)
-  return { type: 'books', token: readToken(fields['token']), grants: grants.map(readGrant) }
-}
-
 export function encodeClaims({ wants, ...rest }: Claims): unknown {
   return { ...rest, wants: wants.map(({ id, name, fence, waited }) => [id, name, encodeFence(fence), waited]) }
 }
 
-/** @throws BadMessage */
-export function readClaims(fields: Record<string, unknown>): Claims {
-  return {
-    type: 'claims',
-    ...readHead(fields),
-    wants: readList('wants', fields['wants'], coreLimits.claimsPerActor).map(readRequest),
-  }
-}
-
 export function encodeGranted({ arbiter, answers, ...rest }: Granted): unknown {
   return { ...rest, arbiter: encodeToken(arbiter), answers: answers.map(encodeAnswer) }
-}
-
-/** @throws BadMessage */
-export function readGranted(fields: Record<string, unknown>): Granted {
-  return {
-    type: 'granted',
-    ...readHead(fields),
-    arbiter: readToken(fields['arbiter']),
-    answers: readList('answers', fields['answers'], coreLimits.claimsPerActor).map(readAnswer),
-  }
-}
-
-function readHead(fields: Record<string, unknown>): Pick<Claims, 'actor' | 'life' | 'round' | 'profile'> {
-  const { profile } = fields
-  return {
-    ...(isProfileName(profile) ? { profile } : {}),
-    actor: readPeerId('actor', fields['actor']),
-    life: readNumber('life', fields['life']),
-    round: readNumber('round', fields['round']),
-  }
-}
-
-function readList(field: string, value: unknown, most: number): unknown[][] {
-  if (!Array.isArray(value)) throw new BadMessage(`${field} is ${show(value)}`)
-  if (value.length > most) throw new BadMessage(`it has ${value.length} ${field}, more than ${most}`)
-  return (value as unknown[]).map((item) => {
-    if (!Array.isArray(item)) throw new BadMessage(`one of ${field} is ${show(item)}`)
-    return item as unknown[]
-  })
-}
-
-function readRequest([id, name, fence, waited]: unknown[]): ClaimRequest {
-  return {
-    id: readNumber('id', id),
-    name: readName(name),
-    fence: fence === null || fence === undefined ? undefined : readFence(fence),
-    waited: Math.min(readNumber('waited', waited), coreLimits.age),
-  }
-}
-
-function readGrant([actor, life, id, name, fence]: unknown[]): Grant {
-  return {
-    actor: readPeerId('a grant', actor),
-    life: readNumber('life', life),
-    id: readNumber('id', id),
-    name: readName(name),
-    fence: readFence(fence),
-  }
-}
-
-function readName(value: unknown): string {
-  if (typeof value !== 'string' || value === '' || value.length > coreLimits.claimName) {
-    throw new BadMessage(`a claimed name is ${show(value)}, not 1 to ${coreLimits.claimName} characters`)
-  }
-  return value
 }
 
 function encodeAnswer(answer: Answer): unknown {
@@ -170,26 +98,6 @@ function encodeAnswer(answer: Answer): unknown {
   }
 }
 
-function readAnswer([number, outcome, detail]: unknown[]): Answer {
-  const id = readNumber('id', number)
-  switch (outcome) {
-    case 'held':
-      return { id, outcome, fence: readFence(detail) }
-    case 'waits':
-    case 'lost':
-      return { id, outcome, holder: detail === null ? null : readPeerId('a holder', detail) }
-    case 'full':
-      if (detail !== 'claims' && detail !== 'claimLine') throw new BadMessage(`a claim limit is ${show(detail)}`)
-      return { id, outcome, limit: detail }
-    default:
-      throw new BadMessage(`an answer's outcome is ${show(outcome)}`)
-  }
-}
-
 function encodeFence(fence: Fence | undefined): unknown {
   return fence === undefined ? null : [...encodeToken(fence), fence.serial]
-}
-
-function readFence(value: unknown): Fence {
-  return { ...readToken(value), serial: readNumber('serial', (value as unknown[])[3]) }
 }

@@ -22,8 +22,8 @@ export interface LeaderClaim {
   readonly token: Token
   readonly held: boolean
   /** The electorate id; absent for an elastic one. */
-  readonly electorate?: string
-  readonly standing?: Standing
+  readonly electorate?: string | undefined
+  readonly standing?: Standing | undefined
 }
 
 /** Orders tokens by term, then by seniority of the arbiter (younger is higher), then by peer id. */

@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest'
 import { SPAN } from '../../../../discovery/core/registry/buckets.ts'
 import type { Fact } from '../../../../discovery/core/registry/fact.ts'
 import { coreLimits } from '../../../../discovery/core/registry/limits.ts'
-import { encodeMessage, parseMessage } from '../../../../discovery/core/state/messages.ts'
-import { BadMessage } from '../../../../discovery/core/state/wire-fields.ts'
+import { encodeMessage } from '../../../../discovery/core/state/messages.ts'
+import { BadMessage, parseMessage } from '../../../../discovery/core/state/parse-message.ts'
 import type { Message } from '../../../../discovery/core/state/messages.ts'
 import { unseal } from '../../../simulator/actor.ts'
 import { pick, seeded } from '../../../simulator/rng.ts'
@@ -92,56 +92,59 @@ describe('a message', () => {
 
 describe('a bad message is refused by name', () => {
   const bad: [unknown, string][] = [
-    [undefined, 'it is not an object'],
-    [[], 'it is not an object'],
-    [{}, 'its type is undefined'],
-    [{ type: 'x'.repeat(1_000) }, `its type is '${'x'.repeat(64)}'`],
+    [undefined, 'it is undefined, not an object'],
+    [[], 'unknown type undefined'],
+    [{}, 'unknown type undefined'],
+    [{ type: 'x'.repeat(1_000) }, `unknown type '${'x'.repeat(64)}'`],
     [{ type: 'vote', term: -1, inc: 0 }, 'term is -1'],
     [{ type: 'vote', term: Number.NaN, inc: 0 }, 'term is NaN'],
     [{ type: 'vote', term: 1n, inc: 0 }, 'term is bigint'],
     [{ type: 'prevoted', term: 1, granted: 1, seen: 1, claim: null }, 'granted is 1'],
     [{ type: 'probe', seq: 1.5, digest: [0, 0, 0] }, 'seq is 1.5'],
-    [{ type: 'probeRequest', seq: 1, target: 'x'.repeat(129) }, 'instead of a peer id'],
-    [{ type: 'facts', facts: [['suspect', 'a', 1, 0, '', 0]] }, 'by names'],
+    [{ type: 'probeRequest', seq: 1, target: 'x'.repeat(129) }, 'target has 129 characters'],
+    [{ type: 'facts', facts: [['suspect', 'a', 1, 0, '', 0]] }, 'facts[0].by has 0 characters'],
     [{ type: 'facts', facts: {} }, 'facts is object'],
-    [{ type: 'facts', facts: Array(coreLimits.pageFacts + 1).fill(null) }, 'more than 4096'],
-    [{ type: 'facts', facts: [['record', 'text', 'text']] }, 'a record is not a pair of byte arrays'],
-    [{ type: 'facts', facts: [['other']] }, "a fact's kind is 'other'"],
-    [{ type: 'facts', facts: [['end', 'a', 1, 0, 'suspect', 'b', 0]] }, "an end's state is 'suspect'"],
-    [{ type: 'facts', facts: [['end', 'a'.repeat(129), 1, 0, 'dead', 'b', 0]] }, 'an end names'],
+    [{ type: 'facts', facts: Array(coreLimits.pageFacts + 1).fill(null) }, 'facts has 4097 entries, not 0 to 4096'],
+    [{ type: 'facts', facts: [['record', 'text', 'text']] }, "facts[0].bytes is 'text', not bytes"],
+    [{ type: 'facts', facts: [['other']] }, "unknown kind 'other'"],
+    [{ type: 'facts', facts: [['end', 'a', 1, 0, 'suspect', 'b', 0]] }, "facts[0].state is 'suspect'"],
+    [{ type: 'facts', facts: [['end', 'a'.repeat(129), 1, 0, 'dead', 'b', 0]] }, 'facts[0].peerId has 129 characters'],
     [{ type: 'facts', facts: [['end', 'a', 1, 0, 'dead', 'b', -5]] }, 'age is -5'],
-    [{ type: 'sync', digest: [1, 2], claim: null }, 'sum is undefined'],
+    [{ type: 'sync', digest: [1, 2], claim: null }, 'digest.second is undefined'],
     [{ type: 'sync', digest: [1, 2, 3], claim: [1, 2, 'a'] }, 'held is undefined'],
-    [{ ...buckets, level: 12 }, 'level is 12, not 4 to 11'],
-    [{ ...buckets, position: SPAN }, 'position is 65536, not 0 to 65535'],
-    [{ ...buckets, sums: new Uint8Array(120) }, 'sums has 120 bytes instead of 128'],
-    [{ ...buckets, position: 4_096 }, 'sums has 128 bytes instead of 120'],
+    [{ ...buckets, level: 12 }, 'level is 12, not an integer from 4 to 11'],
+    [{ ...buckets, position: SPAN }, 'position is 65536, not an integer from 0 to 65535'],
+    [{ ...buckets, sums: new Uint8Array(120) }, 'one sum for each bucket'],
+    [{ ...buckets, position: 4_096 }, 'one sum for each bucket'],
     [{ ...buckets, sums: [1] }, 'sums is object, not bytes'],
     [{ ...state, until: SPAN + 1 }, 'until is 65537'],
-    [{ ...state, differs: new Uint8Array(3) }, 'differs has 3 bytes instead of 0'],
-    [{ ...state, differs: new Uint8Array(512) }, 'differs has 512 bytes instead of 0'],
-    [{ type: 'beat', token: [1, 2, ''], beat: 1 }, 'a token names'],
-    [{ type: 'books', token: [1, 2, 'a'], grants: Array(501).fill([]) }, '501 grants, more than 500'],
-    [{ type: 'books', token: [1, 2, 'a'], grants: [['', 1, 1, 'x', [1, 2, 'a', 1]]] }, 'a grant names'],
-    [{ type: 'claims', actor: '', life: 1, round: 1, wants: [] }, 'actor names'],
+    [{ ...state, differs: new Uint8Array(3) }, 'differs does not have one bit'],
+    [{ ...state, differs: new Uint8Array(512) }, 'differs does not have one bit'],
+    [{ type: 'beat', token: [1, 2, ''], beat: 1 }, 'token.peerId has 0 characters'],
+    [{ type: 'books', token: [1, 2, 'a'], grants: Array(501).fill([]) }, 'grants has 501 entries, not 0 to 500'],
+    [
+      { type: 'books', token: [1, 2, 'a'], grants: [['', 1, 1, 'x', [1, 2, 'a', 1]]] },
+      'grants[0].actor has 0 characters',
+    ],
+    [{ type: 'claims', actor: '', life: 1, round: 1, wants: [] }, 'actor has 0 characters'],
     [{ type: 'claims', actor: 'a', life: 1, round: 1, wants: 3 }, 'wants is 3'],
     [
       { type: 'claims', actor: 'a', life: 1, round: 1, wants: Array(65).fill([1, 'x', null, 0]) },
-      '65 wants, more than 64',
+      'wants has 65 entries, not 0 to 64',
     ],
-    [{ type: 'claims', actor: 'a', life: 1, round: 1, wants: [[1, '', null, 0]] }, "a claimed name is ''"],
+    [{ type: 'claims', actor: 'a', life: 1, round: 1, wants: [[1, '', null, 0]] }, 'wants[0].name has 0 characters'],
     [
       { type: 'claims', actor: 'a', life: 1, round: 1, wants: [[1, 'x'.repeat(257), null, 0]] },
-      'not 1 to 256 characters',
+      '257 characters, not 1 to 256',
     ],
     [{ type: 'claims', actor: 'a', life: 1, round: 1, wants: [[1, 'x', [1, 2, 'a'], 0]] }, 'serial is undefined'],
     [
       { type: 'granted', actor: 'a', life: 1, round: 1, arbiter: [1, 2, 'a'], answers: [[1, 'mine']] },
-      "outcome is 'mine'",
+      "unknown outcome 'mine'",
     ],
     [
       { type: 'granted', actor: 'a', life: 1, round: 1, arbiter: [1, 2, 'a'], answers: [[1, 'full', 'x']] },
-      "claim limit is 'x'",
+      "answers[0].limit is 'x'",
     ],
   ]
 

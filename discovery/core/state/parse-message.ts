@@ -1,0 +1,178 @@
+import { GreenroomError } from '../../../node/errors/errors.ts'
+import * as v from '../../../node/input/shapes.ts'
+import { isProfileName } from '../../records/profile.ts'
+import type { ActorRecord, SignedRecord } from '../../records/record.ts'
+import { LEVELS, SPAN } from '../registry/buckets.ts'
+import type { Digest, Fact } from '../registry/fact.ts'
+import { coreLimits } from '../registry/limits.ts'
+import type { Message } from './messages.ts'
+import { MAX_ELECTORS } from './quorum.ts'
+import type { LeaderClaim } from './token.ts'
+
+/** A message that was refused, with the field and the reason; `code` is `BAD_MESSAGE`. */
+export class BadMessage extends GreenroomError {
+  constructor(message: string) {
+    super('BAD_MESSAGE', `bad discovery message: ${message}`)
+  }
+}
+
+/**
+ * Validates a decoded value as a message. Unknown fields are ignored. One invalid record invalidates the whole message,
+ * because correct peers send none.
+ *
+ * @param open verifies a signed record, and throws if it is invalid
+ * @throws BadMessage when the value is not a valid message
+ */
+export function parseMessage(value: unknown, open: (signed: SignedRecord) => ActorRecord): Message {
+  const reading = readMessage(value, open)
+  for (;;) {
+    const step = reading.next()
+    if (step.done === true) return step.value
+  }
+}
+
+/** Like `parseMessage`, but yields between records, which take about 0.1 ms each to verify. */
+export function* readMessage(
+  value: unknown,
+  open: (signed: SignedRecord) => ActorRecord,
+): Generator<undefined, Message> {
+  const read = v.read(message, value, (why) => new BadMessage(why))
+  if (read.type !== 'facts' && read.type !== 'state') return read
+  const facts: Fact[] = []
+  for (const one of read.facts) {
+    if (facts.length > 0) yield
+    facts.push(openFact(one, open))
+  }
+  return { ...read, facts }
+}
+
+function openFact(read: v.Infer<typeof fact>, open: (signed: SignedRecord) => ActorRecord): Fact {
+  if (read.kind === 'record') {
+    const signed = { bytes: read.bytes, signature: read.signature }
+    return { kind: 'record', known: { record: open(signed), signed } }
+  }
+  const { peerId, inc, rev, by, age } = read
+  if (read.kind === 'suspect') return { kind: 'suspect', accusation: { peerId, inc, rev, by, age } }
+  return { kind: 'end', end: { peerId, inc, rev, state: read.state, by, age } }
+}
+
+const MAX_ID_CHARACTERS = 128
+const MAX_NAME_CHARACTERS = 256
+
+const { boolean, count } = v
+const peerId = v.text(1, MAX_ID_CHARACTERS)
+const age = v.map(count, (ms) => Math.min(ms, coreLimits.age))
+const anyBytes = v.copiedBytes(0, Infinity)
+
+const tokenFields = { term: count, inc: count, peerId }
+const token = v.tuple(tokenFields)
+const fence = v.tuple({ ...tokenFields, serial: count })
+const electorate = v.optional(v.nullAsUndefined(v.text(1, MAX_ID_CHARACTERS)))
+
+const standingFields = { rev: count, weight: count, provisional: boolean }
+/** A standing without `rev` is absent, whatever else it holds. */
+const standing = v.lazy((value) => (isAbsent((value as { rev?: unknown } | null)?.rev) ? absent : fullStanding))
+const fullStanding = v.object(standingFields)
+const absent = v.map(v.unchecked(), () => undefined)
+
+const claimFields = { ...tokenFields, held: boolean, electorate }
+const plainClaim = v.map(v.tuple(claimFields), ({ term, inc, peerId, held, electorate }): LeaderClaim => {
+  return { token: { term, inc, peerId }, held, electorate }
+})
+const claimWithStanding = v.map(v.tuple({ ...claimFields, ...standingFields }), (read): LeaderClaim => {
+  const { term, inc, peerId, held, electorate, rev, weight, provisional } = read
+  return { token: { term, inc, peerId }, held, electorate, standing: { rev, weight, provisional } }
+})
+const REV_INDEX = Object.keys(claimFields).length
+const claim = v.nullish(
+  v.lazy((value) => (isAbsent((value as unknown[])[REV_INDEX]) ? plainClaim : claimWithStanding)),
+  null,
+)
+
+function isAbsent(value: unknown): boolean {
+  return value === undefined || value === null
+}
+
+const version = { peerId, inc: count, rev: count }
+const fact = v.variant('kind', [
+  v.tuple({ kind: v.oneOf('record'), bytes: anyBytes, signature: anyBytes }),
+  v.tuple({ kind: v.oneOf('suspect'), ...version, by: peerId, age }),
+  v.tuple({ kind: v.oneOf('end'), ...version, state: v.oneOf('dead', 'left'), by: peerId, age }),
+])
+const facts = v.list(fact, coreLimits.pageFacts)
+const digest = v.map(v.tuple({ count, first: count, second: count }), ({ count, first, second }): Digest => ({
+  count,
+  sums: [first, second],
+}))
+
+const buckets = v.pipe(
+  v.object({
+    type: v.oneOf('buckets'),
+    level: v.integer(LEVELS.least, LEVELS.most),
+    position: v.integer(0, SPAN - 1),
+    sums: anyBytes,
+    digest,
+    claim,
+  }),
+  v.check(
+    ({ level, position, sums }) => sums.length === (2 ** level - Math.floor((position * 2 ** level) / SPAN)) * 8,
+    'does not have one sum for each bucket from its position on',
+  ),
+)
+const differs = v.pipe(
+  anyBytes,
+  v.check(({ length }) => {
+    const level = Math.log2(length * 8)
+    return length === 0 || (Number.isInteger(level) && level >= LEVELS.least && level <= LEVELS.most)
+  }, 'does not have one bit for each bucket of a level'),
+)
+
+const name = v.text(1, coreLimits.claimName)
+const renewal = { actor: peerId, life: count, round: count, profile: v.lenient(v.matching('a profile', isProfileName)) }
+const want = v.tuple({ id: count, name, fence: v.map(v.nullish(fence), (read) => read ?? undefined), waited: age })
+const grant = v.tuple({ actor: peerId, life: count, id: count, name, fence })
+const answer = v.variant('outcome', [
+  v.tuple({ id: count, outcome: v.oneOf('held'), fence }),
+  v.tuple({ id: count, outcome: v.oneOf('waits', 'lost'), holder: v.nullable(peerId) }),
+  v.tuple({ id: count, outcome: v.oneOf('full'), limit: v.oneOf('claims', 'claimLine') }),
+])
+const roll = v.nullable(v.list(v.text(1, MAX_NAME_CHARACTERS), MAX_ELECTORS))
+
+const message = v.variant('type', [
+  // The registry.
+  v.object({ type: v.oneOf('facts'), facts, claim }),
+  v.object({ type: v.oneOf('sync'), digest, claim }),
+  buckets,
+  v.object({
+    type: v.oneOf('state'),
+    facts,
+    claim,
+    digest,
+    more: boolean,
+    answer: boolean,
+    until: v.integer(0, SPAN),
+    differs,
+  }),
+  // The failure detector.
+  v.object({ type: v.oneOf('probe', 'ack'), seq: count, digest }),
+  v.object({ type: v.oneOf('probeRequest'), seq: count, target: peerId }),
+  v.object({ type: v.oneOf('nack'), seq: count }),
+  // The election.
+  v.object({ type: v.oneOf('prevote'), term: count, inc: count, electorate }),
+  v.object({ type: v.oneOf('vote'), term: count, inc: count, electorate, claim }),
+  v.object({ type: v.oneOf('prevoted', 'voted'), term: count, granted: boolean, seen: count, electorate, claim }),
+  v.object({ type: v.oneOf('beat'), token, beat: count, electorate, standing: v.optional(standing) }),
+  v.object({ type: v.oneOf('beaten'), token, beat: count, electorate }),
+  v.object({ type: v.oneOf('release'), term: count, electorate }),
+  v.object({ type: v.oneOf('handover'), token, electorate }),
+  v.object({ type: v.oneOf('rollcall', 'roll'), inc: count, roll, settled: boolean, term: count, electorate }),
+  // Claims.
+  v.object({ type: v.oneOf('claims'), ...renewal, wants: v.list(want, coreLimits.claimsPerActor) }),
+  v.object({
+    type: v.oneOf('granted'),
+    ...renewal,
+    arbiter: token,
+    answers: v.list(answer, coreLimits.claimsPerActor),
+  }),
+  v.object({ type: v.oneOf('books'), token, grants: v.list(grant, coreLimits.handedClaims) }),
+])
