@@ -7,15 +7,18 @@ import type { ActorRecord, SignedRecord } from '../records/record.ts'
 import { observeClock } from './message-clock.ts'
 import { meshTime } from '../../node/scopes/mesh-clock.ts'
 
-/** Sustained rate limit per peer. Excess messages are dropped. */
+/** Sustained rate limit per peer. Excess messages are dropped. @limit Internal */
 export const MESSAGES_PER_SECOND = 1_000
-/** Burst limit per peer: enough for the backlog of a process that was stopped for a minute. */
+/** Burst limit per peer: enough for the backlog of a process that was stopped for a minute. @limit Internal */
 export const MESSAGES_AT_ONCE = 4_000
-/** This many rate-limited messages count as one protocol violation. */
+/** This many rate-limited messages count as one protocol violation. @limit Internal */
 export const EXCESS_PER_STRIKE = 256
-/** Bytes of decoded messages per peer that may wait for signature checks. Excess messages are dropped. */
+/**
+ * Bytes of decoded messages per peer that may wait for signature checks. Excess messages are dropped.
+ * @limit Internal
+ */
 export const MAX_UNREAD_BYTES = 8 * 1024 * 1024
-/** Time budget for signature checks per event loop turn, shared by all peers. */
+/** Time budget for signature checks per event loop turn, shared by all peers. @limit Internal */
 export const READING_MS = 4
 /** Maximum peers tracked by the rate limiter. */
 const MAX_WATCHED_PEERS = 8_192
