@@ -1,5 +1,4 @@
 import * as option from '../../node/input/option-types.ts'
-import { MAX_CONNECTIONS } from '../../node/network/libp2p-node.ts'
 import { readReason } from '../../nursery/runtime/requester.ts'
 import { defineBuiltin, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
 import { FAULT_KINDS, MAX_FAULT_MS } from './fault.ts'
@@ -37,7 +36,7 @@ export const CHAOS_LINKS = defineBuiltin({
   args: [
     ['kind', option.oneOf(['freeze', 'partition', 'delay'])],
     ['target', peerId],
-    ['roots', option.list(peerId, MAX_CONNECTIONS)],
+    ['roots', unchecked<readonly string[]>()],
     ['delayMs', duration],
     ['forMs', duration],
     ['until?', (until) => (typeof until === 'number' ? until : undefined)],

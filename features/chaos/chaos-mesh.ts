@@ -1,6 +1,8 @@
-import type { DiscoverySnapshot, MemberSnapshot } from '../../discovery/lookup/snapshot.ts'
+import type { MemberSnapshot } from '../../discovery/lookup/snapshot.ts'
 import { GreenroomError, NotGranted, RemoteActorError, showActor } from '../../node/errors/errors.ts'
-import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
+import { type ArgumentsOf, ask, type ResultOf, type ValueBuiltin } from '../../rpc/functions/define-builtin.ts'
+import { LOOK } from '../../discovery/lookup/builtins.ts'
+import { CHAOS_FAULT, CHAOS_LINKS, CHAOS_STATUS } from './builtins.ts'
 import { allValues, type Answer, askAll, unanswered } from '../observer/ask-all.ts'
 import { ACT_TIMEOUT_MS } from '../observer/connected-observer.ts'
 import type { MeshObserver } from '../observer/mesh-observer.ts'
@@ -56,7 +58,7 @@ export class ChaosMesh {
   async survey(): Promise<MeshSurvey> {
     const members = await this.#observer.members()
     const unknown = members.filter((member) => member.parent === null && !this.#allows.has(lifeOf(member)))
-    for (const answer of await this.#ask(unknown, 'chaosStatus')) this.#noteIfAllowed(answer)
+    for (const answer of await this.#ask(unknown, CHAOS_STATUS)) this.#noteIfAllowed(answer)
     const roots = members.filter((member) => this.#allows.get(lifeOf(member)) === true)
     const allowed = members.filter(({ root }) => roots.some(({ id }) => id === root))
     // The run must outlive its faults, so it spares its own actor and that actor's ancestors.
@@ -80,28 +82,28 @@ export class ChaosMesh {
     const { self } = this.#observer
     const parent = kind === 'kill' ? members.find(({ id }) => id === target.parent) : undefined
     const [needsRule] = allValues(
-      await this.#ask([parent ?? target], 'chaosFault', kind, target.id, forMs, why, self.name),
+      await this.#ask([parent ?? target], CHAOS_FAULT, kind, target.id, forMs, why, self.name),
     )
-    if (needsRule !== true) return
-    const rule = [kind, target.id, roots.map(({ id }) => id), delayMs, forMs]
+    if (needsRule !== true || kind === 'kill') return
+    const rule = [kind, target.id, roots.map(({ id }) => id), delayMs, forMs] as const
     const ownRoot = members.find(({ id }) => id === self.id)?.root
     // This actor's own tree goes last, because its part may hold back the others' answers.
     const answers: Answer<MemberSnapshot, unknown>[] = []
     for (const group of [roots.filter(({ id }) => id !== ownRoot), roots.filter(({ id }) => id === ownRoot)])
-      answers.push(...(await this.#ask(group, 'chaosLinks', ...rule)))
+      answers.push(...(await this.#ask(group, CHAOS_LINKS, ...rule)))
     // One root is enough for the fault to be under way. A silent one shows in the recovery check.
     if (unanswered(answers).length === answers.length) allValues(answers)
   }
 
   /** Waits until these actors have booted and answer. */
   async reach(actors: Members): Promise<void> {
-    allValues(await this.#ask(actors, 'chaosStatus'))
+    allValues(await this.#ask(actors, CHAOS_STATUS))
   }
 
   /** Says how the roots that allow chaos have not settled yet; undefined if they have. */
   async whyUnsettled({ roots }: MeshSurvey): Promise<string | undefined> {
     if (roots.length === 0) return 'no root that allows chaos answers'
-    const views = allValues(await this.#ask(roots, 'look', { limit: 0 })) as DiscoverySnapshot[]
+    const views = allValues(await this.#ask(roots, LOOK, { limit: 0 }))
     const [suspicion] = views.flatMap(({ suspicions }) => suspicions)
     if (suspicion !== undefined) return `${suspicion.accused.name} is still suspected`
     if (new Set(views.map(({ counts }) => counts.roots)).size > 1) return 'the roots disagree on who is in the mesh'
@@ -118,8 +120,12 @@ export class ChaosMesh {
     if (cause instanceof NotGranted) this.#refusal = cause
   }
 
-  async #ask(actors: Members, name: BuiltinName, ...args: unknown[]): Promise<Answer<MemberSnapshot, unknown>[]> {
-    return await askAll(actors, (actor) => this.#observer.portal(actor).call(builtinId(name), ...args), ACT_TIMEOUT_MS)
+  async #ask<B extends ValueBuiltin>(
+    actors: Members,
+    builtin: B,
+    ...args: ArgumentsOf<B>
+  ): Promise<Answer<MemberSnapshot, ResultOf<B>>[]> {
+    return await askAll(actors, (actor) => ask(this.#observer.portal(actor), builtin, ...args), ACT_TIMEOUT_MS)
   }
 }
 

@@ -1,7 +1,8 @@
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { namedWaits } from '../../node/scopes/waits.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { TREE } from '../events/builtins.ts'
 import { Portal } from '../../rpc/caller/portal.ts'
 import { type ActorRuntime, currentRuntime, type LiveNursery } from '../runtime/actor-runtime.ts'
 import {
@@ -60,7 +61,7 @@ export async function describeTree(
   const actor = actorOrOptions instanceof Portal ? actorOrOptions : undefined
   const options = actorOrOptions instanceof Portal ? optionsOfActor : actorOrOptions
   const { timeoutMs = TREE_TIMEOUT_MS } = readOptions('describeTree', options, TREE_OPTIONS)
-  if (actor !== undefined) return (await actor.call(builtinId('tree'), timeoutMs)) as ActorTree
+  if (actor !== undefined) return await ask(actor, TREE, timeoutMs)
   return await describeActor(currentRuntime(), { timeoutMs, children: MAX_TREE_CHILDREN })
 }
 

@@ -4,7 +4,9 @@ import { targetOf } from '../../discovery/records/actor-info.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { meshTime } from '../../node/scopes/mesh-clock.ts'
-import { builtinId, type BuiltinTable } from '../../rpc/functions/builtins.ts'
+import { type BuiltinTable } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { DISOWN } from './builtins.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { MAX_LOST_AFTER_MS } from './placement-times.ts'
 import { PLACEMENT_ID_LENGTH } from './spawn-protocol.ts'
@@ -49,6 +51,6 @@ export async function disown(runtime: ActorRuntime, placement: string, host: str
   if (root === undefined) return Infinity
   const portal = runtime.rpc.portal(targetOf(root))
   // A root of an older release lacks the function.
-  const ms = await new CancelScope().run(() => portal.call(builtinId('disown'), placement, host)).catch(() => null)
+  const ms = await new CancelScope().run(() => ask(portal, DISOWN, placement, host)).catch(() => null)
   return typeof ms === 'number' ? ms : Infinity
 }

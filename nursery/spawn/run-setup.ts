@@ -12,7 +12,8 @@ import { asCause, because } from '../../node/history/causes.ts'
 import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { SET_UP } from './builtins.ts'
 import type { ActorProcess } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { Setup } from '../process/setup-options.ts'
@@ -56,7 +57,7 @@ async function whyExited({ exited, name }: ActorProcess): Promise<unknown> {
 /** Has an actor run its set-up, and waits until this one sees it in its groups. */
 export async function callSetup(runtime: ActorRuntime, target: Target, setup: Setup): Promise<void> {
   const portal = runtime.rpc.portal(target).with({ timeoutMs: setup.timeoutMs })
-  const joined = await portal.call(builtinId('setUp'), setup.functionId, setup.groups, ...setup.args)
+  const joined = await ask(portal, SET_UP, setup.functionId, setup.groups, ...setup.args)
   if (Array.isArray(joined) && joined.length > 0) await runtime.discovery.whenRegistered(target.id, joined)
 }
 
@@ -69,7 +70,7 @@ export function setupFailure(name: string, { functionId, timeoutMs }: Setup, err
   if (error instanceof ActorDied) return fail(`${describeDeath(error, name)} during ${its}`, error.cause ?? error)
   // An error that came from a further actor stays wrapped.
   const cause = error instanceof RemoteActorError && error.path.length === 1 ? error.cause : error
-  if (cause instanceof NotExposed && cause.functionName === builtinId('setUp'))
+  if (cause instanceof NotExposed && cause.functionName === SET_UP.id)
     return fail("its hosting root runs a build without the option 'setup': upgrade greenroom there", cause)
   return fail(`${its} ${cause instanceof Cancelled ? 'was stopped' : 'failed'}: ${describeError(cause)}`, cause)
 }

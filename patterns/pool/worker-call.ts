@@ -9,11 +9,12 @@ import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { startLoopTimer } from '../../node/scopes/clock.ts'
 import { HoldableTimer, isHeld } from '../../node/scopes/holds.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
-import type { BatchEntry, BatchReply } from './serve-batches.ts'
+import type { BatchEntry, BatchReply } from './builtins.ts'
 import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { BATCH } from './builtins.ts'
 import type { PoolTask, TaskHolder } from './pool-task.ts'
 import type { Worker } from './worker.ts'
 
@@ -111,7 +112,7 @@ export class WorkerCall implements TaskHolder {
     if (this.#batch !== undefined) {
       journal!.reset()
       this.#recallTimer = setTimeout(() => this.recall(), POOL_RECALL_MS)
-      return (await portal.call(builtinId('batch'), this.#batch)) as BatchReply
+      return await ask(portal, BATCH, this.#batch)
     }
     const { functionId, args, onStream } = this.#tasks[0]!
     this.#armTimeout()

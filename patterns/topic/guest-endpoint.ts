@@ -3,7 +3,8 @@ import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/can
 import type { GatewayLink } from '../../features/guest/gateway-link.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { type ArgumentsOf, ask } from '../../rpc/functions/define-builtin.ts'
+import { PUBLISH } from './builtins.ts'
 import type { Subscription } from '../../rpc/streams/fan-out.ts'
 import { LocalTopics } from './local-topics.ts'
 import { Outbox } from './outbox.ts'
@@ -79,7 +80,7 @@ export class GuestEndpoint {
     return subscription.reader
   }
 
-  async #send(...args: unknown[]): Promise<void> {
-    await this.#scope.run(async () => await this.#gateway.call(builtinId('publish'), ...args))
+  async #send(...args: ArgumentsOf<typeof PUBLISH>): Promise<void> {
+    await this.#scope.run(async () => await ask(this.#gateway, PUBLISH, ...args))
   }
 }

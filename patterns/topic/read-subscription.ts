@@ -1,6 +1,7 @@
 import { encodeInPlace } from '../../rpc/codec/codec.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { askStream } from '../../rpc/functions/define-builtin.ts'
+import { SUBSCRIBE } from './builtins.ts'
 import { type Batch, BatchWriter } from './batch.ts'
 import type { TopicSubscription } from './subscription.ts'
 
@@ -20,7 +21,7 @@ export async function readSubscription(
   topic: string,
   sink: SubscriptionSink,
 ): Promise<void> {
-  for await (const item of root.stream(builtinId('subscribe'), topic) as AsyncIterable<[unknown] | number>) {
+  for await (const item of askStream(root, SUBSCRIBE, topic)) {
     if (item === 0) sink.onSubscribed()
     else if (typeof item === 'number') sink.onLost(item)
     else await sink.onMessage(item[0])

@@ -1,11 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
+import { withBuiltinTable } from './builtin-table.ts'
 import { cliPage } from './cli-page.ts'
 import { quoteExamples, quotingPages } from './quote-examples.ts'
 
 /** The generator of each page in docs/ that has one. It takes the page's text and returns the current text. */
 const GENERATORS: Record<string, (page: string) => string | Promise<string>> = {
   'cli.md': cliPage,
+  'protocol.md': withBuiltinTable,
 }
 
 /** The pages whose generated parts differ from the source: each one's path, and the text that it should have. */

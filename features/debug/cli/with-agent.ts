@@ -7,7 +7,8 @@ import type { DebugRequest, Purpose } from '../protocol.ts'
 import { proveSameUser } from '../same-user.ts'
 import { AgentClient, unwrapped } from '../viewer/agent-client.ts'
 import type { Target } from '../../../rpc/caller/target.ts'
-import { builtinId } from '../../../rpc/functions/builtins.ts'
+import { ask } from '../../../rpc/functions/define-builtin.ts'
+import { DEBUG, DEBUG_CHILD } from '../builtins.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { CommandError } from '../../../cli/command-error.ts'
 import { EXIT } from '../../../cli/exit-code.ts'
@@ -53,8 +54,7 @@ async function requestAgent(meshView: MeshView, member: MemberSnapshot, purpose:
         .ping()
         .catch(() => undefined),
     )) !== undefined
-  const askActor = async (): Promise<Target> =>
-    (await meshView.portal(member).call(builtinId('debug'), request)) as Target
+  const askActor = async (): Promise<Target> => await ask(meshView.portal(member), DEBUG, request)
   // A hosting root with open grants cannot check the grants that its actor requires. An actor that answers can.
   const askIfRefused = async (remote: unknown): Promise<Target> => {
     if ((unwrapped(remote) as { code?: unknown }).code !== 'DEBUG_REFUSED' || !(await answers(member))) throw remote
@@ -64,10 +64,7 @@ async function requestAgent(meshView: MeshView, member: MemberSnapshot, purpose:
     const isStuck = (purpose === 'stuck' && parent !== undefined) || !(await answers(member))
     if (!isStuck) return await askActor()
     if (parent !== undefined && (await answers(parent)))
-      return (await meshView
-        .portal(parent)
-        .call(builtinId('debugChild'), request, member.id)
-        .catch(askIfRefused)) as Target
+      return await ask(meshView.portal(parent), DEBUG_CHILD, request, member.id).catch(askIfRefused)
   } catch (remote) {
     const error = unwrapped(remote)
     if ((error as { code?: unknown }).code !== 'NOT_EXPOSED') throw error
