@@ -12,6 +12,7 @@ import type { PendingWait } from './nursery/events/actor-tree.ts'
 import type { RestartRecord, ShutdownStep } from './nursery/events/report.ts'
 import type { PlacementTarget } from './nursery/placement/host-choice.ts'
 import type { RestartPolicy } from './nursery/supervision/restart-policy.ts'
+import { type ResidentRoot, residentRootOf, runResidentRoot } from './startup/root/host-peer.ts'
 import type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-figures.ts'
 
 /** @deprecated Use {@link joinGroup}. */
@@ -20,6 +21,10 @@ export const join: typeof joinGroup = joinGroup
 export const members: typeof groupMembers = groupMembers
 /** @deprecated Use {@link watchGroup}. */
 export const watchMembers: typeof watchGroup = watchGroup
+/** @deprecated Use {@link residentRootOf}. */
+export const hostPeerOf: typeof residentRootOf = residentRootOf
+/** @deprecated Use {@link runResidentRoot}. */
+export const runHostPeer: typeof runResidentRoot = runResidentRoot
 
 /** @deprecated Use {@link GroupMembership}. */
 export type Membership = GroupMembership
@@ -47,6 +52,8 @@ export type Wait = PendingWait
 export type Restart = RestartPolicy
 /** @deprecated Use {@link PlacementTarget}. */
 export type HostChoice = PlacementTarget
+/** @deprecated Use {@link ResidentRoot}. */
+export type HostPeer = ResidentRoot
 /** @deprecated Use {@link PatternStats}. */
 export type PatternFigures = PatternStats
 /** @deprecated Use {@link PoolStats}. */

@@ -30,8 +30,8 @@ const RUN_ON_ARBITER_OPTIONS: OptionTypes<RunOnArbiterOptions> = { name: option.
  * work.
  *
  * With declared electors, two roots never run the work under valid leases at once. Work can still overrun its lease if
- * it ignores cancellation or its root is frozen. Send `office.token` with every external write, and have the resource
- * reject lower tokens. In an elastic mesh, each side of a partition runs the work.
+ * it ignores cancellation or its root is frozen. Send `leadership.token` with every external write, and have the
+ * resource reject lower tokens. In an elastic mesh, each side of a partition runs the work.
  *
  * @returns the function's result, if this root is still the arbiter then; a module runs until cancelled
  * @throws the error of the function or actor
@@ -45,34 +45,34 @@ const RUN_ON_ARBITER_OPTIONS: OptionTypes<RunOnArbiterOptions> = { name: option.
  * })
  * ```
  */
-export function runOnArbiter<T>(work: (office: Leadership) => T | Promise<T>): Promise<T>
+export function runOnArbiter<T>(work: (leadership: Leadership) => T | Promise<T>): Promise<T>
 export function runOnArbiter(module: ExposedModule, options?: RunOnArbiterOptions): Promise<never>
 export async function runOnArbiter<T>(
-  work: ExposedModule | ((office: Leadership) => T | Promise<T>),
+  work: ExposedModule | ((leadership: Leadership) => T | Promise<T>),
   options: RunOnArbiterOptions = {},
 ): Promise<T> {
   const checked = readOptions('runOnArbiter', options, RUN_ON_ARBITER_OPTIONS)
   const body = typeof work === 'function' ? work : serve<T>(work, checked)
   for (;;) {
-    const office = await enterOffice()
+    const leadership = await enterOffice()
     try {
       const { cancelled, value } = await cancelScope(async (scope) => {
-        const stop = (): void => scope.cancel("the arbiter's office was lost")
-        if (office.signal.aborted) stop()
-        else office.signal.addEventListener('abort', stop, { once: true })
-        return await body(office)
+        const stop = (): void => scope.cancel("the arbiter's leadership was lost")
+        if (leadership.signal.aborted) stop()
+        else leadership.signal.addEventListener('abort', stop, { once: true })
+        return await body(leadership)
       })
-      if (!cancelled && !office.signal.aborted) return value
+      if (!cancelled && !leadership.signal.aborted) return value
     } catch (error) {
       // The work may notice the lost lease before the cancel arrives. Treat that like the cancel.
-      if (!office.signal.aborted || error !== office.signal.reason) throw error
+      if (!leadership.signal.aborted || error !== leadership.signal.reason) throw error
     } finally {
-      office.leave()
+      leadership.leave()
     }
   }
 }
 
-function serve<T>(module: ExposedModule, options: RunOnArbiterOptions): (office: Leadership) => Promise<T> {
+function serve<T>(module: ExposedModule, options: RunOnArbiterOptions): (leadership: Leadership) => Promise<T> {
   if (typeof module !== 'object' || module === null)
     throw new InvalidArgument(
       `runOnArbiter takes a function or a module returned by expose(), got ${inspect(module, { depth: 0 })}`,

@@ -17,9 +17,9 @@ import { areaLog } from '../node/actor/log.ts'
 import type { SpanAttributes, SpanOutcome, SpanStart, TraceSpan, Tracing } from '../node/scopes/tracing.ts'
 import { isError } from '../node/errors/is-error.ts'
 
-/** Characters of a span's message or reason. @limit Telemetry */
+/** Maximum characters in a span's message or reason. @limit Telemetry */
 export const MAX_SPAN_TEXT = 1_000
-/** Characters of a span's stack. @limit Telemetry */
+/** Maximum characters in a span's stack. @limit Telemetry */
 export const MAX_SPAN_STACK = 8_192
 /** The longest `tracestate` that is sent, in characters. A longer one is omitted, as W3C Trace Context allows. */
 const MAX_TRACE_STATE = 512

@@ -6,14 +6,18 @@ import {
   broadcast,
   DeadlineExceeded,
   groupMembers,
+  hostPeerOf,
   issueGrant,
   join,
   machineId,
   members,
   observeMesh,
   openPool,
+  residentRootOf,
   revokeGrant,
   rotateSecret,
+  runHostPeer,
+  runResidentRoot,
   service,
   unbanMember,
   watchMembers,
@@ -42,6 +46,7 @@ test('each deprecated type is the type that has replaced it', () => {
   expectTypeOf<greenroom.Wait>().toEqualTypeOf<greenroom.PendingWait>()
   expectTypeOf<greenroom.Restart>().toEqualTypeOf<greenroom.RestartPolicy>()
   expectTypeOf<greenroom.HostChoice>().toEqualTypeOf<greenroom.PlacementTarget>()
+  expectTypeOf<greenroom.HostPeer>().toEqualTypeOf<greenroom.ResidentRoot>()
   expectTypeOf<greenroom.PatternFigures>().toEqualTypeOf<greenroom.PatternStats>()
   expectTypeOf<greenroom.PoolFigures>().toEqualTypeOf<greenroom.PoolStats>()
   expectTypeOf<greenroom.ServiceFigures>().toEqualTypeOf<greenroom.ServiceStats>()
@@ -67,6 +72,10 @@ test('join, members, watchMembers and observer.gate work as their new names do',
     await using observer = await observeMesh()
     expect([observer.gate.name, observer.via.name]).toEqual(['test', 'test'])
   })
+})
+
+test('hostPeerOf and runHostPeer are the functions of the resident root', () => {
+  expect([hostPeerOf, runHostPeer]).toEqual([residentRootOf, runResidentRoot])
 })
 
 test('timeout limits the calls of a portal, a service, a broadcast and a pool', async () => {

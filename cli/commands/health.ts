@@ -1,6 +1,6 @@
 import { openMesh } from '../../discovery/admission/mesh-files.ts'
 import type { Entry } from '../../discovery/rendezvous/rendezvous.ts'
-import { hostPeerOf } from '../../index.ts'
+import { residentRootOf } from '../../index.ts'
 import { localInterfaces } from '../../node/network/connections/local-interfaces.ts'
 import { isOfThisMachine } from '../../node/network/connections/multiaddrs.ts'
 import type { Target } from '../../rpc/caller/target.ts'
@@ -38,14 +38,14 @@ export async function health(options: MeshCommandOptions): Promise<number> {
 }
 
 async function pingLocalRoots(mesh: string, timeoutMs: number): Promise<HealthReport[]> {
-  const { pid: hostPeer, hasSecret } = await hostPeerOf(mesh)
+  const { pid: resident, hasSecret } = await residentRootOf(mesh)
   const nobody = `no program of mesh '${mesh}' is up on this machine: start one, such as 'greenroom up --mesh ${mesh}'`
   // Opening an unknown mesh would found it.
   if (hasSecret !== true) throw unhealthy(nobody)
   const files = await openMesh(mesh)
   const entries = await files.rendezvous.entries()
   await files.rendezvous.close()
-  const roots = entries.filter(({ pid }) => hostPeer === undefined || pid === hostPeer).sort((a, b) => a.pid - b.pid)
+  const roots = entries.filter(({ pid }) => resident === undefined || pid === resident).sort((a, b) => a.pid - b.pid)
   if (roots.length === 0) throw unhealthy(nobody)
   const ping = async (root: Entry): Promise<number> =>
     await withOwnConnection(files, localTarget(root), async (portal) => await portal.ping())

@@ -6,9 +6,9 @@ import {
   acceptInvitation,
   currentActor,
   GreenroomError,
-  hostPeerOf,
+  residentRootOf,
   type HostingOptions,
-  runHostPeer,
+  runResidentRoot,
 } from '../../index.ts'
 import { inheritIdentity, recordAddress } from '../../discovery/admission/inherit-identity.ts'
 import { isSp } from '../../node/network/transports/transport-addresses.ts'
@@ -57,7 +57,7 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
   if (typeof options.dashboard === 'string') readDashboardAddress(options.dashboard)
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
-  const { pid, logFile, hasSecret } = await hostPeerOf(mesh)
+  const { pid, logFile, hasSecret } = await residentRootOf(mesh)
   if (pid !== undefined)
     throw new GreenroomError('ALREADY_UP', `process ${pid} is the resident root of this host in mesh '${mesh}' already`)
   if (options.detach === true) await upInBackground(mesh, logFile, invitation, options.json === true)
@@ -108,7 +108,7 @@ async function upHere(mesh: string, founded: boolean, options: MembershipOptions
     process.send?.(report)
     if (!signal.aborted) await once(signal, 'abort')
   }
-  await runHostPeer(main, {
+  await runResidentRoot(main, {
     mesh,
     name: peer.name,
     listen,

@@ -81,7 +81,7 @@ export interface ActorDetail {
   readonly leftOut: number
 }
 
-/** A log line. The level `gap` tells of missing lines. */
+/** A log line. The level `gap` marks missing lines. */
 export interface LogRow {
   readonly at: number
   readonly level: string

@@ -76,7 +76,7 @@ function declare(declaration: Declaration) {
       .argument('[actor...]', 'actor names, ids or id suffixes; default all')
       .option('--for <time>', 'restores the previous level after this time, at most 1d', readTimeout),
     bench: declaration
-      .ofMesh('bench', 'benchmarks calls and streams between two host peers, or from here to one', [
+      .ofMesh('bench', 'benchmarks calls and streams between two resident roots, or from here to one', [
         'greenroom bench',
         'greenroom bench berlin paris --for 5s --json',
       ])

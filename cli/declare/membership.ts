@@ -19,7 +19,7 @@ export type MembershipOptions = OptionsOf<typeof declare>
 function declare(declaration: Declaration) {
   return {
     up: declaration
-      .ofMesh('up', 'runs a host peer, which keeps this machine in the mesh until it is stopped', [
+      .ofMesh('up', 'runs a resident root, which keeps this machine in the mesh until it is stopped', [
         'greenroom up',
         'greenroom up --port 4001 --detach',
         'greenroom up --metrics :9464',
@@ -127,8 +127,10 @@ function declare(declaration: Declaration) {
         'greenroom unban stolen-laptop',
       ])
       .argument('<member>', 'member name, peer id or id suffix'),
-    leave: declaration.ofMesh('leave', "stops this machine's host peer and deletes its stored membership of the mesh", [
-      'greenroom leave --mesh studio',
-    ]),
+    leave: declaration.ofMesh(
+      'leave',
+      "stops this machine's resident root and deletes its stored membership of the mesh",
+      ['greenroom leave --mesh studio'],
+    ),
   }
 }

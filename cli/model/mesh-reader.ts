@@ -10,7 +10,7 @@ export const MAX_UNSEEN_A_ROUND = 8
 /** Requests per tree from `watch` and `top --follow`. @limit Observing */
 export const MAX_ASKED_A_SECOND_A_HOST = 2
 /** Their burst. @limit Observing */
-// The first round covers all of a small host.
+// The first round covers all of a small root.
 export const MAX_ASKED_AT_ONCE_A_HOST = 8
 /** Milliseconds between refreshes of the member list when no event signals a change. */
 export const REFRESH_MS = 5_000

@@ -1,7 +1,7 @@
 import { type ProfileName, profiles } from '../records/profile.ts'
 
 export const rendezvousLimits = {
-  /** Bytes of one root's file; larger ones are removed unread. */
+  /** Maximum bytes in one root's file; larger ones are removed unread. */
   entryBytes: 16 * 1024,
   addrs: 16,
   addrBytes: 512,

@@ -7,7 +7,7 @@ export type ErrorClass = abstract new (...args: never[]) => Error
 
 /** Registered error classes, including copies. @limit Values */
 export const MAX_ERROR_CLASSES = 1_000
-/** Characters of a class id. @limit Values */
+/** Maximum characters in a class id. @limit Values */
 export const MAX_CLASS_ID = 256
 /** Prefix of the ids of greenroom's classes, so that a user's class of the same name is not mistaken for one. */
 const OWN = 'greenroom/'

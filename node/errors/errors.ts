@@ -235,13 +235,13 @@ export class NameTaken extends GreenroomError {
   }
 }
 
-/** This actor has lost a claim or the arbiter's office. Work that depends on it must stop. Code `FENCED_OUT`. */
+/** This actor has lost a claim, or its leadership as arbiter. Work that depends on it must stop. Code `FENCED_OUT`. */
 export class FencedOut extends GreenroomError {
-  /** The claimed name; undefined for the arbiter's office. */
+  /** The claimed name; undefined if leadership was lost. */
   readonly claimName: string | undefined
 
   constructor(claimName: string | undefined, why: string) {
-    super('FENCED_OUT', `${claimName === undefined ? "the arbiter's office" : `the name '${claimName}'`} ${why}`)
+    super('FENCED_OUT', `${claimName === undefined ? "the arbiter's leadership" : `the name '${claimName}'`} ${why}`)
     this.claimName = claimName
   }
 }

@@ -1,7 +1,7 @@
-// Any member may call these, because a placement's id is known only to its host and its owner.
+// Any member may call these, because a placement's id is known only to its hosting root and its owner.
 import { defineBuiltin, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
 
-/** From a host to the root of a silent owner. False if the owner has disowned that placement. */
+/** From a hosting root to the root of a silent owner. False if the owner has disowned that placement. */
 export const VOUCH = defineBuiltin({
   name: 'vouch',
   needs: 'membership',
@@ -9,7 +9,7 @@ export const VOUCH = defineBuiltin({
   result: returns<boolean>(),
 })
 
-/** From an owner to its root. Returns the milliseconds since the root last vouched to that host, or null. */
+/** From an owner to its root. Returns the milliseconds since the root last vouched to that hosting root, or null. */
 export const DISOWN = defineBuiltin({
   name: 'disown',
   needs: 'membership',

@@ -8,7 +8,7 @@ export const SPARE_FILES = 16
 
 /**
  * Fails a start before it runs out of descriptors halfway. Node then leaks a process's pipes and caches a failed import,
- * and a thread waits in vain for its parent to accept its connection.
+ * and a thread waits for a connection that its parent cannot accept.
  *
  * @throws Error with the code `EMFILE` or `ENFILE`
  */

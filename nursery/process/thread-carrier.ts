@@ -36,7 +36,7 @@ export function startThread(options: CarrierOptions, events: CarrierEvents): Car
   return carrierOf(worker, options, events)
 }
 
-/** A thread that lacks only its last descriptors would dial its parent in vain until the boot timeout. */
+/** A thread that lacks only its last descriptors would keep failing to dial its parent until the boot timeout. */
 function checkDescriptors(): void {
   const opened: number[] = []
   try {

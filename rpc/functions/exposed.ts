@@ -41,7 +41,7 @@ export interface ExposedModule {
 
 /** Reserved for the built-in functions. */
 export const BUILTIN_NAMESPACE = 'greenroom'
-/** Characters of `namespace#name`. */
+/** Maximum characters in `namespace#name`. */
 export const MAX_FUNCTION_ID = 512
 
 const AsyncGeneratorFunction = async function* () {}.constructor

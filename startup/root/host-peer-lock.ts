@@ -17,7 +17,7 @@ const LOCK_FILE = 'host-peer.json'
  *
  * @throws GreenroomError `ALREADY_UP`
  */
-export async function lockHostPeer(mesh: string, folders: readonly string[]): Promise<() => Promise<void>> {
+export async function lockResidentRoot(mesh: string, folders: readonly string[]): Promise<() => Promise<void>> {
   const locks = new Map<string, ProcessLock>()
   const acquire = async (): Promise<void> => {
     // The last folder is common to all runtime directories, so it decides a race.
@@ -60,7 +60,7 @@ export async function lockHostPeer(mesh: string, folders: readonly string[]): Pr
 }
 
 /** Returns the resident root's process, if one is running. */
-export async function hostPeerIn(folders: readonly string[]): Promise<LockHolder | undefined> {
+export async function residentRootIn(folders: readonly string[]): Promise<LockHolder | undefined> {
   for (const folder of folders) {
     const holder = await lockHolder(join(folder, LOCK_FILE))
     if (holder !== undefined) return holder
@@ -69,8 +69,8 @@ export async function hostPeerIn(folders: readonly string[]): Promise<LockHolder
 }
 
 /** Stops the resident root. @throws GreenroomError `MESH_IN_USE` if its pid may belong to another program by now */
-export async function endHostPeer(folders: readonly string[]): Promise<void> {
-  const peer = await hostPeerIn(folders)
+export async function endResidentRoot(folders: readonly string[]): Promise<void> {
+  const peer = await residentRootIn(folders)
   if (peer === undefined) return
   const { pid, startedAt, isVerified } = peer
   if (!isVerified) {

@@ -4,11 +4,11 @@ import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
 import { openRendezvousFolder } from '../../discovery/rendezvous/rendezvous-directory.ts'
 import { rendezvousFolders, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { readOptions } from '../../node/input/read-options.ts'
-import { hostPeerIn, lockHostPeer } from './host-peer-lock.ts'
+import { residentRootIn, lockResidentRoot } from './host-peer-lock.ts'
 import { RUN_OPTIONS, runChecked, type RunOptions } from './run.ts'
 
 /** The resident root of a mesh: a long-running program that keeps this machine in the mesh. */
-export interface HostPeer {
+export interface ResidentRoot {
   /** Its process id, or undefined if it is not running. */
   readonly pid: number | undefined
   /** The log file of a resident root that runs in the background. Only this user can read it. */
@@ -24,15 +24,15 @@ export interface HostPeer {
  * @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE`
  * @example
  * ```ts
- * const { pid } = await hostPeerOf('studio')
+ * const { pid } = await residentRootOf('studio')
  * console.log(pid === undefined ? 'greenroom up --mesh studio starts one' : `process ${pid}`)
  * ```
  */
-export async function hostPeerOf(mesh: string): Promise<HostPeer> {
+export async function residentRootOf(mesh: string): Promise<ResidentRoot> {
   const paths = meshPaths(mesh)
   await openRendezvousFolder(paths.runtime)
   const hasSecret = (await secretHere(mesh)) !== undefined
-  const peer = await hostPeerIn(await rendezvousFolders(paths))
+  const peer = await residentRootIn(await rendezvousFolders(paths))
   return { pid: peer?.pid, logFile: join(paths.runtime, 'host-peer.log'), hasSecret }
 }
 
@@ -46,19 +46,19 @@ export async function hostPeerOf(mesh: string): Promise<HostPeer> {
  * @throws whatever `run` and the function throw
  * @example
  * ```ts
- * await runHostPeer(() => sleep(3_600_000), { mesh: 'studio', listen: ['/ip4/0.0.0.0/tcp/4001'], profile: 'lan' })
+ * await runResidentRoot(() => sleep(3_600_000), { mesh: 'studio', listen: ['/ip4/0.0.0.0/tcp/4001'], profile: 'lan' })
  * ```
  */
-export async function runHostPeer<T>(
+export async function runResidentRoot<T>(
   main: () => T | Promise<T>,
   options: RunOptions & { readonly mesh: string },
 ): Promise<T> {
   // Before the mesh is opened, so that a mistake founds none.
-  const checked = readOptions<RunOptions>('runHostPeer', options, RUN_OPTIONS)
+  const checked = readOptions<RunOptions>('runResidentRoot', options, RUN_OPTIONS)
   const { rendezvous } = await openMesh(options.mesh)
   await rendezvous.close()
   // Lock first, so that only one of several simultaneous starts succeeds.
-  const unlock = await lockHostPeer(options.mesh, rendezvous.folders)
+  const unlock = await lockResidentRoot(options.mesh, rendezvous.folders)
   try {
     return await runChecked(
       async () => {

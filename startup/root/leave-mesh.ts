@@ -6,7 +6,7 @@ import { openRendezvousFolder } from '../../discovery/rendezvous/rendezvous-dire
 import { type Entry, Rendezvous } from '../../discovery/rendezvous/rendezvous.ts'
 import { rendezvousFolders } from '../../discovery/admission/stored-mesh.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
-import { endHostPeer, hostPeerIn } from './host-peer-lock.ts'
+import { endResidentRoot, residentRootIn } from './host-peer-lock.ts'
 
 /**
  * Stops the resident root of a named mesh and deletes the mesh from this machine: its secret, kept identities, bans and
@@ -27,12 +27,12 @@ export async function leaveMesh(mesh: string): Promise<boolean> {
   const folders = await rendezvousFolders(paths)
   const rendezvous = new Rendezvous(paths.runtime, { mirrors: folders })
   try {
-    const peer = await hostPeerIn(folders)
+    const peer = await residentRootIn(folders)
     refuseWhileUsed(
       mesh,
       (await rendezvous.entries()).filter(({ pid }) => pid !== peer?.pid),
     )
-    await endHostPeer(folders)
+    await endResidentRoot(folders)
     // A program may have started while the resident root was stopping.
     refuseWhileUsed(mesh, await rendezvous.entries())
     for (const folder of folders) await rm(folder, { recursive: true, force: true, maxRetries: 3 })

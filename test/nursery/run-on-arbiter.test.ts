@@ -33,7 +33,7 @@ describe('runOnArbiter', () => {
         return office
       })
       expect(value.signal.reason).toBeInstanceOf(FencedOut)
-      expect(() => value.check()).toThrow("the arbiter's office was released")
+      expect(() => value.check()).toThrow("the arbiter's leadership was released")
     })
   })
 

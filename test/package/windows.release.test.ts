@@ -79,8 +79,8 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
     const bystander = `
       import { execFileSync } from 'node:child_process'
       import { writeFileSync } from 'node:fs'
-      import { hostPeerOf } from 'greenroom'
-      const { logFile } = await hostPeerOf('stale')
+      import { residentRootOf } from 'greenroom'
+      const { logFile } = await residentRootOf('stale')
       writeFileSync(logFile.replace(/log$/, 'json'), JSON.stringify({ pid: process.pid, startedAt: '1' }))
       execFileSync(process.execPath, ['${CLI}', 'leave', '--mesh', 'stale'])
       console.log('still running')`

@@ -61,7 +61,7 @@ export const coreLimits = {
   reclaims: 8,
   /** Names that one actor holds or waits for. */
   claimsPerActor: 64,
-  /** Characters of a claimed name. */
+  /** Maximum length of a claim's name, in characters. */
   claimName: 256,
   /** Claims per mesh, including waiting ones; also the number of actors with claims. */
   claims: 10_000,

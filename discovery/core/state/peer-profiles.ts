@@ -6,8 +6,8 @@ import { ownRecord } from './state.ts'
 import type { CoreState, Turn } from './state.ts'
 
 /*
- * Roots may have different profiles, and so different leases. Whoever acts under a lease uses the shortest profile of
- * those involved, and whoever waits for its end uses the longest. An unknown profile counts as the worst case.
+ * Roots may have different profiles, and so different leases. The holder of a lease uses the shortest profile of
+ * the roots involved, and a root that waits for its end uses the longest. An unknown profile counts as the worst case.
  *
  * A root's record names its profile, and its children have the same. Releases up to 0.2.0 name none and always use their
  * own, so the others must adapt. The shell asks such a root for its profile.

@@ -8,7 +8,7 @@ import type { Frame, FrameView, RawStack } from '../protocol.ts'
 
 const PACKAGES = `${sep}node_modules${sep}`
 const STACK_LINE = /^\s+at (?:async )?(?:(.*?) \()?(.+?):(\d+):(\d+)\)?$/gm
-/** Characters of one source line. Minified code has very long ones. */
+/** Maximum characters shown of a source line. Minified code has very long ones. */
 const LINE_CHARACTERS = 500
 
 interface LoadedMap {

@@ -14,7 +14,10 @@ export const CONNECTION_CHECK_MS = 5_000
 export const TCP_KEEPALIVE_MS = 20_000
 /** Silent checks in a row after which the ping is overdue. */
 const OVERDUE_CHECKS = 2
-/** Checks in a row that must find the kernel retransmitting in vain. Shorter outages end no connection. */
+/**
+ * Checks in a row that must find the kernel retransmitting without an acknowledgement. Shorter outages end no
+ * connection.
+ */
 const UNACKNOWLEDGED_CHECKS = 4
 /** A single timeout is ordinary packet loss. */
 const MIN_TCP_TIMEOUTS = 2

@@ -188,7 +188,7 @@ export class Member {
     return (await this.#ask({ ask: 'invite', ...(addresses === undefined ? {} : { addresses }) })) as string
   }
 
-  /** @param on the resident root that is asked to start it; default this member itself */
+  /** @param on the hosting root that is asked to start it; default this member itself */
   async startActor(name: string, startMethod: StartMethod, on?: string): Promise<Started> {
     return (await this.#ask({ ask: 'start', name, startMethod, ...(on === undefined ? {} : { on }) })) as Started
   }

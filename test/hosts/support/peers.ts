@@ -7,13 +7,13 @@ import type { Host } from './network.ts'
 
 export const MESH = ['--mesh', 'studio']
 
-export interface HostPeer extends UpReport {
+export interface ResidentRoot extends UpReport {
   readonly program: Program
   stop(signal?: NodeJS.Signals): Promise<void>
 }
 
 /** Runs `greenroom up` on a host until it is stopped. */
-export async function up(machines: Machines, host: Host, ...args: string[]): Promise<HostPeer> {
+export async function up(machines: Machines, host: Host, ...args: string[]): Promise<ResidentRoot> {
   const program = await machines.start(host, 'cli/index.ts', {
     args: ['up', ...MESH, '--profile', 'loopback', '--json', ...args],
   })

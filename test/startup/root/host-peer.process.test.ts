@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { hostPeerOf } from '../../../index.ts'
+import { residentRootOf } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -20,11 +20,11 @@ test('exactly one of several simultaneous `greenroom up` commands becomes the re
   const up = programs.filter((_, i) => said[i]!.includes('is up in'))
   expect(up).toHaveLength(1)
   const [peer] = up
-  expect((await hostPeerOf('studio')).pid).toBe(peer!.pid)
+  expect((await residentRootOf('studio')).pid).toBe(peer!.pid)
   for (const other of programs.filter((one) => one !== peer)) expect((await other.waitForExit()).code).toBe(1)
   // those that were refused have not taken its mark away
-  expect((await hostPeerOf('studio')).pid).toBe(peer!.pid)
+  expect((await residentRootOf('studio')).pid).toBe(peer!.pid)
   peer!.kill('SIGTERM')
   expect((await peer!.waitForExit()).code).toBe(143)
-  expect((await hostPeerOf('studio')).pid).toBeUndefined()
+  expect((await residentRootOf('studio')).pid).toBeUndefined()
 })

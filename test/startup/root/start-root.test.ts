@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { expect, test, vi } from 'vitest'
-import { hostPeerOf, InvalidArgument, joinMesh, type MeshOptions } from '../../../index.ts'
+import { residentRootOf, InvalidArgument, joinMesh, type MeshOptions } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
@@ -29,5 +29,5 @@ test('a preloaded module can choose the mesh through the environment', async ({ 
   vi.stubEnv('GREENROOM_MESH', undefined)
   onTestFinished(() => void vi.unstubAllEnvs())
   await using _root = await joinMesh({ preload: ["data:text/javascript,process.env.GREENROOM_MESH='preloaded'"] })
-  expect((await hostPeerOf('preloaded')).hasSecret).toBe(true)
+  expect((await residentRootOf('preloaded')).hasSecret).toBe(true)
 })

@@ -14,7 +14,7 @@ export const modules = [placed]
 export const { lostAfterMs } = placementTimes(profiles.loopback)
 export const swift = { strategy: 'one-for-one', backoff: { firstMs: 1 } } as const
 
-type HostPeer = Program & { readonly id: string }
+type ResidentRoot = Program & { readonly id: string }
 
 let mesh: JoinedMesh
 const running: Program[] = []
@@ -46,8 +46,8 @@ export async function startHostProgram(name: string): Promise<Program> {
 }
 
 /** Starts hosts, and waits until they are known here. */
-export async function startHosts<N extends string>(...names: N[]): Promise<Record<N, HostPeer>> {
-  const started: [string, HostPeer][] = []
+export async function startHosts<N extends string>(...names: N[]): Promise<Record<N, ResidentRoot>> {
+  const started: [string, ResidentRoot][] = []
   for (const name of names) {
     const root = await startHostProgram(name)
     const [, id = ''] = /^up (\S+)/.exec(await root.waitForLine(/^up/)) ?? []
@@ -56,7 +56,7 @@ export async function startHosts<N extends string>(...names: N[]): Promise<Recor
   await eventually('the hosts are known', () =>
     started.every(([, { id }]) => groupMembers('greenroom:hosts').some((member) => member.id === id)),
   )
-  return Object.fromEntries(started) as Record<N, HostPeer>
+  return Object.fromEntries(started) as Record<N, ResidentRoot>
 }
 
 /** Starts a root that places an actor on the host `alpha`. */
