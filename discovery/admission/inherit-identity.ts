@@ -11,6 +11,7 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { namesIn, readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
+import * as v from '../../node/input/shapes.ts'
 import { sameStrings } from '../core/registry/version.ts'
 import { rendezvousLimits } from '../rendezvous/rendezvous-entry.ts'
 import { type MeshFiles, openMesh } from './mesh-files.ts'
@@ -121,6 +122,8 @@ async function isInUse({ base, addresses, earlier }: AddressRecord, secret: Mesh
   return outcomes.some(({ status }) => status === 'fulfilled')
 }
 
+const addressFile = v.object({ addresses: v.list(v.string, Infinity, 1), earlier: v.list(v.string) })
+
 /** Leaves out damaged files. */
 async function readRecords(folder: string): Promise<AddressRecord[]> {
   const records: AddressRecord[] = []
@@ -128,9 +131,8 @@ async function readRecords(folder: string): Promise<AddressRecord[]> {
     const file = join(folder, name)
     try {
       const bytes = await readPrivateFile(file, MAX_ADDRESS_FILE_BYTES)
-      const { addresses, earlier } = JSON.parse(new TextDecoder().decode(bytes)) as Record<string, unknown>
-      if (isTexts(addresses) && addresses.length > 0 && isTexts(earlier))
-        records.push({ base: baseOf(file), addresses, earlier })
+      const record = v.tryRead(addressFile, JSON.parse(new TextDecoder().decode(bytes)))
+      if (record !== undefined) records.push({ base: baseOf(file), ...record })
     } catch (error) {
       areaLog('discovery').debug(`${file} cannot be read: ${describeError(error)}`)
     }
@@ -140,8 +142,4 @@ async function readRecords(folder: string): Promise<AddressRecord[]> {
 
 function baseOf(file: string): string {
   return file.slice(0, file.lastIndexOf('.'))
-}
-
-function isTexts(value: unknown): value is string[] {
-  return Array.isArray(value) && value.every((one) => typeof one === 'string')
 }

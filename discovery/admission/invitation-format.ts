@@ -9,6 +9,7 @@ import {
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { isMeshName } from '../rendezvous/mesh-paths.ts'
 import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
+import * as v from '../../node/input/shapes.ts'
 
 /** Addresses in an invitation. @limit Membership */
 export const MAX_INVITATION_ADDRESSES = 16
@@ -41,6 +42,20 @@ export interface Invitation extends InvitationToken {
   /** Multiaddrs, with peer ids, of the issuing machine's roots. */
   readonly addresses: readonly string[]
 }
+
+const tokenFields = {
+  mesh: v.matching<string>('a mesh', (value) => typeof value === 'string' && isMeshName(value)),
+  id: v.pattern('an id', /^[0-9a-f]{32}$/),
+  expires: v.nullAsUndefined(v.integer(1)),
+  uses: v.nullAsUndefined(v.integer(1, MAX_INVITATION_USES)),
+  mac: v.copiedBytes(MAC_BYTES),
+}
+const tokenShape = v.tuple(tokenFields)
+const invitationShape = v.tuple({
+  ...tokenFields,
+  doorKey: v.copiedBytes(KEY_BYTES),
+  addresses: v.list(v.string, MAX_INVITATION_ADDRESSES, 1),
+})
 
 /** Derives the join endpoint's key, which does not reveal the secret (HKDF, RFC 5869). */
 export function joinKeyOf(secret: Uint8Array): Uint8Array {
@@ -84,11 +99,9 @@ export function readInvitation(text: string): Invitation {
         : 'it is truncated or altered: copy the whole line',
     )
   const value = decode(body)
-  if (!Array.isArray(value)) throw bad('its content is malformed')
-  const [version, mesh, id, expires, uses, mac, doorKey, addresses] = value as unknown[]
+  const { version } = v.read(v.tuple({ version: v.unchecked() }), value, malformed)
   if (version !== VERSION) throw bad(`it has version ${String(version)}: this greenroom reads version ${VERSION}`)
-  if (!isBytes(doorKey, KEY_BYTES) || !isAddresses(addresses)) throw bad('its content is malformed')
-  return { ...readInvitationToken([mesh, id, expires, uses, mac]), doorKey: new Uint8Array(doorKey), addresses }
+  return v.read(invitationShape, (value as unknown[]).slice(1), malformed)
 }
 
 export function encodeInvitationToken({ mesh, id, expires, uses, mac }: InvitationToken): Uint8Array {
@@ -97,38 +110,17 @@ export function encodeInvitationToken({ mesh, id, expires, uses, mac }: Invitati
 
 /** @throws GreenroomError `BAD_INVITATION` when the value is not a valid token */
 export function readInvitationToken(value: unknown): InvitationToken {
-  if (!Array.isArray(value)) throw bad('its content is malformed')
-  const [mesh, id, expires, uses, mac] = value as unknown[]
-  if (
-    typeof mesh !== 'string' ||
-    !isMeshName(mesh) ||
-    typeof id !== 'string' ||
-    !/^[0-9a-f]{32}$/.test(id) ||
-    !isCount(expires, Number.MAX_SAFE_INTEGER) ||
-    !isCount(uses, MAX_INVITATION_USES) ||
-    !isBytes(mac, MAC_BYTES)
-  )
-    throw bad('its content is malformed')
-  return { mesh, id, expires: expires ?? undefined, uses: uses ?? undefined, mac: new Uint8Array(mac) }
-}
-
-function isCount(value: unknown, most: number): value is number | null {
-  return value === null || (typeof value === 'number' && Number.isSafeInteger(value) && value > 0 && value <= most)
-}
-
-function isBytes(value: unknown, bytes: number): value is Uint8Array {
-  return value instanceof Uint8Array && value.byteLength === bytes
-}
-
-function isAddresses(value: unknown): value is string[] {
-  if (!Array.isArray(value) || value.length === 0 || value.length > MAX_INVITATION_ADDRESSES) return false
-  return value.every((address) => typeof address === 'string')
+  return v.read(tokenShape, value, malformed)
 }
 
 function macOf(secret: Uint8Array, { mesh, id, expires, uses }: Omit<InvitationToken, 'mac'>): Uint8Array {
   const key = deriveFrom(secret, 'greenroom/invitations/1')
   const told = JSON.stringify([mesh, id, expires ?? null, uses ?? null])
   return new Uint8Array(createHmac('sha256', key).update(told).digest())
+}
+
+function malformed(): GreenroomError {
+  return bad('its content is malformed')
 }
 
 function bad(why: string): GreenroomError {

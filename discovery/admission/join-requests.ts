@@ -3,6 +3,7 @@ import { requestJoin } from '../../node/network/security/join-endpoint.ts'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import * as v from '../../node/input/shapes.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { HeapMeter } from '../../rpc/codec/heap-budget.ts'
 import { isSecretRefused } from '../shell/dial-outcome.ts'
@@ -19,6 +20,12 @@ const RENEW = 'renew'
 /** The refusal for a member that has missed no rotation. Its handshake failed for another reason, such as a reset. */
 const NOT_BEHIND = 'it has no newer secret'
 
+const renewalShape = v.exactTuple({ type: v.oneOf(RENEW), mesh: v.unchecked() })
+const answerShape = v.variant('outcome', [
+  v.tuple({ outcome: v.oneOf('welcome'), secret: v.copiedBytes(SECRET_BYTES), update: v.unchecked() }),
+  v.tuple({ outcome: v.oneOf('refused'), why: v.string }),
+])
+
 /** The response to a valid invitation. */
 export interface JoinResponse extends LedgerUpdate {
   readonly secret: Uint8Array
@@ -34,8 +41,9 @@ export function joinRequestHandler(ledger: Ledger, invitations: InvitationIssuer
     const ban = ledger.banOf(peer)
     if (ban !== undefined) return `${ban.by.name} has banned ${peer} from the mesh: ${ban.why}`
     const isNewest = Buffer.from(key).equals(joinKeyOf(ledger.newest))
-    if (isRenewal(question)) {
-      if (question[1] !== ledger.mesh) return `this is mesh '${ledger.mesh}'`
+    const renewal = v.tryRead(renewalShape, question)
+    if (renewal !== undefined) {
+      if (renewal.mesh !== ledger.mesh) return `this is mesh '${ledger.mesh}'`
       if (ledger.mayKnow({ id: peer, hasNewest: false })) return undefined
       if (isNewest) return NOT_BEHIND
       return `it was not known here when the secret of the mesh was changed: ${newInvitationAdvice(ledger.mesh)}`
@@ -49,7 +57,7 @@ export function joinRequestHandler(ledger: Ledger, invitations: InvitationIssuer
     answer: async (asked, peer, key) => {
       const question = decode(asked, false, new HeapMeter(MAX_QUESTION_HEAP_BYTES))
       const refusal = await letIn(question, peer, key)
-      const what = isRenewal(question) ? 'for the newest secret' : 'to join with an invitation'
+      const what = v.fits(renewalShape, question) ? 'for the newest secret' : 'to join with an invitation'
       log.info(`${peer.slice(-8)} asked ${what}: ${refusal ?? 'admitted'}`)
       if (refusal !== undefined) return encode(['refused', refusal]).slice()
       const { newest, rotation, banEntries: words } = ledger
@@ -139,13 +147,7 @@ export function newInvitationAdvice(mesh: string): string {
 
 /** Parses the join endpoint's response. A string is the reason for a refusal. */
 function readAnswer(answer: Uint8Array, mesh: string): JoinResponse | string {
-  const value = decode(answer)
-  const [outcome, told, news] = Array.isArray(value) ? (value as unknown[]) : []
-  if (outcome === 'welcome' && told instanceof Uint8Array && told.byteLength === SECRET_BYTES)
-    return { secret: new Uint8Array(told), ...unpackUpdate(news, mesh, Date.now()) }
-  return outcome === 'refused' ? String(told).slice(0, MAX_REFUSAL_CHARACTERS) : 'its answer is malformed'
-}
-
-function isRenewal(question: unknown): question is [string, unknown] {
-  return Array.isArray(question) && question.length === 2 && question[0] === RENEW
+  const read = v.tryRead(answerShape, decode(answer))
+  if (read?.outcome === 'welcome') return { secret: read.secret, ...unpackUpdate(read.update, mesh, Date.now()) }
+  return read?.why.slice(0, MAX_REFUSAL_CHARACTERS) ?? 'its answer is malformed'
 }

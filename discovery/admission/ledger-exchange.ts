@@ -1,6 +1,6 @@
 import type { Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
-import { describeError, GreenroomError } from '../../node/errors/errors.ts'
+import { describeError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
@@ -12,6 +12,7 @@ import {
   type LedgerUpdate,
   type LedgerSummary,
   packUpdate,
+  readResponse,
   readSummary,
   summaryOf,
   unpackUpdate,
@@ -73,12 +74,9 @@ export class LedgerExchange {
       const stream = await connection.newStream(LEDGER_PROTOCOL, { signal })
       await this.#withFrames(stream, peer, signal, async (frames, from) => {
         await frames.write(encodeSummary(summaryOf(this.#ledger)), { signal })
-        const answer = decode((await frames.read({ signal })).subarray())
-        if (!Array.isArray(answer) || answer.length !== 2)
-          throw new GreenroomError('BAD_LEDGER', 'the ledger response is malformed')
-        const theirs = readSummary(answer[0] as Uint8Array)
-        const news = this.#newsFor(theirs, from)
-        this.#receive(answer[1], theirs, from)
+        const { summary, update } = readResponse((await frames.read({ signal })).subarray())
+        const news = this.#newsFor(summary, from)
+        this.#receive(update, summary, from)
         await frames.write(encode(packUpdate(news)).slice(), { signal })
         // The peer confirms once it has merged the update.
         await frames.read({ signal })

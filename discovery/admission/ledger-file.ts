@@ -2,10 +2,11 @@ import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { decodeText } from '../../node/input/decode-text.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { shortageOf } from '../../node/system/shortage.ts'
-import { type SignedBan, openBan } from '../records/ban.ts'
-import { type FormerSecret, Ledger, type LedgerContent, MAX_FORMER_SECRETS, type Sighting } from './ledger.ts'
+import { openBan } from '../records/ban.ts'
+import { Ledger, type LedgerContent, MAX_FORMER_SECRETS, type Sighting } from './ledger.ts'
 import { readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
-import { MAX_ROSTER, openRotation, type SignedRotation } from './rotation.ts'
+import * as v from '../../node/input/shapes.ts'
+import { MAX_ROSTER, openRotation } from './rotation.ts'
 
 /** The ledger file. @limit Membership */
 export const MAX_LEDGER_FILE_BYTES: number = 12 * 1024 * 1024
@@ -66,66 +67,41 @@ function textOf({ secret, former, rotation, bans, known }: LedgerContent): unkno
   }
 }
 
-type Fields = Readonly<Record<string, unknown>>
-
-function contentOf(value: unknown, mesh: string): LedgerContent {
-  const { version, secret, former, rotation, bans, known } = fieldsOf(value)
-  if (version !== VERSION) throw new Error(`it has version ${String(version)}`)
-  const read: SignedRotation | undefined = rotation === null ? undefined : readRotation(fieldsOf(rotation), mesh)
-  return {
-    secret: bytesIn(secret),
-    former: listOf(former).slice(0, MAX_FORMER_SECRETS).map(readFormer),
-    rotation: read,
-    bans: listOf(bans).map((one) => readBan(fieldsOf(one), mesh)),
-    known: new Map(
-      Object.entries(fieldsOf(known))
-        .map(([peer, seen]) => [peer, readSighting(seen)] as const)
-        .sort(([, a], [, b]) => a.last - b.last)
-        .slice(-MAX_ROSTER),
-    ),
-  }
-}
-
-function readFormer(value: unknown): FormerSecret {
-  const { secret, replacedAt, until } = fieldsOf(value)
-  return { secret: bytesIn(secret), replacedAt: numberIn(replacedAt), until: numberIn(until) }
-}
-
-/** Earlier versions stored only the time last seen. */
-function readSighting(value: unknown): Sighting {
-  if (typeof value === 'number') return { since: numberIn(value), last: numberIn(value) }
-  const { since, last, name } = fieldsOf(value)
-  return { since: numberIn(since), last: numberIn(last), ...(typeof name === 'string' ? { name } : {}) }
-}
-
-function readRotation({ bytes, signature, mac }: Fields, mesh: string): SignedRotation {
-  return openRotation(bytesIn(bytes), bytesIn(signature), bytesIn(mac), mesh, Infinity)
-}
-
-function readBan({ bytes, signature }: Fields, mesh: string): SignedBan {
-  return openBan(bytesIn(bytes), bytesIn(signature), mesh)
-}
-
 function text(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('base64url')
 }
 
-function bytesIn(value: unknown): Uint8Array {
-  if (typeof value !== 'string') throw new Error('bytes are missing')
-  return new Uint8Array(Buffer.from(value, 'base64url'))
+const base64 = v.map(v.string, (encoded) => new Uint8Array(Buffer.from(encoded, 'base64url')))
+const time = v.matching<number>('a time', Number.isFinite)
+const sighting = v.object({ since: time, last: time, name: v.lenient(v.string) })
+/** Earlier versions stored only the time last seen. */
+const lastSeen = v.map(time, (last): Sighting => ({ since: last, last }))
+
+const stored = v.object({
+  secret: base64,
+  former: v.pipe(
+    v.map(v.list(v.unchecked()), (all): unknown => all.slice(0, MAX_FORMER_SECRETS)),
+    v.list(v.object({ secret: base64, replacedAt: time, until: time })),
+  ),
+  rotation: v.nullAsUndefined(v.object({ bytes: base64, signature: base64, mac: base64 })),
+  bans: v.list(v.object({ bytes: base64, signature: base64 })),
+  known: v.entries(v.lazy((value) => (typeof value === 'number' ? lastSeen : sighting))),
+})
+
+function contentOf(value: unknown, mesh: string): LedgerContent {
+  const { version } = v.read(v.object({ version: v.unchecked() }), value, damaged)
+  if (version !== VERSION) throw new Error(`it has version ${String(version)}`)
+  const { secret, former, rotation, bans, known } = v.read(stored, value, damaged)
+  return {
+    secret,
+    former,
+    rotation: rotation && openRotation(rotation.bytes, rotation.signature, rotation.mac, mesh, Infinity),
+    bans: bans.map(({ bytes, signature }) => openBan(bytes, signature, mesh)),
+    known: new Map(known.sort(([, a], [, b]) => a.last - b.last).slice(-MAX_ROSTER)),
+  }
 }
 
-function numberIn(value: unknown): number {
-  if (typeof value !== 'number' || !Number.isFinite(value)) throw new Error('a number is missing')
-  return value
-}
-
-function listOf(value: unknown): unknown[] {
-  if (!Array.isArray(value)) throw new Error('a list is missing')
-  return value
-}
-
-function fieldsOf(value: unknown): Fields {
-  if (typeof value !== 'object' || value === null) throw new Error('a part is missing')
-  return value as Fields
+/** Does not show the value, which may be a secret. */
+function damaged(_why: string, path: string): Error {
+  return new Error(`${path} is missing or malformed`)
 }

@@ -1,11 +1,13 @@
 import { createHash } from 'node:crypto'
 import { GreenroomError } from '../../node/errors/errors.ts'
+import * as v from '../../node/input/shapes.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { MAX_BANS, openBan, type SignedBan } from '../records/ban.ts'
 import type { Ledger } from './ledger.ts'
 import { openRotation, type Rotation, type SignedRotation } from './rotation.ts'
 
 const LAYOUT = 1
+const anyBytes = v.bytes(0, Infinity)
 
 /** Enough of a ledger to detect a difference. */
 export interface LedgerSummary {
@@ -33,18 +35,24 @@ export function encodeSummary({ rotation, bans }: LedgerSummary): Uint8Array {
   return encode([LAYOUT, rotation === undefined ? null : [rotation.epoch, rotation.at, rotation.by.id], bans]).slice()
 }
 
+const summary = v.exactTuple({
+  layout: v.oneOf(LAYOUT),
+  rotation: v.nullAsUndefined(v.tuple({ epoch: v.number, at: v.number, id: v.string })),
+  bans: v.bytes(32),
+})
+
 /** @throws GreenroomError `BAD_LEDGER` */
 export function readSummary(bytes: Uint8Array): LedgerSummary {
-  const value = decode(bytes)
-  if (!Array.isArray(value) || value.length !== 3 || value[0] !== LAYOUT) throw bad('its format is unknown')
-  const [, rotation, bans] = value as unknown[]
-  if (!(bans instanceof Uint8Array) || bans.byteLength !== 32) throw bad('it has no digest')
-  if (rotation === null) return { rotation: undefined, bans }
-  if (!Array.isArray(rotation)) throw bad('its rotation is malformed')
-  const [epoch, at, id] = rotation as unknown[]
-  if (typeof epoch !== 'number' || typeof at !== 'number' || typeof id !== 'string')
-    throw bad('its rotation is malformed')
-  return { rotation: { epoch, at, by: { id, name: '' } }, bans }
+  const { rotation, bans } = v.read(summary, decode(bytes), bad)
+  return { rotation: rotation && { epoch: rotation.epoch, at: rotation.at, by: { id: rotation.id, name: '' } }, bans }
+}
+
+const response = v.exactTuple({ summary: anyBytes, update: v.unchecked() })
+
+/** Reads the answer to a summary. Pass its update to {@link unpackUpdate}. @throws GreenroomError `BAD_LEDGER` */
+export function readResponse(bytes: Uint8Array): { readonly summary: LedgerSummary; readonly update: unknown } {
+  const read = v.read(response, decode(bytes), bad)
+  return { summary: readSummary(read.summary), update: read.update }
 }
 
 export function packUpdate({ rotation, bans }: LedgerUpdate): unknown[] {
@@ -52,27 +60,18 @@ export function packUpdate({ rotation, bans }: LedgerUpdate): unknown[] {
   return [told, bans.map(({ bytes, signature }) => [bytes, signature])]
 }
 
+const update = v.exactTuple({
+  rotation: v.nullAsUndefined(v.exactTuple({ bytes: anyBytes, signature: anyBytes, mac: anyBytes })),
+  bans: v.list(v.exactTuple({ bytes: anyBytes, signature: anyBytes }), MAX_BANS),
+})
+
 /** @throws GreenroomError `BAD_LEDGER`, `BAD_BAN`, `BAD_ROTATION` */
 export function unpackUpdate(value: unknown, mesh: string, now: number): LedgerUpdate {
-  if (!Array.isArray(value) || value.length !== 2) throw bad('its format is unknown')
-  const [rotation, bans] = value as unknown[]
-  if (!Array.isArray(bans) || bans.length > MAX_BANS) throw bad('it has no list of bans')
+  const { rotation, bans } = v.read(update, value, bad)
   return {
-    rotation: rotation === null ? undefined : openRotation(...threeOf(rotation), mesh, now),
-    bans: bans.map((one) => openBan(...twoOf(one), mesh)),
+    rotation: rotation && openRotation(rotation.bytes, rotation.signature, rotation.mac, mesh, now),
+    bans: bans.map(({ bytes, signature }) => openBan(bytes, signature, mesh)),
   }
-}
-
-function threeOf(value: unknown): [Uint8Array, Uint8Array, Uint8Array] {
-  if (Array.isArray(value) && value.length === 3 && value.every((part) => part instanceof Uint8Array))
-    return value as [Uint8Array, Uint8Array, Uint8Array]
-  throw bad('a signed part is malformed')
-}
-
-function twoOf(value: unknown): [Uint8Array, Uint8Array] {
-  if (Array.isArray(value) && value.length === 2 && value.every((part) => part instanceof Uint8Array))
-    return value as [Uint8Array, Uint8Array]
-  throw bad('a signed part is malformed')
 }
 
 function bad(why: string): GreenroomError {

@@ -38,7 +38,7 @@ export interface Sighting {
   readonly since: number
   readonly last: number
   /** Its last known name. Earlier versions did not store it. */
-  readonly name?: string
+  readonly name?: string | undefined
 }
 
 /** The stored form of a ledger. */

@@ -2,10 +2,10 @@ import { createHmac, timingSafeEqual } from 'node:crypto'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
-import { decode, encode } from '../../rpc/codec/codec.ts'
-import { isSignedBy, SIGNATURE_BYTES, signBytes } from '../records/signing.ts'
+import * as v from '../../node/input/shapes.ts'
+import { type Envelope, openSigned, signFields } from '../records/envelope.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
-import { isCount } from '../records/untrusted-values.ts'
+import { peerIdShape } from '../records/signing.ts'
 
 /** Most recently seen members that a rotation includes. @limit Membership */
 export const MAX_ROSTER = 4_096
@@ -20,9 +20,8 @@ export const MAX_OVERLAP_MS = 3_600_000
 export const MAX_ANCESTORS = 4
 /** Milliseconds by which a rotation may be dated ahead of our clock: more than any wrong time zone. */
 const MAX_SKEW_MS = 48 * 3_600_000
-const DOMAIN = 'greenroom/rotation'
-const LAYOUT = 1
 const SECRET_BYTES = 32
+const MAC_BYTES = 32
 
 /** A change of the secret of a mesh. */
 export interface Rotation {
@@ -59,6 +58,26 @@ export class FutureRotation extends GreenroomError {
   }
 }
 
+const ROTATION: Envelope<Rotation> = {
+  domain: 'greenroom/rotation',
+  layout: 1,
+  maxBytes: MAX_ROTATION_BYTES,
+  fields: v.map(
+    v.exactTuple({
+      epoch: v.integer(1),
+      at: v.count,
+      overlapMs: v.integer(0, MAX_OVERLAP_MS),
+      byId: peerIdShape,
+      byName: v.text(0, 256),
+      secret: v.copiedBytes(SECRET_BYTES),
+      ancestors: v.list(v.text(1, 32), MAX_ANCESTORS, 1),
+      roster: v.list(v.text(1, 128), MAX_ROSTER),
+    }),
+    ({ byId, byName, ...rotation }) => ({ ...rotation, by: { id: byId, name: byName } }),
+  ),
+  fail: (why) => new GreenroomError('BAD_ROTATION', `invalid secret rotation: ${why}`),
+}
+
 /** @param parent the previous secret */
 export function signRotation(
   rotation: Rotation,
@@ -67,9 +86,9 @@ export function signRotation(
   { privateKey }: Identity,
 ): SignedRotation {
   const { epoch, at, overlapMs, by, secret, ancestors, roster } = rotation
-  const fields = [DOMAIN, LAYOUT, mesh, epoch, at, overlapMs, by.id, by.name, secret, [...ancestors], [...roster]]
-  const bytes = encode(fields).slice()
-  return { rotation, bytes, signature: signBytes(bytes, privateKey), mac: macOf(parent, bytes) }
+  const fields = [epoch, at, overlapMs, by.id, by.name, secret, [...ancestors], [...roster]]
+  const signed = signFields(ROTATION, fields, mesh, privateKey)
+  return { rotation, ...signed, mac: macOf(parent, signed.bytes) }
 }
 
 /** Decodes and verifies a rotation. @throws GreenroomError `BAD_ROTATION` */
@@ -80,21 +99,9 @@ export function openRotation(
   mesh: string,
   now: number,
 ): SignedRotation {
-  if (bytes.byteLength > MAX_ROTATION_BYTES || signature.byteLength !== SIGNATURE_BYTES || mac.byteLength !== 32)
-    throw bad('its size is wrong')
-  const value = decode(bytes)
-  if (!Array.isArray(value) || value.length !== 11) throw bad('its format is unknown')
-  const [domain, layout, of, epoch, at, overlapMs, id, name, secret, ancestors, roster] = value as unknown[]
-  if (domain !== DOMAIN || layout !== LAYOUT || of !== mesh) throw bad('it is for another mesh or version')
-  if (!isCount(epoch) || epoch < 1 || !isCount(at) || !isCount(overlapMs) || overlapMs > MAX_OVERLAP_MS)
-    throw bad('a number is malformed')
-  if (at > now + MAX_SKEW_MS) throw new FutureRotation(at - now)
-  if (typeof id !== 'string' || typeof name !== 'string' || name.length > 256) throw bad('its author is malformed')
-  if (!(secret instanceof Uint8Array) || secret.byteLength !== SECRET_BYTES) throw bad('it has no secret')
-  if (!isTexts(ancestors, MAX_ANCESTORS, 32) || ancestors.length === 0 || !isTexts(roster, MAX_ROSTER, 128))
-    throw bad('a list is malformed')
-  if (!isSignedBy(id, bytes, signature)) throw bad(`it is not signed by ${id}`)
-  const rotation = { epoch, at, overlapMs, by: { id, name }, secret: new Uint8Array(secret), ancestors, roster }
+  if (mac.byteLength !== MAC_BYTES) throw ROTATION.fail('its size is wrong')
+  const rotation = openSigned(ROTATION, { bytes, signature }, mesh)
+  if (rotation.at > now + MAX_SKEW_MS) throw new FutureRotation(rotation.at - now)
   return { rotation, bytes, signature, mac }
 }
 
@@ -111,13 +118,4 @@ export function compareRotations(a: Pick<Rotation, 'epoch' | 'at' | 'by'>, b: ty
 function macOf(parent: Uint8Array, bytes: Uint8Array): Uint8Array {
   const key = deriveFrom(parent, 'greenroom/rotations/1')
   return new Uint8Array(createHmac('sha256', key).update(bytes).digest())
-}
-
-function isTexts(value: unknown, most: number, longest: number): value is string[] {
-  if (!Array.isArray(value) || value.length > most) return false
-  return value.every((text) => typeof text === 'string' && text.length > 0 && text.length <= longest)
-}
-
-function bad(why: string): GreenroomError {
-  return new GreenroomError('BAD_ROTATION', `invalid secret rotation: ${why}`)
 }

@@ -1,8 +1,8 @@
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
-import { decode, encode } from '../../rpc/codec/codec.ts'
-import { isPeerId, isSignedBy, SIGNATURE_BYTES, signBytes } from './signing.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
-import { isCount } from './untrusted-values.ts'
+import * as v from '../../node/input/shapes.ts'
+import { type Envelope, openSigned, signFields } from './envelope.ts'
+import { peerIdShape } from './signing.ts'
 
 /** Per mesh. The oldest lifted ban is dropped first. @limit Membership */
 export const MAX_BANS = 1_024
@@ -11,8 +11,6 @@ export const MAX_BAN_REASON = 256
 /** An encoded ban; the name in it. @limit Membership */
 export const MAX_BAN_BYTES = 2_048
 const MAX_NAME_BYTES = 256
-const LAYOUT = 1
-const DOMAIN = 'greenroom/ban'
 
 /** A ledger entry that bans or unbans a member. */
 export interface Ban {
@@ -39,28 +37,37 @@ export interface SignedBan {
   readonly signature: Uint8Array
 }
 
+const BAN: Envelope<Ban> = {
+  domain: 'greenroom/ban',
+  layout: 1,
+  maxBytes: MAX_BAN_BYTES,
+  fields: v.map(
+    v.exactTuple({
+      peer: peerIdShape,
+      name: v.utf8(0, MAX_NAME_BYTES),
+      banned: v.boolean,
+      serial: v.count,
+      at: v.count,
+      byId: peerIdShape,
+      byName: v.utf8(0, MAX_NAME_BYTES),
+      why: v.text(0, MAX_BAN_REASON),
+    }),
+    ({ byId, byName, ...ban }) => ({ ...ban, by: { id: byId, name: byName } }),
+  ),
+  fail: (why) => new GreenroomError('BAD_BAN', `invalid ban: ${why}`),
+}
+
 /** Signs a ban in the name of `ban.by.id`. @throws InvalidArgument when the reason is too long */
 export function signBan(ban: Ban, mesh: string, { privateKey }: Identity): SignedBan {
   if (typeof ban.why !== 'string' || ban.why.length > MAX_BAN_REASON)
     throw new InvalidArgument(`a ban's reason must be a string of at most ${MAX_BAN_REASON} characters`)
   const { peer, name, banned, serial, at, by, why } = ban
-  const bytes = encode([DOMAIN, LAYOUT, mesh, peer, name, banned, serial, at, by.id, by.name, why]).slice()
-  return { ban, bytes, signature: signBytes(bytes, privateKey) }
+  return { ban, ...signFields(BAN, [peer, name, banned, serial, at, by.id, by.name, why], mesh, privateKey) }
 }
 
 /** Decodes and verifies a ban. @throws GreenroomError `BAD_BAN` */
 export function openBan(bytes: Uint8Array, signature: Uint8Array, mesh: string): SignedBan {
-  if (bytes.byteLength > MAX_BAN_BYTES || signature.byteLength !== SIGNATURE_BYTES) throw bad('its size is wrong')
-  const value = decode(bytes)
-  if (!Array.isArray(value) || value.length !== 11) throw bad('its format is unknown')
-  const [domain, layout, of, peer, name, banned, serial, at, id, byName, why] = value as unknown[]
-  if (domain !== DOMAIN || layout !== LAYOUT || of !== mesh) throw bad('it is for another mesh or version')
-  if (!isPeerId(peer) || !isPeerId(id) || !isName(name) || !isName(byName) || typeof banned !== 'boolean')
-    throw bad('a field is malformed')
-  if (!isCount(serial) || !isCount(at) || typeof why !== 'string' || why.length > MAX_BAN_REASON)
-    throw bad('a field is malformed')
-  if (!isSignedBy(id, bytes, signature)) throw bad(`it is not signed by ${id}`)
-  return { ban: { peer, name, banned, serial, at, by: { id, name: byName }, why }, bytes, signature }
+  return { ban: openSigned(BAN, { bytes, signature }, mesh), bytes, signature }
 }
 
 /** A total order. Positive when the first entry supersedes the second. */
@@ -70,12 +77,4 @@ export function compareBans({ ban: a }: SignedBan, { ban: b }: SignedBan): numbe
 
 function compareTexts(a: string, b: string): number {
   return a < b ? -1 : Number(a > b)
-}
-
-function isName(value: unknown): value is string {
-  return typeof value === 'string' && Buffer.byteLength(value) <= MAX_NAME_BYTES
-}
-
-function bad(why: string): GreenroomError {
-  return new GreenroomError('BAD_BAN', `invalid ban: ${why}`)
 }

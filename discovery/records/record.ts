@@ -2,11 +2,11 @@ import type { Ed25519PrivateKey } from '@libp2p/interface'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { MAX_HEAD_BYTES, writeArrayHead, writeText } from '../../rpc/codec/write-primitives.ts'
 import { describeError, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import * as v from '../../node/input/shapes.ts'
 import { MAX_GROUP_BYTES, MAX_GROUPS, MAX_TAG_BYTES, MAX_TAGS, MAX_VERSION_BYTES, type Metadata } from './metadata.ts'
 import { isProfileName, type ProfileName } from './profile.ts'
 import { PROOF_BYTES } from './secret-proof.ts'
-import { show } from './untrusted-values.ts'
-import { isSignedBy, publicKeyIn, SIGNATURE_BYTES, signBytes } from './signing.ts'
+import { isSignedBy, peerIdShape, publicKeyIn, SIGNATURE_BYTES, signBytes } from './signing.ts'
 
 /** A `leaving` actor still answers calls, but look-ups skip it. `left` is final. */
 export type ActorStatus = 'up' | 'leaving' | 'left'
@@ -54,7 +54,6 @@ export const recordLimits = {
   bytes: 8192,
   meshBytes: 64,
   nameBytes: 256,
-  peerIdBytes: 128,
   addrs: 8,
   addrBytes: 512,
   modules: 64,
@@ -99,7 +98,6 @@ export function signRecord(record: ActorRecord, privateKey: Ed25519PrivateKey): 
 
 /** The bytes of a record that are signed. @throws BadRecord when a field, or the whole, is outside of `recordLimits` */
 function encodeRecord(record: ActorRecord): Uint8Array {
-  checkRecord(record)
   const { mesh, peerId, name, parent, root, inc, rev, seq, addrs, status, modules } = record
   const { tags = [], groups = [], version } = record.meta
   const meta: [string, unknown][] = []
@@ -109,6 +107,7 @@ function encodeRecord(record: ActorRecord): Uint8Array {
   if (record.proof !== undefined) meta.push(['proof', Buffer.from(record.proof)])
   if (record.profile !== undefined) meta.push(['profile', record.profile])
   const fields = [domain, layout, mesh, peerId, name, parent ?? null, root, inc, rev, seq, addrs, status, modules, meta]
+  readFields(fields)
   const bytes = new Uint8Array(writeField(fields))
   checkSize(bytes)
   return bytes
@@ -165,108 +164,63 @@ function decodeRecord(bytes: Uint8Array): ActorRecord {
   } catch (cause) {
     throw new BadRecord(`its bytes cannot be decoded (${describeError(cause).slice(0, 200)})`, { cause })
   }
-  if (!Array.isArray(fields) || fields[0] !== domain) throw new BadRecord(`its bytes are not a '${domain}'`)
-  if (fields[1] !== layout) throw new BadRecord(`its layout is ${show(fields[1])}, this version knows ${layout}`)
-  if (fields.length !== 14) throw new BadRecord(`it has ${fields.length} fields instead of 14`)
-  const [, , mesh, peerId, name, parent, root, inc, rev, seq, addrs, status, modules, meta] = fields as unknown[]
-  const { proof, profile, ...said } = readMeta(meta)
-  const record = { mesh, peerId, name, root, inc, rev, seq, addrs, status, modules, meta: said }
-  const whole = {
-    ...record,
-    ...(parent === null ? {} : { parent }),
-    ...(proof === undefined ? {} : { proof }),
-    ...(profile === undefined ? {} : { profile }),
-  }
-  checkRecord(whole)
-  return whole
+  return readFields(fields)
 }
 
 /** Ignores entries from later versions. They are still relayed, as part of the signed bytes. */
-function readMeta(entries: unknown): Metadata & Pick<ActorRecord, 'proof' | 'profile'> {
-  if (!Array.isArray(entries)) throw new BadRecord('meta is not a list of entries')
-  if (entries.length > recordLimits.metaEntries)
-    throw new BadRecord(`meta has ${entries.length} entries, more than ${recordLimits.metaEntries}`)
-  const meta: {
-    tags?: readonly string[]
-    groups?: readonly string[]
-    version?: string
-    proof?: Uint8Array
-    profile?: ProfileName
-  } = {}
-  const seen = new Set<string>()
-  for (const entry of entries as unknown[]) {
-    if (!Array.isArray(entry) || entry.length !== 2 || typeof entry[0] !== 'string')
-      throw new BadRecord('meta has an entry that is not a pair of a name and a value')
-    const [key, value] = entry as [string, unknown]
-    if (seen.has(key)) throw new BadRecord(`meta has ${show(key)} twice`)
-    seen.add(key)
-    // `checkRecord` validates these.
-    if (key === 'tags' || key === 'groups') meta[key] = value as readonly string[]
-    else if (key === 'version') meta.version = value as string
-    else if (key === 'proof') meta.proof = value as Uint8Array
-    else if (key === 'profile' && isProfileName(value)) meta.profile = value
-  }
-  return meta
-}
+const metaShape = v.pipe(
+  v.list(v.exactTuple({ name: v.string, value: v.unchecked() }), recordLimits.metaEntries),
+  v.check((all) => new Set(all.map(({ name }) => name)).size === all.length, 'has a name twice'),
+  v.transform((all): unknown => Object.fromEntries(all.map(({ name, value }) => [name, value]))),
+  v.object({
+    groups: v.optional(v.list(v.utf8(1, MAX_GROUP_BYTES), MAX_GROUPS)),
+    tags: v.optional(v.list(v.utf8(1, MAX_TAG_BYTES), MAX_TAGS)),
+    version: v.optional(v.utf8(1, MAX_VERSION_BYTES)),
+    proof: v.optional(v.bytes(PROOF_BYTES)),
+    profile: v.lenient(v.matching('a profile', isProfileName)),
+  }),
+)
 
-type Unchecked = { readonly [Field in keyof ActorRecord]?: unknown }
+const headShape = v.tuple({ domain: v.oneOf(domain), layout: v.oneOf(layout) })
+const recordShape = v.exactTuple({
+  ...headShape.fields,
+  mesh: v.utf8(1, recordLimits.meshBytes),
+  peerId: peerIdShape,
+  name: v.utf8(1, recordLimits.nameBytes),
+  parent: v.nullish(peerIdShape),
+  root: peerIdShape,
+  inc: v.count,
+  rev: v.count,
+  seq: v.count,
+  addrs: v.list(v.utf8(1, recordLimits.addrBytes), recordLimits.addrs),
+  status: v.oneOf('up', 'leaving', 'left'),
+  modules: v.list(v.utf8(1, recordLimits.moduleBytes), recordLimits.modules),
+  meta: metaShape,
+})
 
-function checkRecord(record: Unchecked): asserts record is ActorRecord {
-  checkText('mesh', record.mesh, recordLimits.meshBytes)
-  checkText('name', record.name, recordLimits.nameBytes)
-  checkPeerId('peerId', record.peerId)
-  checkPeerId('root', record.root)
-  if (record.parent !== undefined) checkPeerId('parent', record.parent)
-  if ((record.parent === undefined) !== (record.root === record.peerId)) {
-    throw new BadRecord(
-      'a root has no parent and names itself as root; every other actor has a parent and another root',
-    )
+/** @throws BadRecord */
+function readFields(fields: unknown): ActorRecord {
+  const fail = (why: string): BadRecord => new BadRecord(why)
+  // Another layout is the better explanation for another number of fields.
+  v.read(headShape, fields, fail)
+  const { domain: _domain, layout: _layout, parent, meta, ...record } = v.read(recordShape, fields, fail)
+  const hasParent = typeof parent === 'string'
+  if (hasParent === isRoot(record))
+    throw fail('a root has no parent and names itself as root; every other actor has a parent and another root')
+  if (parent === record.peerId) throw fail('parent is the actor itself')
+  const { proof, profile, ...said } = meta
+  return {
+    ...record,
+    meta: said as Metadata,
+    ...(hasParent && { parent }),
+    ...(proof !== undefined && { proof }),
+    ...(profile !== undefined && { profile }),
   }
-  if (record.parent === record.peerId) throw new BadRecord('parent is the actor itself')
-  for (const field of ['inc', 'rev', 'seq'] as const) {
-    const value = record[field]
-    if (!Number.isSafeInteger(value) || (value as number) < 0) {
-      throw new BadRecord(`${field} is ${show(value)}, not a non-negative integer`)
-    }
-  }
-  if (record.status !== 'up' && record.status !== 'leaving' && record.status !== 'left') {
-    throw new BadRecord(`status is ${show(record.status)}, not up, leaving or left`)
-  }
-  checkList('addrs', record.addrs, recordLimits.addrs, recordLimits.addrBytes)
-  checkList('modules', record.modules, recordLimits.modules, recordLimits.moduleBytes)
-  if (typeof record.meta !== 'object' || record.meta === null) throw new BadRecord('meta is not an object')
-  const { tags, groups, version } = record.meta as { readonly [Field in keyof Metadata]: unknown }
-  if (tags !== undefined) checkList('meta.tags', tags, MAX_TAGS, MAX_TAG_BYTES)
-  if (groups !== undefined) checkList('meta.groups', groups, MAX_GROUPS, MAX_GROUP_BYTES)
-  if (version !== undefined) checkText('meta.version', version, MAX_VERSION_BYTES)
-  if (record.proof !== undefined && !(record.proof instanceof Uint8Array && record.proof.length === PROOF_BYTES))
-    throw new BadRecord(`proof is ${show(record.proof)}, not ${PROOF_BYTES} bytes`)
 }
 
 function checkSize(bytes: Uint8Array, most: number = recordLimits.bytes): void {
   if (bytes.length > most) {
     throw new BadRecord(`it has ${bytes.length} bytes, more than ${most}: give it less metadata or fewer modules`)
-  }
-}
-
-function checkText(field: string, value: unknown, most: number): asserts value is string {
-  if (typeof value !== 'string') throw new BadRecord(`${field} is ${show(value)}, not a string`)
-  const length = Buffer.byteLength(value)
-  if (length < 1 || length > most) throw new BadRecord(`${field} has ${length} bytes, not 1 to ${most}`)
-}
-
-function checkList(field: string, value: unknown, most: number, mostBytes: number): void {
-  if (!Array.isArray(value)) throw new BadRecord(`${field} is ${show(value)}, not a list`)
-  if (value.length > most) throw new BadRecord(`${field} has ${value.length} entries, more than ${most}`)
-  for (const [index, entry] of value.entries()) checkText(`${field}[${index}]`, entry, mostBytes)
-}
-
-function checkPeerId(field: string, value: unknown): asserts value is string {
-  checkText(field, value, recordLimits.peerIdBytes)
-  try {
-    publicKeyIn(value)
-  } catch (cause) {
-    throw new BadRecord(`${field} is ${show(value)}, not the peer id of an Ed25519 key`, { cause })
   }
 }
 

@@ -1,6 +1,7 @@
 import { createPrivateKey, createPublicKey, sign, verify } from 'node:crypto'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
+import * as v from '../../node/input/shapes.ts'
 
 export const SIGNATURE_BYTES = 64
 
@@ -48,6 +49,8 @@ function readKey(text: string): Uint8Array {
 function base64url(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('base64url')
 }
+
+export const peerIdShape = v.matching('the peer id of an Ed25519 key', isPeerId)
 
 export function isPeerId(value: unknown): value is string {
   if (typeof value !== 'string' || value.length > 128) return false

@@ -12,6 +12,7 @@ import {
   readPrivateFile,
   replacePrivateFile,
 } from '../../node/files/private-files.ts'
+import * as v from '../../node/input/shapes.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
 import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
@@ -122,12 +123,15 @@ function encode({ secret, invitation, addresses }: Membership): Uint8Array {
   return Buffer.from(JSON.stringify({ secret: Buffer.from(secret).toString('hex'), invitation, addresses }))
 }
 
+const membershipShape = v.object({
+  secret: v.map(v.pattern('a secret', /^[0-9a-f]{64}$/), (hex) => new Uint8Array(Buffer.from(hex, 'hex'))),
+  invitation: v.string,
+  addresses: v.list(v.string),
+})
+
 function decode(bytes: Uint8Array): Membership | undefined {
   try {
-    const { secret, invitation, addresses } = JSON.parse(decodeText(bytes, 'the membership')) as Record<string, unknown>
-    if (typeof secret !== 'string' || !/^[0-9a-f]{64}$/.test(secret) || typeof invitation !== 'string') return undefined
-    if (!Array.isArray(addresses) || !addresses.every((address) => typeof address === 'string')) return undefined
-    return { secret: new Uint8Array(Buffer.from(secret, 'hex')), invitation, addresses }
+    return v.tryRead(membershipShape, JSON.parse(decodeText(bytes, 'the membership')))
   } catch {
     return undefined
   }

@@ -6,6 +6,7 @@ import { isExternalAddress, isRelayed } from '../../node/network/connections/mul
 import type { Discovery } from '../shell/discovery.ts'
 import type { Observation } from '../shell/observation.ts'
 import { readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
+import * as v from '../../node/input/shapes.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 
 /** Maximum remote roots whose addresses are saved. @limit Internal */
@@ -25,6 +26,8 @@ export interface KeptRoot {
   readonly peerId: string
   readonly addrs: readonly string[]
 }
+
+const keptRoot: v.Shape<KeptRoot> = v.object({ peerId: v.string, addrs: v.list(v.string) })
 
 export interface AddressBookOptions {
   readonly path: string
@@ -132,15 +135,9 @@ export async function readAddressBook(path: string): Promise<KeptRoot[]> {
   try {
     const bytes = await readPrivateFile(path, MAX_ADDRESS_BOOK_BYTES)
     const roots: unknown = bytes === undefined ? [] : JSON.parse(decodeText(bytes, 'the address book'))
-    return Array.isArray(roots) ? roots.filter(isKeptRoot).slice(0, MAX_KEPT_ROOTS) : []
+    return Array.isArray(roots) ? roots.flatMap((root) => v.tryRead(keptRoot, root) ?? []).slice(0, MAX_KEPT_ROOTS) : []
   } catch (error) {
     areaLog('discovery').warn(`${path} cannot be read: ${describeError(error)}`)
     return []
   }
-}
-
-function isKeptRoot(value: unknown): value is KeptRoot {
-  if (typeof value !== 'object' || value === null) return false
-  const { peerId, addrs } = value as Record<string, unknown>
-  return typeof peerId === 'string' && Array.isArray(addrs) && addrs.every((address) => typeof address === 'string')
 }

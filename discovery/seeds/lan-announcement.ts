@@ -1,5 +1,6 @@
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
 import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
+import * as v from '../../node/input/shapes.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 
 /** Announcements are padded to this size, so that their length reveals nothing. @limit Internal */
@@ -8,6 +9,8 @@ const NONCE_BYTES = 12
 const TAG_BYTES = 16
 const CIPHER = 'aes-256-gcm'
 const PURPOSE = 'greenroom/lan/1'
+
+const announcement = v.tuple({ peerId: v.string, addrs: v.list(v.string) })
 
 export interface LanAnnouncement {
   readonly peerId: string
@@ -39,10 +42,7 @@ export function openAnnouncement(sealed: Uint8Array, secret: Uint8Array): LanAnn
     const decipher = createDecipheriv(CIPHER, deriveFrom(secret, PURPOSE), sealed.subarray(0, NONCE_BYTES))
     decipher.setAuthTag(sealed.subarray(-TAG_BYTES))
     const plain = Buffer.concat([decipher.update(sealed.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()])
-    const [peerId, addrs] = decode(plain.subarray(2, 2 + plain.readUInt16BE(0))) as [unknown, unknown]
-    if (typeof peerId !== 'string' || !Array.isArray(addrs) || !addrs.every((one) => typeof one === 'string'))
-      return undefined
-    return { peerId, addrs: addrs as string[] }
+    return v.tryRead(announcement, decode(plain.subarray(2, 2 + plain.readUInt16BE(0))))
   } catch {
     return undefined
   }

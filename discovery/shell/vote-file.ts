@@ -13,7 +13,7 @@ import {
   replacePrivateFile,
 } from '../../node/files/private-files.ts'
 import { lockForProcess, type ProcessLock } from '../../node/files/process-lock.ts'
-import { isCount } from '../records/untrusted-values.ts'
+import * as v from '../../node/input/shapes.ts'
 
 /** The vote file. @limit Membership */
 export const MAX_VOTE_FILE_BYTES = 64 * 1024
@@ -125,24 +125,21 @@ function encode({ roll, settled, term, candidate }: PersistedVotes, name: string
   return `${body}\n${checksum(body)}\n`
 }
 
+const votesShape = v.object({
+  roll: v.list(v.string, MAX_ELECTORS),
+  settled: v.boolean,
+  term: v.count,
+  candidate: v.nullable(v.object({ peerId: v.string, inc: v.count })),
+})
+
 function decode(bytes: Uint8Array, name: string, path: string): PersistedVotes {
   const [body = '', sum, end] = decodeLoosely(bytes).split(/\r?\n/)
   if (sum !== checksum(body) || end !== '') throw corrupt(path, name, 'its checksum is wrong')
-  const { version, elector, roll, settled, term, candidate } = JSON.parse(body) as Record<string, unknown>
+  const stored = JSON.parse(body) as Record<string, unknown>
+  const { version, elector } = stored
   if (version !== 1) throw corrupt(path, name, `its version is ${JSON.stringify(version)}, this program knows 1`)
   if (elector !== name) throw corrupt(path, name, `it belongs to elector ${JSON.stringify(elector)}`)
-  const isRoll = Array.isArray(roll) && roll.length <= MAX_ELECTORS && roll.every((one) => typeof one === 'string')
-  if (!isRoll || typeof settled !== 'boolean' || !isCount(term) || !isCandidate(candidate)) {
-    throw corrupt(path, name, 'its fields are malformed')
-  }
-  return { roll: roll as string[], settled, term, candidate }
-}
-
-function isCandidate(value: unknown): value is PersistedVotes['candidate'] {
-  if (value === null) return true
-  if (typeof value !== 'object') return false
-  const { peerId, inc } = value as { peerId?: unknown; inc?: unknown }
-  return typeof peerId === 'string' && isCount(inc)
+  return v.read(votesShape, stored, (why) => corrupt(path, name, why))
 }
 
 function checksum(body: string): string {

@@ -113,6 +113,15 @@ export function object<const F extends Fields>(fields: F): WithFields<F> {
   return { ...shape, fields } as WithFields<F>
 }
 
+/** The entries of an object with any keys. */
+export function entries<T>(value: Shape<T>): Shape<[key: string, value: T][]> {
+  const pairs = list(map(tuple({ key: string, value }), (pair) => [pair.key, pair.value] as [string, T]))
+  return v.pipe(
+    map(matching('an object', isObject), (all): unknown => Object.entries(all)),
+    pairs,
+  )
+}
+
 /** A list that holds these fields in order, read into an object. It may be longer, because newer builds add fields. */
 export function tuple<const F extends Fields>(fields: F, min = 0, max = Infinity): WithFields<F> {
   const names = Object.keys(fields)

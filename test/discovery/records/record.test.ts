@@ -129,8 +129,8 @@ describe('a signed record', () => {
 
 describe('every field is checked', () => {
   const bad: [string, (fields: unknown[]) => void, string][] = [
-    ['tag', (fields) => (fields[0] = 'other'), "not a 'greenroom/record'"],
-    ['layout', (fields) => (fields[1] = 2), 'its layout is 2'],
+    ['tag', (fields) => (fields[0] = 'other'), "not 'greenroom/record'"],
+    ['layout', (fields) => (fields[1] = 2), 'layout is 2, not 1'],
     ['number of fields', (fields) => fields.push(1), '15 fields'],
     ['mesh', (fields) => (fields[2] = 1), 'mesh is 1'],
     ['peerId', (fields) => (fields[3] = 'QmYyQSo1c1Ym7orWxLYvCrM2EmxFTANf8wXmmE7DWjhx5N'), 'peerId is'],
@@ -148,8 +148,8 @@ describe('every field is checked', () => {
     ['an address', (fields) => (fields[10] = [1]), 'addrs[0] is 1'],
     ['status', (fields) => (fields[11] = 'dead'), "status is 'dead'"],
     ['modules', (fields) => (fields[12] = Array(65).fill('m')), 'modules has 65 entries'],
-    ['meta', (fields) => (fields[13] = null), 'meta is not a list'],
-    ['an entry of meta', (fields) => (fields[13] = [['tags']]), 'meta has an entry that is not a pair'],
+    ['meta', (fields) => (fields[13] = null), 'meta is null, not a list'],
+    ['an entry of meta', (fields) => (fields[13] = [['tags']]), 'meta[0] has 1 fields, not 2'],
     ['number of entries of meta', (fields) => (fields[13] = Array(33).fill(['a', 1])), 'meta has 33 entries'],
     ['tags', (fields) => (fields[13] = [['tags', 'gpu']]), "meta.tags is 'gpu', not a list"],
     ['a tag', (fields) => (fields[13] = [['tags', ['gpu', 1]]]), 'meta.tags[1] is 1'],
@@ -165,7 +165,7 @@ describe('every field is checked', () => {
           ['a', 'b'],
           ['a', 'c'],
         ]),
-      "meta has 'a' twice",
+      'meta has a name twice',
     ],
   ]
 
