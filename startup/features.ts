@@ -1,62 +1,48 @@
-import type { MeshFiles } from '../discovery/admission/mesh-files.ts'
-import type { MeshSecrets } from '../node/network/security/mesh-secrets.ts'
-import type { MeshSeeds } from '../features/joining/find-seeds.ts'
-import { measureActor } from '../features/metrics/measure-actor.ts'
-import type { RootConfig } from './root/root-config.ts'
-import type { Extension } from '../nursery/runtime/feature.ts'
-import type { Teardown } from '../nursery/runtime/teardown.ts'
-import { loadDebugger } from '../features/debug/load-debugger.ts'
+// The list of features. ARCHITECTURE.md says how to add one.
+import { chaos, type ChaosFeatureOptions } from '../features/chaos/feature.ts'
+import { debug, type DebugFeatureOptions } from '../features/debug/feature.ts'
+import { gateway, type GatewayFeatureOptions } from '../features/gateway/feature.ts'
+import { type GrantFeatureOptions, grants } from '../features/grants/feature.ts'
+import { guest } from '../features/guest/feature.ts'
+import { history, type HistoryFeatureOptions } from '../features/history/feature.ts'
+import { hosting, type HostingFeatureOptions } from '../features/hosting/feature.ts'
+import { meters, type MetricsFeatureOptions, prometheus } from '../features/metrics/feature.ts'
+import * as network from '../features/network/feature.ts'
+import type { MdnsFeatureOptions, RelayFeatureOptions } from '../features/network/feature.ts'
+import type { Feature } from '../nursery/runtime/feature.ts'
+import { batchBuiltins } from '../patterns/pool/serve-batches.ts'
+import { topicBuiltins } from '../patterns/topic/load-endpoint.ts'
 
-/** The state of a root before its libp2p node starts. */
-interface ExtensionContext {
-  readonly config: RootConfig
-  readonly seeds: MeshSeeds
-  /** Undefined in a private mesh. */
-  readonly files: MeshFiles | undefined
-  readonly secrets: MeshSecrets
-  /** Runs if the root fails to start. For resources that an extension opens before its hooks run. */
-  readonly rollback: Teardown
-}
+/** The options that features add to `run` and `joinMesh`. */
+export interface FeatureOptions
+  extends
+    RelayFeatureOptions,
+    MdnsFeatureOptions,
+    MetricsFeatureOptions,
+    HostingFeatureOptions,
+    HistoryFeatureOptions,
+    DebugFeatureOptions,
+    ChaosFeatureOptions,
+    GrantFeatureOptions,
+    GatewayFeatureOptions {}
 
-/** The optional parts, in the order in which their hooks run. Each imports its code only if it is enabled. */
-const EXTENSIONS: readonly ((context: ExtensionContext) => Promise<Extension | false | undefined>)[] = [
-  async ({ config, rollback }) =>
-    config.metrics && (await import('../features/metrics/serve-metrics.ts')).metrics(config.metrics, rollback),
-  async ({ config, files }) =>
-    config.history && (await import('../features/history/history-extension.ts')).history(config.mesh, files),
-  // This one looks for an OpenTelemetry SDK by itself, as it does in children.
-  async () => ({ afterJoin: measureActor }),
-  async ({ files }) => files && (await import('../features/network/named-mesh.ts')).namedMesh(files),
-  async ({ seeds }) =>
-    seeds.places.length > 0 && (await import('../features/network/seed-lookup.ts')).seedLookup(seeds.places),
-  async ({ config, seeds, secrets }) =>
-    config.relay && (await import('../features/network/relay.ts')).relay(config.relay, seeds, secrets),
-  // Only Linux is known to keep a socket intact when its sender closes it before the receiver has it.
-  async ({ config, secrets }) =>
-    config.network.relays !== false &&
-    process.platform === 'linux' &&
-    (await import('../features/network/handoff.ts')).handoff(secrets),
-  async ({ config, files }) =>
-    config.isHostPeer && files && (await import('../features/network/shared-port.ts')).sharePort(files.rendezvous),
-  async ({ config: { inherits }, files }) =>
-    (inherits.port || inherits.profile) &&
-    files &&
-    (await import('../features/network/shared-port.ts')).useSharedPort(files.rendezvous, inherits),
-  async ({ config }) => config.mdns && (await import('../features/network/mdns.ts')).mdns(),
-  async ({ config }) => config.hosting && (await import('../features/hosting/feature.ts')).hosting(config.hosting),
-  async ({ config, files }) =>
-    config.gateway &&
-    files &&
-    (await import('../features/gateway/gateway-extension.ts')).gateway(config.gateway, files),
-  async ({ config }) =>
-    config.debug && { afterJoin: async (runtime) => await (await loadDebugger(runtime)).openTerminal() },
+/** In the order in which their hooks run. */
+export const FEATURES: readonly Feature[] = [
+  grants,
+  guest,
+  prometheus,
+  history,
+  meters,
+  network.namedMesh,
+  network.seedLookup,
+  network.relay,
+  network.handoff,
+  network.sharedPort,
+  network.mdns,
+  hosting,
+  gateway,
+  debug,
+  chaos,
+  { builtins: topicBuiltins },
+  { builtins: batchBuiltins },
 ]
-
-export async function openExtensions(context: ExtensionContext): Promise<Extension[]> {
-  const enabled: Extension[] = []
-  for (const open of EXTENSIONS) {
-    const extension = await open(context)
-    if (extension) enabled.push(extension)
-  }
-  return enabled
-}

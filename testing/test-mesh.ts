@@ -20,6 +20,7 @@ import { memoryTransport, OPTIONAL_MEMORY } from './memory-host.ts'
 import { LiveActor, type TestActor } from './test-actor.ts'
 import { copyMembership, TestMachines } from './test-machines.ts'
 import { loadTestConfig, readTestOptions, type TestActorOptions, type TestMeshOptions } from './test-options.ts'
+import { gatewayLinkOf } from '../features/guest/feature.ts'
 
 /** Roots that a test may start. With more, the load on the one process would dominate the test. */
 export const MAX_TEST_ACTORS = 16
@@ -175,7 +176,7 @@ class InProcessMesh implements TestMesh {
   async #boot(name: string, options: TestActorOptions): Promise<LiveActor> {
     const machine = this.#machines.get(options.machine ?? name)
     const config = await machine.scope.run(loadTestConfig, name, options, machine.gatewayAddress)
-    const isGuest = config.actor.guest !== undefined
+    const isGuest = config.features.guest !== undefined
     const seeds = isGuest ? [] : this.#members().slice(0, SEEDS)
     const start = async (): Promise<ActorRuntime> => {
       const isInvited = typeof config.join === 'string'
@@ -192,7 +193,7 @@ class InProcessMesh implements TestMesh {
       return carriers.parent
     }
     // A root without files stays on the real machine, and can observe that machine's meshes.
-    const hasFiles = options.mesh !== undefined || config.history
+    const hasFiles = options.mesh !== undefined || options.history === true
     const runtime = await (hasFiles ? this.#machines.boot(machine, config, start) : start())
     const caller = isGuest ? runtime : (this.#test?.runtime ?? runtime)
     const actor = new LiveActor(runtime, caller.rpc, async (ended) => await this.#forget(ended))
@@ -206,7 +207,9 @@ class InProcessMesh implements TestMesh {
   #members(): ActorRuntime[] {
     const roots = this.#actors.map(({ runtime }) => runtime)
     const banned = new Set(roots.flatMap((root) => root.banned))
-    return roots.filter(({ options, scope, self }) => !scope.cancelled && !options.guest && !banned.has(self.id))
+    return roots.filter(
+      (root) => !root.scope.cancelled && gatewayLinkOf(root) === undefined && !banned.has(root.self.id),
+    )
   }
 
   #remove(ended: LiveActor): void {

@@ -7,6 +7,7 @@ import { MESH_OPTIONS, type MeshOptions } from '../startup/root/mesh-options.ts'
 import { loadRootConfig, type RootConfig } from '../startup/root/root-config.ts'
 import { type AnyArguments, SETUP_OPTIONS, type SetupOptions } from '../nursery/process/setup-options.ts'
 import { copyValue } from '../rpc/codec/codec.ts'
+import type { GatewaySettings } from '../features/gateway/feature.ts'
 
 const NO_NETWORK = 'its roots connect in memory. Leave it out, or test the network with run() or joinMesh()'
 const NO_DEBUGGER = "its actors share the test's thread. Use Node's --inspect"
@@ -93,7 +94,8 @@ export async function loadTestConfig(
       // The option takes only real addresses. This one passes its checks, and is replaced below.
       ...(gateway && { gateway: gateway === true ? '127.0.0.1:0' : gateway }),
     })
-    return gateway === true ? { ...config, gateway: { listen: [gatewayAddress] } } : config
+    const inMemory: GatewaySettings = gateway === true ? { gateway: { listen: [gatewayAddress] } } : {}
+    return { ...config, features: { ...config.features, ...inMemory } }
   } catch (error) {
     if (!(error instanceof InvalidArgument) || !error.message.includes('a named mesh')) throw error
     throw new InvalidArgument(error.message.replace('run() or joinMesh()', 'openTestMesh()'))

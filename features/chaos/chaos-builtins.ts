@@ -3,13 +3,21 @@ import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { FaultInjector } from './fault-injector.ts'
 import type { LinkRule } from './fault.ts'
+import { LazyState, settingsOf } from '../../nursery/runtime/feature.ts'
 
-const injectors = new WeakMap<ActorRuntime, FaultInjector>()
+export interface ChaosSettings {
+  /** Whether members may inject faults into this actor. */
+  readonly allowChaos?: boolean | undefined
+  /** The partition or delay that was in force when the parent started this actor. */
+  readonly linkRule?: LinkRule | undefined
+}
+
+export const injectors = new LazyState<FaultInjector>(async () => (await import('./fault-injector.ts')).FaultInjector)
 
 /** The built-in functions that inject faults. */
 export function chaosBuiltins(runtime: ActorRuntime): Pick<BuiltinTable, 'chaosStatus' | 'chaosFault' | 'chaosLinks'> {
   return {
-    chaosStatus: () => runtime.options.allowChaos === true,
+    chaosStatus: () => settingsOf<ChaosSettings>(runtime).allowChaos === true,
     chaosFault: async (peer, ...args) => await (await injectorOf(runtime)).inject(peer, args),
     chaosLinks: async (peer, ...args) => await (await injectorOf(runtime)).disturbLinks(peer, args),
   }
@@ -17,17 +25,10 @@ export function chaosBuiltins(runtime: ActorRuntime): Pick<BuiltinTable, 'chaosS
 
 /** Loads the code at an actor's first fault. @throws GreenroomError `CHAOS_NOT_ALLOWED` */
 export async function injectorOf(runtime: ActorRuntime): Promise<FaultInjector> {
-  if (runtime.options.allowChaos !== true)
+  if (settingsOf<ChaosSettings>(runtime).allowChaos !== true)
     throw new GreenroomError(
       'CHAOS_NOT_ALLOWED',
       `${runtime.self.name} takes no faults: start its root with allowChaos: true or --allow-chaos`,
     )
-  const loaded = await import('./fault-injector.ts')
-  if (!injectors.has(runtime)) injectors.set(runtime, new loaded.FaultInjector(runtime))
-  return injectors.get(runtime)!
-}
-
-/** The partition or delay in force, which a new child must apply before it serves calls. */
-export function linkRuleOf(runtime: ActorRuntime): LinkRule | undefined {
-  return injectors.get(runtime)?.linkRule
+  return await injectors.load(runtime)
 }

@@ -11,14 +11,14 @@ import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { guestLists } from '../grants/guest-lists.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { Extension } from '../../nursery/runtime/feature.ts'
+import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import { GatewayFiles } from './gateway-files.ts'
 import type { GatewayConfig } from './gateway-options.ts'
 import { Gateway } from './gateway.ts'
 import { GuestAccounts } from './guest-accounts.ts'
 
 /** Gives a root a second libp2p node, which accepts guests and never holds the mesh secret. */
-export function gateway({ listen, announce }: GatewayConfig, meshFiles: MeshFiles): Extension {
+export function openGateway({ listen, announce }: GatewayConfig, meshFiles: MeshFiles): FeatureHooks {
   const files = new GatewayFiles(meshFiles)
   const addresses: string[] = []
   let publish: (() => Promise<void>) | undefined

@@ -11,7 +11,6 @@ import type { Context } from '../../rpc/streams/context.ts'
 import { type CallKind, CANCEL_ACTOR, DESCRIBE, STATS } from '../../rpc/wire/protocol.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { readReason } from '../../nursery/runtime/requester.ts'
-import { topicBuiltins } from '../../nursery/runtime/topic-builtins.ts'
 import { forwardContext } from '../../rpc/streams/forward-context.ts'
 import type { GuestAccount } from './guest-account.ts'
 import type { GuestView } from './guest-view.ts'
@@ -115,12 +114,12 @@ function localAnswer(session: GuestSession, { functionId, kind, to }: GuestReque
     case GATEWAY_FUNCTIONS.directory:
       return ofKind(kind, 'stream', () => view.directory())
     case builtinId('subscribe'):
-      return ofKind(kind, 'stream', ([topic]) => topicBuiltins(runtime).subscribe(runtime.self.id, topic))
+      return ofKind(kind, 'stream', ([topic]) => runtime.builtins.subscribe(runtime.self.id, topic))
     case builtinId('publish'):
       return ofKind(kind, 'value', async ([publications, flush]) => {
         // Roots pass batches on unread, and a malformed or huge one would fail in the subscribers.
         for (const [, batch] of publications as [string, Uint8Array][]) checkBatch(batch, account.heap.meter())
-        await topicBuiltins(runtime).publish(runtime.self.id, publications, flush)
+        await runtime.builtins.publish(runtime.self.id, publications, flush)
       })
     case builtinId('look'):
       if (account.allows('see')) return undefined

@@ -6,14 +6,14 @@ import { builtinId } from '../../rpc/functions/builtins.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { ActorProcess } from '../../nursery/process/actor-process.ts'
-import type { GuardedActor } from './guarded-actor.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
 import { type Chain, parseChain, passOn, readChain } from './format/chain.ts'
 import { fitShown, MAX_SHOWN_GRANTS, selfGrant } from './format/shown-grants.ts'
 import type { Signer } from './format/signed.ts'
 import { GrantGuard } from './grant-guard.ts'
 import { GrantKeeper } from './grant-keeper.ts'
-import { type GrantPolicy, type GrantState, NO_GRANTS } from './grant-state.ts'
+import { type GrantPolicy, type GrantSettings, type GrantState, NO_GRANTS } from './grant-state.ts'
 import { GrantStore } from './grant-store.ts'
 import { hostedOwners } from '../../nursery/process/hosted-owners.ts'
 import { revokedType } from './read-policy.ts'
@@ -39,7 +39,7 @@ export class ActorGrants {
   readonly #updates = new WeakMap<ActorProcess, { state?: GrantState; sending?: Promise<void> | undefined }>()
   #rpc: Rpc | undefined
 
-  private constructor(options: RuntimeOptions, tree: Signer, store: GrantStore | undefined) {
+  private constructor(options: RuntimeOptions & GrantSettings, tree: Signer, store: GrantStore | undefined) {
     const { name, grants, grantState } = options
     const keys = store && [store.machine, tree].map(({ peerId: key }) => ({ key, name }))
     this.#options = options
@@ -51,7 +51,7 @@ export class ActorGrants {
       store && new GrantKeeper(store, options.identity, tree.peerId, (revoked, held) => this.#update(revoked, held))
   }
 
-  static async open(options: RuntimeOptions): Promise<ActorGrants> {
+  static async open(options: RuntimeOptions & GrantSettings): Promise<ActorGrants> {
     if (options.grants === 'required' && options.files === undefined)
       throw new InvalidArgument("only a member of a named mesh can require grants: leave out 'grants'")
     const seed = new Uint8Array(hkdfSync('sha256', options.treeKey, '', 'greenroom/tree-grants/1', 32))
@@ -83,7 +83,7 @@ export class ActorGrants {
     this.#show()
   }
 
-  attach(runtime: GuardedActor): void {
+  attach(runtime: ActorRuntime): void {
     this.guard.runtime = runtime
     this.keeper?.attach(runtime)
     // It may have booted with an older state.
@@ -141,7 +141,7 @@ export class ActorGrants {
   }
 
   /** Makes one call at a time. The sweep repeats one that fails. */
-  #updateChild({ rpc, scope }: GuardedActor, child: ActorProcess): Promise<void> | undefined {
+  #updateChild({ rpc, scope }: ActorRuntime, child: ActorProcess): Promise<void> | undefined {
     const sharesKey = child.host === undefined && !hostedOwners.has(child)
     const update = this.#updates.get(child) ?? { state: NO_GRANTS }
     if (update.state === this.#state || !(sharesKey || this.guard.isRequired)) return undefined

@@ -7,11 +7,13 @@ import { usesGrants } from './grant-folders.ts'
 import type { GrantKeeper } from './grant-keeper.ts'
 import { guestLists } from './guest-lists.ts'
 import { recordGrant } from './record-access.ts'
+import { grantsOfActor } from './lazy-grants.ts'
 
 type GrantBuiltins = Pick<BuiltinTable, Extract<keyof BuiltinTable, `grant${string}` | 'checkCall'>>
 
 export function grantBuiltins(runtime: ActorRuntime): GrantBuiltins {
-  const { grants, options } = runtime
+  const { options } = runtime
+  const grants = grantsOfActor(runtime)
   const keeperInUse = async (): Promise<GrantKeeper | undefined> => {
     const keeper = usesGrants(options.files) ? (await grants.load(runtime)).keeper : undefined
     await keeper?.store.refresh()

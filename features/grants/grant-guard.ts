@@ -5,7 +5,7 @@ import { type Need, needsOfCall } from '../../rpc/access/needs.ts'
 import { isSubset, type Right } from '../../rpc/access/rights.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import { exposedAs } from '../../rpc/functions/exposed.ts'
-import type { GuardedActor } from './guarded-actor.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { HOSTS_GROUP } from '../../nursery/placement/host-choice.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
 import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
@@ -15,6 +15,7 @@ import type { Authority, GrantState, RevokedGrant } from './grant-state.ts'
 import { EXPIRED_GRANT_MS } from './grant-store.ts'
 import { hostedOwners } from '../../nursery/process/hosted-owners.ts'
 import { recordRefusal } from './record-access.ts'
+import type { DebugSettings } from '../debug/settings.ts'
 
 interface KnownPeer {
   readonly isOwnTree: boolean
@@ -36,13 +37,13 @@ const OWN_TREE: Principal<ChainPermit> = { role: 'own tree', permits: [] }
 /** Knows what each peer of one actor has shown, and asks `decide` about its requests. */
 export class GrantGuard implements Guard {
   /** Set once the actor has booted. Requests can arrive earlier. */
-  runtime: GuardedActor | undefined
+  runtime: ActorRuntime | undefined
   /** Called when a peer may have gained or lost a right. */
   onChange: () => void = () => {}
   /** An open root guards the topics and relays that it holds rights for, or any member could use those through it. */
   heldRights: readonly Right[] = []
   readonly revoked = new Map<string, RevokedGrant>()
-  readonly #options: RuntimeOptions
+  readonly #options: RuntimeOptions & DebugSettings
   readonly #state: GrantState
   readonly #authorities: readonly Authority[]
   readonly #peers = new Map<string, KnownPeer>()
@@ -147,7 +148,7 @@ export class GrantGuard implements Guard {
   }
 
   /** Ends the calls of expired grants, and forgets departed peers. Topics and placements outlive a lane. */
-  sweep({ rpc, discovery }: GuardedActor): void {
+  sweep({ rpc, discovery }: ActorRuntime): void {
     const hasJustExpired = ({ expires }: Chain): boolean => expires > this.#reviewedAt && expires <= Date.now()
     let hasChanged = false
     for (const [peer, { chains }] of this.#peers) {

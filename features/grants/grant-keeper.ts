@@ -4,15 +4,16 @@ import { areaLog } from '../../node/actor/log.ts'
 import { describeError, LimitExceeded } from '../../node/errors/errors.ts'
 import type { Right } from '../../rpc/access/rights.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
-import type { GuardedActor } from './guarded-actor.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
 import { type Chain, LATEST_EXPIRY, passOn, readChain } from './format/chain.ts'
 import { readRevocation, type Revocation } from './format/revocation.ts'
 import { MAX_SHOWN_GRANTS } from './format/shown-grants.ts'
 import type { Signer } from './format/signed.ts'
-import type { GrantPolicy } from './grant-state.ts'
+import type { GrantPolicy, GrantSettings } from './grant-state.ts'
 import type { GrantStore } from './grant-store.ts'
 import { recordGrant } from './record-access.ts'
+import { settingsOf } from '../../nursery/runtime/feature.ts'
 
 /** A root that holds this many live grants takes no more from the network. Any member can send one. */
 export const MAX_DELIVERED_GRANTS = 128
@@ -30,7 +31,7 @@ export class GrantKeeper {
   readonly #tree: string
   readonly #apply: Apply
   readonly #passedOn = new WeakMap<Chain, Uint8Array>()
-  #runtime: GuardedActor | undefined
+  #runtime: ActorRuntime | undefined
   #isPolling = false
 
   /** @param tree the id of the tree's signing key */
@@ -41,9 +42,9 @@ export class GrantKeeper {
     this.#apply = apply
   }
 
-  attach(runtime: GuardedActor): void {
+  attach(runtime: ActorRuntime): void {
     this.#runtime = runtime
-    if (runtime.options.grants !== 'required') return
+    if (settingsOf<GrantSettings>(runtime).grants !== 'required') return
     const { discovery } = runtime
     const roots = (): ActorRecord[] => [...discovery.state.registry.roots()]
     for (const root of roots()) void this.#pull(runtime, root)
@@ -148,7 +149,7 @@ export class GrantKeeper {
       )
   }
 
-  async #pull({ rpc, scope, self }: GuardedActor, root: ActorRecord | undefined): Promise<void> {
+  async #pull({ rpc, scope, self }: ActorRuntime, root: ActorRecord | undefined): Promise<void> {
     if (root === undefined || root.peerId === self.id) return
     const known = this.#revocations().flatMap(({ chain }) => (this.#isOwn(chain) ? [chain.id] : []))
     const call = {

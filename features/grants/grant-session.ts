@@ -18,6 +18,7 @@ import { observeMesh, runtimeHere } from '../observer/observe-mesh.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Signer } from './format/signed.ts'
 import { GrantStore } from './grant-store.ts'
+import { gatewayLinkOf } from '../guest/feature.ts'
 
 /** Milliseconds that a root has to confirm a grant or revocation. */
 export const GRANT_TELL_MS = 5_000
@@ -35,8 +36,8 @@ export interface GrantSession {
 
 export async function openSession(named: string | undefined): Promise<GrantSession> {
   const here = runtimeHere()
-  if (named === undefined && here?.gatewayLink !== undefined)
-    throw onlyAGuest(here.gatewayLink.invitation.mesh, 'managing grants')
+  const gateway = here && gatewayLinkOf(here)
+  if (named === undefined && gateway !== undefined) throw onlyAGuest(gateway.invitation.mesh, 'managing grants')
   const mesh = named ?? here?.options.mesh ?? readEnv('GREENROOM_MESH')
   if (mesh === undefined) throw new InvalidArgument("grants need a named mesh: pass 'mesh', or set GREENROOM_MESH")
   const runtime = here?.options.mesh === mesh ? here : undefined

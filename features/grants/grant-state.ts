@@ -22,6 +22,13 @@ export interface GrantState extends GrantPolicy {
   readonly trustsRoot: boolean
 }
 
+export interface GrantSettings {
+  /** A root's option. */
+  readonly grants?: 'open' | 'required' | undefined
+  /** What a child has inherited. */
+  readonly grantState?: GrantState | undefined
+}
+
 export const NO_GRANTS: GrantState = { authorities: [], revoked: [], held: [], trustsRoot: false }
 
 /** Adds an owner's policy to a host's. The host's own grants stay with it. */

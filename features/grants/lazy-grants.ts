@@ -1,11 +1,18 @@
 import type { NotGranted } from '../../node/errors/errors.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { Need } from '../../rpc/access/needs.ts'
-import type { GuardedActor } from './guarded-actor.ts'
+import type { Guard } from '../../rpc/access/guard.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
 import type { ActorGrants } from './actor-grants.ts'
 import { usesGrants } from './grant-folders.ts'
-import { NO_GRANTS } from './grant-state.ts'
+import { type GrantSettings, NO_GRANTS } from './grant-state.ts'
+
+const ofActors = new WeakMap<ActorRuntime, LazyGrants>()
+
+export function grantsOfActor(runtime: ActorRuntime): LazyGrants {
+  return ofActors.get(runtime)!
+}
 
 /** An actor's grants. Their code is loaded at the boot if they are in use, or else when the first one arrives. */
 export class LazyGrants {
@@ -26,12 +33,18 @@ export class LazyGrants {
   }
 
   /** Must finish before the actor serves anything. */
-  async boot(options: RuntimeOptions): Promise<void> {
+  async boot(options: RuntimeOptions & GrantSettings): Promise<Guard | undefined> {
     if (options.grants === 'required' || options.grantState !== undefined || usesGrants(options.files))
       await this.#open(options)
+    return this.loaded?.guard
   }
 
-  async load(runtime: GuardedActor): Promise<ActorGrants> {
+  attach(runtime: ActorRuntime): void {
+    ofActors.set(runtime, this)
+    this.loaded?.attach(runtime)
+  }
+
+  async load(runtime: ActorRuntime): Promise<ActorGrants> {
     const start = async (): Promise<ActorGrants> => {
       const grants = await this.#open(runtime.options)
       runtime.scope.throwIfCancelled()

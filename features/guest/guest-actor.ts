@@ -7,12 +7,10 @@ import type { Target } from '../../rpc/caller/target.ts'
 import { GATEWAY_FUNCTIONS } from '../../rpc/guest/guest-protocol.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { DirectoryChange } from '../gateway/guest-view.ts'
-import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
-import type { Teardown } from '../../nursery/runtime/teardown.ts'
-import type { Stats } from '../../rpc/stats/stats.ts'
 import { type GatewayLink, openGatewayLink } from './gateway-link.ts'
 import { isRefusal } from './guest-caller.ts'
 import { GuestDirectory } from './guest-directory.ts'
+import type { BootingActor } from '../../nursery/runtime/feature.ts'
 
 /** The longest pause between a guest's attempts to reconnect. */
 export const GUEST_RECONNECT_MS = 5_000
@@ -27,15 +25,12 @@ export interface GuestBoot {
   attach(discovery: Discovery): void
 }
 
-interface BootingActor {
-  readonly options: RuntimeOptions
-  readonly scope: CancelScope
-  readonly teardown: Teardown
-  readonly stats: Stats
-}
-
-export async function bootGuest({ options, scope, teardown, stats }: BootingActor, own: Rpc): Promise<GuestBoot> {
-  const link = await openGatewayLink(options.guest!, options.name, { identity: options.identity, stats })
+export async function bootGuest(
+  invitation: string,
+  { options, scope, teardown, stats }: BootingActor,
+  own: Rpc,
+): Promise<GuestBoot> {
+  const link = await openGatewayLink(invitation, options.name, { identity: options.identity, stats })
   teardown.add(() => link.close())
   // A child may not need the gateway, so it starts during an outage too.
   if (options.parent === undefined) await link.connect()

@@ -4,7 +4,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 
 export type HistoryBuiltins = Pick<BuiltinTable, 'historyList' | 'historyRead' | 'historyBytes' | 'historyCopy'>
 
-/** The history extension puts its root's implementations here. */
+/** A root that keeps a history puts its implementations here. */
 export const historyServers = new WeakMap<ActorRuntime, HistoryBuiltins>()
 
 /** The built-in functions of the history. Reads throw `NO_HISTORY` except in a root that keeps one. */

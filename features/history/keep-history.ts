@@ -8,17 +8,19 @@ import { asCause } from '../../node/history/causes.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
 import { SPOOL_FILE } from '../../node/history/spool.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { Extension } from '../../nursery/runtime/feature.ts'
+import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import { historyServers } from './history-builtins.ts'
 import { HistoryKeeper } from './history-keeper.ts'
 import { serveHistory } from './serve-history.ts'
 import { historyDirectory, historyIn, makeDirectory } from './store/history-files.ts'
+import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
+import { recordHistoryIn } from './record-events.ts'
 
 /** Makes a root and its descendants record their history. The root seals, copies and serves its host's log. */
-export async function history(mesh: string | undefined, files: MeshFiles | undefined): Promise<Extension> {
-  const directory = await openDirectory(mesh, files)
+export async function keepHistory({ mesh, files }: RuntimeOptions): Promise<FeatureHooks> {
+  const directory = await openDirectory(files && mesh, files)
   return {
-    history: directory,
+    ...recordHistoryIn(directory),
     beforeJoin(runtime) {
       const writer = runtime.history!
       const keeper = new HistoryKeeper(runtime, writer)

@@ -3,10 +3,30 @@ import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { Observation } from '../../discovery/shell/observation.ts'
 import type { ActorEvents } from '../../node/actor/actor-events.ts'
 import type { HistoryFact } from '../../node/history/history-entry.ts'
-import type { HistoryWriter } from '../../node/history/history-writer.ts'
+import { HistoryWriter, historyWriters } from '../../node/history/history-writer.ts'
+import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
+
+/** Makes an actor write its entries to the history in a folder. */
+export function recordHistoryIn(directory: string): FeatureHooks {
+  let follow: (discovery: Discovery) => void
+  return {
+    openHistory({ options, scope, teardown, self, events }) {
+      const isRoot = options.parent === undefined
+      const writer = new HistoryWriter(directory, self, scope)
+      teardown.add(historyWriters.set(writer, scope))
+      teardown.add(recordActorEvents(writer, events))
+      // This records that the actor is stopping.
+      scope.onCancel((reason) => writer.causeOf(reason))
+      if (isRoot) writer.record({ type: 'started', subject: self, data: { pid: process.pid } })
+      follow = (discovery) => teardown.add(recordDiscoveryEvents(writer, discovery, isRoot))
+      return writer
+    },
+    onDiscovery: (discovery) => follow(discovery),
+  }
+}
 
 /** Records acts and restarts. `ProcessHistory` records the rest of a child's life. Returns a function that stops it. */
-export function recordActorEvents(writer: HistoryWriter, events: ActorEvents): () => void {
+function recordActorEvents(writer: HistoryWriter, events: ActorEvents): () => void {
   return events.listen((event) => {
     if (event.type === 'act') {
       const { type, act, by, target: subject, what, why, forMs } = event
@@ -20,7 +40,7 @@ export function recordActorEvents(writer: HistoryWriter, events: ActorEvents): (
 }
 
 /** Records an actor's claims, and what a root sees of other roots. Returns a function that stops it. */
-export function recordDiscoveryEvents(writer: HistoryWriter, discovery: Discovery, isRoot: boolean): () => void {
+function recordDiscoveryEvents(writer: HistoryWriter, discovery: Discovery, isRoot: boolean): () => void {
   const isWanted = (observed: Observation): boolean =>
     isRoot
       ? !('record' in observed && observed.record?.parent !== undefined)

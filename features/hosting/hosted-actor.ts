@@ -11,7 +11,7 @@ import type { Carrier, CarrierEvents } from '../../nursery/process/carrier.ts'
 import { isHostLeaving } from '../../nursery/process/planned-stop.ts'
 import { type ChildRecorder, whyCancelled } from '../../nursery/events/report.ts'
 import { guardedOnOpenHost, hostedOwners } from '../../nursery/process/hosted-owners.ts'
-import { makeBootMessage } from '../../nursery/runtime/make-boot-message.ts'
+import { inheritedSettings, makeBootMessage } from '../../nursery/runtime/make-boot-message.ts'
 import { HostedOutput } from './hosted-output.ts'
 import { LATE_END_MS, LOST_GRACE_MS, lostEndMs, SILENCE_CAUSES } from '../../nursery/placement/placement-times.ts'
 import {
@@ -34,6 +34,7 @@ import { encodeAct } from '../../nursery/events/wire-acts.ts'
 import { debugHooks } from '../../rpc/debug-hooks.ts'
 import { because } from '../../node/history/causes.ts'
 import { type MeshTimer, meshTime, startMeshInterval, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
+import { grantsOfActor } from '../grants/lazy-grants.ts'
 
 /** Maximum lifecycle events sent, and kept for replay, per hosted actor. The exit is always sent. */
 export const MAX_TOLD = 64
@@ -89,12 +90,16 @@ export class HostedActor {
     const graceMs = order.normalGraceMs ?? order.graceMs
     this.#process = new ActorProcess(
       (events) => this.#start(events),
-      makeBootMessage(runtime, {
-        ...order,
-        graceMs,
-        modules: order.modules.map(({ namespace }, index) => ({ url: urls[index]!, namespace })),
-        owner: { name: owner.name, id: this.owner, addresses: owner.addresses },
-      }),
+      makeBootMessage(
+        runtime,
+        {
+          ...order,
+          graceMs,
+          modules: order.modules.map(({ namespace }, index) => ({ url: urls[index]!, namespace })),
+          owner: { name: owner.name, id: this.owner, addresses: owner.addresses },
+        },
+        inheritedSettings(runtime, order),
+      ),
       { graceMs, bootTimeoutMs },
       'process',
       {
@@ -110,7 +115,7 @@ export class HostedActor {
       },
     )
     hostedOwners.set(this.#process, this.owner)
-    if (order.grants !== undefined && !runtime.grants.isRequired) guardedOnOpenHost.add(this.#process)
+    if ('grants' in order && !grantsOfActor(runtime).isRequired) guardedOnOpenHost.add(this.#process)
     recorder.spawned(this.#process)
     log.info(`starting '${name}' for ${owner.name} (…${this.owner.slice(-8)}), process ${this.#process.pid ?? 'none'}`)
     this.#stream = stream

@@ -26,13 +26,13 @@ import {
   SPAWN_PROTOCOL,
 } from '../../nursery/placement/spawn-protocol.ts'
 import { HOST_STOP_GRACE_MS } from '../../nursery/placement/placement-times.ts'
+import { ownHostings } from '../../nursery/placement/placed-carrier.ts'
+import { grantsOfActor } from '../grants/lazy-grants.ts'
 
 /** Timeout for the first frame of a spawn stream. */
 export const SPAWN_WAIT_MS = 5_000
 /** Maximum streams, across all peers, that have not sent a first frame. Further streams are refused. */
 export const MAX_SILENT_SPAWNS = 256
-
-const hostings = new WeakMap<ActorRuntime, Hosting>()
 
 /** Joins the group of hosts, so that no peer finds this root without it. Requests wait for {@link openHosting}. */
 export async function offerHosting(host: Host, metadata: OwnMetadata): Promise<void> {
@@ -43,7 +43,11 @@ export async function offerHosting(host: Host, metadata: OwnMetadata): Promise<v
 /** Starts accepting spawn requests in this root. */
 export async function openHosting(runtime: ActorRuntime, settings: Required<HostingOptions>): Promise<void> {
   const hosting = new Hosting(runtime, settings)
-  hostings.set(runtime, hosting)
+  ownHostings.set(runtime, () => {
+    const [near, far] = memoryWires()
+    hosting.accept(far, runtime.self.id)
+    return near
+  })
   await runtime.host.handle(SPAWN_PROTOCOL, (stream, peer) =>
     hosting.accept(
       libp2pWire(stream, {
@@ -54,15 +58,6 @@ export async function openHosting(runtime: ActorRuntime, settings: Required<Host
     ),
   )
   hosting.watch()
-}
-
-/** An in-memory stream to this root's own hosting, because libp2p cannot dial its own node. */
-export async function wireToOwnHosting(runtime: ActorRuntime): Promise<Wire> {
-  const hosting = hostings.get(runtime)
-  if (hosting === undefined) throw new Error('this root does not host actors (allowSpawn is off)')
-  const [near, far] = memoryWires()
-  hosting.accept(far, runtime.self.id)
-  return near
 }
 
 interface Block {
@@ -87,7 +82,8 @@ class Hosting {
 
   /** Stops hosted actors when their owner dies or loses its grant, or this root is cancelled. */
   watch(): void {
-    const { discovery, scope, grants } = this.#runtime
+    const { discovery, scope } = this.#runtime
+    const grants = grantsOfActor(this.#runtime)
     grants.onChange.push(() => {
       for (const hosted of this.#running) {
         const denial = grants.check(hosted.owner, 'spawn')
@@ -154,7 +150,7 @@ class Hosting {
     const { maxActors, maxActorsPerPeer, directory } = this.#settings
     const { scope, actor, drain } = this.#runtime
     const refuseHere = (code: RefusalCode, why: string): undefined => refuse(stream, code, why)
-    const denial = this.#runtime.grants.check(peer, 'spawn')
+    const denial = grantsOfActor(this.#runtime).check(peer, 'spawn')
     if (denial !== undefined) return refuseHere('denied', denial.message)
     if (scope.cancelled || drain.hasBegun) return refuseHere('leaving', 'it is leaving the mesh')
     if (this.#placements.has(placement)) return refuseHere('invalid', 'this placement id is already in use')
@@ -164,7 +160,7 @@ class Hosting {
       return refuseHere('full', `it already hosts ${ofPeer} actors for this owner (maxActorsPerPeer)`)
     let code: RefusalCode = 'invalid'
     try {
-      const order = checkOrder(wire)
+      const order = checkOrder(wire, this.#runtime)
       code = 'module'
       const urls = order.modules.map(({ name }) => resolveModule(name, directory))
       code = 'invalid'

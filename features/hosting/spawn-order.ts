@@ -7,7 +7,8 @@ import { showGiven } from '../../node/input/read-options.ts'
 import { checkLogLevel } from '../../node/actor/log.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { stackPolicyType, TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
-import { readPolicy } from '../grants/read-policy.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { fromFeatures } from '../../nursery/runtime/feature.ts'
 import { BOOT_TIMEOUT_MS } from '../../nursery/process/actor-process.ts'
 import { LIMIT_OPTIONS } from '../../nursery/process/limits.ts'
 import { startMethodType } from '../../nursery/events/start-method.ts'
@@ -28,7 +29,7 @@ type Unchecked = { readonly [Field in keyof SpawnOrder]?: unknown }
  *
  * @throws GreenroomError naming the invalid field
  */
-export function checkOrder(wire: unknown): SpawnOrder {
+export function checkOrder(wire: unknown, runtime: ActorRuntime): SpawnOrder {
   const order = object<Unchecked>('order', wire)
   const { name, statespace, metadata, logLevel, limits, treeKey, stacks, startMethod, warmActors } = order
   const owner = object<{ name?: unknown; addresses?: unknown }>('owner', order.owner)
@@ -63,8 +64,7 @@ export function checkOrder(wire: unknown): SpawnOrder {
     startMethod: startMethodType(startMethod, 'startMethod'),
     warmActors: warmActorsType(warmActors, 'warmActors'),
     ...(order.hasSetup === true && { hasSetup: true }),
-    ...(order.debug === true && { debug: true }),
-    ...(order.grants !== undefined && { grants: readPolicy(order.grants) }),
+    ...fromFeatures(runtime, (feature) => feature.placement?.read?.(order)),
     trace: order.trace === undefined ? undefined : text('trace', order.trace),
     beatMs,
     lostAfterMs: ms('lostAfterMs', order.lostAfterMs, 2 * beatMs, MAX_LOST_AFTER_MS),

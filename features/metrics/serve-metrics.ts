@@ -1,7 +1,7 @@
 import type { EndpointAddress } from '../../telemetry/endpoint.ts'
 import { readTreeOf } from './tree-readings.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { Extension } from '../../nursery/runtime/feature.ts'
+import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import type { Teardown } from '../../nursery/runtime/teardown.ts'
 
 /**
@@ -9,7 +9,7 @@ import type { Teardown } from '../../nursery/runtime/teardown.ts'
  *
  * @throws GreenroomError `METRICS_ADDRESS` when the address cannot be bound
  */
-export async function metrics(address: EndpointAddress, rollback: Teardown): Promise<Extension> {
+export async function metrics(address: EndpointAddress, teardown: Teardown): Promise<FeatureHooks> {
   // Static imports would pull these packages into the bundle that every child loads.
   const [{ serveText }, { libp2pMetrics }, { prometheusText }, { FunctionBudget }] = await Promise.all([
     import('../../telemetry/endpoint.ts'),
@@ -27,7 +27,7 @@ export async function metrics(address: EndpointAddress, rollback: Teardown): Pro
     return `${prometheusText(bounded, silent)}${await libp2p.read()}`
   })
 
-  rollback.add(() => endpoint.close())
+  teardown.add(() => endpoint.close())
   return {
     network: { metrics: libp2p.component },
     actor: { metricsUrl: endpoint.url },

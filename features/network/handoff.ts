@@ -1,10 +1,10 @@
 import { handoffFilter, type SocketRouter } from '../../node/network/handoff/handoff-listener.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { Extension } from '../../nursery/runtime/feature.ts'
+import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 
 /** Passes sockets that arrive at this root's port down to the descendants that they are meant for. */
-export function handoff(secrets: MeshSecrets): Extension {
+export function handoff(secrets: MeshSecrets): FeatureHooks {
   let runtime: ActorRuntime | undefined
   const route: SocketRouter = async (peer, socket) => {
     if (runtime === undefined) return false

@@ -1,8 +1,8 @@
 import { LanWatch } from '../../discovery/seeds/lan-watch.ts'
-import type { Extension } from '../../nursery/runtime/feature.ts'
+import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 
 /** Finds roots on the local network, and announces this one, by multicast DNS. */
-export function mdns(): Extension {
+export function mdns(): FeatureHooks {
   let watch: LanWatch | undefined
   return {
     async beforeJoin(runtime) {

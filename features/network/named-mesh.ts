@@ -2,10 +2,10 @@ import { type Access, LedgerKeeper } from '../../discovery/admission/ledger-keep
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import { AddressBook } from '../../discovery/seeds/address-book.ts'
 import { redialKnownRoots } from '../../discovery/seeds/redial-known-roots.ts'
-import type { Extension } from '../../nursery/runtime/feature.ts'
+import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 
 /** Keeps the stored ledger (secrets and bans) and the address book of a named mesh up to date, and redials the book's roots. */
-export function namedMesh(files: MeshFiles): Extension {
+export function namedMesh(files: MeshFiles): FeatureHooks {
   return {
     async beforeJoin(runtime) {
       const { host, self, scope, discovery } = runtime

@@ -8,16 +8,23 @@ import { RelayReservations } from '../../node/network/nat/relay-reservations.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { MeshSeeds } from '../joining/find-seeds.ts'
 import type { RelayOption } from '../joining/network-options.ts'
-import type { RelayConfig } from '../../startup/root/root-config.ts'
-import type { Extension } from '../../nursery/runtime/feature.ts'
+import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import { atMost } from '../../nursery/runtime/teardown.ts'
+
+/** The relays through which a root is reached. */
+export interface RelayConfig {
+  /** The choice of the `relay` option, if it makes one. */
+  readonly wanted: Exclude<RelayOption, 'offer'> | undefined
+  /** Relays that are named by circuit addresses in `listen`. */
+  readonly listened: readonly PeerHint[]
+}
 
 /** Keeps reservations at relays, so that peers can reach a root behind a NAT. */
 export async function relay(
   { wanted, listened }: RelayConfig,
   seeds: MeshSeeds,
   secrets: MeshSecrets,
-): Promise<Extension> {
+): Promise<FeatureHooks> {
   const found = wanted === undefined ? [] : await findRelays(wanted, seeds, secrets)
   let reservations: RelayReservations | undefined
   return {

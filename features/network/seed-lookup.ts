@@ -1,10 +1,10 @@
 import { profiles } from '../../discovery/records/profile.ts'
 import { SeedWatch } from '../../discovery/seeds/seed-watch.ts'
-import type { Extension } from '../../nursery/runtime/feature.ts'
+import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import { atMost } from '../../nursery/runtime/teardown.ts'
 
 /** Keeps looking for roots at the `join` addresses that have no peer id. */
-export function seedLookup(addresses: readonly string[]): Extension {
+export function seedLookup(addresses: readonly string[]): FeatureHooks {
   return {
     async beforeJoin(runtime) {
       const { host, discovery, options } = runtime

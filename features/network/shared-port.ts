@@ -4,12 +4,17 @@ import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
 import { CurrentRelay } from '../../node/network/nat/current-relay.ts'
-import type { RootConfig } from '../../startup/root/root-config.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { Extension } from '../../nursery/runtime/feature.ts'
+import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
+
+/** The settings that a root's options leave to this machine's host peer. */
+export interface FromHostPeer {
+  readonly port: boolean
+  readonly profile: boolean
+}
 
 /** For the host peer: tells this machine's programs its profile, and the relay that its own children use. */
-export function sharePort(rendezvous: Rendezvous): Extension {
+export function sharePort(rendezvous: Rendezvous): FeatureHooks {
   let runtime: ActorRuntime | undefined
   const publish = async (): Promise<void> => {
     if (runtime === undefined) return
@@ -30,7 +35,7 @@ export function sharePort(rendezvous: Rendezvous): Extension {
 }
 
 /** For other programs: takes the settings that they leave open from the host peer, whenever one runs. */
-export async function useSharedPort(rendezvous: Rendezvous, inherits: RootConfig['inherits']): Promise<Extension> {
+export async function useSharedPort(rendezvous: Rendezvous, inherits: FromHostPeer): Promise<FeatureHooks> {
   let offer = offerIn(await rendezvous.entries())
   const relay = (): string | undefined => (inherits.port ? offer?.relay : undefined)
   return {

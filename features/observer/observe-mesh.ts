@@ -26,6 +26,7 @@ import { withRootsTried } from './roots-tried.ts'
 import { ConnectedObserver } from './connected-observer.ts'
 import type { GatewayLink } from '../guest/gateway-link.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
+import { gatewayLinkOf } from '../guest/feature.ts'
 
 /** Options for `observeMesh`. */
 export interface ObserveOptions {
@@ -57,7 +58,8 @@ export async function observeMesh(options: ObserveOptions = {}): Promise<MeshObs
   options = readOptions('observeMesh', options, OBSERVE_OPTIONS)
   const { name = operatorName() } = options
   const runtime = options.mesh === undefined && options.join === undefined ? runtimeHere() : undefined
-  if (runtime?.gatewayLink !== undefined) return guestObserver(runtime.gatewayLink, async () => {})
+  const gateway = runtime && gatewayLinkOf(runtime)
+  if (gateway !== undefined) return guestObserver(gateway, async () => {})
   if (runtime !== undefined) return new ConnectedObserver(new ObserverConnection(connectionOptionsOf(runtime)))
   const caller = currentScope()
   await caller.checkpoint()

@@ -15,9 +15,6 @@ import { type FunctionKind, MAX_FUNCTION_ID } from '../../rpc/functions/exposed.
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS, treeTimeoutType } from '../events/actor-tree.ts'
 import { requesterOf, EVENT_FLUSH_MS, readReason, showRequester } from '../runtime/requester.ts'
-import { chaosBuiltins } from '../../features/chaos/chaos-builtins.ts'
-import { batchBuiltins } from '../../patterns/pool/serve-batches.ts'
-import { topicBuiltins } from '../runtime/topic-builtins.ts'
 import { describeActor } from './describe-tree.ts'
 import {
   isWanted,
@@ -32,9 +29,6 @@ import {
 import { encodeAct } from '../events/wire-acts.ts'
 import { readVitalsOf, VITALS_OPTIONS } from './read-vitals.ts'
 import { readAuditCopy, sendAuditCopies } from '../runtime/audit-copies.ts'
-import { grantBuiltins } from '../../features/grants/grant-builtins.ts'
-import { historyBuiltins } from '../../features/history/history-builtins.ts'
-import { debugBuiltins } from '../../features/debug/load-debugger.ts'
 import { vouchingBuiltins } from '../placement/vouching.ts'
 import { DRAINED } from '../process/planned-stop.ts'
 import { setupBuiltins } from '../spawn/serve-setup.ts'
@@ -42,8 +36,8 @@ import { setupBuiltins } from '../spawn/serve-setup.ts'
 /** Default timeout for descendants to return their history. */
 const RECALL_TIMEOUT_MS = 1_000
 
-/** Serves the built-in functions that members use to observe and control this actor. */
-export function serveBuiltins(runtime: ActorRuntime): void {
+/** The built-in functions that members use to observe and control this actor. */
+export function coreBuiltins(runtime: ActorRuntime): Partial<BuiltinTable> {
   const { rpc, children, actor, events, discovery } = runtime
   const news = runtime.options.parent === undefined ? keepRecentEvents(discovery) : undefined
   const note = (act: Act, by: Actant, details: { target?: ActorRef; what?: string; why?: string } = {}): ActorEvent => {
@@ -64,8 +58,7 @@ export function serveBuiltins(runtime: ActorRuntime): void {
     note('call', requesterOf(discovery, peer, as), { what: id })
     return rpc.perform(peer, id, kind, args)
   }
-  const table: BuiltinTable = {
-    ...topicBuiltins(runtime),
+  return {
     tree: async (_peer, timeoutMs = TREE_TIMEOUT_MS) => {
       treeTimeoutType(timeoutMs, 'timeoutMs')
       return await describeActor(runtime, { timeoutMs: timeoutMs as number, children: MAX_TREE_CHILDREN })
@@ -78,7 +71,6 @@ export function serveBuiltins(runtime: ActorRuntime): void {
     bans: () => runtime.options.files?.ledger.banned.map(bannedMemberOf) ?? [],
     observe: (_peer, request) => observe(runtime, readRequest(request), news?.recent() ?? []),
     ...setupBuiltins(runtime),
-    ...batchBuiltins(runtime),
     setLogLevel: (peer, level, forMs, as) => {
       checkLogLevel(level as LogLevel)
       checkLevelMs(forMs as number | undefined)
@@ -105,9 +97,6 @@ export function serveBuiltins(runtime: ActorRuntime): void {
       await Promise.all([sendAuditCopies(rpc, discovery, act), runtime.history?.flush()])
       setTimeout(() => process.kill(process.pid, 'SIGKILL'), EVENT_FLUSH_MS)
     },
-    ...historyBuiltins(runtime),
-    ...grantBuiltins(runtime),
-    ...chaosBuiltins(runtime),
     drain: async (peer, ms, why, as) => {
       const drainMs = ms === undefined ? undefined : DRAIN_OPTIONS.drainMs(ms, 'drainMs')
       const by = requesterOf(discovery, peer, as)
@@ -134,12 +123,10 @@ export function serveBuiltins(runtime: ActorRuntime): void {
         runtime.drain.onMemberDraining.values().map((release) => release(peer, isLast === true)),
       )),
     ...vouchingBuiltins(runtime),
-    ...debugBuiltins(runtime),
     witness: (peer, act) => events.keep(readAuditCopy(peer, act)),
     call: (peer, functionId, as, ...args) => perform(peer, functionId, 'value', as, args),
     stream: (peer, functionId, as, ...args) => perform(peer, functionId, 'stream', as, args),
   }
-  rpc.serveBuiltins(table)
 }
 
 /** Yields the requested history as the first batch, then live items. */

@@ -3,17 +3,7 @@ import { PassThrough } from 'node:stream'
 import { type ActorRecord, recordLimits } from '../../discovery/records/record.ts'
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import { profiles } from '../../discovery/records/profile.ts'
-import {
-  type ActorRef,
-  type Cancelled,
-  LimitExceeded,
-  NotExposed,
-  ProtocolError,
-  showActor,
-} from '../../node/errors/errors.ts'
-import { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import type { Target } from '../../rpc/caller/target.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { type ActorRef, type Cancelled, LimitExceeded, ProtocolError, showActor } from '../../node/errors/errors.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { MAX_FRAME_BYTES } from '../../rpc/wire/frame-reader.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
@@ -32,6 +22,8 @@ import { PLACEMENT_ID_LENGTH, type SpawnOrder, type PlacementEvent } from './spa
 import { disown } from './vouching.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { type MeshTimer, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
+import type { Wire } from '../../rpc/wire/wire.ts'
+import { featuresOf, fromFeatures } from '../runtime/feature.ts'
 
 /** Bytes of a frame left free around a spawn order, as a generous margin. */
 const ORDER_ROOM = 64 * 1024
@@ -46,6 +38,9 @@ export interface PlacedCarrierOptions {
 
 /** The result of trying one host. `settled`: the actor started or exited there. `final`: do not try other hosts. */
 type Attempt = 'settled' | { readonly failed: string; readonly final: boolean }
+
+/** Opens an in-memory stream to a root's own hosting, because libp2p cannot dial its own node. */
+export const ownHostings = new WeakMap<ActorRuntime, () => Wire>()
 
 /** Each actor's placements by host id, so that ranking can count actors that are not yet in the registry. */
 const placedOn = new WeakMap<ActorRuntime, Map<string, Set<PlacedCarrier>>>()
@@ -173,9 +168,9 @@ export class PlacedCarrier implements Carrier, Shutdown {
         order,
         dialMs: profiles[runtime.options.profile].dialTimeout,
         openWire: async (signal) => {
-          if (host.id === runtime.self.id)
-            return await (await import('../../features/hosting/hosting.ts')).wireToOwnHosting(runtime)
-          if (this.#host?.id !== host.id) await exchangeGrants(runtime, host, signal)
+          if (host.id === runtime.self.id) return wireToOwnHosting(runtime)
+          if (this.#host?.id !== host.id)
+            for (const feature of featuresOf(runtime)) await feature.placement?.greet?.(runtime, host, signal)
           return await openSpawnWire(runtime.host, host, signal, (error) => runtime.rpc.reportViolation(host.id, error))
         },
         isBusy: () => runtime.host.liveness.isAlive(host.id) && runtime.host.hasRoute(host.id),
@@ -300,8 +295,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
       startMethod: boot.startMethod,
       warmActors: boot.warmActors,
       trace: boot.trace,
-      debug: boot.debug,
-      grants: runtime.grants.loaded?.policy,
+      ...fromFeatures(runtime, (feature) => feature.placement?.send?.(boot, runtime)),
       ...placementTimes(profiles[runtime.options.profile]),
     }
     const bytes = encode(order).byteLength
@@ -314,16 +308,10 @@ export class PlacedCarrier implements Carrier, Shutdown {
   }
 }
 
-/** Shows the host this actor's grants, and makes sure that it will guard the new actor if this tree requires grants. */
-async function exchangeGrants({ grants, rpc, scope }: ActorRuntime, host: Target, signal: AbortSignal): Promise<void> {
-  if (grants.loaded === undefined) return
-  const probe = builtinId(grants.isRequired ? 'grantRevocations' : 'ping')
-  try {
-    await CancelScope.beside(scope).run(() => rpc.portal(host).with({ signal }).call(probe))
-  } catch (cause) {
-    if (!((cause as Error).cause instanceof NotExposed)) throw cause
-    throw new Error('its build cannot require grants: upgrade greenroom there', { cause })
-  }
+function wireToOwnHosting(runtime: ActorRuntime): Wire {
+  const open = ownHostings.get(runtime)
+  if (open === undefined) throw new Error('this root does not host actors (allowSpawn is off)')
+  return open()
 }
 
 /** Counts a host's actors: those in the registry, plus this actor's placements that are not registered yet. */

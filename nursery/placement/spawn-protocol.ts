@@ -5,7 +5,6 @@ import type { EncodedFailure } from '../../rpc/codec/error-codec.ts'
 import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
 import { MAX_REASON_CHARS } from '../../rpc/wire/protocol.ts'
 import { type ChildMessage, isParentRequest, type ParentRequest } from '../process/boot-message.ts'
-import type { GrantPolicy } from '../../features/grants/grant-state.ts'
 import type { ActorLimits } from '../process/limits.ts'
 import type { StepName } from '../events/report.ts'
 import type { StartMethod } from '../events/start-method.ts'
@@ -71,10 +70,6 @@ export interface SpawnOrder {
   readonly trace: string | undefined
   /** Whether the owner will run a set-up function. An older host ignores this, and its actor lacks the built-in. */
   readonly hasSetup?: boolean | undefined
-  /** Whether the owner will attach its terminal to the actor. */
-  readonly debug?: boolean | undefined
-  /** Set if the owner's tree requires grants. */
-  readonly grants?: GrantPolicy | undefined
   readonly beatMs: number
   readonly lostAfterMs: number
 }

@@ -88,8 +88,6 @@ export class ActorProcess implements Describable, Observable {
   readonly startMethod: StartMethod
   /** The remote owner of a hosted actor. */
   readonly owner: Target | undefined
-  /** Whether its calls wait until the debugger's terminal is attached. */
-  readonly expectsTerminal: boolean
   /** Resolves when the child is ready for calls. @throws BootFailed if it fails to start */
   readonly ready: Promise<Target>
   /** Resolves as soon as the child has an uncaught error or is lost, before it exits. Otherwise stays pending. */
@@ -139,7 +137,6 @@ export class ActorProcess implements Describable, Observable {
   ) {
     this.name = boot.name
     this.owner = boot.owner
-    this.expectsTerminal = boot.debug === true
     this.startMethod = startMethod
     this.stopMs = 1.25 * graceMs
     this.drainMs = boot.drainMs

@@ -1,5 +1,3 @@
-import type { GrantState } from '../../features/grants/grant-state.ts'
-import type { LinkRule } from '../../features/chaos/fault.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
 import type { Observed, RecallBounds, ObserveFilter } from '../events/observed.ts'
 import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
@@ -22,7 +20,10 @@ export interface BootModule {
   readonly namespace: string | undefined
 }
 
-/** Everything a child needs to boot. It holds secrets, so it goes over IPC, never in arguments or the environment. */
+/**
+ * Everything a child needs to boot. Features add their settings as further fields. It holds secrets, so it goes over
+ * IPC, never in arguments or the environment.
+ */
 export interface BootMessage {
   readonly type: 'boot'
   readonly name: string
@@ -60,23 +61,13 @@ export interface BootMessage {
   /** The declared electorate of the mesh. */
   readonly quorum: readonly string[] | number | undefined
   readonly stacks: StackPolicy
-  /** Whether the owner will attach the program's terminal. Calls wait for that. */
-  readonly debug?: boolean | undefined
-  readonly allowDebug?: boolean | undefined
   /** Whether another actor placed this one, or one of its ancestors, on this host. */
   readonly isHosted?: boolean | undefined
-  readonly allowChaos?: boolean | undefined
-  /** The invitation, if the actor's tree is a guest of a mesh. */
-  readonly guest?: string | undefined
-  readonly grantState?: GrantState | undefined
-  readonly linkRule?: LinkRule | undefined
   readonly startMethod: StartMethod
   readonly warmActors: number
   readonly limits: ActorLimits
   /** Modules to import before booting. */
   readonly preload: readonly string[]
-  /** The folder of the host's history, if the root keeps one. */
-  readonly history?: string | undefined
   /** Trace context of the spawn. */
   readonly trace: string | undefined
   /** The answer to a warm process's first discovery request, sent ahead to save a round trip. */

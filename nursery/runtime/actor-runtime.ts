@@ -14,11 +14,10 @@ import type { CarrierStarter } from '../process/carriers.ts'
 import type { Children } from '../process/children.ts'
 import type { Observation } from '../events/observation.ts'
 import type { NurseryRecorder } from '../events/report.ts'
-import type { LazyGrants } from '../../features/grants/lazy-grants.ts'
 import type { Drain } from './drain.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
-import type { GatewayLink } from '../../features/guest/gateway-link.ts'
+import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
 
 /** An open nursery. */
 export interface LiveNursery {
@@ -42,13 +41,12 @@ export interface ActorRuntime {
   readonly scope: CancelScope
   readonly host: Host
   readonly rpc: Rpc
-  /** Set in a guest. */
-  readonly gatewayLink: GatewayLink | undefined
+  /** The implementations of its built-in functions, for calls that need no check. */
+  readonly builtins: BuiltinTable
   readonly discovery: Discovery
   readonly carriers: CarrierStarter
   readonly children: Children
   readonly drain: Drain
-  readonly grants: LazyGrants
   /** This actor's own events. */
   readonly events: ActorEvents
   /** Events and logs of this actor and its descendants, for observers. */

@@ -1,31 +1,178 @@
 import type { ProfileName } from '../../discovery/records/profile.ts'
+import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { OwnMetadata } from '../../discovery/shell/own-metadata.ts'
+import type { ActorEvents } from '../../node/actor/actor-events.ts'
 import type { Actor } from '../../node/actor/current-actor.ts'
+import type { HistoryWriter } from '../../node/history/history-writer.ts'
+import type { OptionTypes } from '../../node/input/read-options.ts'
 import type { Host } from '../../node/network/host.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import type { Guard } from '../../rpc/access/guard.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
+import type { Rpc } from '../../rpc/rpc.ts'
+import type { Stats } from '../../rpc/stats/stats.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
-import type { NetworkSettings } from './runtime-options.ts'
+import type { NetworkSettings, RuntimeOptions } from './runtime-options.ts'
+import type { Teardown } from './teardown.ts'
+import type { ActorProcess } from '../process/actor-process.ts'
 
 /**
- * An optional part of a root. `startup/features.ts` lists them all.
+ * An optional part of an actor, root or child. `startup/features.ts` lists them all.
  *
- * A hook registers its teardown with `runtime.atEnd`. If a `before…` or `after…` hook throws, the start fails.
+ * Every actor loads the declaration, so it imports the feature's code only when that is needed.
+ *
+ * `Options` are what users give to `run` and `joinMesh`. `Settings` are what one actor has: a root's come from its
+ * options, and a child's from its parent. They are fields of the boot message, so their names are unique among all
+ * features and do not change. Each is optional, because the parent may run an older build.
  */
-export interface Extension {
+export interface Feature<
+  Options extends object = object,
+  Settings extends object = Options,
+  Sent extends object = object,
+> {
+  /** The types of its options. */
+  readonly options?: OptionTypes<Options>
+  /**
+   * A root's settings; default its options as they are. It must open nothing.
+   *
+   * @throws InvalidArgument when options conflict
+   */
+  configure?(options: Options, root: RootFacts): Settings
+  /**
+   * The settings of a new child; default none.
+   *
+   * @param sent what the child's owner sent through `placement`, if the child is placed here from another host
+   */
+  inherit?(own: Settings, runtime: ActorRuntime, sent: Sent | undefined): Settings
+  /** How an owner's state reaches an actor on another host. Without it, that actor inherits only from the host's root. */
+  readonly placement?: {
+    /** Runs before an actor is placed, and throws if this actor must not place any. */
+    check?(runtime: ActorRuntime): void
+    /** Runs before the order goes to a host, and throws if that host will not do. */
+    greet?(runtime: ActorRuntime, host: Target, signal: AbortSignal): Promise<void>
+    /** The fields that the owner adds to the spawn order. @param child what a local child would inherit */
+    send?(child: Settings, runtime: ActorRuntime): Sent
+    /** Checks those fields in an order, which is untrusted. */
+    read?(order: Readonly<Record<string, unknown>>): Sent
+  }
+  /** Its built-in functions, which every actor serves. */
+  builtins?(runtime: ActorRuntime): Partial<BuiltinTable>
+  /** Runs before the actor's libp2p node starts. Returns hooks if the feature takes part in this actor's life. */
+  start?(
+    settings: Settings,
+    actor: StartingActor,
+  ): Promise<FeatureHooks | false | undefined> | FeatureHooks | false | undefined
+  /** Runs in the owner when a child has booted, before its set-up function and before any caller has its portal. */
+  childReady?(child: ReadyChild<Settings>, runtime: ActorRuntime): Promise<void> | undefined
+}
+
+/** What a feature may know of a root when it reads its options. */
+export interface RootFacts {
+  readonly isHostPeer: boolean
+  /** @throws GreenroomError `ONLY_A_GUEST` if the root is a guest, which the mesh cannot reach */
+  refuseInGuest(option: string): void
+  /** @param needs begins the message, such as `grants need` @throws InvalidArgument in a private mesh */
+  requireNamedMesh(option: string, needs: string): void
+}
+
+/** An actor before its libp2p node starts. */
+export interface StartingActor {
+  readonly options: RuntimeOptions
+  /** Runs when the start fails or the actor stops. */
+  readonly teardown: Teardown
+}
+
+/** An actor that has a libp2p node, but that nobody can find yet. */
+export interface BootingActor extends StartingActor {
+  readonly scope: CancelScope
+  readonly self: Target
+  readonly events: ActorEvents
+  readonly stats: Stats
+}
+
+export interface ReadyChild<Settings> {
+  readonly target: Target
+  readonly process: ActorProcess
+  readonly settings: Settings
+}
+
+/**
+ * A feature's part in one actor's boot. The hooks run in the order in which they stand here, and each of them for all
+ * features in the order of their list. If one throws, the start fails. A hook registers its teardown with `atEnd`.
+ */
+export interface FeatureHooks {
   /** Settings for the libp2p node. */
   readonly network?: NetworkSettings
   /** Replaces the default profile. */
   readonly profile?: ProfileName | undefined
-  /** The address of the relay at which new children listen, if this extension chooses one. */
-  relayForChildren?(): string | undefined
   /** Properties of the public actor. */
-  readonly actor?: Partial<Pick<Actor, 'metricsUrl' | 'gatewayAddresses'>>
-  /** The folder of the history that the root and its descendants write to. */
-  readonly history?: string
-  /** Runs before the root's first record is published. */
+  readonly actor?: Partial<Actor>
+  /** Makes the writer of the actor's history. */
+  openHistory?(actor: BootingActor): HistoryWriter
+  /** Makes the guard that decides on requests, from the first one on. */
+  openGuard?(): Promise<Guard | undefined>
+  /** Runs when the actor can serve calls, before its modules load. It may return a replacement for `rpc`. */
+  afterServe?(rpc: Rpc, actor: BootingActor): Promise<Rpc> | undefined | void
+  /** Runs before the actor's first record is published. */
   beforeAnnounce?(host: Host, metadata: OwnMetadata): Promise<void>
-  /** Runs when calls and discovery are up, before the root waits for its first sync with the mesh. */
+  /** Runs before discovery has its first event. */
+  onDiscovery?(discovery: Discovery): void
+  /** Runs as soon as the runtime exists, before any other code can use it. */
+  attach?(runtime: ActorRuntime): void
+  /** Runs before the actor waits for its first sync with the mesh. */
   beforeJoin?(runtime: ActorRuntime): Promise<void> | void
-  /** Runs when the root has joined, before the program continues. */
+  /** Runs after that sync, while calls of built-in functions still wait. */
+  afterSync?(runtime: ActorRuntime): Promise<void> | void
+  /** Runs when the actor is complete, before the program continues or the parent learns of it. */
   afterJoin?(runtime: ActorRuntime): Promise<void> | void
+  /** The address of the relay at which new children listen, if this feature chooses one. */
+  relayForChildren?(): string | undefined
   onAddressChange?(): void
+}
+
+/** The features of each running actor. */
+const listed = new WeakMap<ActorRuntime, readonly Feature[]>()
+
+export function setFeatures(runtime: ActorRuntime, features: readonly Feature[]): void {
+  listed.set(runtime, features)
+}
+
+export function featuresOf(runtime: ActorRuntime): readonly Feature[] {
+  return listed.get(runtime) ?? []
+}
+
+/** Merges the fields that the features contribute. */
+export function fromFeatures(runtime: ActorRuntime, fields: (feature: Feature) => object | undefined): object {
+  return Object.assign({}, ...featuresOf(runtime).map(fields)) as object
+}
+
+/** An actor's settings of one feature. */
+export function settingsOf<Settings extends object>(runtime: ActorRuntime): Partial<Settings> {
+  return runtime.options as RuntimeOptions & Partial<Settings>
+}
+
+/** A feature's state in each actor, whose code is imported at its first use. */
+export class LazyState<T> {
+  readonly #loaded = new WeakMap<ActorRuntime, T>()
+  readonly #load: () => Promise<new (runtime: ActorRuntime) => T>
+
+  /** @param load imports the class of the state */
+  constructor(load: () => Promise<new (runtime: ActorRuntime) => T>) {
+    this.#load = load
+  }
+
+  /** The actor's state, if anything has used it. */
+  of(runtime: ActorRuntime): T | undefined {
+    return this.#loaded.get(runtime)
+  }
+
+  /** A failure is not kept, because loading needs a free file descriptor. */
+  async load(runtime: ActorRuntime): Promise<T> {
+    if (!this.#loaded.has(runtime)) {
+      const State = await this.#load()
+      if (!this.#loaded.has(runtime)) this.#loaded.set(runtime, new State(runtime))
+    }
+    return this.#loaded.get(runtime)!
+  }
 }

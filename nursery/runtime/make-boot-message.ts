@@ -1,9 +1,8 @@
 import { encode } from '../../rpc/codec/codec.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
-import { linkRuleOf } from '../../features/chaos/chaos-builtins.ts'
-import { type GrantPolicy, hostedState } from '../../features/grants/grant-state.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import type { BootMessage } from '../process/boot-message.ts'
+import { fromFeatures } from './feature.ts'
 
 /** The settings of one child. The rest of its boot message comes from the parent. */
 export type BootRequest = Pick<
@@ -11,16 +10,18 @@ export type BootRequest = Pick<
   'name' | 'modules' | 'metadata' | 'hasSetup' | 'logLevel' | 'graceMs' | 'drainMs' | 'limits'
 > & {
   readonly statespace: Record<string, unknown>
-  /** The policy of a hosted actor's owner. */
-  readonly grants?: GrantPolicy | undefined
-} & Partial<
-    Pick<BootMessage, 'treeKey' | 'stacks' | 'startMethod' | 'warmActors' | 'owner' | 'trace' | 'debug' | 'answer'>
-  >
+} & Partial<Pick<BootMessage, 'treeKey' | 'stacks' | 'startMethod' | 'warmActors' | 'owner' | 'trace' | 'answer'>>
 
-export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): BootMessage {
+/** The features' settings for a new child. @param order the checked order, if another actor places the child here */
+export function inheritedSettings(runtime: ActorRuntime, order?: object): object {
+  return fromFeatures(runtime, (feature) => feature.inherit?.(runtime.options, runtime, order))
+}
+
+export function makeBootMessage(runtime: ActorRuntime, request: BootRequest, settings: object): BootMessage {
   const { self, host, root, relay, options: own, discovery } = runtime
   const { name, modules, statespace, metadata, logLevel, graceMs, limits } = request
   return {
+    ...settings,
     type: 'boot',
     name,
     mesh: own.mesh,
@@ -48,14 +49,7 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest): Bo
     warmActors: request.warmActors ?? own.warmActors,
     limits,
     preload: own.preload ?? [],
-    debug: request.debug,
-    allowDebug: own.allowDebug,
     isHosted: request.owner !== undefined || own.isHosted,
-    allowChaos: own.allowChaos,
-    guest: own.guest,
-    grantState: request.owner === undefined ? runtime.grants.state : hostedState(runtime.grants.state, request.grants),
-    linkRule: linkRuleOf(runtime),
-    history: runtime.history?.directory,
     trace: request.trace,
     answer: request.answer,
   }

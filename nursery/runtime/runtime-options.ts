@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto'
-import type { LinkRule } from '../../features/chaos/fault.ts'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import type { PeerHint } from '../../discovery/core/state/input.ts'
 import type { Metadata } from '../../discovery/records/metadata.ts'
@@ -13,13 +12,12 @@ import type { Identity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
-import type { GrantState } from '../../features/grants/grant-state.ts'
 import type { StartMethod } from '../events/start-method.ts'
 import type { CarrierStarter } from '../process/carriers.ts'
 
 export type NetworkSettings = Omit<HostOptions, 'identity' | 'secret'>
 
-/** The input of `startRuntime`, for roots and children. The caller has validated it. */
+/** The input of `startRuntime`, for roots and children, already validated. It also holds the features' settings. */
 export interface RuntimeOptions {
   readonly name: string
   readonly identity: Identity
@@ -54,19 +52,8 @@ export interface RuntimeOptions {
   readonly hasSetup?: boolean | undefined
   readonly profile: ProfileName
   readonly stacks: StackPolicy
-  /** Whether every member may debug this actor. */
-  readonly allowDebug?: boolean | undefined
   /** Whether another actor placed this one, or one of its ancestors, on this host. */
   readonly isHosted?: boolean | undefined
-  /** A root's option. Children get `grantState`. */
-  readonly grants?: 'open' | 'required' | undefined
-  readonly grantState?: GrantState | undefined
-  /** Whether members may inject faults into this actor. */
-  readonly allowChaos?: boolean | undefined
-  /** The invitation, if the actor's tree is a guest of a mesh. */
-  readonly guest?: string | undefined
-  /** The injected partition or delay that was in force when the parent started this actor. */
-  readonly linkRule?: LinkRule | undefined
   /** The default start method of children. */
   readonly startMethod: StartMethod
   /** Whether several actors run in this process, distinguished by their scopes. */
@@ -98,8 +85,6 @@ export interface RuntimeOptions {
   readonly join?: readonly PeerHint[] | undefined
   /** URLs of modules that this actor imported before it started. Its children import them too. */
   readonly preload?: readonly string[] | undefined
-  /** The folder of the history that a child writes to, if any. */
-  readonly history?: string | undefined
   /** The parent of the actor's `join` span; default the caller's trace. */
   readonly trace?: string | undefined
   /** Whether this is the throwaway actor of a warm-up, which is not traced. */

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import type { Metadata } from '../../discovery/records/metadata.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
@@ -10,24 +10,23 @@ import { ActorProcess, type ProcessEvents } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { MAX_DEPTH } from '../process/orphan-guard.ts'
 import { checkSpareFiles } from '../process/spare-files.ts'
-import { type BootRequest, makeBootMessage } from '../runtime/make-boot-message.ts'
+import { type BootRequest, inheritedSettings, makeBootMessage } from '../runtime/make-boot-message.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
 import type { PlacedCarrier } from '../placement/placed-carrier.ts'
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
 import { endWithBoot, spawnSpan } from '../runtime/telemetry.ts'
-import { debuggerOf } from '../../features/debug/load-debugger.ts'
 import { setUpChild } from './run-setup.ts'
 import type { Setup } from '../process/setup-options.ts'
+import { featuresOf } from '../runtime/feature.ts'
+
+/** The features' settings with which each child was started. */
+const childSettings = new WeakMap<ActorProcess, object>()
 
 let placing: { readonly PlacedCarrier: typeof PlacedCarrier } | undefined
 
 /** Loads remote placement on first use, because few programs need it. @throws GreenroomError `ONLY_A_GUEST` */
-export async function loadPlacement({ gatewayLink }: ActorRuntime): Promise<void> {
-  if (gatewayLink !== undefined)
-    throw new GreenroomError(
-      'ONLY_A_GUEST',
-      "a guest cannot start actors on the mesh's hosts: leave out 'on', or ask for a member's invitation",
-    )
+export async function loadPlacement(runtime: ActorRuntime): Promise<void> {
+  for (const feature of featuresOf(runtime)) feature.placement?.check?.(runtime)
   if (placing !== undefined) return
   checkSpareFiles()
   placing = await import('../placement/placed-carrier.ts')
@@ -46,10 +45,12 @@ export function spawnActor(
   avoid?: string,
 ): ActorProcess {
   const span = spawnSpan(spec, runtime.self, recorder.restartCount)
+  const settings = inheritedSettings(runtime)
   const process =
     spec.on === undefined
-      ? spawnLocal(runtime, spec, recorder, span?.trace)
-      : spawnRemote(runtime, spec, recorder, span?.trace, avoid)
+      ? spawnLocal(runtime, spec, recorder, settings, span?.trace)
+      : spawnRemote(runtime, spec, recorder, settings, span?.trace, avoid)
+  childSettings.set(process, settings)
   recorder.spawned(process)
   void process.ready.then(
     () => runtime.children.add(process),
@@ -63,6 +64,7 @@ function spawnLocal(
   runtime: ActorRuntime,
   spec: ActorSpec,
   recorder: ChildRecorder,
+  settings: object,
   trace: string | undefined,
 ): ActorProcess {
   const { self, options: own, carriers } = runtime
@@ -78,12 +80,16 @@ function spawnLocal(
     )
   const process = new ActorProcess(
     (events) => carriers.start(startMethod, { name, stdio, limits }, events),
-    makeBootMessage(runtime, {
-      ...requestFrom(runtime, spec),
-      modules: spec.modules.map(requireExposed),
-      trace,
-      answer: startMethod === 'warm' ? runtime.discovery.initialSync() : undefined,
-    }),
+    makeBootMessage(
+      runtime,
+      {
+        ...requestFrom(runtime, spec),
+        modules: spec.modules.map(requireExposed),
+        trace,
+        answer: startMethod === 'warm' ? runtime.discovery.initialSync() : undefined,
+      },
+      settings,
+    ),
     spec,
     startMethod,
     { ...eventsOf(runtime, recorder), onGone: (id) => runtime.discovery.childEnded(id) },
@@ -101,6 +107,7 @@ function spawnRemote(
   runtime: ActorRuntime,
   spec: ActorSpec,
   recorder: ChildRecorder,
+  settings: object,
   trace: string | undefined,
   avoid: string | undefined,
 ): ActorProcess {
@@ -108,7 +115,7 @@ function spawnRemote(
   const treeKey = new Uint8Array(randomBytes(TREE_KEY_BYTES))
   return new ActorProcess(
     (events) => new Carrier({ runtime, spec, on: spec.on!, avoid }, events),
-    makeBootMessage(runtime, { ...requestFrom(runtime, spec), treeKey, trace }),
+    makeBootMessage(runtime, { ...requestFrom(runtime, spec), treeKey, trace }, settings),
     spec,
     'process',
     eventsOf(runtime, recorder),
@@ -132,7 +139,6 @@ function requestFrom(runtime: ActorRuntime, spec: ActorSpec): BootRequest {
   return {
     name,
     modules: [],
-    debug: debuggerOf(runtime)?.hasTerminal,
     statespace,
     metadata: { ...inherited(own.metadata), ...metadata },
     hasSetup: spec.setup === undefined ? undefined : true,
@@ -180,7 +186,11 @@ export async function untilReady(
     target.id,
     process.exited.then(({ death }) => death),
   )
-  if (process.expectsTerminal) await debuggerOf(runtime)?.enrolChild(target, process)
+  const child = { target, process, settings: childSettings.get(process)! }
+  for (const feature of featuresOf(runtime)) {
+    const ready = feature.childReady?.(child, runtime)
+    if (ready !== undefined) await ready
+  }
   if (setup !== undefined) {
     const settingUp = beginWait(`setting up ${process.name}`)
     await setUpChild(runtime, process, target, setup).finally(() => endWait(settingUp))

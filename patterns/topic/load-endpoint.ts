@@ -1,8 +1,10 @@
 import { NotGranted } from '../../node/errors/errors.ts'
 import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { provideTopicBuiltins } from '../../nursery/runtime/topic-builtins.ts'
 import type { Endpoint } from './endpoint.ts'
+import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
+import { gatewayLinkOf } from '../../features/guest/feature.ts'
+import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
 
 /** An actor's endpoint, whose code is imported at the first use of a topic. */
 interface LazyEndpoint<E = Endpoint> {
@@ -21,13 +23,14 @@ const guestEndpoints = new WeakMap<ActorRuntime, LazyEndpoint<OwnEndpoint>>()
 type OwnEndpoint = Pick<Endpoint, 'publish' | 'flush' | 'flushAtExit' | 'subscribe'> & Partial<Pick<Endpoint, 'router'>>
 
 export function loadOwnEndpoint(runtime: ActorRuntime): LazyEndpoint<OwnEndpoint> {
-  if (runtime.gatewayLink === undefined) return loadEndpoint(runtime)
+  if (gatewayLinkOf(runtime) === undefined) return loadEndpoint(runtime)
   return guestEndpoints.get(runtime) ?? outsideScopes(() => start(runtime, guestEndpoints, createGuestEndpoint))
 }
 
 function loadEndpoint(runtime: ActorRuntime): LazyEndpoint {
+  const grants = grantsOfActor(runtime)
   // Topics pass through the root, and an open one would let every member read and write them.
-  if (runtime.grants.state?.trustsRoot === false && runtime.grants.isRequired)
+  if (grants.state?.trustsRoot === false && grants.isRequired)
     throw new NotGranted(
       undefined,
       "this actor requires grants, but its host does not, so it cannot use topics: start the host with '--grants required', or call the actor's owner",
@@ -40,7 +43,7 @@ async function createEndpoint(runtime: ActorRuntime, scope: CancelScope): Promis
 }
 
 async function createGuestEndpoint(runtime: ActorRuntime, scope: CancelScope): Promise<OwnEndpoint> {
-  return new (await import('./guest-endpoint.ts')).GuestEndpoint(runtime, runtime.gatewayLink!, scope)
+  return new (await import('./guest-endpoint.ts')).GuestEndpoint(runtime, gatewayLinkOf(runtime)!, scope)
 }
 
 function start<E extends OwnEndpoint>(
@@ -73,23 +76,25 @@ function start<E extends OwnEndpoint>(
   return lazy
 }
 
-provideTopicBuiltins((runtime) => ({
-  publish: async (peer, batches, flush) =>
-    await (await loadEndpoint(runtime).ready).publishForPeer(peer, batches, flush),
-  async *subscribe(peer, name) {
-    for await (const item of (await loadEndpoint(runtime).ready).subscribeForPeer(name)) {
-      // An open root may have received its first grant since the call began.
-      runtime.grants.loaded?.guard.require(peer, `subscribe ${String(name).normalize()}`)
-      yield item
-    }
-  },
-  topicInterest: async (peer, role, interests) => {
-    // A root whose tree uses no topic loads nothing. It greets the other roots when that changes.
-    if (role !== 'child' && !endpoints.has(runtime)) return null
-    return await (await loadEndpoint(runtime).created).router.onInterest(peer, role, interests)
-  },
-  topicDeliver: async (peer, deliveries) =>
-    await (await loadEndpoint(runtime).created).router.onDeliver(peer, deliveries),
-  topicRefused: async (peer, right, message) =>
-    (await endpoints.get(runtime)?.created)?.router.onRefused(peer, right, message),
-}))
+export function topicBuiltins(runtime: ActorRuntime): Partial<BuiltinTable> {
+  return {
+    publish: async (peer, batches, flush) =>
+      await (await loadEndpoint(runtime).ready).publishForPeer(peer, batches, flush),
+    async *subscribe(peer, name) {
+      for await (const item of (await loadEndpoint(runtime).ready).subscribeForPeer(name)) {
+        // An open root may have received its first grant since the call began.
+        grantsOfActor(runtime).loaded?.guard.require(peer, `subscribe ${String(name).normalize()}`)
+        yield item
+      }
+    },
+    topicInterest: async (peer, role, interests) => {
+      // A root whose tree uses no topic loads nothing. It greets the other roots when that changes.
+      if (role !== 'child' && !endpoints.has(runtime)) return null
+      return await (await loadEndpoint(runtime).created).router.onInterest(peer, role, interests)
+    },
+    topicDeliver: async (peer, deliveries) =>
+      await (await loadEndpoint(runtime).created).router.onDeliver(peer, deliveries),
+    topicRefused: async (peer, right, message) =>
+      (await endpoints.get(runtime)?.created)?.router.onRefused(peer, right, message),
+  }
+}

@@ -14,6 +14,7 @@ import { Refusals } from './refusals.ts'
 import { RootDirectory } from './root-directory.ts'
 import type { Deliver, Router } from './router.ts'
 import { TopicGossip } from './topic-gossip.ts'
+import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 
 /** Milliseconds in which a child with a backlog must confirm `TOPIC_PACE_BYTES`, or publishers stop waiting for it. */
 export const TOPIC_CHILD_PACE_MS = 500
@@ -39,7 +40,8 @@ export class RootRouter implements Router {
   readonly #childInterests: InterestFilter
 
   constructor(runtime: ActorRuntime, scope: CancelScope, deliver: Deliver) {
-    const { host, self, grants } = runtime
+    const { host, self } = runtime
+    const grants = grantsOfActor(runtime)
     this.#runtime = runtime
     this.#refusals = new Refusals(runtime, scope)
     const maySubscribe = (peerId: string, topic: string): boolean => this.#allows(peerId, `subscribe ${topic}`)
@@ -145,8 +147,8 @@ export class RootRouter implements Router {
     } else this.#directory.receive(peer, interests)
     if (role !== 'greeting') return []
     // The peer may publish as soon as it has this reply. If it cannot be reached, the announcer keeps trying.
-    const { grants, rpc } = this.#runtime
-    if (grants.loaded?.holdsAny === true)
+    const { rpc } = this.#runtime
+    if (grantsOfActor(this.#runtime).loaded?.holdsAny === true)
       await rpc
         .portal({ name: peer, id: peer, addresses: [] })
         .ping()
@@ -171,11 +173,11 @@ export class RootRouter implements Router {
   }
 
   #mayPublish(peer: string, topic: string): boolean {
-    return !this.#runtime.grants.isRequired || this.#allows(peer, `publish ${topic}`)
+    return !grantsOfActor(this.#runtime).isRequired || this.#allows(peer, `publish ${topic}`)
   }
 
   #allows(peer: string, right: Right): boolean {
-    const refusal = this.#runtime.grants.check(peer, right)
+    const refusal = grantsOfActor(this.#runtime).check(peer, right)
     if (refusal !== undefined) this.#refusals.send(peer, refusal)
     return refusal === undefined
   }

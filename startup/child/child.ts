@@ -23,13 +23,11 @@ import { hasOwnSigtermHandler } from './own-sigterm-handler.ts'
 import { openParentChannel } from './parent-channel.ts'
 import { ignoreTerminalErrors } from '../root/process-signals.ts'
 import { warmUp } from './warm-up.ts'
-import { measureActor } from '../../features/metrics/measure-actor.ts'
 import { noteStopSignal } from '../../nursery/process/stop-signal.ts'
 import { applyEnvironment } from '../../nursery/process/environment.ts'
 import { resolveTypeScriptImports } from '../../nursery/process/typescript-imports.ts'
 import { asCause, because } from '../../node/history/causes.ts'
 import { exposeSkipTime } from '../../node/scopes/clock.ts'
-import { loadDebugger } from '../../features/debug/load-debugger.ts'
 
 /**
  * The entry file of a child process or thread. It imports no user code until the parent has sent the list of modules
@@ -134,9 +132,7 @@ async function boot(message: BootMessage): Promise<void> {
         return namespaces
       },
     })
-    if (message.debug === true) (await loadDebugger(runtime)).expectTerminal()
     requests = new ParentRequests(runtime, (reply) => void parent.send(reply))
-    await measureActor(runtime)
     runtime.scope.onCancel((reason) => void end(reason))
     if (access !== undefined) admit(access)
     if (!parent.isThread) process.prependListener('SIGTERM', deferSigterm)

@@ -1,11 +1,10 @@
 import { setLogLevel } from '../../node/actor/log.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { ChildMessage, ParentRequest } from '../../nursery/process/boot-message.ts'
-import { serveBuiltins } from '../../nursery/inspect/builtins.ts'
 import { boundsBelow, describeActor } from '../../nursery/inspect/describe-tree.ts'
 import { Forwarder } from '../../nursery/events/forwarder.ts'
 
-/** Answers the parent's requests on the IPC channel, and serves the built-in functions to the mesh. */
+/** Answers the parent's requests on the IPC channel. */
 export class ParentRequests {
   readonly #runtime: ActorRuntime
   readonly #send: (message: ChildMessage) => void
@@ -15,7 +14,6 @@ export class ParentRequests {
     this.#runtime = runtime
     this.#send = tell
     this.#forwarder = new Forwarder(runtime.observation, (items) => tell({ type: 'observed', items }))
-    serveBuiltins(runtime)
   }
 
   /** Handles one request. Descendants get a shorter timeout than this actor. */

@@ -4,55 +4,43 @@ import { openMesh } from '../../discovery/admission/mesh-files.ts'
 import { openVoteFile } from '../../discovery/shell/vote-file.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
-import { openExtensions } from '../features.ts'
 import { findSeeds } from '../../features/joining/find-seeds.ts'
-import { serveBuiltins } from '../../nursery/inspect/builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { privateMesh, type RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
 import { startRuntime } from '../runtime/start-runtime.ts'
 import { Teardown } from '../../nursery/runtime/teardown.ts'
 import type { RootConfig } from './root-config.ts'
+import type { SeedSettings } from '../../features/network/feature.ts'
 
 /**
- * Starts this process as a root: opens its mesh and extensions, and boots the actor.
+ * Starts this process as a root: opens its mesh and boots the actor.
  *
  * @param ownsProcess whether the process exists only for this actor
  */
 export async function startRoot(config: RootConfig, ownsProcess = false): Promise<ActorRuntime> {
   // Runs only if the start fails. A running actor closes these itself.
   const rollback = new Teardown()
-  let runtime: ActorRuntime | undefined
   try {
     const seeds = await findSeeds(config)
     const { files, ...access } = await openAccess(config, rollback)
-    const extensions = await openExtensions({ config, seeds, files, secrets: access.secrets, rollback })
     const votes = config.voteFile && (await openVoteFile(config.voteFile))
     rollback.add(() => votes?.close())
-    runtime = await startRuntime(
-      {
-        ...config.actor,
-        ...access,
-        profile: extensions.find(({ profile }) => profile !== undefined)?.profile ?? config.actor.profile,
-        identity: await openIdentity(config.keepsIdentity ? files?.keyFor(config.actor.name) : undefined),
-        network: { ...config.network, joinEndpoint: files && joinRequestHandler(files.ledger, files.invitations) },
-        treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
-        depth: 0,
-        join: seeds.hints,
-        ownsProcess,
-        files,
-        votes,
-      },
-      extensions,
-    )
-    serveBuiltins(runtime)
-    // Among actors that share a process, only the scope tells which one is current.
-    const scope = config.actor.sharesProcess === true ? runtime.scope : currentScope()
-    for (const extension of extensions) await scope.run((joined) => extension.afterJoin?.(joined), runtime)
-    return runtime
+    const features: SeedSettings = { ...config.features, seeds }
+    return await startRuntime({
+      ...features,
+      ...config.actor,
+      ...access,
+      identity: await openIdentity(config.keepsIdentity ? files?.keyFor(config.actor.name) : undefined),
+      network: { ...config.network, joinEndpoint: files && joinRequestHandler(files.ledger, files.invitations) },
+      treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
+      depth: 0,
+      join: seeds.hints,
+      ownsProcess,
+      files,
+      votes,
+    })
   } catch (error) {
-    await runtime?.stop('the actor did not start')
     await rollback.run()
     throw error
   }

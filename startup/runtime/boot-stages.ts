@@ -17,22 +17,18 @@ import { type CancelScope, setProcessScope, shareProcess } from '../../node/scop
 import type { Target } from '../../rpc/caller/target.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
 import { Stats } from '../../rpc/stats/stats.ts'
-import { LazyGrants } from '../../features/grants/lazy-grants.ts'
 import { Observation } from '../../nursery/events/observation.ts'
 import { type ActorRuntime, setCurrentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { CancelRequests, escalateUnacknowledgedCancels } from '../../nursery/runtime/cancel-requests.ts'
-import type { Extension } from '../../nursery/runtime/feature.ts'
+import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
 import type { Teardown } from '../../nursery/runtime/teardown.ts'
 import { findTracing, watchElections } from '../../nursery/runtime/telemetry.ts'
-import { HistoryWriter, historyWriters } from '../../node/history/history-writer.ts'
-import { recordActorEvents, recordDiscoveryEvents } from '../../features/history/record-events.ts'
-import type { GuestBoot } from '../../features/guest/guest-actor.ts'
 
 /** The context that all stages share. `start-runtime.ts` runs them in order. */
 export interface Boot {
   readonly options: RuntimeOptions
-  readonly extensions: readonly Extension[]
+  readonly hooks: readonly FeatureHooks[]
   /** The actor's top cancel scope. */
   readonly scope: CancelScope
   readonly teardown: Teardown
@@ -52,17 +48,15 @@ export interface LocalActor extends Pick<
 export interface Calls {
   readonly rpc: Rpc
   readonly cancels: CancelRequests
-  readonly grants: LazyGrants
-  readonly guest: GuestBoot | undefined
   /** The namespaces that are known before any module is loaded. */
   readonly namespaces: readonly string[]
 }
 
 /** Starts the libp2p node, or takes over one that is already running. */
-export async function startNetwork({ options, extensions, teardown }: Boot): Promise<Host> {
+export async function startNetwork({ options, hooks, teardown }: Boot): Promise<Host> {
   const { identity, secrets, relay, parent } = options
   const settings: HostOptions = { ...options.network, identity, secret: secrets, relay, gossips: parent === undefined }
-  for (const extension of extensions) Object.assign(settings, extension.network)
+  for (const hook of hooks) Object.assign(settings, hook.network)
   const host = options.host ?? (await startHost(settings))
   teardown.add(() => host.stop())
   return host
@@ -70,7 +64,7 @@ export async function startNetwork({ options, extensions, teardown }: Boot): Pro
 
 /** Creates the object that `currentActor()` returns, with its logs, events and counters. */
 export function createActor(boot: Boot, host: Host): LocalActor {
-  const { options, extensions, scope, teardown } = boot
+  const { options, hooks, scope, teardown } = boot
   const { name, identity } = options
   const statespace = { ...options.statespace }
   const exits = new ExitHandlers()
@@ -109,13 +103,13 @@ export function createActor(boot: Boot, host: Host): LocalActor {
     stats: () => stats.read(),
     onExit: (release) => exits.add(release),
   }
-  for (const extension of extensions) Object.assign(actor, extension.actor)
+  for (const hook of hooks) Object.assign(actor, hook.actor)
   if (options.sharesProcess === true) shareProcess(scope, name)
   else teardown.add(setProcessScope(scope, name))
   teardown.add(becomeActor(actor, scope))
   const events = new ActorEvents(self)
   const observation = new Observation(events, nameLogs(name, self.id, scope))
-  const history = startHistory(boot, self, events)
+  const history = hooks.find((hook) => hook.openHistory !== undefined)?.openHistory?.({ ...boot, self, events, stats })
   const meter = new ProcessMeter(options.isThread === true)
   teardown.add(() => meter.close())
 
@@ -124,32 +118,14 @@ export function createActor(boot: Boot, host: Host): LocalActor {
   return { host, actor, self, root, events, observation, history, meter, stats, metadata, exits, setAddresses }
 }
 
-/** Starts to record the actor's history, if its root keeps one. */
-function startHistory(
-  { options, extensions, scope, teardown }: Boot,
-  self: Target,
-  events: ActorEvents,
-): HistoryWriter | undefined {
-  const directory = options.history ?? extensions.find(({ history }) => history !== undefined)?.history
-  if (directory === undefined) return undefined
-  const writer = new HistoryWriter(directory, self, scope)
-  teardown.add(historyWriters.set(writer, scope))
-  teardown.add(recordActorEvents(writer, events))
-  // This records that the actor is stopping.
-  scope.onCancel((reason) => writer.causeOf(reason))
-  if (options.parent === undefined) writer.record({ type: 'started', subject: self, data: { pid: process.pid } })
-  return writer
-}
-
-export async function serveCalls({ options, scope, teardown }: Boot, local: LocalActor): Promise<Calls> {
+export async function serveCalls(boot: Boot, local: LocalActor): Promise<Calls> {
+  const { options, hooks, scope, teardown } = boot
   const { host, self, stats, events, observation } = local
   const { treeKey, stacks } = options
   const namespaces = options.modules.flatMap(({ namespace }) => namespace ?? [])
   const cancels = new CancelRequests({ options, scope, self, events, observation })
-  const grants = new LazyGrants()
-  await grants.boot(options)
   const rpc: Rpc = await startRpc({
-    guard: grants.loaded?.guard,
+    guard: await hooks.find((hook) => hook.openGuard !== undefined)?.openGuard?.(),
     host,
     self,
     scope,
@@ -161,12 +137,9 @@ export async function serveCalls({ options, scope, teardown }: Boot, local: Loca
   })
   teardown.add(() => rpc.close())
   if (options.hasSetup === true) rpc.holdCalls()
-  grants.loaded?.showOn(rpc)
-  const guest =
-    options.guest === undefined
-      ? undefined
-      : await (await import('../../features/guest/guest-actor.ts')).bootGuest({ options, scope, teardown, stats }, rpc)
-  return { rpc: guest?.rpc ?? rpc, guest, cancels, grants, namespaces }
+  let used = rpc
+  for (const hook of hooks) used = (await hook.afterServe?.(used, { ...boot, self, events, stats })) ?? used
+  return { rpc: used, cancels, namespaces }
 }
 
 /** Dials a child's parent and owner without waiting. A failed dial is repeated when the connection is needed. */
@@ -188,9 +161,9 @@ export async function loadModules({ options }: Boot, { self }: LocalActor, calls
 
 /** Starts discovery. From here on, other actors can find and call this one. */
 export async function announceActor(
-  { options, scope, teardown }: Boot,
-  { host, self, root, metadata, history }: LocalActor,
-  { rpc, cancels, guest }: Calls,
+  { options, hooks, scope, teardown }: Boot,
+  { host, self, root, metadata }: LocalActor,
+  { rpc, cancels }: Calls,
   namespaces: readonly string[],
   early: EarlyStream | undefined,
 ): Promise<Discovery> {
@@ -216,9 +189,8 @@ export async function announceActor(
     rendezvous: options.files?.rendezvous,
     join: options.join,
     onCreated: (created) => {
-      guest?.attach(created)
+      for (const hook of hooks) hook.onDiscovery?.(created)
       if (options.isWarmUp !== true) teardown.add(watchElections(created))
-      if (history !== undefined) teardown.add(recordDiscoveryEvents(history, created, options.parent === undefined))
     },
   })
   teardown.add(() => discovery.close())
@@ -237,13 +209,13 @@ export function activateRuntime({ options, teardown }: Boot, runtime: ActorRunti
 }
 
 /** Publishes the actor's addresses whenever they change. */
-export function followAddresses({ options, extensions, teardown }: Boot, runtime: ActorRuntime): void {
+export function followAddresses({ options, hooks, teardown }: Boot, runtime: ActorRuntime): void {
   const { host, discovery, self } = runtime
   const onChange = (addresses: readonly string[]): void => {
     runtime.publishAddresses(addresses).catch((error: unknown) => {
       areaLog('nursery').warn(`could not publish the new addresses of ${self.name}: ${describeError(error)}`)
     })
-    for (const extension of extensions) extension.onAddressChange?.()
+    for (const hook of hooks) hook.onAddressChange?.()
   }
   const isOpen = Boolean(options.network?.relays)
   teardown.add(watchAddresses(host, discovery, self.addresses, isOpen, onChange))

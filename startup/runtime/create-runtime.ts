@@ -16,22 +16,26 @@ import { listWork, unfinishedCalls } from '../../nursery/runtime/unfinished-work
 import { runningTime } from '../../node/scopes/clock.ts'
 import { heldMs, SHUTDOWN } from '../../node/scopes/holds.ts'
 import { debugHooks } from '../../rpc/debug-hooks.ts'
+import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
+import { coreBuiltins } from '../../nursery/inspect/builtins.ts'
+import { fromFeatures, setFeatures } from '../../nursery/runtime/feature.ts'
+import { FEATURES } from '../features.ts'
 
 /** Milliseconds of the grace period that are reserved for `onExit` handlers, but at most a quarter of it. */
 const RELEASE_MS = 200
 
 /** The boot stage that assembles the started parts, and adds the means to start children and to stop. */
 export function createRuntime(
-  { options, extensions, scope, teardown }: Boot,
+  { options, hooks, scope, teardown }: Boot,
   local: LocalActor,
-  { rpc, cancels, guest, grants }: Calls,
+  { rpc, cancels }: Calls,
   discovery: Discovery,
 ): ActorRuntime {
   const { host, actor, self, root, events, observation, meter, stats, exits } = local
   const { secrets } = options
   const relayForChildren = (): string | undefined =>
     options.relay ??
-    extensions.map((extension) => extension.relayForChildren?.()).find(Boolean) ??
+    hooks.map((hook) => hook.relayForChildren?.()).find(Boolean) ??
     outerRelay(self.addresses) ??
     (options.network?.relays ? relayAddress(host.nearby()) : undefined)
   const carriers =
@@ -48,6 +52,7 @@ export function createRuntime(
   teardown.add(() => carriers.close())
 
   let { banned } = options
+  let builtins: BuiltinTable | undefined
   let stopping: Promise<void> | undefined
   const nurseries = new Map<LiveNursery, Promise<void>>()
   const children = new Children(observation)
@@ -59,7 +64,6 @@ export function createRuntime(
     scope,
     host,
     rpc,
-    gatewayLink: guest?.link,
     discovery,
     carriers,
     events,
@@ -68,11 +72,16 @@ export function createRuntime(
     history: local.history,
     patterns: new PatternRegistry(),
     children,
-    grants,
     drain: new Drain(discovery, host, children, options),
     startedAt: stats.since,
     get relay() {
       return relayForChildren()
+    },
+    get builtins() {
+      return (builtins ??= {
+        ...coreBuiltins(runtime),
+        ...fromFeatures(runtime, (feature) => feature.builtins?.(runtime)),
+      } as BuiltinTable)
     },
     get banned() {
       return banned
@@ -108,7 +117,8 @@ export function createRuntime(
         () => (stopping ??= stopRuntime(runtime, why, { nurseries, cancels, exits, teardown })),
       ),
   }
-  grants.loaded?.attach(runtime)
+  setFeatures(runtime, FEATURES)
+  for (const hook of hooks) hook.attach?.(runtime)
   return runtime
 }
 

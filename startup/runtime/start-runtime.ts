@@ -1,6 +1,5 @@
-import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { CancelScope, currentScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { isTrace, tracing } from '../../node/scopes/tracing.ts'
-import { injectorOf } from '../../features/chaos/chaos-builtins.ts'
 import { prepareChildEntry } from '../../nursery/process/child-entry.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import {
@@ -15,16 +14,34 @@ import {
   startNetwork,
 } from './boot-stages.ts'
 import { createRuntime } from './create-runtime.ts'
-import type { Extension } from '../../nursery/runtime/feature.ts'
+import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
 import { Teardown } from '../../nursery/runtime/teardown.ts'
 import { findTracing, recordJoin } from '../../nursery/runtime/telemetry.ts'
+import { FEATURES } from '../features.ts'
 
-/** Boots a root or a child. Resolves after its first sync with the mesh. */
-export async function startRuntime(
-  options: RuntimeOptions,
-  extensions: readonly Extension[] = [],
-): Promise<ActorRuntime> {
+/** Boots a root or a child, with its features. Resolves after its first sync with the mesh. */
+export async function startRuntime(options: RuntimeOptions): Promise<ActorRuntime> {
+  const teardown = new Teardown()
+  let runtime: ActorRuntime | undefined
+  try {
+    const hooks: FeatureHooks[] = []
+    for (const feature of FEATURES) hooks.push((await feature.start?.(options, { options, teardown })) || {})
+    const profile = hooks.find((hook) => hook.profile !== undefined)?.profile ?? options.profile
+    runtime = await traceJoin({ options: { ...options, profile }, hooks, teardown })
+    runtime.rpc.serveBuiltins(runtime.builtins)
+    // Among actors that share a process, only the scope tells which one is current.
+    const scope = options.sharesProcess === true ? runtime.scope : currentScope()
+    for (const hook of hooks) await scope.run((joined) => hook.afterJoin?.(joined), runtime)
+    return runtime
+  } catch (error) {
+    await (runtime?.stop('the actor did not start') ?? teardown.run())
+    throw error
+  }
+}
+
+async function traceJoin(start: Omit<Boot, 'scope'>): Promise<ActorRuntime> {
+  const { options } = start
   const at = Date.now()
   await findTracing()
   const from = isTrace(options.trace) ? options.trace : tracing?.trace
@@ -33,7 +50,7 @@ export async function startRuntime(
   }
   try {
     // An actor lives longer than the scope that it may have been started in.
-    const started = await outsideScopes(async () => await runStages(options, extensions))
+    const started = await outsideScopes(async () => await runStages({ ...start, scope: new CancelScope() }))
     record()
     return started
   } catch (error) {
@@ -43,10 +60,10 @@ export async function startRuntime(
 }
 
 /** Each stage registers its own teardown. Teardowns run in reverse order, when a later stage fails or the actor stops. */
-async function runStages(options: RuntimeOptions, extensions: readonly Extension[]): Promise<ActorRuntime> {
+async function runStages(boot: Boot): Promise<ActorRuntime> {
+  const { options, hooks } = boot
   // The search for the children's entry file overlaps with all stages.
   const childEntry = options.carriers === undefined ? prepareChildEntry() : undefined
-  const boot: Boot = { options, extensions, scope: new CancelScope(), teardown: new Teardown() }
   boot.teardown.add(() => boot.scope.close())
   try {
     const host = await startNetwork(boot)
@@ -55,13 +72,13 @@ async function runStages(options: RuntimeOptions, extensions: readonly Extension
     // The handshake mostly waits for the other process, so it overlaps with loading the modules.
     const parentStream = dialParent(boot, host)
     const namespaces = await loadModules(boot, local, calls)
-    for (const extension of extensions) await extension.beforeAnnounce?.(host, local.metadata)
+    for (const hook of hooks) await hook.beforeAnnounce?.(host, local.metadata)
     const discovery = await announceActor(boot, local, calls, namespaces, parentStream)
     const runtime = createRuntime(boot, local, calls, discovery)
-    for (const extension of extensions) await extension.beforeJoin?.(runtime)
+    for (const hook of hooks) await hook.beforeJoin?.(runtime)
     activateRuntime(boot, runtime)
     await Promise.all([discovery.joined(), childEntry])
-    if (options.linkRule !== undefined) await (await injectorOf(runtime)).apply(options.linkRule)
+    for (const hook of hooks) await hook.afterSync?.(runtime)
     followAddresses(boot, runtime)
     // Most children start no actors, so they fill their pool only at their first spawn.
     if (options.startMethod === 'warm' && options.depth === 0) runtime.carriers.warmUp()

@@ -4,7 +4,7 @@ import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { redirectLogs } from '../../node/actor/log.ts'
 import { type MetricsEndpoint, serveText } from '../../telemetry/endpoint.ts'
-import { readEndpointAddress } from '../../startup/root/root-config.ts'
+import { readEndpointAddress } from '../../features/metrics/feature.ts'
 import { eventually } from '../support/eventually.ts'
 import { failureOf } from '../support/failure-of.ts'
 

@@ -10,19 +10,23 @@ import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { MAX_VIEWER_GRANTS } from '../limits.ts'
 import { type DebugRequest, PURPOSES, type ViewerGrants } from '../protocol.ts'
 import { isSameUser } from '../same-user.ts'
+import { settingsOf } from '../../../nursery/runtime/feature.ts'
+import { grantsOfActor } from '../../grants/lazy-grants.ts'
+import type { DebugSettings } from '../settings.ts'
 
 /**
  * Decides whether a peer may debug this actor and its local children.
  *
  * @throws GreenroomError `DEBUG_REFUSED`
  */
-export async function authorise({ options, rpc }: ActorRuntime, peer: string, given: unknown): Promise<DebugRequest> {
+export async function authorise(runtime: ActorRuntime, peer: string, given: unknown): Promise<DebugRequest> {
+  const { options, rpc } = runtime
   const request = (given ?? {}) as DebugRequest
   if (!PURPOSES.includes(request.purpose) || !['string', 'undefined'].includes(typeof request.terminal))
     throw new InvalidArgument(`a debug request needs a purpose: ${PURPOSES.join(', ')}`)
   // An owner shares the tree key of its placed actors, but their hosting root lets it run only installed modules.
   const isOwnTree = options.isHosted !== true && rpc.isSameTree(peer)
-  if (options.allowDebug === true || isOwnTree) return request
+  if (settingsOf<DebugSettings>(runtime).allowDebug === true || isOwnTree) return request
   if (await isSameUser(options.mesh, peer, request.proof)) return request
   throw new GreenroomError(
     'DEBUG_REFUSED',
@@ -55,12 +59,9 @@ export async function authoriseForChild(
  *
  * @param earlier these still count, because the guard forgets a viewer that talks only to the agent
  */
-export function grantsOf(
-  { grants, options }: ActorRuntime,
-  peer: string,
-  earlier?: ViewerGrants,
-): ViewerGrants | undefined {
-  const guard = grants.loaded?.guard
+export function grantsOf(runtime: ActorRuntime, peer: string, earlier?: ViewerGrants): ViewerGrants | undefined {
+  const { options } = runtime
+  const guard = grantsOfActor(runtime).loaded?.guard
   const shown = guard?.chainsFor(peer, 'debug')
   if (guard === undefined || shown === undefined) return undefined
   const live = [...shown, ...(earlier?.chains ?? [])].filter(
@@ -68,8 +69,8 @@ export function grantsOf(
   )
   const chains = [...new Map(live.map((chain) => [chain.ids.join(), chain])).values()].slice(0, MAX_VIEWER_GRANTS)
   if (options.files !== undefined) return { chains, folders: grantFolders(options.files) }
-  const { kept, runtime } = meshPaths(options.mesh)
-  return { chains, folders: [kept, runtime].map((folder) => join(folder, 'grants')) }
+  const paths = meshPaths(options.mesh)
+  return { chains, folders: [paths.kept, paths.runtime].map((folder) => join(folder, 'grants')) }
 }
 
 /** Records an attach or an expression as an operator's act. */

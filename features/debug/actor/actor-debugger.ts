@@ -25,6 +25,7 @@ import { Holds } from './holds.ts'
 import { startChildAgent } from './start-agent.ts'
 import { isUserCall } from './stop-hold.ts'
 import { stackOf, TaskStops } from './task-stops.ts'
+import { grantsOfActor } from '../../grants/lazy-grants.ts'
 
 /** The part of the debugger that runs in the actor's own thread. */
 export class ActorDebugger implements DebugHooks {
@@ -45,7 +46,7 @@ export class ActorDebugger implements DebugHooks {
     this.#stops = new TaskStops(runtime, this.holds)
     if (runtime.options.sharesProcess === true) return
     setDebugHooks(this)
-    runtime.grants.onChange.push(() => this.#agent?.reviewGrants())
+    grantsOfActor(runtime).onChange.push(() => this.#agent?.reviewGrants())
     runtime.atEnd(async () => {
       setDebugHooks(undefined)
       await this.#agent?.close()

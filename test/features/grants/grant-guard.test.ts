@@ -3,12 +3,13 @@ import { issueGrant, joinMesh, machineId, revokeGrant } from '../../../index.ts'
 import { EXPIRED_GRANT_MS } from '../../../features/grants/grant-store.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { grantsOfActor } from '../../../features/grants/lazy-grants.ts'
 
 useRuntimeDir()
 
 test('a tree forgets a revocation a week after its grant expires, and no update brings that forward', async () => {
   await using _root = await joinMesh({ mesh: 'market', grants: 'required' })
-  const grants = currentRuntime().grants.loaded!
+  const grants = grantsOfActor(currentRuntime()).loaded!
   const to = await machineId()
   const short = await issueGrant({ to, can: 'see', expiresInMs: 3_600_000 })
   const long = await issueGrant({ to, can: 'logs' })

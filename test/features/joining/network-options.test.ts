@@ -12,19 +12,23 @@ const noSeeds = { mesh: 'a', hints: [], places: [] }
 const secrets = new MeshSecrets(new Uint8Array(32))
 
 test('a root relays for its own machine when it is open to others, and for members when it offers that', async () => {
-  expect(await loadRootConfig({})).toMatchObject({ network: { relays: false }, relay: undefined })
-  expect(await loadRootConfig({ listen: open })).toMatchObject({ network: { relays: true }, relay: undefined })
+  expect(await loadRootConfig({})).toMatchObject({ network: { relays: false } })
+  expect(await loadRootConfig({ listen: open })).toMatchObject({ network: { relays: true } })
   expect(await loadRootConfig({ listen: open, relay: 'offer' })).toMatchObject({
     network: { relays: 'members' },
-    relay: undefined,
   })
+})
+
+test('a root uses no relay unless it asks for one', async () => {
+  for (const options of [{}, { listen: open }, { listen: open, relay: 'offer' as const }])
+    expect((await loadRootConfig(options)).features).not.toHaveProperty('relays')
 })
 
 test('a root uses the roots that it joins through as relays, unless it names others', async () => {
   for (const relay of ['use', 'auto'] as const) {
     expect(await loadRootConfig({ listen: open, relay })).toMatchObject({
       network: { relays: true },
-      relay: { wanted: relay, listened: [] },
+      features: { relays: { wanted: relay, listened: [] } },
     })
     expect(await findRelays(relay, { ...noSeeds, hints: joins }, secrets)).toEqual(joins)
   }

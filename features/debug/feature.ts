@@ -1,0 +1,44 @@
+import { readEnvSwitch } from '../../node/input/environment.ts'
+import * as option from '../../node/input/option-types.ts'
+import type { Feature } from '../../nursery/runtime/feature.ts'
+import { debugBuiltins, debuggers } from './load-debugger.ts'
+import type { DebugSettings } from './settings.ts'
+
+export interface DebugFeatureOptions {
+  /**
+   * Opens a debugger prompt in this program's terminal when an exposed function of this tree fails, or reaches
+   * `breakpoint()` or `debugger`. Actors start and run more slowly. Default `GREENROOM_DEBUG`, or else false.
+   */
+  readonly debug?: boolean
+  /**
+   * Lets every member of the mesh debug this root and its descendants on this machine, and so run any code as this user;
+   * default false. The tree itself and this user on this machine may always do so.
+   */
+  readonly allowDebug?: boolean
+}
+
+/** Stops actors at errors and breakpoints, and lets debuggers attach to them. */
+export const debug: Feature<DebugFeatureOptions, DebugSettings, Pick<DebugSettings, 'debug'>> = {
+  options: { debug: option.flag, allowDebug: option.flag },
+  configure: (options) => ({
+    allowDebug: options.allowDebug,
+    opensTerminal: options.debug ?? readEnvSwitch('GREENROOM_DEBUG') === 'on',
+  }),
+  inherit: ({ allowDebug }, runtime, sent) => ({
+    allowDebug,
+    debug: sent === undefined ? debuggers.of(runtime)?.hasTerminal : sent.debug,
+  }),
+  placement: {
+    send: (child) => ({ debug: child.debug }),
+    read: (order) => (order.debug === true ? { debug: true } : {}),
+  },
+  builtins: debugBuiltins,
+  start: (settings) => ({
+    async afterJoin(runtime) {
+      if (settings.opensTerminal === true) await (await debuggers.load(runtime)).openTerminal()
+      if (settings.debug === true) (await debuggers.load(runtime)).expectTerminal()
+    },
+  }),
+  childReady: ({ target, process, settings }, runtime) =>
+    settings.debug === true ? debuggers.of(runtime)?.enrolChild(target, process) : undefined,
+}

@@ -1,0 +1,99 @@
+import * as option from '../../node/input/option-types.ts'
+import type { Feature } from '../../nursery/runtime/feature.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { relaysIn } from '../../node/network/connections/multiaddrs.ts'
+import type { MeshSeeds } from '../joining/find-seeds.ts'
+import { type RelayOption, relayType } from '../joining/network-options.ts'
+import type { RelayConfig } from './relay.ts'
+import type { FromHostPeer } from './shared-port.ts'
+
+// The optional ways in which a root finds other roots, and in which they reach it.
+
+export interface RelayFeatureOptions {
+  /**
+   * Relays connections to members that cannot be dialled, for example behind a NAT. Relayed traffic is encrypted end to
+   * end. Default none.
+   *
+   * `offer` makes this root a relay for all members.
+   *
+   * `use` makes this root and its descendants reachable through up to two relays among the roots that it joins through.
+   *
+   * `auto` is like `use`, but skips relays that can dial this root directly, and advertises a forwarded port that they
+   * find.
+   *
+   * A list of addresses names the relays to use.
+   */
+  readonly relay?: RelayOption
+}
+
+export interface MdnsFeatureOptions {
+  /**
+   * Finds roots on the local network, and announces this one, by multicast DNS; default false. Needs `mesh`, the same
+   * secret on both sides, and a non-loopback `listen` address. Outsiders can see the announcements but cannot read
+   * them.
+   */
+  readonly mdns?: boolean
+}
+
+/** Options of every root that these features read. */
+interface Addresses {
+  readonly listen?: readonly string[]
+  readonly announce?: readonly string[]
+}
+
+/** A root gets this from its `join` option. */
+export interface SeedSettings {
+  readonly seeds?: MeshSeeds
+}
+
+export const namedMesh: Feature = {
+  start: async (_settings, { options: { files } }) => files && (await import('./named-mesh.ts')).namedMesh(files),
+}
+
+export const seedLookup: Feature<object, SeedSettings> = {
+  start: async ({ seeds }) =>
+    seeds !== undefined && seeds.places.length > 0 && (await import('./seed-lookup.ts')).seedLookup(seeds.places),
+}
+
+export const relay: Feature<RelayFeatureOptions, SeedSettings & { readonly relays?: RelayConfig }> = {
+  options: { relay: relayType },
+  configure({ relay: choice, listen = [], announce = [] }: RelayFeatureOptions & Addresses) {
+    const wanted = choice === 'offer' ? undefined : choice
+    if (wanted !== undefined && announce.length > 0)
+      throw new InvalidArgument("announced addresses replace relayed ones: give either 'announce' or 'relay'")
+    const listened = relaysIn(listen)
+    return wanted === undefined && listened.length === 0 ? {} : { relays: { wanted, listened } }
+  },
+  start: async ({ relays, seeds }, { options }) =>
+    relays && seeds && (await import('./relay.ts')).relay(relays, seeds, options.secrets),
+}
+
+export const handoff: Feature = {
+  // Only Linux is known to keep a socket intact when its sender closes it before the receiver has it.
+  start: async (_settings, { options: { network, secrets } }) =>
+    Boolean(network?.relays) && process.platform === 'linux' && (await import('./handoff.ts')).handoff(secrets),
+}
+
+export const sharedPort: Feature<object, { readonly isHostPeer?: boolean; readonly fromHostPeer?: FromHostPeer }> = {
+  configure(options: Addresses & RelayFeatureOptions & { readonly profile?: string }, { isHostPeer }) {
+    const port = (options.listen ?? options.relay ?? options.announce?.[0]) === undefined
+    const profile = options.profile === undefined
+    return !isHostPeer && (port || profile) ? { fromHostPeer: { port, profile } } : { isHostPeer }
+  },
+  async start({ isHostPeer, fromHostPeer }, { options: { files } }) {
+    if (files === undefined) return undefined
+    if (isHostPeer === true) return (await import('./shared-port.ts')).sharePort(files.rendezvous)
+    return fromHostPeer && (await (await import('./shared-port.ts')).useSharedPort(files.rendezvous, fromHostPeer))
+  },
+}
+
+export const mdns: Feature<MdnsFeatureOptions> = {
+  options: { mdns: option.flag },
+  configure(options, root) {
+    if (options.mdns !== true) return {}
+    root.refuseInGuest('mdns')
+    root.requireNamedMesh('mdns', 'mdns needs')
+    return { mdns: true }
+  },
+  start: async (settings) => settings.mdns === true && (await import('./mdns.ts')).mdns(),
+}
