@@ -22,7 +22,8 @@ import { copyMembership, TestMachines } from './test-machines.ts'
 import { loadTestConfig, readTestOptions, type TestActorOptions, type TestMeshOptions } from './test-options.ts'
 import { gatewayLinkOf } from '../features/guest/feature.ts'
 
-/** Roots that a test may start. With more, the load on the one process would dominate the test. */
+/** Roots in a test mesh. @limit Tests and the command */
+// With more, the load on the one process would dominate the test.
 export const MAX_TEST_ACTORS = 16
 /** Milliseconds to wait until all roots have seen a join or an exit. */
 const KNOWN_WITHIN_MS = 30_000

@@ -15,11 +15,12 @@ import type { GrantStore } from './grant-store.ts'
 import { recordGrant } from './record-access.ts'
 import { settingsOf } from '../../nursery/runtime/feature.ts'
 
-/** A root that holds this many live grants takes no more from the network. Any member can send one. */
+/** Live grants beyond which a root takes none from the network. `--accept` still works. @limit Grants */
+// Any member can send one.
 export const MAX_DELIVERED_GRANTS = 128
-/** Revocations taken from the network: below each grant of this machine, and for all other machines together. */
+/** Taken from others, for each grant of this machine and for all the rest. @limit Grants */
 export const MAX_RECEIVED_REVOCATIONS = 4_096
-/** Milliseconds between requests for missed revocations, each to one root. */
+/** Milliseconds between requests for missed revocations, each to one root. @limit Internal */
 export const REVOCATION_SYNC_MS = 10_000
 
 type Apply = (revoked: GrantPolicy['revoked'], held: readonly Uint8Array[]) => Promise<void>

@@ -36,7 +36,8 @@ import { because } from '../../node/history/causes.ts'
 import { type MeshTimer, meshTime, startMeshInterval, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 import { grantsOfActor } from '../grants/lazy-grants.ts'
 
-/** Maximum lifecycle events sent, and kept for replay, per hosted actor. The exit is always sent. */
+/** Events per actor, kept for a disconnected owner. @limit Placement */
+// The exit is always sent.
 export const MAX_TOLD = 64
 
 /** Timers may fire a little early, and the lease must have expired by then. */

@@ -30,10 +30,11 @@ import { compilerAdvice } from './typescript-imports.ts'
 import { historyWriters } from '../../node/history/history-writer.ts'
 import { ProcessHistory } from './process-history.ts'
 
-/** Default boot timeout. It is generous because many children may boot at once on few cores. */
+/** Default `bootTimeoutMs`. @limit Actors */
+// It is generous because many children may boot at once on few cores.
 export const BOOT_TIMEOUT_MS = 60_000
 
-/** Maximum unanswered tree and history requests per child. Further requests fail at once. */
+/** Unanswered tree and history requests per child. More fail. @limit Observing */
 export const MAX_DESCRIPTIONS = 16
 
 export interface ProcessTimes {

@@ -19,7 +19,7 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
   /** This actor's name, 1 to 256 bytes; default `root`. */
   readonly name?: string
   /**
-   * Groups that the actor is a member of as long as it lives, at most 16 of 1 to 128 bytes; default none.
+   * Groups to join for life, at most 16 of 1 to 128 bytes; default none.
    *
    * It joins them before `main` starts or `joinMesh` resolves, so it may be called while it still sets up. To get calls
    * only when it is ready, leave this out and call `join(group)` after the set-up.
@@ -27,7 +27,7 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
   readonly groups?: readonly string[]
   /**
    * The name of the mesh: 1 to 64 letters, digits, `.`, `_` or `-`. This user's programs on this machine that give the
-   * same name find each other. Default `GREENROOM_MESH`; without either, the mesh is private to this program and its
+   * same name find each other. Default `GREENROOM_MESH`, else a private mesh. That holds only this program and its
    * actors.
    */
   readonly mesh?: string
@@ -40,15 +40,15 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
    * among them), and at most 16 without, such as `mesh.internal:4001`. The latter are looked up repeatedly and may lead
    * to several roots.
    *
-   * Default `GREENROOM_JOIN` (addresses separated by commas), or else the addresses stored when this machine joined.
+   * Default `GREENROOM_JOIN`, else the stored addresses. The variable separates addresses by commas.
    */
   readonly join?: string | readonly string[]
   /** `kept` reuses one peer id at every start with this `name` and `mesh`; default `fresh`. */
   readonly identity?: 'fresh' | 'kept'
   /**
-   * Addresses to listen on: multiaddrs, `host:port`, or `:port` for all IPv4 interfaces. Default a free port of the loopback
-   * interface and, on Linux, an abstract unix socket. Without `listen`, `announce` and `relay`, other hosts reach this
-   * root through the port of `greenroom up`, whenever that runs on this machine.
+   * Addresses to listen on: multiaddrs, `host:port`, or `:port` for all IPv4 interfaces. Default a free loopback port,
+   * and an abstract socket on Linux. Without `listen`, `announce` and `relay`, other hosts reach this root through the
+   * port of `greenroom up`, whenever that runs on this machine.
    *
    * `ws://host:port` selects WebSocket. `sp+tcp://host:port` and `sp+ipc:///path` select nanomsg.
    */
@@ -75,19 +75,20 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
   /** The size of each actor's pool for the `warm` start method, 1 to 64; default 2. */
   readonly warmActors?: number
   /**
-   * Milliseconds, 0 to 2^31-1. With it, SIGTERM under `run`, or `leave()`, first leaves the groups and lets the calls in
-   * flight finish for up to this time. The children then do the same. Default: the longest `drainMs` of a child, if any.
+   * Time to drain before stopping. Give 0 to 2^31-1 milliseconds. With it, SIGTERM under `run`, or `leave()`, first
+   * leaves the groups and lets the calls in flight finish for up to this time. The children then do the same. Default:
+   * the longest `drainMs` of a child, if any.
    */
   readonly drainMs?: number
   /**
-   * Network type. Sets the probe, suspicion and lease timeouts. Default the profile of `greenroom up` if that is already
-   * running on this machine, otherwise `loopback`.
+   * Network type, which sets the probe, suspicion and lease timeouts. Default that of a `greenroom up` running here,
+   * else `loopback`.
    */
   readonly profile?: ProfileName
   /** Which roots elect the arbiter; default the oldest live roots. */
   readonly arbiter?: ArbiterOptions
   /**
-   * Which callers receive stack traces of errors thrown in this tree. `tree`, the default, means actors under the same
+   * Which callers receive stack traces of errors thrown in this tree. Default `tree`. That means actors under the same
    * root, authenticated by a shared key. `mesh` means all actors, and `none` sends no stacks.
    */
   readonly stacks?: StackPolicy
