@@ -1,4 +1,4 @@
-import { drawActor } from '../output/draw-actor.ts'
+import { drawActor } from './draw-actor.ts'
 import { EXIT } from '../exit-code.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import { readActor } from '../mesh/read-actor.ts'

@@ -4,7 +4,7 @@ import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import type { ActorView, MeshModel } from '../model/mesh-model.ts'
 import { patternKey } from '../model/rates.ts'
 import { shortId, showMs, visible } from '../output/text.ts'
-import { healthOf } from '../watch/health.ts'
+import { healthOf } from '../model/health.ts'
 import type { ActorDetail, ActorRow, TreeLink, Reading, Ref, Tone } from './messages.ts'
 
 /** The terminal's labels are cut to fit a column. */

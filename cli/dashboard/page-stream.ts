@@ -3,11 +3,11 @@ import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { currentSignal, failAfter, sleep } from '../../index.ts'
 import { actorRow, linksOf, refOf } from './actor-rows.ts'
-import { LogFollower } from './log-follower.ts'
-import type { MeshFeed, Viewer } from './mesh-feed.ts'
+import { LogFollower } from '../model/log-follower.ts'
+import type { MeshFeed, Viewer } from './page-feed.ts'
 import { type ActorRow, type Focus, PAGE_HEARTBEAT_MS, type Update } from './messages.ts'
-import { raceTasks } from './race-tasks.ts'
-import { Wakeup } from './wakeup.ts'
+import { raceTasks } from '../model/race-tasks.ts'
+import { Wakeup } from '../model/wakeup.ts'
 
 /** Milliseconds after which a page that reads nothing is disconnected. @limit Internal */
 export const PAGE_STALL_MS = 60_000

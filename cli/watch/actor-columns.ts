@@ -1,7 +1,7 @@
 import { shortId, showBytes, showMs, visible } from '../output/text.ts'
 import type { ActorRow } from './actor-rows.ts'
 import type { GridColumn } from './grid.ts'
-import { healthOf } from './health.ts'
+import { healthOf } from '../model/health.ts'
 import { type Span, span } from './line.ts'
 import { showRate, showShare } from './numbers.ts'
 

@@ -1,9 +1,9 @@
 import type { ActorStats, FunctionStats, StreamVitals } from '../../index.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import type { ActorDescription } from '../mesh/read-actor.ts'
-import type { Output } from './output.ts'
-import type { Column } from './table.ts'
-import { shortId, showBytes, showMs, visible, showRef } from './text.ts'
+import type { Output } from '../output/output.ts'
+import type { Column } from '../output/table.ts'
+import { shortId, showBytes, showMs, visible, showRef } from '../output/text.ts'
 
 /** Prints an actor's details. If it did not answer, prints its registry record and troubleshooting hints. */
 export async function drawActor(actor: ActorDescription, output: Output): Promise<void> {

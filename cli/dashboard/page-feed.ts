@@ -7,9 +7,9 @@ import { type ActorView, MAX_MODEL_EVENTS, MeshModel } from '../model/mesh-model
 import { MAX_ASKED_A_ROUND, MeshReader } from '../model/mesh-reader.ts'
 import { actorDetail } from './actor-rows.ts'
 import type { ActorDetail, Focus, MeshStatus, TimelineRow } from './messages.ts'
-import { raceTasks } from './race-tasks.ts'
+import { raceTasks } from '../model/race-tasks.ts'
 import { eventRow } from './timeline-rows.ts'
-import { Wakeup } from './wakeup.ts'
+import { Wakeup } from '../model/wakeup.ts'
 
 /** Milliseconds before another attempt to reach the mesh. */
 const RECONNECT_MS = 2_000

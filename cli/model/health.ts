@@ -1,5 +1,5 @@
-import type { ActorView } from '../model/mesh-model.ts'
-import type { Span } from './line.ts'
+import type { ActorView } from './mesh-model.ts'
+import type { Span } from '../watch/line.ts'
 
 /** Event loop delay (p99) in milliseconds at which an actor is shown as `late`. */
 const LATE_LOOP_MS = 100

@@ -3,7 +3,7 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../command-error.ts'
 import { showGap } from '../output/show-event.ts'
 import { visible } from '../output/text.ts'
-import { type LogRow, MAX_PAGE_LOG_LINES, type Update } from './messages.ts'
+import { type LogRow, MAX_PAGE_LOG_LINES, type Update } from '../dashboard/messages.ts'
 import { raceTasks } from './race-tasks.ts'
 import { Wakeup } from './wakeup.ts'
 
