@@ -1,5 +1,5 @@
+import { visible } from '../node/actor/escape-controls.ts'
 import { EXIT, type ExitCode } from './exit-code.ts'
-import { visible } from './output/text.ts'
 
 /** A failure of the command, with its exit code. */
 export class CommandError extends Error {

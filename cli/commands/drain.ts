@@ -1,14 +1,11 @@
 import { failAfter } from '../../index.ts'
 import { EXIT } from '../exit-code.ts'
 import { CommandError } from '../command-error.ts'
+import { DRAIN_WAIT_MS } from '../mesh/act-timeouts.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { showRef } from '../output/text.ts'
 import type { EndReport } from './end.ts'
 import type { ControlOptions } from '../declare/control.ts'
-
-/** Default `drain --timeout`. @limit Services */
-// The drain goes on without it.
-export const DRAIN_WAIT_MS = 600_000
 
 /** Drains an actor, which then stops. The mesh events record the operator. Returns the exit code. */
 export async function drain(given: string, options: ControlOptions['drain']): Promise<number> {

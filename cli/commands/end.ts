@@ -1,10 +1,8 @@
 import { failAfter } from '../../index.ts'
+import { END_MS } from '../mesh/act-timeouts.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { showRef } from '../output/text.ts'
 import type { ControlOptions } from '../declare/control.ts'
-
-/** Default milliseconds to wait for the actor's exit. Longer than the shutdown escalation. */
-export const END_MS = 15_000
 
 /** An actor that was ended, as `cancel`, `drain` and `kill` print it with `--json`. */
 export interface EndReport {

@@ -8,6 +8,7 @@ import type { Output } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
 import type { TopOrder } from '../input/choices.ts'
 import { shortId, showBytes, showMs, visible } from '../output/text.ts'
+import { showRate } from '../output/units.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 
 /** Default sampling interval in milliseconds. */
@@ -130,9 +131,9 @@ const COLUMNS: readonly Column<BusyReport>[] = [
   { title: 'NAME', cell: ({ name }) => visible(name) },
   { title: 'ID', cell: ({ id }) => shortId(id) },
   { title: 'ROOT', cell: ({ root, id }) => (root.id === id ? '' : visible(root.name)) },
-  { title: 'SERVED/S', cell: ({ servedPerS }) => rate(servedPerS), right: true },
-  { title: 'MADE/S', cell: ({ madePerS }) => rate(madePerS), right: true },
-  { title: 'FAILED/S', cell: ({ failedPerS }) => rate(failedPerS), right: true },
+  { title: 'SERVED/S', cell: ({ servedPerS }) => showRate(servedPerS), right: true },
+  { title: 'MADE/S', cell: ({ madePerS }) => showRate(madePerS), right: true },
+  { title: 'FAILED/S', cell: ({ failedPerS }) => showRate(failedPerS), right: true },
   { title: 'NOW', cell: ({ inFlight }) => String(inFlight ?? '-'), right: true },
   { title: 'P50', cell: ({ p50Us }) => (p50Us === null ? '-' : showMs(p50Us / 1_000)), right: true },
   { title: 'P99', cell: ({ p99Us }) => (p99Us === null ? '-' : showMs(p99Us / 1_000)), right: true },
@@ -146,8 +147,3 @@ const COLUMNS: readonly Column<BusyReport>[] = [
   { title: 'LOOP LATE', cell: ({ loopP99Ms }) => (loopP99Ms === null ? '-' : showMs(loopP99Ms)), right: true },
   { title: '', cell: ({ silent }) => (silent === null ? '' : `SILENT: ${silent}`) },
 ]
-
-function rate(perSecond: number | null): string {
-  if (perSecond === null) return '-'
-  return perSecond >= 10 || perSecond === 0 ? String(Math.round(perSecond)) : perSecond.toFixed(1)
-}

@@ -1,11 +1,12 @@
 // Turns the model's actors into the rows that a page shows. Control characters are escaped here.
 import type { ActorRef, ActorVitals, FunctionDescription } from '../../index.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
+import { healthOf } from '../model/health.ts'
+import type { ShownLine } from '../model/log-follower.ts'
 import type { ActorView, MeshModel } from '../model/mesh-model.ts'
 import { patternKey } from '../model/rates.ts'
 import { shortId, showMs, visible } from '../output/text.ts'
-import { healthOf } from '../model/health.ts'
-import type { ActorDetail, ActorRow, TreeLink, Reading, Ref, Tone } from './messages.ts'
+import type { ActorDetail, ActorRow, LogRow, Reading, Ref, TreeLink } from './messages.ts'
 
 /** The terminal's labels are cut to fit a column. */
 const HEALTH_WORDS: Readonly<Record<string, string>> = { unasked: 'not polled', drains: 'draining', late: 'lagging' }
@@ -30,7 +31,7 @@ export function actorRow(actor: ActorView): ActorRow {
     tags: member.tags.map(visible),
     groups: member.groups.map(visible),
     health: HEALTH_WORDS[text] ?? text.toLowerCase(),
-    tone: tone as Tone,
+    tone,
     silent,
     reading: vitals && readingOf(actor, vitals),
   }
@@ -56,6 +57,12 @@ function readingOf({ rates, askedAt }: ActorView, vitals: ActorVitals): Reading 
       rate: rates?.patterns[patternKey(one)],
     })),
   }
+}
+
+export function logRow(line: ShownLine): LogRow {
+  if ('missing' in line) return { at: line.at, level: 'gap', text: line.missing }
+  const { at, level, area, text } = line
+  return { at, level, text: (area === 'actor' ? text : `${area}: ${text}`).split('\n').map(visible).join('\n') }
 }
 
 function latencyOf(

@@ -3,18 +3,15 @@ import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../command-error.ts'
 import { askAll } from '../../features/observer/ask-all.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
-import { type ActorView, MAX_MODEL_EVENTS, MeshModel } from '../model/mesh-model.ts'
-import { MAX_ASKED_A_ROUND, MeshReader } from '../model/mesh-reader.ts'
+import { MeshFeed } from '../model/mesh-feed.ts'
+import { type ActorView, MeshModel } from '../model/mesh-model.ts'
+import { MAX_ASKED_A_ROUND, type MeshReader } from '../model/mesh-reader.ts'
 import { actorDetail } from './actor-rows.ts'
 import type { ActorDetail, Focus, MeshStatus, TimelineRow } from './messages.ts'
-import { raceTasks } from '../model/race-tasks.ts'
 import { eventRow } from './timeline-rows.ts'
-import { Wakeup } from '../model/wakeup.ts'
 
 /** Milliseconds before another attempt to reach the mesh. */
 const RECONNECT_MS = 2_000
-/** The shortest pause between two rounds, however often pages change their focus. */
-const MIN_PAUSE_MS = 200
 /** One round in this many polls the actors that no page shows. Visible ones would use up their root's budget. */
 const UNSEEN_ROUND = 4
 
@@ -25,8 +22,8 @@ export interface Viewer {
   notify(): void
 }
 
-/** Reads the mesh for all open pages with one reader, so that its bounds on polling hold. Reconnects until stopped. */
-export class MeshFeed {
+/** Reads the mesh for all open pages with one feed, so that its bounds on polling hold. Reconnects until stopped. */
+export class PageFeed {
   status: MeshStatus = { state: 'connecting' }
   model: MeshModel = new MeshModel()
   observer: MeshObserver | undefined
@@ -34,9 +31,9 @@ export class MeshFeed {
   readonly #functions = new Map<string, readonly FunctionDescription[]>()
   readonly #viewers: ReadonlyMap<string, Viewer>
   readonly #intervalMs: number
-  readonly #nextRound = new Wakeup()
   readonly #scope = new CancelScope()
   readonly #stopped: Promise<void>
+  #feed: MeshFeed | undefined
 
   constructor(connect: () => Promise<MeshView>, intervalMs: number, viewers: ReadonlyMap<string, Viewer>) {
     this.#viewers = viewers
@@ -51,7 +48,7 @@ export class MeshFeed {
   }
 
   pollSoon(): void {
-    this.#nextRound.set()
+    this.#feed?.pollSoon()
   }
 
   async stop(): Promise<void> {
@@ -65,14 +62,13 @@ export class MeshFeed {
       try {
         await using meshView = await connect()
         currentScope().throwIfCancelled()
-        const reader = new MeshReader(meshView, () => this.#notify())
+        const onChange = (): void => this.#notify()
+        this.#feed = new MeshFeed(meshView, { intervalMs: this.#intervalMs, onFailure: 'throw', onChange })
+        const { reader } = this.#feed
         this.model = reader.model
         this.model.takeMembers(meshView.members(), meshView.arbiter(), Date.now())
         this.#setStatus({ state: 'live' }, meshView.observer)
-        await raceTasks(
-          async () => await this.#poll(meshView, reader),
-          async () => await this.#followEvents(meshView.observer, reader),
-        )
+        await this.#feed.run(async (round) => await this.#read(meshView, reader, round))
       } catch (error) {
         currentScope().throwIfCancelled()
         this.#setStatus({ state: 'unreachable', why: describeFailure(error).split('\n')[0]! }, undefined)
@@ -81,27 +77,21 @@ export class MeshFeed {
     }
   }
 
-  async #poll(meshView: MeshView, reader: MeshReader): Promise<never> {
-    for (let round = 1; ; round++) {
-      const started = performance.now()
-      const focuses = Array.from(this.#viewers.values(), ({ focus }) => focus)
-      const opened = [...new Set(focuses.flatMap(({ actor }) => actor ?? []))]
-      for (const kept of [this.details, this.#functions])
-        for (const id of kept.keys()) if (!opened.includes(id)) kept.delete(id)
-      // Open actors take turns, so that more pages do not cause more polls.
-      const detailId = opened[round % opened.length]
-      const { actors } = this.model
-      const seen = [
-        ...actors.filter(isUrgent).map(({ member }) => member.id),
-        ...focuses.flatMap(({ visible }) => visible),
-      ]
-      const isSurvey = actors.length <= MAX_ASKED_A_ROUND || round % UNSEEN_ROUND === 0
-      await reader.read(isSurvey ? { detailId } : { detailId, seen })
-      if (detailId !== undefined) await this.#readDetail(meshView, detailId)
-      this.#notify()
-      await sleep(MIN_PAUSE_MS)
-      await this.#nextRound.wait(Math.max(1, this.#intervalMs - (performance.now() - started)))
-    }
+  async #read(meshView: MeshView, reader: MeshReader, round: number): Promise<void> {
+    const focuses = Array.from(this.#viewers.values(), ({ focus }) => focus)
+    const opened = [...new Set(focuses.flatMap(({ actor }) => actor ?? []))]
+    for (const kept of [this.details, this.#functions])
+      for (const id of kept.keys()) if (!opened.includes(id)) kept.delete(id)
+    // Open actors take turns, so that more pages do not cause more polls.
+    const detailId = opened[round % opened.length]
+    const { actors } = this.model
+    const seen = [
+      ...actors.filter(isUrgent).map(({ member }) => member.id),
+      ...focuses.flatMap(({ visible }) => visible),
+    ]
+    const isSurvey = actors.length <= MAX_ASKED_A_ROUND || round % UNSEEN_ROUND === 0
+    await reader.read(isSurvey ? { detailId } : { detailId, seen })
+    if (detailId !== undefined) await this.#readDetail(meshView, detailId)
   }
 
   async #readDetail(meshView: MeshView, id: string): Promise<void> {
@@ -113,15 +103,6 @@ export class MeshFeed {
       if (answer?.value !== undefined) this.#functions.set(id, answer.value)
     }
     this.details.set(id, actorDetail(actor, actor.vitals, this.#functions.get(id) ?? []))
-  }
-
-  async #followEvents(observer: MeshObserver, reader: MeshReader): Promise<void> {
-    for await (const event of observer.events({ recent: MAX_MODEL_EVENTS })) {
-      if ('seenBy' in event || event.type === 'silent') reader.expectChange()
-      this.model.takeEvent(event)
-      if (event.type === 'arbiter' || event.type === 'silent') this.pollSoon()
-      this.#notify()
-    }
   }
 
   #setStatus(status: MeshStatus, observer: MeshObserver | undefined): void {

@@ -2,12 +2,12 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { currentSignal, failAfter, sleep } from '../../index.ts'
-import { actorRow, linksOf, refOf } from './actor-rows.ts'
-import { LogFollower } from '../model/log-follower.ts'
-import type { MeshFeed, Viewer } from './page-feed.ts'
-import { type ActorRow, type Focus, PAGE_HEARTBEAT_MS, type Update } from './messages.ts'
+import { type FollowedLog, LogFollower } from '../model/log-follower.ts'
 import { raceTasks } from '../model/race-tasks.ts'
 import { Wakeup } from '../model/wakeup.ts'
+import { actorRow, linksOf, logRow, refOf } from './actor-rows.ts'
+import type { PageFeed, Viewer } from './page-feed.ts'
+import { type ActorRow, type Focus, PAGE_HEARTBEAT_MS, type Update } from './messages.ts'
 
 /** Milliseconds after which a page that reads nothing is disconnected. @limit Internal */
 export const PAGE_STALL_MS = 60_000
@@ -21,7 +21,7 @@ const MINOR_EVENTS = new Set(['linkUp', 'linkDown', 'updated', 'joined'])
 export class PageStream implements Viewer {
   readonly id: string = randomUUID()
   focus: Viewer['focus'] = { visible: [] }
-  readonly #feed: MeshFeed
+  readonly #feed: PageFeed
   readonly #response: ServerResponse
   readonly #changed = new Wakeup()
   readonly #log = new LogFollower(
@@ -31,8 +31,9 @@ export class PageStream implements Viewer {
   /** The JSON that was last sent for each field. */
   readonly #sent = new Map<string, string>()
   #sentActors: Map<string, ActorRow> | undefined
+  #sentLog: { readonly log: FollowedLog; readonly total: number } | undefined
 
-  constructor(feed: MeshFeed, response: ServerResponse) {
+  constructor(feed: PageFeed, response: ServerResponse) {
     this.#feed = feed
     this.#response = response
   }
@@ -83,7 +84,7 @@ export class PageStream implements Viewer {
         detail: details.get(this.focus.actor ?? '') ?? null,
       }),
       ...this.#changedActors(),
-      ...this.#log.take(),
+      ...this.#newLogLines(),
     }
   }
 
@@ -95,6 +96,18 @@ export class PageStream implements Viewer {
       this.#sent.set(name, json)
     }
     return update
+  }
+
+  #newLogLines(): Pick<Update, 'log'> {
+    const { log } = this.#log
+    if (log === undefined) return {}
+    const reset = log !== this.#sentLog?.log
+    const count = log.total - (reset ? 0 : this.#sentLog!.total)
+    if (!reset && count === 0) return {}
+    this.#sentLog = { log, total: log.total }
+    const lines = log.lines.slice(-count)
+    if (count > lines.length) lines.unshift({ at: lines[0]!.at, missing: `${count - lines.length} lines were skipped` })
+    return { log: { actor: log.actor, reset, lines: lines.map(logRow) } }
   }
 
   #changedActors(): Pick<Update, 'actors'> {

@@ -1,6 +1,5 @@
 import { failAfter, type LogLevel } from '../../index.ts'
-import { DRAIN_WAIT_MS } from '../commands/drain.ts'
-import { END_MS } from '../commands/end.ts'
+import { DRAIN_WAIT_MS, END_MS } from '../mesh/act-timeouts.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { visible } from '../output/text.ts'
 import { HttpError } from './guard.ts'

@@ -4,7 +4,7 @@ import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { type MeshView, openMeshView } from '../mesh/mesh-view.ts'
 import { explainEnd } from './explain-end.ts'
 import { HttpError } from './guard.ts'
-import { MeshFeed } from './page-feed.ts'
+import { PageFeed } from './page-feed.ts'
 import type { ActRequest, Focus, TimelineQuery } from './messages.ts'
 import { PageStream } from './page-stream.ts'
 import { performAct } from './perform-act.ts'
@@ -32,7 +32,7 @@ export interface DashboardOptions {
 export class Routes {
   readonly #options: DashboardOptions
   readonly #pages = new Map<string, PageStream>()
-  #feed: MeshFeed | undefined
+  #feed: PageFeed | undefined
   #tasks = 0
 
   constructor(options: DashboardOptions) {
@@ -71,7 +71,7 @@ export class Routes {
     if (this.#pages.size >= MAX_DASHBOARD_PAGES)
       throw new HttpError(503, `${MAX_DASHBOARD_PAGES} pages are open already: close one`)
     const { mesh, act, intervalMs } = this.#options
-    const feed = (this.#feed ??= new MeshFeed(async () => await this.#connect(), intervalMs, this.#pages))
+    const feed = (this.#feed ??= new PageFeed(async () => await this.#connect(), intervalMs, this.#pages))
     const page = new PageStream(feed, response)
     this.#pages.set(page.id, page)
     try {

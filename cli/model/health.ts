@@ -1,11 +1,15 @@
 import type { ActorView } from './mesh-model.ts'
-import type { Span } from '../watch/line.ts'
 
 /** Event loop delay (p99) in milliseconds at which an actor is shown as `late`. */
 const LATE_LOOP_MS = 100
 
+interface Health {
+  readonly text: string
+  readonly tone: 'good' | 'warn' | 'bad' | 'dim'
+}
+
 /** An actor's health label. The most severe condition wins. */
-export function healthOf({ member, silent, isRefused, vitals }: ActorView): Span {
+export function healthOf({ member, silent, isRefused, vitals }: ActorView): Health {
   if (member.status === 'suspect') return { text: 'SUSPECT', tone: 'bad' }
   if (silent !== undefined) return isRefused ? { text: 'private', tone: 'dim' } : { text: 'SILENT', tone: 'bad' }
   if (member.status === 'leaving') return { text: 'leaving', tone: 'warn' }

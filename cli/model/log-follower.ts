@@ -1,88 +1,94 @@
-import { type MeshObserver, sleep } from '../../index.ts'
+import { type LogLine, type MeshObserver, sleep } from '../../index.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../command-error.ts'
 import { showGap } from '../output/show-event.ts'
-import { visible } from '../output/text.ts'
-import { type LogRow, MAX_PAGE_LOG_LINES, type Update } from '../dashboard/messages.ts'
 import { raceTasks } from './race-tasks.ts'
 import { Wakeup } from './wakeup.ts'
 
+/** Maximum log lines kept. The oldest is dropped first. */
+const MAX_LOG_LINES = 1_000
 /** Milliseconds before a failed log is read again. */
 const RETRY_MS = 5_000
 
-/** Follows the log of the actor that one page shows, and keeps the lines that are not sent yet. */
+/** A log line, or a notice that lines are missing. */
+export type ShownLine = LogLine | { readonly missing: string; readonly at: number }
+
+/** The latest lines of an actor's log, oldest first. */
+export interface FollowedLog {
+  readonly actor: string
+  readonly lines: ShownLine[]
+  /** Counts the dropped lines too. */
+  total: number
+}
+
+/** Follows the log of the one actor that a view shows. */
 export class LogFollower {
+  /** Replaced whenever a log is read from its start. */
+  log: FollowedLog | undefined
   readonly #onChange: () => void
-  readonly #switched = new Wakeup()
   readonly #rootOf: (actor: string) => string | undefined
+  readonly #switched = new Wakeup()
   #observer: MeshObserver | undefined
-  #actor: string | undefined
-  #unsent: { actor: string; reset: boolean; lines: LogRow[]; skipped: number } | undefined
 
   constructor(onChange: () => void, rootOf: (actor: string) => string | undefined) {
-    this.#rootOf = rootOf
     this.#onChange = onChange
+    this.#rootOf = rootOf
   }
 
   follow(observer: MeshObserver | undefined, actor: string | undefined): void {
-    if (observer !== this.#observer || actor !== this.#actor) this.#switched.set()
+    if (observer === this.#observer && actor === this.log?.actor) return
     this.#observer = observer
-    this.#actor = actor
+    this.log = actor === undefined ? undefined : { actor, lines: [], total: 0 }
+    this.#switched.set()
   }
 
-  take(): Pick<Update, 'log'> {
-    if (this.#unsent === undefined) return {}
-    const { skipped, ...log } = this.#unsent
-    this.#unsent = undefined
-    if (skipped > 0) log.lines.unshift(gap(`${skipped} lines were skipped`, log.lines[0]?.at))
-    return { log }
-  }
-
+  /** Runs until it is cancelled. */
   async run(): Promise<never> {
     const switched = async (): Promise<void> => await this.#switched.wait()
+    await switched()
     for (;;) {
-      const [observer, actor] = [this.#observer, this.#actor]
-      if (observer === undefined || actor === undefined) await switched()
-      else await raceTasks(switched, async () => await this.#read(observer, actor))
+      const [observer, log] = [this.#observer, this.log]
+      if (observer === undefined || log === undefined) await switched()
+      else await raceTasks(switched, async () => await this.#keepReading(observer, log))
     }
   }
 
-  async #read(observer: MeshObserver, actor: string): Promise<void> {
-    this.#unsent = { actor, reset: true, lines: [], skipped: 0 }
-    this.#onChange()
-    try {
-      let isFirst = true
-      const root = this.#rootOf(actor)
-      for await (const line of observer.logs({ actors: [actor], recent: MAX_PAGE_LOG_LINES - 1, follow: true })) {
-        if (!('text' in line)) {
-          // The observer reports the gaps of every tree.
-          const tree = line.actor && (this.#rootOf(line.actor.id) ?? line.actor.id)
-          if (tree === undefined || tree === (root ?? this.#rootOf(actor))) this.#push(actor, gap(showGap(line)))
-          continue
+  async #keepReading(observer: MeshObserver, log: FollowedLog): Promise<never> {
+    for (let isRetry = false; ; isRetry = true) {
+      try {
+        for await (const line of this.#read(observer, log.actor)) {
+          // The old lines stay until a retry succeeds. It then sends them again.
+          if (isRetry && this.log === log) log = this.log = { ...log, lines: [], total: 0 }
+          isRetry = false
+          this.#push(log, line)
         }
-        const { at, level, area, text, seq } = line
-        if (isFirst && seq > 1) this.#push(actor, gap(`${seq - 1} earlier lines are not kept`, at))
-        isFirst = false
-        const lines = (area === 'actor' ? text : `${area}: ${text}`).split('\n')
-        this.#push(actor, { at, level, text: lines.map(visible).join('\n') })
+      } catch (error) {
+        currentScope().throwIfCancelled()
+        if (!isRetry) this.#push(log, { at: Date.now(), missing: `the log cannot be read: ${describeFailure(error)}` })
       }
-    } catch (error) {
-      currentScope().throwIfCancelled()
-      this.#push(actor, gap(`the log cannot be read: ${describeFailure(error)}`))
+      await sleep(RETRY_MS)
     }
-    await sleep(RETRY_MS)
   }
 
-  #push(actor: string, line: LogRow): void {
-    const unsent = (this.#unsent ??= { actor, reset: false, lines: [], skipped: 0 })
-    if (unsent.lines.push(line) > MAX_PAGE_LOG_LINES) {
-      unsent.lines.shift()
-      unsent.skipped += 1
+  async *#read(observer: MeshObserver, actor: string): AsyncGenerator<ShownLine> {
+    let isFirst = true
+    const root = this.#rootOf(actor)
+    for await (const line of observer.logs({ actors: [actor], recent: MAX_LOG_LINES - 1, follow: true })) {
+      if ('text' in line) {
+        if (isFirst && line.seq > 1) yield { at: line.at, missing: `${line.seq - 1} earlier lines are not kept` }
+        isFirst = false
+        yield line
+      } else {
+        // The observer reports the gaps of every tree.
+        const tree = line.actor && (this.#rootOf(line.actor.id) ?? line.actor.id)
+        if (tree === undefined || tree === (root ?? this.#rootOf(actor))) yield { at: line.at, missing: showGap(line) }
+      }
     }
+  }
+
+  #push(log: FollowedLog, line: ShownLine): void {
+    if (log.lines.push(line) > MAX_LOG_LINES) log.lines.shift()
+    log.total += 1
     this.#onChange()
   }
-}
-
-function gap(text: string, at = Date.now()): LogRow {
-  return { at, level: 'gap', text }
 }

@@ -26,6 +26,14 @@ export function showBytes(bytes: number): string {
   return `${at === 0 ? value : value.toFixed(value < 10 ? 1 : 0)} ${units[at]}`
 }
 
+/** A rate in at most five characters, or a dash if it is unknown. */
+export function showRate(perSecond: number | null | undefined): string {
+  if (typeof perSecond !== 'number') return '-'
+  if (perSecond > 0 && perSecond < 9.95) return perSecond.toFixed(1)
+  if (perSecond < 99_999.5) return String(Math.round(perSecond))
+  return perSecond < 9_999_500 ? `${Math.round(perSecond / 1_000)}k` : `${Math.round(perSecond / 1_000_000)}M`
+}
+
 /** Local time of day with milliseconds; with the date when it is another day. */
 export function showTime(at: number, now = Date.now()): string {
   const pad = (value: number, digits = 2): string => String(value).padStart(digits, '0')

@@ -1,9 +1,10 @@
+import { healthOf } from '../model/health.ts'
 import { shortId, showBytes, showMs, visible } from '../output/text.ts'
+import { showRate } from '../output/units.ts'
 import type { ActorRow } from './actor-rows.ts'
 import type { GridColumn } from './grid.ts'
-import { healthOf } from '../model/health.ts'
 import { type Span, span } from './line.ts'
-import { showRate, showShare } from './numbers.ts'
+import { showShare } from './numbers.ts'
 
 /** The columns of the mesh and actors tabs. */
 export function actorColumns(now: number): readonly GridColumn<ActorRow>[] {

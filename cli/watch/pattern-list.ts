@@ -2,10 +2,10 @@ import type { PatternStats } from '../../index.ts'
 import type { ActorView, MeshModel } from '../model/mesh-model.ts'
 import { completedBy, patternKey } from '../model/rates.ts'
 import { visible } from '../output/text.ts'
+import { showRate } from '../output/units.ts'
 import { matches } from './actor-rows.ts'
 import type { GridColumn, GridRow } from './grid.ts'
 import { type Span, span } from './line.ts'
-import { showRate } from './numbers.ts'
 
 /** A pool, service or topic in one actor. */
 export interface PatternRow {

@@ -1,8 +1,6 @@
-import type { ActorRef, ActorTree, LogLine } from '../../index.ts'
+import type { ActorRef, ActorTree } from '../../index.ts'
+import type { ShownLine } from '../model/log-follower.ts'
 import type { MeshModel } from '../model/mesh-model.ts'
-
-/** A log line, or a notice that lines are missing. */
-export type ShownLine = LogLine | { readonly missing: string; readonly at: number }
 
 /** The data that the dashboard displays. */
 export interface ScreenData {

@@ -1,9 +1,8 @@
-import { showBytes, showMs, showTime } from '../../output/units.ts'
+import { showBytes, showMs, showRate, showTime } from '../../output/units.ts'
 
 export type Format = (value: number | undefined) => string
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 })
-const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 })
 
 const orDash =
   (show: (value: number) => string): Format =>
@@ -14,10 +13,7 @@ export const count: Format = orDash((value) => whole.format(value))
 export const bytes: Format = orDash((value) => showBytes(Math.round(value)))
 export const duration: Format = orDash((value) => (value === 0 ? '0' : showMs(Math.max(0, value))))
 export const percent: Format = orDash((share) => `${rate(share * 100)}%`)
-export const rate: Format = orDash((value) => {
-  if (value > 0 && value < 9.95) return value.toFixed(1)
-  return (value < 10_000 ? whole : compact).format(value)
-})
+export const rate: Format = orDash(showRate)
 
 /** The local time to the second, with the date if it is another day. */
 export function clock(at: number): string {
