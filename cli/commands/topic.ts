@@ -3,9 +3,10 @@ import { ActorDied, currentSignal, LimitExceeded, type Portal } from '../../inde
 import { MAX_TOPIC_MESSAGE_BYTES } from '../../patterns/topic/batch.ts'
 import { Outbox } from '../../patterns/topic/outbox.ts'
 import { isStopping, lacksTopics } from '../../patterns/topic/peer.ts'
+import { readSubscription } from '../../patterns/topic/read-subscription.ts'
 import { readTopicName } from '../../patterns/topic/topic-name.ts'
-import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
-import { PUBLISH, SUBSCRIBE } from '../../patterns/topic/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { PUBLISH } from '../../patterns/topic/builtins.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { readValue } from '../input/read-arguments.ts'
@@ -69,18 +70,21 @@ export async function subscribe(topic: string, options: TopicOptions['subscribe'
     await withMesh({ ...options, follow: true }, async (meshView, output) => {
       const root = await rootWithTopics(meshView)
       try {
-        for await (const item of askStream(root, SUBSCRIBE, name)) {
-          if (item === 0) output.note(`subscribed to ${visible(name)}`)
-          else if (typeof item === 'number') {
+        await readSubscription(root, name, {
+          onSubscribed: () => output.note(`subscribed to ${visible(name)}`),
+          onLost: (count) => {
             output.note(
-              item === Infinity ? 'an unknown number of messages may have been lost' : `${item} messages were lost`,
+              count === Infinity ? 'an unknown number of messages may have been lost' : `${count} messages were lost`,
             )
             code = EXIT.failed
-          } else if (output.json) await output.item(toJson(item[0]))
-          else await output.line(printable(item[0], true))
-          left -= typeof item === 'number' ? item : 1
-          if (left <= 0) break
-        }
+            left -= count
+          },
+          onMessage: async (message) => {
+            await (output.json ? output.item(toJson(message)) : output.line(printable(message, true)))
+            left -= 1
+          },
+          isDone: () => left <= 0,
+        })
       } catch (error) {
         if (!(error instanceof ActorDied || isStopping(error))) throw error
         const why = `the subscription has ended, because its root ${visible(root.name)} is gone: subscribe again`
