@@ -29,8 +29,6 @@ export async function watch(options: InspectOptions['watch']): Promise<number> {
   const code = await withMesh(
     options,
     async (meshView) => {
-      // Turn off React's development warnings.
-      process.env['NODE_ENV'] ??= 'production'
       const { runScreen } = await import('../watch/run-screen.ts')
       await runScreen(meshView, interval, { coloured: isColoured(), showErrors: !demo })
     },

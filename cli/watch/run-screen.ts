@@ -2,7 +2,7 @@ import { cancelScope } from '../../index.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { press } from './press.ts'
 import { drawScreen, type Screen } from './screen.ts'
-import { openTerminal, type TerminalOptions, type ScreenSource } from './terminal.ts'
+import { type ScreenSource, Terminal, type TerminalOptions } from './terminal.ts'
 import { START, type ViewState } from './view-state.ts'
 import { MeshWatcher } from './mesh-watcher.ts'
 import type { ScreenData, Size } from './screen-data.ts'
@@ -13,13 +13,11 @@ const REPAINT_MS = 250
 /** Runs the dashboard until the user quits, and always restores the terminal. A cancel point. */
 export async function runScreen(meshView: MeshView, intervalMs: number, options: TerminalOptions): Promise<void> {
   await cancelScope(async (scope) => {
-    const dashboard = new Dashboard(meshView, intervalMs, () => scope.cancel('the screen was left'))
-    const shell = openTerminal(dashboard, options)
+    const dashboard = new Dashboard(meshView, intervalMs, options, () => scope.cancel('the screen was left'))
     try {
       await dashboard.watching.run()
     } finally {
       dashboard.close()
-      await shell.close()
     }
   })
 }
@@ -28,7 +26,7 @@ export async function runScreen(meshView: MeshView, intervalMs: number, options:
 class Dashboard implements ScreenSource {
   readonly watching: MeshWatcher
   readonly #quit: () => void
-  readonly #listeners = new Set<() => void>()
+  readonly #terminal: Terminal
   #view: ViewState = START
   #screen: Screen | undefined
   #size: Size | undefined
@@ -38,9 +36,10 @@ class Dashboard implements ScreenSource {
   #heldLog: ScreenData['log'] | undefined
   #timer: NodeJS.Timeout | undefined
 
-  constructor(meshView: MeshView, intervalMs: number, quit: () => void) {
+  constructor(meshView: MeshView, intervalMs: number, options: TerminalOptions, quit: () => void) {
     this.#quit = quit
     this.watching = new MeshWatcher(meshView, START, intervalMs, () => this.#scheduleRepaint())
+    this.#terminal = new Terminal(this, options)
   }
 
   lines(size: Size): Screen['lines'] {
@@ -63,27 +62,18 @@ class Dashboard implements ScreenSource {
     if (view.quitting) this.#quit()
     // Recompute the page now, because the next key may arrive before the next frame.
     if (this.#size !== undefined) this.lines(this.#size)
-    this.#repaint()
-  }
-
-  onChange(listener: () => void): () => void {
-    this.#listeners.add(listener)
-    return () => this.#listeners.delete(listener)
+    this.#terminal.repaint()
   }
 
   close(): void {
     clearTimeout(this.#timer)
-    this.#listeners.clear()
+    this.#terminal.close()
   }
 
   #scheduleRepaint(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined
-      this.#repaint()
+      this.#terminal.repaint()
     }, REPAINT_MS)
-  }
-
-  #repaint(): void {
-    for (const listener of this.#listeners) listener()
   }
 }

@@ -14,7 +14,8 @@ describe('greenroom watch', () => {
     const first = await shows(terminal, 'calls are counted', (text) => callsOf(text) > 0)
     await shows(terminal, 'numbers move', (text) => callsOf(text) !== callsOf(first))
     expect(screen).toMatch(/arbiter \w+, term \d+/)
-    terminal.press('q')
+    // Ctrl-Z would stop the process and leave the shell on the alternate screen.
+    terminal.press('C-z', 'q')
     await expectGivenBack(terminal, 0)
   })
 

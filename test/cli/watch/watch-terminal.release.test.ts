@@ -73,6 +73,7 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
     ['SIGTERM', 143],
     ['SIGHUP', 129],
     ['SIGINT', 130],
+    ['SIGALRM', 142],
   ] as const)('restores the terminal after %s', async (signal, code) => {
     using terminal = watch(80, 24)
     await shows(terminal, 'it has the terminal', /tenor/)

@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { MeshModel } from '../../../cli/model/mesh-model.ts'
 import { widthOf } from '../../../cli/output/text.ts'
-import { keysOf } from '../../../cli/watch/keys.ts'
 import { textOf, widthOfLine } from '../../../cli/watch/line.ts'
 import { paint } from '../../../cli/watch/paint.ts'
 import { type Page, press } from '../../../cli/watch/press.ts'
@@ -310,13 +309,6 @@ describe('keys', () => {
   const after = (view: ViewState, ...keys: string[]): ViewState =>
     keys.reduce((one, key) => press(one, key, page).view, view)
 
-  test('that came together are taken one by one, also Esc and what follows it', () => {
-    expect(keysOf('/ab\r', {})).toEqual(['/', 'a', 'b', 'enter'])
-    expect(keysOf('1', { meta: true })).toEqual(['escape', '1'])
-    expect(keysOf('', { meta: true, escape: true })).toEqual(['escape', 'escape'])
-    expect(keysOf('', { meta: true })).toEqual([])
-  })
-
   test('choose rows within the list, and tabs', () => {
     expect(after(START, 'down').chosen.mesh).toBe('b')
     expect(after(START, 'down', 'down', 'down', 'down').chosen.mesh).toBe('c')
@@ -363,12 +355,5 @@ describe('keys', () => {
     expect(after(START, '/', 'ctrl-c').quitting).toBe(true)
     expect(after(START, '?').helping).toBe(true)
     expect(after(START, '?', 'q').quitting).toBe(true)
-  })
-
-  test('that come together are taken one by one', () => {
-    expect(keysOf('cyY', {})).toEqual(['c', 'y', 'Y'])
-    expect(keysOf('', { upArrow: true })).toEqual(['up'])
-    expect(keysOf('c', { ctrl: true })).toEqual(['ctrl-c'])
-    expect(keysOf('x'.repeat(1_000), {})).toHaveLength(64)
   })
 })
