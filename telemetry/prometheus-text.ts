@@ -53,14 +53,14 @@ function histogram(name: string, labels: string[], { counts, sum, count }: Retur
 }
 
 /** Values and labels come from other actors. Coercing them prevents injection into the text. */
-function sample(name: string, labels: readonly string[], value: unknown): string {
+export function sample(name: string, labels: readonly string[], value: unknown): string {
   const number = String(Number(value))
     .replace(/^Infinity/, '+Inf')
     .replace('Infinity', 'Inf')
   return `${name}${labels.length === 0 ? '' : `{${labels.join(',')}}`} ${number}\n`
 }
 
-function labelsOf(labels: Readonly<Record<string, unknown>>): string[] {
+export function labelsOf(labels: Readonly<Record<string, unknown>>): string[] {
   return Object.entries(labels).map(([name, value]) => {
     const escaped = String(value).replaceAll(/["\\]/g, '\\$&').replaceAll('\n', '\\n')
     return `${name}="${escaped}"`

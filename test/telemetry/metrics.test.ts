@@ -1,12 +1,11 @@
 import { readFileSync } from 'node:fs'
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
-import { Gauge, register } from 'prom-client'
 import { describe, expect, test } from 'vitest'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { startHost } from '../../node/network/host.ts'
 import { CallCounter } from '../../rpc/stats/stats.ts'
 import { observeActor } from '../../telemetry/instruments.ts'
-import { libp2pMetrics } from '../../telemetry/libp2p-metrics.ts'
+import { type Libp2pMetrics, libp2pMetrics } from '../../telemetry/libp2p-metrics.ts'
 import { bucketsOf, LATENCIES, LATENCY_BOUNDS, MAX_MEASURED_FUNCTIONS, METRICS } from '../../telemetry/metrics.ts'
 import { prometheusText } from '../../telemetry/prometheus-text.ts'
 import type { ActorReading } from '../../telemetry/reading.ts'
@@ -166,25 +165,30 @@ test('a metrics SDK reads the same numbers when it collects, and no more once it
   await provider.shutdown()
 })
 
-test("libp2p's own metrics are of one node, and leave alone what a program has put into prom-client", async () => {
-  const own = new Gauge({ name: 'of_the_program', help: 'kept' })
-  own.set(7)
-  const metrics = libp2pMetrics()
-  const host = await startHost({
-    identity: await openIdentity(),
-    secret: new Uint8Array(32),
-    metrics: metrics.component,
-  })
+test("libp2p's own metrics keep their names, labels and types, and are of one node", async () => {
+  const [metrics, other] = [libp2pMetrics(), libp2pMetrics()]
+  const start = async ({ component }: Libp2pMetrics) =>
+    await startHost({ identity: await openIdentity(), secret: new Uint8Array(32), metrics: component })
+  const hosts = [await start(metrics), await start(other)] as const
   try {
+    await hosts[0].connect(hosts[1].peerId, hosts[1].addresses())
     const text = await metrics.read()
     expect(samplesOf(text).size).toBeGreaterThan(20)
-    expect(text).toContain('libp2p_connection_manager_connections')
-    expect(text).not.toContain('libp2p_data_transfer_bytes_total')
-    expect(text).not.toContain('of_the_program')
-    expect(await register.metrics()).toContain('of_the_program 7')
+    expect(text.split('\n')).toEqual(
+      expect.arrayContaining([
+        '# TYPE libp2p_connection_manager_connections gauge',
+        'libp2p_connection_manager_connections{libp2p_connection_manager_connections="outbound"} 1',
+        '# TYPE libp2p_noise_xxhandshake_successes_total counter',
+        'libp2p_noise_xxhandshake_successes_total 1',
+        'libp2p_noise_decrypt_errors_total 0',
+        'libp2p_tcp_dialer_events_total{event="connect"} 1',
+        expect.stringMatching(/^nodejs_memory_usage_bytes\{memory="rss"\} \d+$/),
+        expect.stringMatching(/^nodejs_fs_usage_bytes\{filesystem="free"\} \d+$/),
+      ]),
+    )
+    expect(text).not.toMatch(/libp2p_data_transfer_bytes_total|\0/)
   } finally {
-    await host.stop()
-    register.clear()
+    for (const host of hosts) await host.stop()
   }
 })
 
