@@ -1,12 +1,20 @@
+import { createRequire } from 'node:module'
+import type StringWidth from 'string-width'
 import { visible } from '../../node/actor/escape-controls.ts'
 import type { ActorRef } from '../../index.ts'
 
 export { visible }
 export { showBytes, showMs, showTime } from './units.ts'
 
-const WIDE =
-  /\p{Emoji_Presentation}|[\u1100-\u115F\u2E80-\u303E\u3041-\uA4CF\uAC00-\uD7A3\uF900-\uFAFF\uFE30-\uFE6F\uFF00-\uFF60\uFFE0-\uFFE6]|[\u{20000}-\u{3FFFD}]/u
-const NO_WIDTH = /\p{M}|\p{Cf}/u
+/** Latin letters, common punctuation, arrows and box drawing, which take one column each. */
+const SIMPLE = String.raw`\x20-\x7E\xA0-\xAC\xAE-\u02FF\u2010-\u2027\u2190-\u21FF\u2500-\u25FC`
+const COMPLEX = new RegExp(`[^${SIMPLE}]`)
+const BETWEEN_SIMPLE = new RegExp(`(?<=[${SIMPLE}])(?=[${SIMPLE}])`)
+
+const require = createRequire(import.meta.url)
+// Both load at the first complex text, because string-width takes about 50 ms to load.
+let stringWidth: typeof StringWidth | undefined
+let segmenter: Intl.Segmenter | undefined
 
 /** Length of the peer id suffix that is displayed. */
 export const ID_CHARACTERS = 8
@@ -22,17 +30,25 @@ export function showRef({ name, id }: ActorRef): string {
 
 /** The width of escaped text in terminal columns. */
 export function widthOf(text: string): number {
-  if (/^[\x20-\x7E]*$/.test(text)) return text.length
-  let width = 0
-  for (const letter of text) width += NO_WIDTH.test(letter) ? 0 : WIDE.test(letter) ? 2 : 1
-  return width
+  if (!COMPLEX.test(text)) return text.length
+  stringWidth ??= (require('string-width') as { default: typeof StringWidth }).default
+  return stringWidth(text)
+}
+
+/** Splits text into what a reader sees as characters, so that no flag or emoji is cut apart. */
+function* graphemes(text: string): Iterable<string> {
+  // The segmenter is slow, so it gets only the parts that need it.
+  for (const part of text.split(BETWEEN_SIMPLE)) {
+    if (!COMPLEX.test(part)) yield part
+    else for (const { segment } of (segmenter ??= new Intl.Segmenter()).segment(part)) yield segment
+  }
 }
 
 /** Truncates text to a width, with an ellipsis. */
 export function fit(text: string, columns: number): string {
   if (widthOf(text) <= columns) return text
   let [kept, width] = ['', 0]
-  for (const letter of text) {
+  for (const letter of graphemes(text)) {
     width += widthOf(letter)
     if (width > columns - 1) break
     kept += letter
@@ -44,7 +60,7 @@ export function fit(text: string, columns: number): string {
 export function wrap(text: string, columns: number): string[] {
   const lines: string[] = []
   let [line, width] = ['', 0]
-  for (const letter of text) {
+  for (const letter of graphemes(text)) {
     const more = widthOf(letter)
     if (width + more > columns && line !== '') {
       lines.push(line)

@@ -1,10 +1,11 @@
+import stringWidth from 'string-width'
 import { describe, expect, test } from 'vitest'
 import { drawActors, type ActorReport } from '../../../cli/commands/actors.ts'
 import { showValue } from '../../../cli/commands/call.ts'
 import { summarize } from '../../../cli/commands/ping.ts'
 import { findEach, findOne } from '../../../cli/mesh/find-one.ts'
 import { drawTable } from '../../../cli/output/table.ts'
-import { fit, showBytes, showMs, visible, widthOf } from '../../../cli/output/text.ts'
+import { fit, showBytes, showMs, visible, widthOf, wrap } from '../../../cli/output/text.ts'
 import { toJson } from '../../../cli/output/value.ts'
 import { readWhere } from '../../../cli/input/where.ts'
 
@@ -31,6 +32,22 @@ describe('a table', () => {
         { name: 'long name', n: 100 },
       ]),
     ).toEqual(['NAME         N', 'a            1', 'long name  100'])
+  })
+
+  test.each([
+    ['a flag', '🇩🇪'],
+    ['a decomposed Korean syllable', '한'.normalize('NFD')],
+    ['a joined emoji', '👩‍👩‍👧'],
+    ['an emoji with a skin tone', '👍🏽'],
+  ])('gives %s two columns, and never cuts it apart', (_, one) => {
+    expect(widthOf(one)).toBe(2)
+    expect(fit(one.repeat(3), 4)).toBe(`${one}…`)
+    expect(wrap(one.repeat(3), 5)).toEqual([one + one, one])
+  })
+
+  test('measures simple characters as string-width does', () => {
+    const letters = Array.from({ length: 0x2700 }, (_, code) => `a${String.fromCharCode(code)}`)
+    expect(letters.filter((text) => widthOf(text) !== stringWidth(text))).toEqual([])
   })
 
   test('counts the columns of a terminal, not letters, and fits into its width', () => {
