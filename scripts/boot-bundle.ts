@@ -17,8 +17,7 @@ const COMMAND = 'cli/main'
 const OF_COMMAND = /^[\\/](features[\\/][^\\/]+[\\/])?cli[\\/]/
 /** Packages that only the command uses. They stay out of the library's chunk, so the command starts without it. */
 const COMMAND_PACKAGES = /[\\/]node_modules[\\/]commander[\\/]/
-/** Packages for traces and metrics. prom-client has a global registry, which the program may use too. */
-const OF_TELEMETRY = ['opentelemetry-api-1.3', '@libp2p/prometheus-metrics', 'prom-client']
+const OF_TELEMETRY = ['opentelemetry-api-1.3']
 
 /** Packages for port mapping and local discovery. */
 const OF_NETWORKS = ['@achingbrain/nat-port-mapper', 'multicast-dns']
@@ -29,9 +28,6 @@ const USES_NETWORKS =
 /** WebSocket and nanomsg, which load when an address needs them. */
 const OF_TRANSPORTS =
   /[\\/]((websocket|websocket-sockets|framed-socket)\.[jt]s$|(transports[\\/]sp|websockets|multiaddr-to-uri)[\\/])/
-
-/** Large packages that only `greenroom watch` loads. */
-const OF_WATCH = [/^react(\/|$)/, 'ink']
 
 const OF_DEBUGGER = ['ws', 'js-tokens']
 
@@ -70,7 +66,7 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
     platform: 'node',
     plugins: [libraryScript(), packageList(sources)],
     // Rarely used packages are loaded from node_modules.
-    external: [...OF_NETWORKS, '@libp2p/memory', ...OF_TELEMETRY, ...OF_WATCH, ...OF_DEBUGGER],
+    external: [...OF_NETWORKS, '@libp2p/memory', ...OF_TELEMETRY, ...OF_DEBUGGER],
     logLevel: 'silent',
   })
   try {

@@ -29,7 +29,7 @@ afterAll(async () => await rm(work, { recursive: true, force: true }))
 
 async function pnpmAdd(args: string[], project: string) {
   const pnpm = join(await installTools('pnpm@12.30.1'), 'node_modules/.bin/pnpm')
-  await execute(pnpm, ['add', '--allow-build=msgpackr-extract', ...args], project)
+  await execute(pnpm, ['add', ...args], project)
 }
 
 describe.each<[string, (project: string) => Promise<unknown>]>([
