@@ -1,6 +1,6 @@
+import { waitAtMost } from '../node/async/wait-at-most.ts'
 import type { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { ActorDied, Cancelled, describeDeath, describeError, RemoteActorError } from '../node/errors/errors.ts'
-import { LoopTimer } from '../node/scopes/loop-timer.ts'
 import type { ActorProcess } from './process/actor-process.ts'
 import type { ActorRuntime } from './runtime/actor-runtime.ts'
 import type { TaskGroup } from './task-group.ts'
@@ -58,11 +58,8 @@ export class MainTasks {
   }
 
   async #linger(process: ActorProcess): Promise<void> {
-    const over = Promise.withResolvers<void>()
-    const timer = new LoopTimer(LINGER_MS, over.resolve)
-    const unlink = this.#scope.onCancel(() => over.resolve())
-    await Promise.race([Promise.allSettled(this.#running), process.exited, over.promise])
-    timer.stop()
-    unlink()
+    const ended = Promise.race([Promise.allSettled(this.#running), process.exited])
+    // A cancel only ends the wait.
+    await waitAtMost(LINGER_MS, ended, { scopes: [this.#scope] }).catch(() => {})
   }
 }

@@ -1,3 +1,5 @@
+import { Ring } from '../../node/async/ring.ts'
+
 /** Maximum buffered writes. The oldest is dropped first. */
 const MAX_HELD = 200
 
@@ -5,17 +7,16 @@ const MAX_HELD = 200
 export function holdErrors(): (show: boolean) => void {
   const { stderr } = process
   if (!stderr.isTTY) return () => {}
-  const held: (string | Uint8Array)[] = []
+  const held = new Ring<string | Uint8Array>({ maxItems: MAX_HELD })
   const write = stderr.write.bind(stderr)
   stderr.write = (piece: string | Uint8Array, ...rest: unknown[]): boolean => {
     held.push(piece)
-    if (held.length > MAX_HELD) held.shift()
     const done = rest.at(-1)
     if (typeof done === 'function') queueMicrotask(() => void done())
     return true
   }
   return (show) => {
     stderr.write = write
-    if (show) for (const piece of held.splice(0)) write(piece)
+    if (show) for (const piece of held.take()) write(piece)
   }
 }

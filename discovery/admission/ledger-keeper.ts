@@ -1,3 +1,4 @@
+import { ExponentialBackoff, jitter } from '../../node/async/backoff.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { describeError, GreenroomError, showActor } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
@@ -80,7 +81,7 @@ export class LedgerKeeper {
   #warnedOfRejection = false
   #renewing = false
   #renewAt = 0
-  #renewPause = RENEW_PAUSE_MS
+  readonly #renewBackoff = new ExponentialBackoff(RENEW_PAUSE_MS, MAX_RENEW_PAUSE_MS)
   #unregister = (): void => {}
 
   private constructor(options: LedgerKeeperOptions) {
@@ -301,7 +302,7 @@ export class LedgerKeeper {
 
   /** Anti-entropy: periodic exchanges repair missed updates. */
   #planRound(): void {
-    const pause = this.#options.discovery.state.profile.sync * (0.5 + Math.random())
+    const pause = jitter(this.#options.discovery.state.profile.sync)
     this.#round = setTimeout(() => {
       const peers = this.#neighbours()
       const peer = peers[Math.floor(Math.random() * peers.length)]
@@ -329,13 +330,12 @@ export class LedgerKeeper {
         answer.rotation === undefined ? 'known' : this.ledger.mergeRotation(answer.rotation, from, Date.now(), true)
       this.#onMerged(fresh, merged === 'taken')
       if (merged !== 'taken') throw new Error(`${peer.slice(-8)} did not send a newer secret`)
-      this.#renewPause = RENEW_PAUSE_MS
+      this.#renewBackoff.reset()
       this.#options.discovery.hint([{ peerId: peer, addrs, eager: true }])
     } catch (error) {
       if (this.#closing.signal.aborted) return
       this.#log[this.#levelOf(error)](`could not fetch the newest mesh secret: ${describeError(error)}`)
-      this.#renewAt = performance.now() + this.#renewPause * (0.5 + Math.random())
-      this.#renewPause = Math.min(2 * this.#renewPause, MAX_RENEW_PAUSE_MS)
+      this.#renewAt = performance.now() + jitter(this.#renewBackoff.next())
     } finally {
       this.#renewing = false
     }

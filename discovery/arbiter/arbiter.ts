@@ -1,4 +1,5 @@
-import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
@@ -87,11 +88,5 @@ export function watchArbiter(): AsyncGenerator<ArbiterChange, never> {
 async function nextEvent(discovery: Discovery): Promise<void> {
   const event = Promise.withResolvers<void>()
   const unlisten = discovery.onEvent(() => event.resolve())
-  const unlink = currentScope().onCancel(event.reject)
-  try {
-    await untilCancelled(discovery.life, event.promise)
-  } finally {
-    unlisten()
-    unlink()
-  }
+  await waitAtMost(Infinity, event.promise, { scopes: [currentScope(), discovery.life] }).finally(unlisten)
 }

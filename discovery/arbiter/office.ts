@@ -1,4 +1,5 @@
-import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { FencedOut, InvalidArgument } from '../../node/errors/errors.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import type { GrantTable } from '../core/state/claim-state.ts'
@@ -130,15 +131,8 @@ function onArbiter(discovery: Discovery, listener: () => void): () => void {
 async function nextChange(discovery: Discovery, ms: number): Promise<void> {
   const change = Promise.withResolvers<void>()
   const unlisten = onArbiter(discovery, change.resolve)
-  const unlink = currentScope().onCancel(change.reject)
   // Poll when the lease is nearly over: a heartbeat extends it without an event.
-  const timer =
-    ms === Infinity ? undefined : startMeshTimer(ms > 0 ? Math.min(ms, RECHECK_MS) : RECHECK_MS, change.resolve)
-  try {
-    await untilCancelled(discovery.life, change.promise)
-  } finally {
-    unlisten()
-    unlink()
-    stopTimer(timer)
-  }
+  const waitMs = ms === Infinity ? ms : ms > 0 ? Math.min(ms, RECHECK_MS) : RECHECK_MS
+  const scopes = [currentScope(), discovery.life]
+  await waitAtMost(waitMs, change.promise, { timer: startMeshTimer, scopes }).finally(unlisten)
 }

@@ -6,7 +6,13 @@ import * as option from '../../node/input/option-types.ts'
 import { readOptions, renamedTo, type OptionTypes } from '../../node/input/read-options.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { type TraceSpan, type Tracing, tracing } from '../../node/scopes/tracing.ts'
-import { atMost, checkRelayed, type Outcome, type RelayedCall, settled } from '../../rpc/callee/broadcast-relay.ts'
+import {
+  checkRelayed,
+  failAfterUnlessZero,
+  type Outcome,
+  type RelayedCall,
+  settled,
+} from '../../rpc/callee/broadcast-relay.ts'
 import { traced } from '../../rpc/tracing/call-span.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
 import { DEADLINE_SKEW_MS } from '../../rpc/caller/pending-call.ts'
@@ -136,7 +142,7 @@ async function perform(
   try {
     // The root enforces each call's timeout. This one covers a root that does not answer.
     const limitMs = timeoutMs > 0 ? Math.min(MAX_TIMEOUT_MS, timeoutMs + DEADLINE_SKEW_MS) : 0
-    const all = await atMost(limitMs, async () => await rpc.relay(targetOf(root), ids, call))
+    const all = await failAfterUnlessZero(limitMs, async () => await rpc.relay(targetOf(root), ids, call))
     for (const [index, outcome] of all.entries()) outcomes.set(ids[index]!, outcome)
   } catch (error) {
     const late = error instanceof DeadlineExceeded && timeoutMs > 0

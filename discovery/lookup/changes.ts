@@ -1,4 +1,5 @@
-import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { AsyncQueue } from '../../node/async/async-queue.ts'
+import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { LimitExceeded } from '../../node/errors/errors.ts'
 
 /** Maximum changes queued for one watcher. */
@@ -23,38 +24,20 @@ export function changesOf<T>(
   life: CancelScope,
   subscribe: (push: (change: T) => void, fail: (error: unknown) => void) => Subscribed<T>,
 ): AsyncGenerator<T, never> {
-  let wake: (() => void) | undefined
+  const queue = new AsyncQueue<T>({ maxItems: MAX_WAITING_CHANGES }, lagged)
   let left = false
   async function* iterate(): AsyncGenerator<T, void> {
-    let waiting: T[] = []
-    let end: { readonly error: unknown } | undefined
-    const fail = (error: unknown): void => {
-      end ??= { error }
-      wake?.()
-    }
-    const push = (change: T): void => {
-      if (end !== undefined) return
-      if (waiting.length >= MAX_WAITING_CHANGES) fail(lagged())
-      else waiting.push(change)
-      wake?.()
-    }
-    const { present = [], unsubscribe } = subscribe(push, fail)
+    const { present = [], unsubscribe } = subscribe(
+      (change) => queue.push(change),
+      (error) => queue.fail(error),
+    )
     try {
       yield* present
-      for (;;) {
-        if (left) return
+      while (!left) {
         const scope = currentScope()
         if (scope.cancelled) await scope.checkpoint()
-        const batch = waiting
-        waiting = []
-        yield* batch
-        if (left) return
-        if (waiting.length > 0) continue
-        if (end !== undefined) throw end.error
-        const change = Promise.withResolvers<void>()
-        wake = change.resolve
-        const unlink = scope.onCancel(change.reject)
-        await untilCancelled(life, change.promise).finally(unlink)
+        await queue.wait([life, scope])
+        if (!left) yield* queue.take().items
       }
     } finally {
       unsubscribe()
@@ -65,7 +48,7 @@ export function changesOf<T>(
   // `return()` queues behind a pending `next()`, so wake a generator that is waiting.
   changes.return = async (value) => {
     left = true
-    wake?.()
+    queue.end()
     return await leave(value)
   }
   return changes as AsyncGenerator<T, never>

@@ -1,6 +1,8 @@
-import { type CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { ActorDied, InvalidArgument } from '../../node/errors/errors.ts'
+import { startRealTimer } from '../../node/scopes/clock.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import type { Target } from '../../rpc/caller/target.ts'
@@ -106,19 +108,16 @@ async function lookUpOrWait(
       change.reject(error)
     }
   })
-  const unlink = scope.onCancel(change.reject)
-  let retry: NodeJS.Timeout | undefined
+  // It may be rejected during the look-up, before anything awaits it.
+  change.promise.catch(() => {})
   try {
     const { portal, unreachable } = await lookUp(discovery, selection)
     if (portal !== undefined) return portal
-    if (unreachable) retry = setTimeout(change.resolve, RETRY_MS)
-    await untilCancelled(discovery.life, change.promise)
+    const scopes = [discovery.life, scope]
+    await waitAtMost(unreachable ? RETRY_MS : Infinity, change.promise, { timer: startRealTimer, scopes })
     return undefined
   } finally {
-    clearTimeout(retry)
     unlisten()
-    unlink()
-    change.promise.catch(() => {})
   }
 }
 

@@ -37,7 +37,7 @@ export function takeSnapshot(current: Discovery, options: SnapshotOptions): Disc
     at: Date.now(),
     limit,
     after: readCursor(after),
-    reigns: reigns.list(),
+    reigns: reigns.toArray(),
     counters: { ...refusals, ...traffic },
   })
 }

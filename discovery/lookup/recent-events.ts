@@ -1,3 +1,4 @@
+import { Ring } from '../../node/async/ring.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import { type DiscoveryEvent, onDiscoveryEvent } from './events.ts'
 import type { Observation } from '../shell/observation.ts'
@@ -23,14 +24,11 @@ const KEPT_TYPES: ReadonlySet<Observation['type']> = new Set<Observation['type']
 
 /** Keeps the latest events about roots, elections and suspicions for observers that connect later. */
 export function keepRecentEvents(discovery: Discovery): { recent(): readonly DiscoveryEvent[] } {
-  const kept: DiscoveryEvent[] = []
+  const kept = new Ring<DiscoveryEvent>({ maxItems: MAX_KEPT_NEWS })
   onDiscoveryEvent(
     discovery,
-    (event) => {
-      kept.push(event)
-      if (kept.length > MAX_KEPT_NEWS) kept.shift()
-    },
+    (event) => kept.push(event),
     (observed) => KEPT_TYPES.has(observed.type) && !('record' in observed && observed.record?.parent !== undefined),
   )
-  return { recent: () => [...kept] }
+  return { recent: () => kept.toArray() }
 }

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { createSocket, type Socket } from 'node:dgram'
 import { isIPv4 } from 'node:net'
 import type { MulticastDNS, ResponsePacket } from 'multicast-dns'
+import { jitter } from '../../node/async/backoff.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
@@ -94,7 +95,7 @@ export class LanWatch {
   #announce(): void {
     clearTimeout(this.#timer)
     if (this.#closing.signal.aborted) return
-    this.#timer = setTimeout(() => this.#announce(), LAN_ANNOUNCE_MS * (0.5 + Math.random()))
+    this.#timer = setTimeout(() => this.#announce(), jitter(LAN_ANNOUNCE_MS))
     this.#timer.unref()
     // A multicast packet leaves by one interface, which is a setting of the socket: so they take turns.
     for (const ip of multicastInterfaces())

@@ -1,5 +1,6 @@
 import { lookup } from 'node:dns/promises'
 import { multiaddr } from '@multiformats/multiaddr'
+import { jitter } from '../../node/async/backoff.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
@@ -58,7 +59,7 @@ export class SeedWatch {
     }
     await Promise.all(Array.from({ length: DIALS }, work))
     if (this.#closing.signal.aborted) return
-    this.#timer = setTimeout(() => void this.#round(), discovery.state.profile.lostRetry * (0.5 + Math.random()))
+    this.#timer = setTimeout(() => void this.#round(), jitter(discovery.state.profile.lostRetry))
     this.#timer.unref()
   }
 

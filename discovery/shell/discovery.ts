@@ -1,3 +1,4 @@
+import type { Ring } from '../../node/async/ring.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
@@ -13,7 +14,7 @@ import type { EarlyStream } from './neighbours.ts'
 import type { Observation } from './observation.ts'
 import type { OwnMetadata } from './own-metadata.ts'
 import type { Profile } from '../records/profile.ts'
-import type { LeadershipHistory } from './leadership-history.ts'
+import type { LeadershipSnapshot } from './leadership-history.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
 import type { VoteFile } from './vote-file.ts'
@@ -79,7 +80,7 @@ export interface Discovery {
   readonly refusals: Refusals
   readonly traffic: DiscoveryTraffic
   /** Recent arbiter changes. */
-  readonly reigns: LeadershipHistory
+  readonly reigns: Ring<LeadershipSnapshot>
   readonly metadata: OwnMetadata
   /** The core's clock in milliseconds. Compare the core's times only with this. */
   now(): number

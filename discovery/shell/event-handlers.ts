@@ -1,10 +1,11 @@
+import { Ring } from '../../node/async/ring.ts'
 import type { ElectorateProblem, Event } from '../core/state/effect.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { CoreState } from '../core/state/state.ts'
 import type { Profile } from '../records/profile.ts'
-import { LeadershipHistory } from './leadership-history.ts'
+import { MAX_KEPT_REIGNS, type LeadershipSnapshot } from './leadership-history.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 
 export interface EventHandlersOptions {
@@ -19,7 +20,7 @@ export class EventHandlers {
   readonly #options: EventHandlersOptions
   readonly #joined = Promise.withResolvers<void>()
   readonly #log = areaLog('discovery')
-  readonly reigns = new LeadershipHistory()
+  readonly reigns = new Ring<LeadershipSnapshot>({ maxItems: MAX_KEPT_REIGNS })
 
   constructor(state: CoreState, options: EventHandlersOptions) {
     this.#state = state
@@ -67,7 +68,7 @@ export class EventHandlers {
   #recordLeader({ token, provisional }: Event & { readonly type: 'arbiter' }): void {
     const { registry, election } = this.#state
     const arbiter = token && { name: registry.get(token.peerId)?.name ?? '', id: token.peerId }
-    this.reigns.note({ since: Date.now(), term: token?.term ?? election.term, arbiter, provisional })
+    this.reigns.push({ since: Date.now(), term: token?.term ?? election.term, arbiter, provisional })
   }
 }
 

@@ -13,17 +13,3 @@ export interface LeadershipSnapshot {
   /** Whether the arbiter saw fewer than half of the roots that it saw before. */
   readonly provisional: boolean
 }
-
-/** Recent arbiter changes, oldest first. */
-export class LeadershipHistory {
-  readonly #kept: LeadershipSnapshot[] = []
-
-  note(change: LeadershipSnapshot): void {
-    this.#kept.push(change)
-    if (this.#kept.length > MAX_KEPT_REIGNS) this.#kept.shift()
-  }
-
-  list(): readonly LeadershipSnapshot[] {
-    return [...this.#kept]
-  }
-}

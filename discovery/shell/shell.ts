@@ -1,7 +1,8 @@
+import type { Ring } from '../../node/async/ring.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import { targetOf } from '../records/actor-info.ts'
@@ -26,7 +27,7 @@ import type { Observation } from './observation.ts'
 import type { OwnMetadata } from './own-metadata.ts'
 import { OwnRecord } from './own-record.ts'
 import { type ActorRecord, openRecord } from '../records/record.ts'
-import type { LeadershipHistory } from './leadership-history.ts'
+import type { LeadershipSnapshot } from './leadership-history.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import { newTraffic } from './traffic.ts'
 import { LocalRoots } from './local-roots.ts'
@@ -185,7 +186,7 @@ class Shell implements Discovery {
     return this.#inbox.refusals
   }
 
-  get reigns(): LeadershipHistory {
+  get reigns(): Ring<LeadershipSnapshot> {
     return this.#handlers.reigns
   }
 
@@ -255,9 +256,7 @@ class Shell implements Discovery {
     const unlisten = this.onEvent(() => {
       if (isKnown()) heard.resolve()
     })
-    const timer = new LoopTimer(this.#options.profile.joinRetry, heard.resolve)
-    await heard.promise
-    timer.stop()
+    await waitAtMost(this.#options.profile.joinRetry, heard.promise)
     unlisten()
   }
 

@@ -1,11 +1,11 @@
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
+import { pollUntil } from '../../node/async/poll-until.ts'
 import { ActorDied, LimitExceeded } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { builtinId, MAX_BUILTIN_CALLS } from '../../rpc/functions/builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { pollUntil } from '../../nursery/runtime/drain.ts'
 
 /** Built-in calls of all guests in one actor. The gateway's root needs the rest of its allowance for itself. */
 export const MAX_GUEST_BUILTIN_CALLS = (3 * MAX_BUILTIN_CALLS) / 4

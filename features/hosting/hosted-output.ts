@@ -1,5 +1,5 @@
 import type { Readable } from 'node:stream'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { OUTPUT_REST_MS } from '../../nursery/process/actor-output.ts'
 import { MAX_OUTPUT_PIECE } from '../../nursery/placement/spawn-protocol.ts'
 
@@ -40,10 +40,7 @@ export class HostedOutput {
 
   /** Waits up to {@link OUTPUT_REST_MS} for the remaining output, then closes the pipes. */
   async rest(): Promise<void> {
-    const late = Promise.withResolvers<void>()
-    const timer = new LoopTimer(OUTPUT_REST_MS, late.resolve)
-    await Promise.race([this.#ended, late.promise])
-    timer.stop()
+    await waitAtMost(OUTPUT_REST_MS, this.#ended)
     for (const source of this.#sources) source.destroy()
   }
 

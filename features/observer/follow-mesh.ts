@@ -1,11 +1,10 @@
 import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { LossyQueue } from '../../nursery/events/lossy-queue.ts'
-import { OBSERVED_AT_ONCE } from '../../nursery/events/observed-queue.ts'
+import { lossyQueue, OBSERVED_AT_ONCE } from '../../nursery/events/observed-queue.ts'
 import {
   isRef,
   isWanted,
@@ -68,7 +67,7 @@ class MeshFollower {
   readonly #connection: ObserverConnection
   readonly #request: FollowRequest
   readonly #scope: CancelScope
-  readonly #queue = new LossyQueue<Followed>((followed) => ('item' in followed ? sizeOf(followed.item) : 0))
+  readonly #queue = lossyQueue<Followed>((followed) => ('item' in followed ? sizeOf(followed.item) : 0))
   readonly #seen = new SeenItems()
   #startedAt = 0
   /** The followers of the live roots, by root id. */
@@ -84,7 +83,6 @@ class MeshFollower {
   readonly #histories: (DiscoveryHistory | undefined)[] = []
   /** Resolve when one source has sent its past items, or has failed. */
   readonly #recalls: Promise<void>[] = []
-  #failure: { readonly error: unknown } | undefined
   #left = false
 
   constructor(connection: ObserverConnection, request: FollowRequest) {
@@ -108,8 +106,8 @@ class MeshFollower {
       await this.#wait(this.#begin())
       if (this.#request.recent > 0) yield* select(await this.#past())
       while (this.#request.follow) {
-        if (this.#failure !== undefined && this.#queue.isEmpty) throw this.#failure.error
-        await this.#wait(this.#queue.waitForItems())
+        if (this.#queue.isEmpty) this.#queue.throwIfFailed()
+        await this.#wait(this.#queue.wait())
         const { missed, items } = this.#queue.take(OBSERVED_AT_ONCE)
         if (missed > 0) yield* select([{ gap: { at: Date.now(), type: 'lagged', missed, actor: undefined } }])
         yield* select(items)
@@ -152,8 +150,7 @@ class MeshFollower {
     this.#startedAt = performance.now()
     this.#track(
       this.#scope.run(run).catch((error: unknown) => {
-        this.#failure = { error }
-        this.#queue.wake()
+        this.#queue.fail(error)
         begun.reject(error)
       }),
     )
@@ -209,9 +206,7 @@ class MeshFollower {
 
   async #past(): Promise<Followed[]> {
     const { recent, follow, timeoutMs } = this.#request
-    const late = Promise.withResolvers<void>()
-    const timer = new LoopTimer(timeoutMs, late.resolve)
-    await this.#wait(Promise.race([Promise.all(this.#recalls), late.promise])).finally(() => timer.stop())
+    await waitAtMost(timeoutMs, Promise.all(this.#recalls), { scopes: [this.#scope, currentScope()] })
     // With `follow`, a slow root's past items still arrive later, so nothing is missing.
     if (!follow) for (const { id } of this.#late) this.#trees.get(id)?.noteSilence(`no answer within ${timeoutMs} ms`)
     const gaps = follow ? [] : this.#queue.take(Infinity).items.filter((followed) => 'gap' in followed)

@@ -1,3 +1,4 @@
+import { Ring } from '../async/ring.ts'
 import type { ActorRef } from '../errors/errors.ts'
 
 /** Past events that an actor keeps for later observers. The oldest is dropped first. */
@@ -70,7 +71,7 @@ export type ActorEvent = {
 /** Emits an actor's events to listeners and keeps the most recent ones. */
 export class ActorEvents {
   readonly #actor: ActorRef
-  readonly #kept: ActorEvent[] = []
+  readonly #kept = new Ring<ActorEvent>({ maxItems: MAX_KEPT_EVENTS })
   readonly #counts = new Map<ActorEventData['type'], number>()
   #seq = 0
   readonly #listeners = new Set<(event: ActorEvent) => void>()
@@ -90,7 +91,6 @@ export class ActorEvents {
   /** Stores an event without notifying listeners, for example one that another actor has already emitted. */
   keep(event: ActorEvent): void {
     this.#kept.push(event)
-    if (this.#kept.length > MAX_KEPT_EVENTS) this.#kept.shift()
   }
 
   /** The number of events of a type since the actor started. */
@@ -100,7 +100,7 @@ export class ActorEvents {
 
   /** The stored events, oldest first. */
   recent(): readonly ActorEvent[] {
-    return [...this.#kept]
+    return this.#kept.toArray()
   }
 
   /** Returns a function that unsubscribes. */

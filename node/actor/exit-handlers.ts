@@ -2,8 +2,8 @@ import { inspect } from 'node:util'
 import { CancelScope, currentScope } from '../scopes/cancel-scope.ts'
 import { InvalidArgument, LimitExceeded } from '../errors/errors.ts'
 import { areaLog } from './log.ts'
-import { runningTime } from '../scopes/clock.ts'
-import { HoldableTimer, startRealTimer } from '../scopes/holds.ts'
+import { runningTime, startRealTimer } from '../scopes/clock.ts'
+import { HoldableTimer } from '../scopes/holds.ts'
 
 /** Maximum `onExit` handlers per actor. */
 export const MAX_EXIT_HANDLERS = 1_000

@@ -1,3 +1,4 @@
+import { Ring } from '../async/ring.ts'
 import type { CallRef } from '../scopes/cancel-scope.ts'
 import type { ActorRef } from '../errors/errors.ts'
 
@@ -26,9 +27,11 @@ export interface LogLine {
 /** Keeps an actor's recent log lines and passes new ones to subscribers. */
 export class LogBuffer {
   readonly actor: ActorRef
-  #lines: LogLine[] = []
-  #first = 0
-  #characters = 0
+  readonly #lines = new Ring<LogLine>({
+    maxItems: MAX_KEPT_LINES,
+    maxSize: MAX_KEPT_CHARACTERS,
+    sizeOf: ({ text }) => text.length,
+  })
   #written = 0
   readonly #readers = new Set<(line: LogLine) => void>()
 
@@ -39,19 +42,12 @@ export class LogBuffer {
   write(written: Omit<LogLine, 'actor' | 'seq'>): void {
     const line: LogLine = { ...written, actor: this.actor, seq: ++this.#written }
     this.#lines.push(line)
-    this.#characters += line.text.length
-    while (this.#lines.length - this.#first > MAX_KEPT_LINES || this.#characters > MAX_KEPT_CHARACTERS)
-      this.#characters -= this.#lines[this.#first++]!.text.length
-    if (this.#first > MAX_KEPT_LINES) {
-      this.#lines = this.#lines.slice(this.#first)
-      this.#first = 0
-    }
     for (const reader of this.#readers) reader(line)
   }
 
   /** The latest lines, the oldest first. */
   recent(): readonly LogLine[] {
-    return this.#lines.slice(this.#first)
+    return this.#lines.toArray()
   }
 
   /** Subscribes to new lines. Returns a function that unsubscribes. */

@@ -13,6 +13,9 @@ export interface Clock {
   start(ms: number, due: () => void): ClockTimer
 }
 
+/** Starts a timer in one kind of time. {@link stopTimer} stops it. */
+export type StartTimer = (ms: number, due: () => void) => NodeJS.Timeout | ClockTimer
+
 let clock: Clock | undefined
 
 let skippedMs = 0
@@ -54,6 +57,11 @@ export function now(): number {
 
 export function startTimer(ms: number, due: () => void): NodeJS.Timeout | ClockTimer {
   return clock === undefined ? setTimeout(due, ms) : clock.start(ms, due)
+}
+
+/** Starts a timer that a fake clock does not control. */
+export function startRealTimer(ms: number, due: () => void): NodeJS.Timeout {
+  return setTimeout(due, ms)
 }
 
 /** Like {@link startTimer}, but on the real clock it leaves out the time in which this event loop was blocked. */

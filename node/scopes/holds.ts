@@ -1,4 +1,4 @@
-import { type ClockTimer, now, runningTime, skippedTime, startTimer, stopTimer } from './clock.ts'
+import { type ClockTimer, now, runningTime, skippedTime, startTimer, type StartTimer, stopTimer } from './clock.ts'
 
 /* A debugger holds the scopes, calls and children that wait for a stopped actor. Their timers leave out that time. */
 
@@ -47,11 +47,6 @@ export function afterHolds(owner: object, deadline: number): number {
   return isHeld(owner) ? Number.POSITIVE_INFINITY : deadline + heldMs(owner)
 }
 
-/** Starts a timer that a fake clock does not control. */
-export function startRealTimer(ms: number, due: () => void): NodeJS.Timeout {
-  return setTimeout(due, ms)
-}
-
 /**
  * Call this when a deadline's plain timer fires. If a hold or a pause has moved the deadline, it returns a timer for the
  * rest. Calls use this, because a {@link HoldableTimer} for each would slow them.
@@ -66,7 +61,7 @@ export function postpone(owner: object, deadline: number, due: () => void): Hold
 export class HoldableTimer implements ClockTimer {
   #timer: NodeJS.Timeout | ClockTimer | undefined
 
-  constructor(owner: object, ms: number, due: () => void, start: typeof startTimer = startTimer) {
+  constructor(owner: object, ms: number, due: () => void, start: StartTimer = startTimer) {
     const dueAt = runningTime() - heldMs(owner) + ms
     let excusedMs = heldMs(owner) + skippedTime()
     const check = (): void => {

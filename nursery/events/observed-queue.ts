@@ -1,16 +1,25 @@
+import { AsyncQueue } from '../../node/async/async-queue.ts'
 import { sleep } from '../../node/scopes/timeouts.ts'
-import { LossyQueue } from './lossy-queue.ts'
 import { type Observed, sizeOf } from './observed.ts'
 
+/** Queue limits per observer or parent, in items and in characters. Beyond them the oldest items are dropped. */
+export const MAX_OBSERVED_ITEMS = 2_000
+export const MAX_OBSERVED_CHARACTERS = 512 * 1024
 /** Limits of one batch, in items and in characters. */
 export const OBSERVED_AT_ONCE = 256
 export const MAX_BATCH_CHARACTERS = 64 * 1024
 /** Minimum interval between an observer's batches. It bounds the cost of observing. */
 export const BATCH_PACE_MS = 25
 
+/** Creates a queue that never slows the observed actor: it drops the oldest items and counts them. */
+export function lossyQueue<T>(charactersOf: (item: T) => number): AsyncQueue<T> {
+  const limits = { maxItems: MAX_OBSERVED_ITEMS, maxSize: MAX_OBSERVED_CHARACTERS, sizeOf: charactersOf }
+  return new AsyncQueue(limits, 'drop-oldest')
+}
+
 /** Items waiting to be sent to an observer or the parent. */
 export class ObservedQueue {
-  readonly #queue = new LossyQueue<Observed>(sizeOf)
+  readonly #queue = lossyQueue<Observed>(sizeOf)
   readonly #onClose: () => void
 
   constructor(onClose: () => void = () => {}) {
@@ -41,7 +50,7 @@ export class ObservedQueue {
   /** Yields batches as items arrive. A cancel point. */
   async *batches(): AsyncGenerator<Observed[], never> {
     for (;;) {
-      await this.#queue.waitForItems()
+      await this.#queue.wait()
       const until = performance.now() + BATCH_PACE_MS
       yield this.take()
       const rest = until - performance.now()

@@ -1,4 +1,5 @@
 import { type ActorEventData, eventText } from '../../node/actor/actor-events.ts'
+import { Ring } from '../../node/async/ring.ts'
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import { Fifo } from '../../node/async/fifo.ts'
 import type { Describable } from './actor-tree.ts'
@@ -84,8 +85,8 @@ export class ChildRecorder {
   readonly #kind: ChildReport['kind']
   readonly #name: string
   readonly #startedAt = Date.now()
-  readonly #steps: ShutdownStep[] = []
-  readonly #restarts: RestartRecord[] = []
+  readonly #steps = new Ring<ShutdownStep>({ maxItems: MAX_REPORTED_STEPS })
+  readonly #restarts = new Ring<RestartRecord>({ maxItems: MAX_REPORTED_STEPS })
   #restartCount = 0
   #id = ''
   #pid: number | undefined
@@ -175,7 +176,7 @@ export class ChildRecorder {
   }
 
   step(step: StepName, why: string): void {
-    keepLatest(this.#steps, { step, at: Date.now(), why: truncate(why) })
+    this.#steps.push({ step, at: Date.now(), why: truncate(why) })
     if (step === 'cancel') this.#asked = truncate(why)
     else this.#emit({ type: 'forced', child: this.#child, signal: step, why: eventText(why) })
   }
@@ -183,7 +184,7 @@ export class ChildRecorder {
   restart(why: string, delayMs: number): void {
     this.#restartCount += 1
     this.#outcome = 'restarting'
-    keepLatest(this.#restarts, { at: Date.now(), why: truncate(why), delayMs: Math.round(delayMs) })
+    this.#restarts.push({ at: Date.now(), why: truncate(why), delayMs: Math.round(delayMs) })
     this.#asked = undefined
     this.#emit({ type: 'restarting', child: this.#child, why: eventText(why), delayMs: Math.round(delayMs) })
   }
@@ -218,9 +219,9 @@ export class ChildRecorder {
       endedAt: this.#endedAt,
       outcome: this.#outcome,
       error: this.#error,
-      steps: [...this.#steps],
+      steps: this.#steps.toArray(),
       restartCount: this.#restartCount,
-      restarts: [...this.#restarts],
+      restarts: this.#restarts.toArray(),
     }
   }
 }
@@ -311,11 +312,6 @@ export function nurseryReports(error: unknown): readonly NurseryReport[] {
 /** Formats a cancellation reason as one line. */
 export function whyCancelled({ by, why }: Cancelled): string {
   return `${by}: ${why}`
-}
-
-function keepLatest<T>(list: T[], entry: T): void {
-  list.push(entry)
-  if (list.length > MAX_REPORTED_STEPS) list.shift()
 }
 
 function truncate(text: string): string {

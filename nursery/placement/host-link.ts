@@ -1,4 +1,6 @@
 import { outcomeOf } from '../../discovery/shell/dial-outcome.ts'
+import { backoffMs } from '../../node/async/backoff.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { describeError, type ProtocolError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
@@ -238,7 +240,7 @@ export class HostLink {
     if (this.#reconnecting) return
     this.#reconnecting = true
     const { host, order, placement } = this.#options
-    for (let pause = FIRST_PAUSE_MS; this.#state !== 'over'; pause = Math.min(2 * pause, order.beatMs)) {
+    for (let failures = 0; this.#state !== 'over'; failures++) {
       if (this.#options.hasExited()) return this.#lose(`its host ${host.name} has ended`, ORPHANS_GONE_MS)
       try {
         const wire = await this.#open()
@@ -252,7 +254,7 @@ export class HostLink {
       } catch (error) {
         this.#refusals = outcomeOf(error) === 'refused' ? this.#refusals + 1 : 0
       }
-      await this.#pause(pause)
+      await this.#pause(backoffMs(failures, FIRST_PAUSE_MS, order.beatMs))
     }
   }
 
@@ -264,9 +266,7 @@ export class HostLink {
   async #pause(ms: number): Promise<void> {
     const over = Promise.withResolvers<void>()
     this.#wake = over.resolve
-    const timer = startMeshTimer(ms, over.resolve)
-    await over.promise
-    stopTimer(timer)
+    await waitAtMost(ms, over.promise, { timer: startMeshTimer })
   }
 
   #refuse(code: RefusalCode | 'unreachable', why: string): void {

@@ -1,8 +1,9 @@
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { Carrier, Shutdown } from './carrier.ts'
 import { type StepName, whyCancelled } from '../events/report.ts'
-import { HoldableTimer, isHeld, startRealTimer } from '../../node/scopes/holds.ts'
+import { HoldableTimer, isHeld } from '../../node/scopes/holds.ts'
 
 const log = areaLog('nursery')
 

@@ -1,8 +1,8 @@
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { ActorEvent } from '../../node/actor/actor-events.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { builtinId } from '../../rpc/functions/builtins.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import { isRef, readObserved } from '../events/observed.ts'
@@ -26,11 +26,8 @@ export async function sendAuditCopies(rpc: Rpc, discovery: Discovery, act: Actor
             await rpc.portal({ name, id, addresses }).call(builtinId('witness'), encodeAct({ event: act }).event),
         ),
     )
-  const timeout = Promise.withResolvers<void>()
-  const timer = new LoopTimer(WITNESS_MS, timeout.resolve)
   // The actor's own scope is about to be cancelled.
-  await CancelScope.beside(currentScope()).run(async () => await Promise.race([send(), timeout.promise]))
-  timer.stop()
+  await waitAtMost(WITNESS_MS, CancelScope.beside(currentScope()).run(send))
 }
 
 /**

@@ -1,6 +1,6 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection } from '@libp2p/interface'
 import { areaLog } from '../../node/actor/log.ts'
+import { pollUntil } from '../../node/async/poll-until.ts'
 import { type Cancelled, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import { heldMs, HoldableTimer, SHUTDOWN } from '../../node/scopes/holds.ts'
@@ -25,7 +25,6 @@ export const DRAIN_MS = 30_000
 /** Milliseconds that an actor which ends by itself, without a drain, waits for its topic messages to be sent. */
 export const TOPIC_EXIT_MS = 10_000
 /** A drain polls, so that calls do no work for it. */
-const POLL_MS = 10
 
 /** A peer that has called exposed functions here, and may not have received their answers yet. */
 export interface ServedCaller {
@@ -341,9 +340,4 @@ export async function registerCaller(portal: Portal): Promise<boolean> {
     if ((error instanceof RemoteActorError && error.cause instanceof NotExposed) || isNotGranted(error)) return true
     throw error
   }
-}
-
-/** Waits until a condition holds. A cancel point. */
-export async function pollUntil(isDone: () => boolean): Promise<void> {
-  while (!isDone()) await delay(POLL_MS, undefined, { signal: currentScope().signal })
 }

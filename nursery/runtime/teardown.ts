@@ -1,6 +1,8 @@
 import { areaLog } from '../../node/actor/log.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { startRealTimer, type StartTimer } from '../../node/scopes/clock.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
-import { HoldableTimer, SHUTDOWN, startRealTimer } from '../../node/scopes/holds.ts'
+import { HoldableTimer, SHUTDOWN } from '../../node/scopes/holds.ts'
 
 /** Milliseconds that a stopping root waits for calls in progress, and that any actor waits for one teardown step. */
 export const STOP_TIMEOUT_MS = 1_000
@@ -25,13 +27,8 @@ export class Teardown {
   }
 }
 
-/** Waits for `work` for at most `ms` milliseconds. A timeout neither throws nor cancels the work. */
+/** {@link waitAtMost} in real time, without the time in which a debugger holds this actor's shutdown. */
 export async function atMost(ms: number, work: unknown): Promise<void> {
-  const over = Promise.withResolvers<void>()
-  const timer = new HoldableTimer(SHUTDOWN, Math.min(ms, MAX_TIMEOUT_MS), over.resolve, startRealTimer)
-  try {
-    await Promise.race([work, over.promise])
-  } finally {
-    timer.stop()
-  }
+  const timer: StartTimer = (after, due) => new HoldableTimer(SHUTDOWN, after, due, startRealTimer)
+  await waitAtMost(Math.min(ms, MAX_TIMEOUT_MS), work, { timer })
 }

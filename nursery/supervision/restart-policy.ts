@@ -89,19 +89,6 @@ export interface Backoff {
   readonly maxMs?: number
 }
 
-/**
- * Milliseconds to wait before a restart: doubles each time and is shortened by up to a half at random, so that children
- * that failed together do not come back together ("equal jitter", AWS Architecture Blog, "Exponential Backoff And
- * Jitter", 2015).
- *
- * @param attempt 1 for the first restart in a row
- * @param random in [0, 1)
- */
-export function backoffMs(attempt: number, firstMs: number, maxMs: number, random: number): number {
-  const full = Math.min(maxMs, firstMs * 2 ** Math.min(attempt - 1, 64))
-  return full / 2 + (full / 2) * random
-}
-
 /** Counts consecutive restarts, including the next one. The count resets when a child outlives the window. */
 export function nextAttempt(before: number, livedMs: number, withinMs: number): number {
   return livedMs > withinMs ? 1 : before + 1

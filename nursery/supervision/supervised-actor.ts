@@ -1,10 +1,10 @@
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { pollUntil } from '../../node/async/poll-until.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { copyValue } from '../../rpc/codec/codec.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import { ActorDied, BootFailed, Cancelled, describeDeath } from '../../node/errors/errors.ts'
 import type { RestartState, Target } from '../../rpc/caller/target.ts'
 import { runsUserCode } from '../../rpc/callee/task.ts'
-import { pollUntil } from '../runtime/drain.ts'
 import type { ActorExit, ActorProcess } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
@@ -76,13 +76,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   async hasEnded(id: string): Promise<boolean> {
     const process = this.#process
     if (this.#next !== undefined || this.id !== id || process === undefined) return true
-    const late = Promise.withResolvers<boolean>()
-    const timer = new LoopTimer(this.#noticeMs(process), () => late.resolve(false))
-    try {
-      return await Promise.race([process.exited.then(() => true), late.promise])
-    } finally {
-      timer.stop()
-    }
+    return (await waitAtMost(this.#noticeMs(process), process.exited)) !== undefined
   }
 
   get givenUp(): Promise<void> {

@@ -1,5 +1,7 @@
+import { backoffMs, equalJitter } from '../../node/async/backoff.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { now, startTimer } from '../../node/scopes/clock.ts'
 import { Cancelled, describeDeath, describeError, TooManyRestarts } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { Semaphore } from '../../node/async/semaphore.ts'
@@ -7,7 +9,6 @@ import type { ExitKind } from '../process/actor-process.ts'
 import type { ChildRecorder } from '../events/report.ts'
 import {
   affected,
-  backoffMs,
   countRestart,
   HOST_WAIT_MS,
   MAX_PLANNED_BOOTS,
@@ -234,7 +235,8 @@ export class Supervisor {
     if (counted === undefined) return undefined
     this.#restarts = counted
     slot.attempt = nextAttempt(slot.attempt, at - slot.startedAt, withinMs)
-    return backoffMs(slot.attempt, backoff.firstMs, backoff.maxMs, Math.random())
+    // With jitter, children that failed together do not come back together.
+    return equalJitter(backoffMs(slot.attempt - 1, backoff.firstMs, backoff.maxMs))
   }
 
   /** A child that has run for long enough also starts its next backoff afresh. */
@@ -281,10 +283,8 @@ export class Supervisor {
 
   /** Yields to the event loop even when `ms` is 0. */
   async #pause(ms: number, givenUp?: Promise<void>): Promise<void> {
-    const over = Promise.withResolvers<void>()
-    const timer = startTimer(ms, over.resolve)
-    await Promise.race([over.promise, this.#closing.promise, ...(givenUp === undefined ? [] : [givenUp])])
-    stopTimer(timer)
+    const { promise: closing } = this.#closing
+    await waitAtMost(ms, Promise.race([closing, givenUp ?? closing]), { timer: startTimer })
   }
 
   #giveUp(slot: Slot, exit: ChildExit): void {

@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os'
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
+import { backoffMs } from '../../node/async/backoff.ts'
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { readVitals } from '../../nursery/inspect/read-vitals.ts'
@@ -68,7 +69,7 @@ export class PoolHost {
   }
 
   #backOff(doublings: number, maxMs: number): void {
-    this.#pause = startTimer(Math.min(maxMs, POOL_BACKOFF_MS * 2 ** doublings), () => {
+    this.#pause = startTimer(backoffMs(doublings, POOL_BACKOFF_MS, maxMs), () => {
       this.#pause = undefined
       this.isRecovering = false
       this.#onResume()

@@ -1,3 +1,4 @@
+import { ExponentialBackoff } from '../../node/async/backoff.ts'
 import { hashText, highestScore } from './rendezvous-hash.ts'
 import { meshTime } from '../../node/scopes/mesh-clock.ts'
 
@@ -37,7 +38,7 @@ export class MemberLoad {
   #lostChoices = 0
   #probeAfter = PROBE_AFTER
   #failures = 0
-  #avoidMs = AVOID_MS
+  readonly #backoff = new ExponentialBackoff(AVOID_MS, MAX_AVOID_MS)
 
   constructor(id: string) {
     this.hash = hashText(id)
@@ -73,7 +74,7 @@ export class MemberLoad {
     // Calls that were sent before the member was avoided say nothing new.
     if (this.#failures === 0 || this.isAvoided) return
     this.#failures = 0
-    this.#avoidMs = AVOID_MS
+    this.#backoff.reset()
   }
 
   /** Counts an error. Returns whether there have been enough to avoid the member. */
@@ -88,8 +89,7 @@ export class MemberLoad {
     }
     this.isUnreachable = isUnreachable
     this.#failures = FAILURES_TO_AVOID
-    this.avoidedUntil = meshTime() + this.#avoidMs
-    this.#avoidMs = Math.min(MAX_AVOID_MS, 2 * this.#avoidMs)
+    this.avoidedUntil = meshTime() + this.#backoff.next()
   }
 
   /** Records a choice lost for being slow. In time the latency is forgotten, or a recovery would never be seen. */

@@ -1,6 +1,7 @@
 import { selectionOf, type Where } from '../../discovery/lookup/selection.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { startTimer } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { Member } from './member.ts'
 
@@ -49,17 +50,10 @@ export class MemberList {
 
   /** Waits for the next change of the members, for at most `ms`. @throws Cancelled if the scope is cancelled or the actor has ended */
   async untilChanged(ms: number, scope: CancelScope): Promise<void> {
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const timer = startTimer(ms, resolve)
-    const links = [scope.onCancel(reject), this.#runtime.discovery.life.onCancel(reject)]
+    const { promise, resolve } = Promise.withResolvers<void>()
     this.#waiters.add(resolve)
-    try {
-      await promise
-    } finally {
-      this.#waiters.delete(resolve)
-      stopTimer(timer)
-      for (const unlink of links) unlink()
-    }
+    const scopes = [scope, this.#runtime.discovery.life]
+    await waitAtMost(ms, promise, { timer: startTimer, scopes }).finally(() => this.#waiters.delete(resolve))
   }
 
   #read(): Member[] {

@@ -1,5 +1,5 @@
+import { pollUntil } from '../../node/async/poll-until.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { pollUntil } from '../../nursery/runtime/drain.ts'
 import { Fifo } from '../../node/async/fifo.ts'
 import { Router } from './router.ts'
 

@@ -1,9 +1,10 @@
+import { ExponentialBackoff } from '../../node/async/backoff.ts'
+import { pause } from '../../node/async/wait-at-most.ts'
 import { Cancelled, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
 import { StreamKeeper } from './stream-keeper.ts'
-import { stopTimer } from '../../node/scopes/clock.ts'
 import { startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
 const FIRST_RETRY_MS = 50
@@ -16,7 +17,7 @@ export class Peer {
   readonly stream: StreamKeeper
   readonly #runtime: ActorRuntime
   readonly #scope: CancelScope
-  #retryMs = FIRST_RETRY_MS
+  readonly #backoff = new ExponentialBackoff(FIRST_RETRY_MS, MAX_TOPIC_RETRY_MS)
 
   constructor(runtime: ActorRuntime, parent: CancelScope, id: string) {
     this.id = id
@@ -42,19 +43,13 @@ export class Peer {
     const target = { name: this.name, id: this.id, addresses: [] }
     const call = { functionId: builtinId(builtin), args, timeoutMs: 0 }
     const reply = await this.#scope.run(() => this.#runtime.rpc.callThrottled(target, call))
-    this.#retryMs = FIRST_RETRY_MS
+    this.#backoff.reset()
     return reply
   }
 
   /** Waits after a failed call, twice as long each time. Returns early if the peer is closed. */
   async backOff(): Promise<void> {
-    const over = Promise.withResolvers<void>()
-    const timer = startMeshTimer(this.#retryMs, over.resolve)
-    const unlink = this.#scope.onCancel(() => over.resolve())
-    await over.promise
-    stopTimer(timer)
-    unlink()
-    this.#retryMs = Math.min(2 * this.#retryMs, MAX_TOPIC_RETRY_MS)
+    await pause(this.#backoff.next(), { timer: startMeshTimer, scopes: [this.#scope] }).catch(() => {})
   }
 
   onClose(listener: () => void): void {

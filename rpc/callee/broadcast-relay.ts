@@ -147,7 +147,7 @@ export async function settled(work: Promise<unknown>): Promise<Outcome> {
 }
 
 /** Runs `body` with a timeout, or without one for 0. @throws DeadlineExceeded */
-export async function atMost<T>(timeoutMs: number, body: () => Promise<T>): Promise<T> {
+export async function failAfterUnlessZero<T>(timeoutMs: number, body: () => Promise<T>): Promise<T> {
   return timeoutMs > 0 ? await failAfter(timeoutMs, body) : await body()
 }
 

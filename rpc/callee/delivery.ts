@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, Stream } from '@libp2p/interface'
+import { pollUntil } from '../../node/async/poll-until.ts'
 import { ping } from '../../node/network/libp2p-internals/connection-fields.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../wire/protocol.ts'
@@ -13,21 +14,20 @@ const POLL_MS = 5
  * The multiplexer sends frames in order, so the answer to its ping confirms all earlier ones. Every release answers it.
  */
 export async function untilDelivered(connection: Connection): Promise<void> {
-  const { signal } = currentScope()
-  const pollUntil = async (isDone: () => boolean): Promise<void> => {
-    do await delay(POLL_MS, undefined, { signal })
-    while (connection.status === 'open' && !isDone())
-  }
+  const pollWhileOpen = async (isDone: () => boolean): Promise<void> =>
+    await pollUntil(() => connection.status !== 'open' || isDone(), POLL_MS)
   // A subscription may fill its stream again, so each stream has to be empty only once.
   let unsent = connection.streams.filter(carriesReplies)
-  await pollUntil(() => (unsent = unsent.filter(hasUnsentBytes)).length === 0)
+  // The last replies may not have reached their streams yet.
+  await delay(POLL_MS, undefined, { signal: currentScope().signal })
+  await pollWhileOpen(() => (unsent = unsent.filter(hasUnsentBytes)).length === 0)
   let isAnswered = false
   // The first ping may join an earlier one that is still unanswered.
   void ping(connection)
     .then(async () => await ping(connection))
     .catch(() => {})
     .finally(() => (isAnswered = true))
-  await pollUntil(() => isAnswered)
+  await pollWhileOpen(() => isAnswered)
 }
 
 function carriesReplies({ direction, protocol }: Stream): boolean {

@@ -1,5 +1,6 @@
 import type { Connection } from '@libp2p/interface'
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { ActorDied, type ActorRef, ActorTooSlow, Cancelled, LimitExceeded } from '../../node/errors/errors.ts'
@@ -9,7 +10,7 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import { type PartWire, startCall } from '../streams/argument-pumps.ts'
 import {
-  atMost,
+  failAfterUnlessZero,
   MAX_CONNECTING,
   type Outcome,
   readOutcomes,
@@ -126,7 +127,7 @@ export class Caller {
 
   /** Calls one target of a broadcast, with a limit on concurrent dials. */
   async callThrottled(target: Target, { functionId, args, timeoutMs }: RelayedCall): Promise<unknown> {
-    return await atMost(timeoutMs, async () => {
+    return await failAfterUnlessZero(timeoutMs, async () => {
       const scope = currentScope()
       await this.#laneThrottled(target, scope)
       return await this.call(target, functionId, args, scope)
@@ -205,7 +206,6 @@ export class Caller {
   async roundTrips(peers: readonly ActorRef[], withinMs: number): Promise<Map<string, number>> {
     const found = new Map<string, number>()
     const late = Promise.withResolvers<void>()
-    const timer = new LoopTimer(withinMs, late.resolve)
     const scope = currentScope()
     const pings = peers.slice(0, MAX_PINGED).map(async ({ name, id }) => {
       const lane = await this.laneTo({ name, id, addresses: [] }, scope)
@@ -215,8 +215,7 @@ export class Caller {
       await call.outcome
       found.set(id, performance.now() - sent)
     })
-    await Promise.race([Promise.allSettled(pings), late.promise])
-    timer.stop()
+    await waitAtMost(withinMs, Promise.allSettled(pings))
     late.resolve()
     return new Map(found)
   }

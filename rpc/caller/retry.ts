@@ -1,5 +1,8 @@
-import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { backoffMs } from '../../node/async/backoff.ts'
+import { pause } from '../../node/async/wait-at-most.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied } from '../../node/errors/errors.ts'
+import { startRealTimer } from '../../node/scopes/clock.ts'
 
 /** Attempts per call with `retry`, including the first. */
 export const MAX_CALL_ATTEMPTS = 3
@@ -27,7 +30,7 @@ export async function retrying(
       if (attempts === MAX_CALL_ATTEMPTS || scope.cancelled || !again(error))
         throw finalError(error, attempts, mayHaveRun)
     }
-    await pause(scope, RETRY_BACKOFF_MS * 2 ** (attempts - 1))
+    await pause(backoffMs(attempts - 1, RETRY_BACKOFF_MS), { timer: startRealTimer, scopes: [scope] })
   }
 }
 
@@ -36,14 +39,4 @@ function finalError(last: ActorDied, attempts: number, mayHaveRun: boolean): Act
   if (attempts === 1 || mayHaveRun === last.mayHaveRun) return last
   const how = `the last of ${attempts} attempts was not sent, but the call may have run`
   return new ActorDied(last.actor, how, { cause: last, mayHaveRun, lost: last.lost })
-}
-
-async function pause(scope: CancelScope, ms: number): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<void>()
-  const timer = setTimeout(resolve, ms)
-  try {
-    await untilCancelled(scope, promise)
-  } finally {
-    clearTimeout(timer)
-  }
 }

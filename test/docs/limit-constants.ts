@@ -175,7 +175,7 @@ export {
 } from '../../nursery/events/actor-tree.ts'
 export { MAX_VITAL_ENTRIES, MAX_BRIEF_STREAMS } from '../../nursery/events/actor-vitals.ts'
 export { PASS_UP_MS, UNTAKEN_MS } from '../../nursery/events/forwarder.ts'
-export { MAX_OBSERVED_ITEMS, MAX_OBSERVED_CHARACTERS } from '../../nursery/events/lossy-queue.ts'
+export { MAX_OBSERVED_ITEMS, MAX_OBSERVED_CHARACTERS } from '../../nursery/events/observed-queue.ts'
 export { MAX_OBSERVERS } from '../../nursery/events/observation.ts'
 export { OBSERVED_AT_ONCE, MAX_BATCH_CHARACTERS, BATCH_PACE_MS } from '../../nursery/events/observed-queue.ts'
 export { MAX_NAMED_ACTORS, MAX_RECALLED_ITEMS, MAX_RECALLED_CHARACTERS } from '../../nursery/events/observed.ts'

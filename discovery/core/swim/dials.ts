@@ -1,3 +1,4 @@
+import { backoffMs, equalJitter } from '../../../node/async/backoff.ts'
 import type { ActorRecord } from '../../records/record.ts'
 import { evictOldest } from '../registry/limits.ts'
 import { dialLost, keepAddresses } from './lost-roots.ts'
@@ -104,7 +105,7 @@ export function onFailed(turn: Turn, dial: Dial, chance: number): void {
     return
   }
   const { min, max } = state.profile.dialBackoff
-  dial.nextAt = now + Math.min(max, min * 2 ** (dial.failures - 1)) * (0.5 + chance / 2)
+  dial.nextAt = now + equalJitter(backoffMs(dial.failures - 1, min, max), chance)
 }
 
 function dropSeed(turn: Turn, { peerId, addrs }: Dial, outcome: 'refused' | 'failed'): void {

@@ -1,3 +1,4 @@
+import { jitter } from '../../../node/async/backoff.ts'
 import { reviewSample } from './isolation.ts'
 import type { Lost } from '../state/liveness.ts'
 import { ownRecord } from '../state/state.ts'
@@ -50,7 +51,7 @@ export function dialLost(turn: Turn): number {
   // After a split, one root should dial soon, at the pace of the remaining mesh rather than the original one.
   if (state.lostAt > now + 1.5 * pause) state.lostAt = now + pause * rng()
   if (now < state.lostAt) return state.lostAt
-  state.lostAt = now + pause * (0.5 + rng())
+  state.lostAt = now + jitter(pause, rng())
   // Roots that were cut off together must find each other among all the lost roots.
   const left = state.liveness.rings.others + 1
   const eager = Math.max(1, Math.min(MAX_REDIAL_MULTIPLIER, Math.floor(lost.size / (mostOfAMesh * left))))

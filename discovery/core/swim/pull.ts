@@ -1,3 +1,4 @@
+import { backoffMs, jitter } from '../../../node/async/backoff.ts'
 import { levelFor, SPAN } from '../registry/buckets.ts'
 import type { Difference } from '../registry/buckets.ts'
 import { shouldDeferSync } from './isolation.ts'
@@ -225,7 +226,7 @@ function finish(turn: Turn, from: string, { link, news }: Pull): void {
   state.pulls.delete(from)
   link.differs = undefined
   link.futile = news ? 0 : link.futile + 1
-  link.pullAt = now + Math.min(batch * pause * 2 ** link.futile, sync * 4) * (0.5 + rng())
+  link.pullAt = now + jitter(backoffMs(link.futile, batch * pause, sync * 4), rng())
 }
 
 function fits({ state }: Turn, count: number, bytes: number): boolean {

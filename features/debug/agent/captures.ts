@@ -100,7 +100,8 @@ export async function* captureHeap(context: AgentContext): AsyncGenerator<string
   const hold = new PauseHold(context, session)
   session.send('HeapProfiler.takeHeapSnapshot', {}, ({ error }) => {
     hold.release()
-    outbox.end(error && new GreenroomError('DEBUG_FAILED', error.message))
+    if (error === undefined) outbox.end()
+    else outbox.fail(new GreenroomError('DEBUG_FAILED', error.message))
   })
   hold.skipTime()
   try {

@@ -50,7 +50,7 @@ export async function* tunnel(context: AgentContext, messages: AsyncIterable<str
   }
   forwardAll().then(
     () => outbox.end(),
-    (error: unknown) => outbox.end(error),
+    (error: unknown) => outbox.fail(error),
   )
   try {
     yield* outbox.read()

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, Libp2p } from '@libp2p/interface'
+import { backoffMs, jitter } from '../../async/backoff.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import type { Dialling, Libp2pComponents } from '../connections/dialling.ts'
 import { describeError } from '../../errors/errors.ts'
@@ -96,7 +97,7 @@ export class DirectUpgrade {
         await Promise.race([this.#dialling.connectDirectly(peer).catch(() => {}), this.#pause(DIRECT_PAUSE_MS)])
       const punching = await this.#loading
       for (let tried = 0; punching !== undefined && tried < DIRECT_TRIES && this.#isNeeded(connection); tried++) {
-        if (tried > 0) await this.#pause(DIRECT_PAUSE_MS * 2 ** (tried - 1))
+        if (tried > 0) await this.#pause(backoffMs(tried - 1, DIRECT_PAUSE_MS))
         if (this.#isNeeded(connection)) await punching.begin(connection)
       }
       if (this.#isNeeded(connection)) areaLog('node').info(`the connection to ${peer.slice(-8)} stays relayed`)
@@ -108,7 +109,7 @@ export class DirectUpgrade {
   /** Tries several times, because the record of a peer that has just joined arrives after its first call. */
   async #dialCaller(connection: Connection): Promise<void> {
     for (let tried = 0; tried < DIRECT_TRIES && this.#isNeeded(connection); tried++)
-      await this.#dialAfter(DIRECT_PAUSE_MS * 2 ** tried, connection)
+      await this.#dialAfter(backoffMs(tried, DIRECT_PAUSE_MS), connection)
   }
 
   /** The peer may be directly reachable even though its relay won the dial race. */
@@ -120,7 +121,7 @@ export class DirectUpgrade {
 
   async #pause(ms: number): Promise<void> {
     const options = { signal: this.#closing.signal, ref: false }
-    await delay(ms * (0.5 + Math.random()), undefined, options).catch(() => {})
+    await delay(jitter(ms), undefined, options).catch(() => {})
   }
 
   #isNeeded({ status, remotePeer }: Connection): boolean {

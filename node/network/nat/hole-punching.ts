@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
+import { jitter } from '../../async/backoff.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { firstToAnswer } from '../connections/dial-race.ts'
 import type { Libp2pComponents } from '../connections/dialling.ts'
@@ -113,7 +114,7 @@ export class HolePunching {
         return
       } catch (error) {
         if (signal.aborted) throw error
-        await delay(PUNCH_PAUSE_MS * (0.5 + Math.random()), undefined, { signal })
+        await delay(jitter(PUNCH_PAUSE_MS), undefined, { signal })
       }
     }
   }

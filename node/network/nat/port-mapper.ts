@@ -1,6 +1,7 @@
 import { isIP } from 'node:net'
 import { type Gateway, upnpNat } from '@achingbrain/nat-port-mapper'
 import { isPrivateIp } from '@libp2p/utils'
+import { ExponentialBackoff } from '../../async/backoff.ts'
 import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
@@ -53,7 +54,7 @@ export class PortMapper {
   /** The local endpoints at the last renewal that succeeded, as JSON. */
   #renewedFor = ''
   #problem = ''
-  #retryMs = REQUEST_MS
+  readonly #backoff = new ExponentialBackoff(REQUEST_MS, PORT_MAPPING_CHECK_MS)
   #round: Promise<void>
   #timer: NodeJS.Timeout | undefined
   #warning: NodeJS.Timeout | undefined
@@ -90,11 +91,8 @@ export class PortMapper {
     if ((await this.#isCurrent(endpoints)) || (await this.#renew(endpoints))) {
       clearTimeout(this.#warning)
       this.#warning = undefined
-      this.#retryMs = REQUEST_MS
-    } else {
-      pauseMs = this.#retryMs
-      this.#retryMs = Math.min(2 * pauseMs, PORT_MAPPING_CHECK_MS)
-    }
+      this.#backoff.reset()
+    } else pauseMs = this.#backoff.next()
     this.#timer = setTimeout(() => void (this.#round = this.#check()), pauseMs).unref()
   }
 

@@ -1,3 +1,4 @@
+import { ExponentialBackoff, jitter } from '../../async/backoff.ts'
 import type { ConnectionEnds } from '../connections/connection-ends.ts'
 import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
@@ -45,7 +46,7 @@ export class RelayReservations {
   readonly #unlink: () => void
   #interfaces = interfacesFingerprint()
   #timer: NodeJS.Timeout | undefined
-  #pause = RELAY_RETRY_MS
+  readonly #backoff = new ExponentialBackoff(RELAY_RETRY_MS, MAX_RELAY_RETRY_MS)
   #asking = false
   #warned = false
 
@@ -72,7 +73,7 @@ export class RelayReservations {
     if (!this.#unlessReached || now === this.#interfaces) return
     this.#interfaces = now
     this.#found.clear()
-    this.#pause = RELAY_RETRY_MS
+    this.#backoff.reset()
     if (!this.#asking) this.#retry()
   }
 
@@ -89,7 +90,7 @@ export class RelayReservations {
       try {
         await this.#settle(relay)
         if (!this.#isSettled(relay.peerId)) continue
-        this.#pause = RELAY_RETRY_MS
+        this.#backoff.reset()
         this.#warned = false
       } catch (error) {
         this.#log.info(`${relay.peerId.slice(-8)} did not grant a relay reservation: ${describeError(error)}`)
@@ -131,21 +132,20 @@ export class RelayReservations {
 
   /** Warns once per outage, when the retries have reached their longest pause. */
   #warnIfUnreachable(error: unknown): void {
-    if (this.#warned || this.#pause < MAX_RELAY_RETRY_MS || this.#closing.signal.aborted) return
+    if (this.#warned || this.#backoff.ms < MAX_RELAY_RETRY_MS || this.#closing.signal.aborted) return
     if (this.#relays.some(({ peerId }) => this.#isSettled(peerId))) return
     this.#warned = true
     this.#log.warn(`other hosts may not reach this actor until a relay accepts it; retrying: ${describeError(error)}`)
   }
 
   #retry(): void {
-    this.#later(this.#pause)
-    this.#pause = Math.min(this.#pause * 2, MAX_RELAY_RETRY_MS)
+    this.#later(this.#backoff.next())
   }
 
   #later(ms: number): void {
     if (this.#closing.signal.aborted) return
     clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => void this.#ask(), ms * (0.5 + Math.random()))
+    this.#timer = setTimeout(() => void this.#ask(), jitter(ms))
     this.#timer.unref()
   }
 

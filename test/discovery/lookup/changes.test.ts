@@ -113,3 +113,13 @@ test('a failing source delivers its earlier changes, then the error', async () =
   expect(await changes.next()).toEqual({ done: false, value: 1 })
   await expect(changes.next()).rejects.toThrow('broken')
 })
+
+test('each wait for a change follows the scope of its own next()', async () => {
+  const changes = changesOf<number>(new CancelScope(), (push) => {
+    push(1)
+    return { unsubscribe: () => {} }
+  })
+  await changes.next()
+  const waited = moveOnAfter(1, async () => await changes.next())
+  expect(await within('the wait', waited)).toMatchObject({ cancelled: true })
+})

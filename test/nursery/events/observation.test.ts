@@ -3,7 +3,6 @@ import { type ActorEvent, ActorEvents, MAX_EVENT_TEXT } from '../../../node/acto
 import { LogBuffer, type LogLine } from '../../../node/actor/log-buffer.ts'
 import type { ParentMessage } from '../../../nursery/process/boot-message.ts'
 import { LatestWins, SAY_AGAIN_MS } from '../../../nursery/process/latest-wins.ts'
-import { MAX_OBSERVED_CHARACTERS, MAX_OBSERVED_ITEMS } from '../../../nursery/events/lossy-queue.ts'
 import { MAX_OBSERVERS, Observation } from '../../../nursery/events/observation.ts'
 import {
   isWanted,
@@ -17,6 +16,8 @@ import {
 import {
   BATCH_PACE_MS,
   MAX_BATCH_CHARACTERS,
+  MAX_OBSERVED_CHARACTERS,
+  MAX_OBSERVED_ITEMS,
   OBSERVED_AT_ONCE,
   ObservedQueue,
 } from '../../../nursery/events/observed-queue.ts'

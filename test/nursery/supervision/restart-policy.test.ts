@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest'
 import type { ExitKind } from '../../../nursery/process/actor-process.ts'
 import {
   affected,
-  backoffMs,
   countRestart,
   nextAttempt,
   type RestartPolicy,
@@ -82,21 +81,6 @@ describe('how often', () => {
 })
 
 describe('when', () => {
-  test.each([
-    [1, 0, 25],
-    [1, 0.5, 37.5],
-    [2, 0, 50],
-    [4, 0, 200],
-    [7, 0, 1_600],
-    [8, 0, 2_500],
-    [1_000_000, 0, 2_500],
-    [1_000_000, 0.999, 4_997.5],
-  ])('restart %i in a row, chance %f: after %f ms', (attempt, random, expected) => {
-    expect(backoffMs(attempt, 50, 5_000, random)).toBeCloseTo(expected, 6)
-  })
-
-  test('no backoff is no wait', () => expect(backoffMs(9, 0, 5_000, 0.5)).toBe(0))
-
   test.each([
     [0, 10, 1],
     [3, 5_000, 4],
