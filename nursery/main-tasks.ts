@@ -6,10 +6,8 @@ import type { ActorRuntime } from './runtime/actor-runtime.ts'
 import type { TaskGroup } from './task-group.ts'
 import type { ChildRecorder } from './events/report.ts'
 
-/**
- * The longest that a finished one-shot waits for the one-shots that ran alongside it. They may be about to call it, as
- * when two actors greet each other.
- */
+/** A finished one-shot's wait for its siblings. @limit Actors */
+// They may be about to call it, as when two actors greet each other.
 export const LINGER_MS = 5_000
 
 /** Tracks the main tasks of one nursery's one-shots, and stops each actor after its task. */

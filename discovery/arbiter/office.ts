@@ -17,8 +17,8 @@ export interface Leadership {
   /** Send this with every write to an external resource, which should reject lower tokens. */
   readonly token: FencingToken
   /**
-   * Aborts with {@link FencedOut} when leadership is lost, at the latest a sixth of a lease before the lease expires
-   * (250 ms in profile `loopback`, 500 in `lan`, 1,667 in `wan`).
+   * Aborts with {@link FencedOut} when leadership is lost. That is at the latest a sixth of a lease before the lease
+   * expires (250 ms in profile `loopback`, 500 in `lan`, 1,667 in `wan`).
    */
   readonly signal: AbortSignal
   /** Call this before each side effect. @throws FencedOut when this root is no longer the arbiter */

@@ -25,10 +25,17 @@ import { checkGroup } from '../records/metadata.ts'
 import { type Part, partsOf, recipientsOf } from './recipients.ts'
 import { FIND_OPTIONS, inGroup, type Selection, selectionOf, type Where } from './selection.ts'
 
-/** The recipients of a broadcast. Give at least one of `name`, `group` and `where`; an actor must match all given. */
+/**
+ * The recipients of a broadcast. Give at least one of `name`, `group` and `where`; an actor must match all given.
+ *
+ * @options
+ */
 export interface BroadcastTo {
+  /** The actors of this name. Default: any. */
   readonly name?: string
+  /** The members of this group. Default: any. */
   readonly group?: string
+  /** Selects actors. Default: all. */
   readonly where?: Where
   /** Timeout per actor in milliseconds, 1 to 2^31-1; default none. An actor that takes longer is `rejected`. */
   readonly timeoutMs?: number

@@ -2,7 +2,7 @@ import { AsyncQueue } from '../../node/async/async-queue.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { LimitExceeded } from '../../node/errors/errors.ts'
 
-/** Maximum changes queued for one watcher. */
+/** Changes queued for a watcher. @limit Discovery */
 export const MAX_WAITING_CHANGES = 10_000
 
 /** A subscription to a source of changes. */

@@ -3,7 +3,7 @@ import type { Discovery } from '../shell/discovery.ts'
 import { type DiscoveryEvent, onDiscoveryEvent } from './events.ts'
 import type { Observation } from '../shell/observation.ts'
 
-/** Number of recent mesh events that a root keeps. */
+/** Discovery events kept per root. @limit Observing */
 export const MAX_KEPT_NEWS = 128
 
 /** Mesh-wide events only. Events of child actors are kept by their parents, in more detail. */

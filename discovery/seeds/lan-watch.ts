@@ -13,9 +13,9 @@ import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import { openAnnouncement, sealAnnouncement, type LanAnnouncement } from './lan-announcement.ts'
 
-/** Interval between announcements, with 50% jitter. */
+/** Interval between announcements, with 50% jitter. @limit Internal */
 export const LAN_ANNOUNCE_MS = 10_000
-/** Maximum announcements decrypted per second. The rest are ignored. */
+/** Maximum announcements decrypted per second. The rest are ignored. @limit Internal */
 export const MAX_LAN_READS = 64
 /** The mDNS service name, which other libp2p nodes use too. */
 const SERVICE = '_p2p._udp.local'

@@ -47,7 +47,7 @@ export async function startDiscovery(options: DiscoveryOptions): Promise<Discove
   return shell
 }
 
-/** For this long after an address change, each new link makes the actor republish its record. */
+/** For this long after an address change, each new link makes the actor republish its record. @limit Internal */
 export const RETELL_MS = 60_000
 
 /** Performs the core's effects with libp2p, files and the rendezvous, and feeds the results back. */

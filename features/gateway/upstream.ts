@@ -7,7 +7,8 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { builtinId, MAX_BUILTIN_CALLS } from '../../rpc/functions/builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 
-/** Built-in calls of all guests in one actor. The gateway's root needs the rest of its allowance for itself. */
+/** Inspections of one actor by all guests at a time. @limit Guests */
+// The gateway's root needs the rest of its allowance for itself.
 export const MAX_GUEST_BUILTIN_CALLS = (3 * MAX_BUILTIN_CALLS) / 4
 
 /** How a call counts at its actor: as a built-in, as that of a guest who uses the actor as a service, or not at all. */

@@ -23,13 +23,13 @@ import type { ObserverConnection } from './observer-connection.ts'
 import { SeenItems } from './seen-items.ts'
 import { TreeFollower, type TreeFollowerOptions } from './tree-follower.ts'
 
-/** Default wait for history before live items are yielded. */
+/** Default wait for past items. @limit Observing */
 export const RECALLED_MS = 1_500
 /** The part of that wait that a tree may use. The rest is for connecting and for the reply. */
 const TREE_SHARE = 2 / 3
-/** Maximum roots that one observer follows. */
+/** Roots that one observer follows. @limit Observing */
 export const MAX_FOLLOWED_ROOTS = 1_024
-/** Number of oldest roots that are asked for the discovery history. */
+/** Number of oldest roots that are asked for the discovery history. @limit Internal */
 export const MAX_TELLERS = 3
 
 /** An observed item with its source, or a gap. */

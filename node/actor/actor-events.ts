@@ -1,9 +1,9 @@
 import { Ring } from '../async/ring.ts'
 import type { ActorRef } from '../errors/errors.ts'
 
-/** Past events that an actor keeps for later observers. The oldest is dropped first. */
+/** Latest events kept per actor. @limit Observing */
 export const MAX_KEPT_EVENTS = 256
-/** Maximum characters in each text field of an event. */
+/** Characters kept of each text in an event. @limit Observing */
 export const MAX_EVENT_TEXT = 1_000
 
 /** The peer that performed an operator action. Its id comes from the connection that carried the request. */

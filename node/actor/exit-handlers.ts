@@ -5,9 +5,9 @@ import { areaLog } from './log.ts'
 import { runningTime, startRealTimer } from '../scopes/clock.ts'
 import { HoldableTimer } from '../scopes/holds.ts'
 
-/** Maximum `onExit` handlers per actor. */
+/** `onExit` handlers per actor. @limit Actors */
 export const MAX_EXIT_HANDLERS = 1_000
-/** Milliseconds for all handlers together. Unfinished handlers are then abandoned. */
+/** Time for all of them. The rest are abandoned. @limit Actors */
 export const EXIT_HANDLERS_MS = 1_000
 /** The fraction of that time in which handlers run one by one. The remaining ones then start concurrently. */
 const SEQUENTIAL_SHARE = 0.9

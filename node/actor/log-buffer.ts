@@ -2,10 +2,10 @@ import { Ring } from '../async/ring.ts'
 import type { CallRef } from '../scopes/cancel-scope.ts'
 import type { ActorRef } from '../errors/errors.ts'
 
-/** Maximum lines, and total characters, that an actor keeps of its log. The oldest lines are dropped first. */
+/** Latest log lines kept per actor. @limit Observing */
 export const MAX_KEPT_LINES = 1_000
 export const MAX_KEPT_CHARACTERS = 256 * 1024
-/** Maximum characters in one line's text. */
+/** Characters kept of a log line. @limit Observing */
 export const MAX_LINE_TEXT = 8_192
 
 /** One line of an actor's log, as plain data. */

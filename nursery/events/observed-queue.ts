@@ -2,13 +2,13 @@ import { AsyncQueue } from '../../node/async/async-queue.ts'
 import { sleep } from '../../node/scopes/timeouts.ts'
 import { type Observed, sizeOf } from './observed.ts'
 
-/** Queue limits per observer or parent, in items and in characters. Beyond them the oldest items are dropped. */
+/** Queue per observer or parent. The oldest items are dropped and counted. @limit Observing */
 export const MAX_OBSERVED_ITEMS = 2_000
 export const MAX_OBSERVED_CHARACTERS = 512 * 1024
-/** Limits of one batch, in items and in characters. */
+/** Limits of one batch, in items and in characters. @limit Internal */
 export const OBSERVED_AT_ONCE = 256
 export const MAX_BATCH_CHARACTERS = 64 * 1024
-/** Minimum interval between an observer's batches. It bounds the cost of observing. */
+/** Minimum interval between an observer's batches. It bounds the cost of observing. @limit Internal */
 export const BATCH_PACE_MS = 25
 
 /** Creates a queue that never slows the observed actor: it drops the oldest items and counts them. */

@@ -5,19 +5,20 @@ import { Fifo } from '../../node/async/fifo.ts'
 import type { Describable } from './actor-tree.ts'
 import type { StartMethod } from './start-method.ts'
 
-/** Maximum children in a report. Beyond it the child that ended first is dropped. */
+/** Per report. The first to end are dropped and counted. @limit Supervision */
 export const MAX_REPORTED_CHILDREN = 1_000
-/** Maximum shutdown steps and restarts kept per child, each. The latest are kept. */
+/** Latest shutdown steps, and restarts, per child. @limit Supervision */
 export const MAX_REPORTED_STEPS = 32
-/** Maximum characters of a reason in a report. */
+/** Characters per reason. @limit Supervision */
 export const MAX_REPORTED_TEXT = 1_000
 
-/** Maximum reports attached to an error as it passes through nested nurseries. The latest are kept. */
+/** Latest reports per error. @limit Supervision */
 export const MAX_REPORTS_OF_ERROR = 64
 
 /** A step of the shutdown escalation. */
 export type StepName = 'cancel' | 'SIGTERM' | 'SIGKILL'
 
+/** One step in stopping a child, such as a signal. */
 export interface ShutdownStep {
   readonly step: StepName
   /** Milliseconds since the epoch. */
@@ -26,6 +27,7 @@ export interface ShutdownStep {
   readonly why: string
 }
 
+/** One restart of a child. */
 export interface RestartRecord {
   /** When the restart was decided, in milliseconds since the epoch. */
   readonly at: number

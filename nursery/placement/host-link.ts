@@ -35,7 +35,10 @@ import { debugHooks } from '../../rpc/debug-hooks.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { type MeshTimer, meshTime, startMeshInterval, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
-/** After this many refused dials in a row, the error names them as the cause of the silence. They prove no death. */
+/**
+ * After this many refused dials in a row, the error names them as the cause of the silence. They prove no death.
+ * @limit Internal
+ */
 export const HOST_REFUSALS = 3
 /** Time from a host's exit until its actors have stopped as orphans. */
 const ORPHANS_GONE_MS = ORPHAN_GRACE_MS + LATE_END_MS

@@ -8,9 +8,9 @@ import type { Rpc } from '../../rpc/rpc.ts'
 import { isRef, readObserved } from '../events/observed.ts'
 import { encodeAct } from '../events/wire-acts.ts'
 
-/** Roots that receive a copy of the event when another root is cancelled, drained or killed. */
+/** Roots that receive a copy of the event when another root is cancelled, drained or killed. @limit Internal */
 export const MAX_WITNESSES = 3
-/** Milliseconds that the stopping root waits for them, at most. */
+/** Milliseconds that the stopping root waits for them, at most. @limit Internal */
 export const WITNESS_MS = 200
 
 /** Copies the event that stops this root to other roots. A root has no parent to remember it. */

@@ -20,9 +20,9 @@ import type { ActorProcess } from '../process/actor-process.ts'
 import type { Children } from '../process/children.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 
-/** Milliseconds of an operator's drain, unless the operator or the actor gives a time. */
+/** An operator's drain, unless a `drainMs` is given. @limit Services */
 export const DRAIN_MS = 30_000
-/** Milliseconds that an actor which ends by itself, without a drain, waits for its topic messages to be sent. */
+/** Time to send queued messages when `main` returns or `leave()` is called, without a drain. @limit Topics */
 export const TOPIC_EXIT_MS = 10_000
 /** A drain polls, so that calls do no work for it. */
 

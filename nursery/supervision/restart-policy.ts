@@ -6,29 +6,37 @@ import type { ExitKind } from '../process/actor-process.ts'
 
 /** `one-cancels-all` never restarts; the others are Erlang's. */
 export const STRATEGIES = ['one-cancels-all', 'one-for-one', 'one-for-all', 'rest-for-one'] as const
+/**
+ * What a child's failure does to its nursery: cancels it, or restarts that child, all children, or it and the later
+ * ones.
+ */
 export type Strategy = (typeof STRATEGIES)[number]
 export type RestartStrategy = Exclude<Strategy, 'one-cancels-all'>
 
 /** `permanent`: always restarted; `transient`: unless it ended normally or was asked to end; `temporary`: never. */
 export const RESTARTS = ['permanent', 'transient', 'temporary'] as const
+/** When a child is restarted: always (`permanent`), after a failure (`transient`) or never (`temporary`). */
 export type RestartPolicy = (typeof RESTARTS)[number]
 
 /** Default number of restarts within {@link RESTART_WINDOW_MS}. */
 export const MAX_RESTARTS = 3
 /** Default window in which restarts are counted. */
 export const RESTART_WINDOW_MS = 5_000
-/** Upper bound of `maxRestarts`, because each restart is stored until it leaves the window. */
+/** Highest `maxRestarts`. @limit Supervision */
+// Each restart is stored until it leaves the window.
 export const RESTARTS_BOUND = 10_000
 /** Default delay before a child's first restart, before jitter. */
 export const BACKOFF_MS = 50
 /** Default maximum delay before a restart. */
 export const BACKOFF_MAX_MS = 5_000
 
-/** Minimum time from a child's start to its restart after a planned stop, so that repeated stops cause no tight loop. */
+/** Least time between two starts of a child after a planned stop. @limit Supervision */
+// Repeated stops must cause no tight loop.
 export const PLANNED_RESTART_MS = 500
-/** Children of one supervisor that boot at a time after planned stops. A host that leaves stops all of its actors at once. */
+/** Children of one supervisor that boot at a time after planned stops. The others wait. @limit Supervision */
+// A host that leaves stops all of its actors at once.
 export const MAX_PLANNED_BOOTS = 4
-/** How long after a planned stop a restart may find no host without counting as a failure. */
+/** After a planned stop, a restart that finds no host for this long counts as a failure. @limit Supervision */
 export const HOST_WAIT_MS = 30_000
 
 export function shouldRestart(restart: RestartPolicy, exit: ExitKind): boolean {
@@ -81,7 +89,7 @@ export interface RestartLimits {
   readonly backoff: Required<Backoff>
 }
 
-/** Exponential backoff between restarts. */
+/** Exponential backoff between restarts. @options */
 export interface Backoff {
   /** Milliseconds before the first restart of a child, 0 to `maxMs`; default 50. */
   readonly firstMs?: number

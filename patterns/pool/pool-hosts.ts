@@ -10,10 +10,16 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { PoolSettings } from './pool-settings.ts'
 import type { Worker } from './worker.ts'
 
-/** Milliseconds before a host is tried again after a failed start or a crash. It doubles with each one in a row. */
+/**
+ * Milliseconds before a host is tried again after a failed start or a crash. It doubles with each one in a row.
+ * @limit Internal
+ */
 export const POOL_BACKOFF_MS = 250
 export const POOL_BACKOFF_MAX_MS = 30_000
-/** The longest pause after a crash in a task while no other worker is ready. The inputs may be at fault. */
+/**
+ * The longest pause after a crash in a task while no other worker is ready. The inputs may be at fault.
+ * @limit Internal
+ */
 export const POOL_LAST_WORKER_BACKOFF_MS = 4_000
 
 /** A place for workers: a host peer, or this actor's own machine. */

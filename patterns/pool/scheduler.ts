@@ -19,9 +19,9 @@ import { type TaskSink, WorkerCall } from './worker-call.ts'
 import { type Demand, WorkerSet } from './worker-set.ts'
 import type { Worker } from './worker.ts'
 
-/** Tasks that may wait for a worker. */
+/** Tasks that wait for a worker. More are refused. @limit Pools */
 export const MAX_POOL_QUEUE = 2_000_000
-/** Workers that may refuse one task, or die before they have started it. */
+/** Workers that may refuse one task, or die before they have started it. @limit Internal */
 export const MAX_POOL_SENDS = 64
 
 /** Keeps a pool's tasks in one queue, and hands them only to workers that are free. */

@@ -2,12 +2,13 @@ import { ExponentialBackoff } from '../../node/async/backoff.ts'
 import { hashText, highestScore } from './rendezvous-hash.ts'
 import { meshTime } from '../../node/scopes/mesh-clock.ts'
 
-/** Errors in a row after which a member is avoided. */
+/** Errors in a row until a member is avoided. @limit Services */
 export const FAILURES_TO_AVOID = 5
-/** Milliseconds for which a failing member is avoided. The time doubles while it keeps failing. */
+/** First and longest time for which it is avoided. @limit Services */
+// The time doubles while it keeps failing.
 export const AVOID_MS = 1_000
 export const MAX_AVOID_MS = 30_000
-/** Functions that a caller remembers a member to lack, each for {@link MAX_AVOID_MS}. */
+/** Functions that a caller remembers a member to lack, each for {@link MAX_AVOID_MS}. @limit Internal */
 export const MAX_LACKING = 256
 /** Latencies count only if they differ by this factor and these milliseconds. Smaller differences are noise. */
 const SLOW_FACTOR = 2

@@ -8,7 +8,7 @@ import { StreamKeeper } from './stream-keeper.ts'
 import { startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
 const FIRST_RETRY_MS = 50
-/** The longest pause, in milliseconds, before a failed call of a topic is repeated. */
+/** Longest pause between attempts to reach a peer. @limit Topics */
 export const MAX_TOPIC_RETRY_MS = 5_000
 
 /** Calls the built-ins of another actor in the background, until it is closed. */

@@ -16,11 +16,12 @@ import { noteRefusal, wasRefused } from '../caller/refusals.ts'
 import { checkFunctionId } from '../functions/exposed.ts'
 import { isBuiltin } from '../functions/builtins.ts'
 
-/** Targets per relay request. A larger tree needs several requests. */
+/** Recipients per broadcast message to a root. @limit Calls */
+// A larger tree needs several requests.
 export const MAX_RELAY_TARGETS = 1_024
-/** Concurrent relays per peer. A peer of this version queues further ones itself. */
+/** Concurrent broadcast messages per peer. More wait. @limit Calls */
 export const MAX_RELAYS_PER_PEER = 16
-/** Concurrent dials for broadcasts. More are queued. */
+/** Concurrent dials for broadcasts. More wait. @limit Calls */
 export const MAX_CONNECTING = 16
 /** Nesting levels that a relay adds around arguments and results. */
 const RELAY_LEVELS = 2

@@ -4,9 +4,9 @@ import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied } from '../../node/errors/errors.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
 
-/** Attempts per call with `retry`, including the first. */
+/** Attempts of a call with `retry`. @limit Calls */
 export const MAX_CALL_ATTEMPTS = 3
-/** Milliseconds before the first retry. The delay doubles each time. */
+/** Delay before the first retry, then doubled. @limit Calls */
 export const RETRY_BACKOFF_MS = 50
 
 /**

@@ -12,9 +12,10 @@ import { isOfThisMachine, isRelayed, relayIn } from '../connections/multiaddrs.t
 
 /**
  * Attempts before a connection stays relayed. Hole punching fails if both sides start it, or one is busy.
+ * @limit Internal
  */
 export const DIRECT_TRIES = 4
-/** Milliseconds between attempts, doubled each time, with jitter. */
+/** Milliseconds between attempts, doubled each time, with jitter. @limit Internal */
 export const DIRECT_PAUSE_MS = 1_000
 
 /**

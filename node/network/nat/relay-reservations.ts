@@ -6,12 +6,12 @@ import { LoopTimer } from '../../scopes/loop-timer.ts'
 import { interfacesFingerprint } from '../connections/local-interfaces.ts'
 import { isExternalAddress } from '../connections/multiaddrs.ts'
 
-/** Maximum relays at which an actor keeps reservations. */
+/** Relays that a root uses. Its descendants use one of them. @limit NAT */
 export const MAX_RELAYS = 2
-/** Milliseconds between reservation attempts, doubled up to {@link MAX_RELAY_RETRY_MS}, with jitter. */
+/** Milliseconds between reservation attempts, doubled up to {@link MAX_RELAY_RETRY_MS}, with jitter. @limit Internal */
 export const RELAY_RETRY_MS = 1_000
 export const MAX_RELAY_RETRY_MS = 60_000
-/** Milliseconds after which a relay is asked again whether it can connect to an actor, with jitter. */
+/** Milliseconds after which a relay is asked again whether it can connect to an actor, with jitter. @limit Internal */
 export const DIAL_BACK_AGAIN_MS = 600_000
 /** Timeout in milliseconds for connecting to a relay and its dial-back. */
 const ASK_MS = 5_000
