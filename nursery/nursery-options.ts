@@ -30,7 +30,7 @@ import { type AnyArguments, readSetup, SETUP_OPTIONS, type SetupOptions } from '
 
 /** Default `graceMs` of a root's child. @limit Actors */
 export const CANCEL_GRACE_MS = 1_000
-/** Factor of `graceMs` per level, down to 60 ms. @limit Actors */
+/** Factor of `graceMs` per level; its minimum. @limit Actors, with MIN_GRACE_MS */
 // A parent needs time to kill its own children.
 export const GRACE_PER_LEVEL = 0.75
 const MIN_GRACE_MS = 60

@@ -25,7 +25,10 @@ import { FutureRotation, type Rotation } from './rotation.ts'
 
 /** Maximum concurrent outbound exchanges. @limit Internal */
 export const MAX_TELLING = 16
-/** Initial and maximum backoff after a failed request for the newest secret. @limit Internal */
+/**
+ * Initial and maximum backoff after a failed request for the newest secret.
+ * @limit Internal, with MAX_RENEW_PAUSE_MS
+ */
 export const RENEW_PAUSE_MS = 1_000
 export const MAX_RENEW_PAUSE_MS = 60_000
 /** How long a root waits for a withheld secret from other neighbours before it logs a warning. @limit Internal */

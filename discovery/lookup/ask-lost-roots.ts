@@ -4,7 +4,10 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { LOOK } from './builtins.ts'
 
-/** Roots that a revocation, ban or rotation asks which roots they declared dead; the timeout. @limit Observing */
+/**
+ * Roots that a revocation, ban or rotation asks which roots they declared dead; the timeout.
+ * @limit Observing, with ASK_LOST_MS
+ */
 export const MAX_ASKED_FOR_LOST = 3
 export const ASK_LOST_MS = 2_000
 

@@ -8,7 +8,7 @@ import { peerIdShape } from './signing.ts'
 export const MAX_BANS = 1_024
 /** Characters per reason. @limit Membership */
 export const MAX_BAN_REASON = 256
-/** An encoded ban; the name in it. @limit Membership */
+/** An encoded ban. @limit Membership */
 export const MAX_BAN_BYTES = 2_048
 const MAX_NAME_BYTES = 256
 

@@ -50,7 +50,10 @@ export interface SignedRecord {
 
 /** Bounds of a record; lengths are in UTF-8 bytes. */
 export const recordLimits = {
-  /** An actor's encoded record, and its parts. @limit Discovery */
+  /**
+   * An actor's encoded record, and its parts.
+   * @limit Discovery, with nameBytes addrs addrBytes modules moduleBytes metaEntries
+   */
   bytes: 8192,
   meshBytes: 64,
   nameBytes: 256,

@@ -15,7 +15,10 @@ import { addressesType } from '../joining/network-options.ts'
 import { GatewayFiles, hashOfToken, infoOfInvitation, type StoredInvitation } from './gateway-files.ts'
 import type { GuestLimits } from './gateway-options.ts'
 
-/** An invitation's defaults. It may have two streams for each call and connection, plus 256. @limit Guests */
+/**
+ * An invitation's defaults. It may have two streams for each call and connection, plus 256.
+ * @limit Guests, with GUEST_CONNECTIONS GUEST_CALLS GUEST_BYTES_PER_SECOND
+ */
 export const GUEST_INVITATION_MS = 7 * 24 * 3_600_000
 export const GUEST_CONNECTIONS = 256
 export const GUEST_CALLS = 1_024

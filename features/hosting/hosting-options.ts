@@ -5,7 +5,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 
-/** Default `maxActors` and `maxActorsPerPeer`. @limit Placement */
+/** Default `maxActors` and `maxActorsPerPeer`. @limit Placement, with MAX_PLACED_ACTORS_PER_PEER */
 export const MAX_PLACED_ACTORS = 64
 export const MAX_PLACED_ACTORS_PER_PEER = 32
 /** Highest value of both. @limit Placement */

@@ -2,10 +2,13 @@ import { AsyncQueue } from '../../node/async/async-queue.ts'
 import { sleep } from '../../node/scopes/timeouts.ts'
 import { type Observed, sizeOf } from './observed.ts'
 
-/** Queue per observer or parent. The oldest items are dropped and counted. @limit Observing */
+/**
+ * Queue per observer or parent. The oldest items are dropped and counted.
+ * @limit Observing, with MAX_OBSERVED_CHARACTERS
+ */
 export const MAX_OBSERVED_ITEMS = 2_000
 export const MAX_OBSERVED_CHARACTERS = 512 * 1024
-/** Limits of one batch, in items and in characters. @limit Internal */
+/** Limits of one batch, in items and in characters. @limit Internal, with MAX_BATCH_CHARACTERS */
 export const OBSERVED_AT_ONCE = 256
 export const MAX_BATCH_CHARACTERS = 64 * 1024
 /** Minimum interval between an observer's batches. It bounds the cost of observing. @limit Internal */

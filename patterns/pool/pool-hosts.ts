@@ -12,7 +12,7 @@ import type { Worker } from './worker.ts'
 
 /**
  * Milliseconds before a host is tried again after a failed start or a crash. It doubles with each one in a row.
- * @limit Internal
+ * @limit Internal, with POOL_BACKOFF_MAX_MS
  */
 export const POOL_BACKOFF_MS = 250
 export const POOL_BACKOFF_MAX_MS = 30_000

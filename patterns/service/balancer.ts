@@ -4,7 +4,7 @@ import { meshTime } from '../../node/scopes/mesh-clock.ts'
 
 /** Errors in a row until a member is avoided. @limit Services */
 export const FAILURES_TO_AVOID = 5
-/** First and longest time for which it is avoided. @limit Services */
+/** First and longest time for which it is avoided. @limit Services, with MAX_AVOID_MS */
 // The time doubles while it keeps failing.
 export const AVOID_MS = 1_000
 export const MAX_AVOID_MS = 30_000

@@ -2,10 +2,13 @@ import { ProtocolError } from '../../node/errors/errors.ts'
 import type { FlowLink } from './link.ts'
 import { IDLE_WINDOW_MS, type Lease } from './window-budget.ts'
 
-/** A stream's initial and smallest credit window. One item may overdraw it by a frame. @limit Streams */
+/**
+ * A stream's initial and smallest credit window. One item may overdraw it by a frame.
+ * @limit Streams, with WINDOW_BYTES
+ */
 export const WINDOW_ITEMS = 1_024
 export const WINDOW_BYTES = 128 * 1024
-/** The largest window. @limit Streams */
+/** The largest window. @limit Streams, with MAX_WINDOW_BYTES */
 export const MAX_WINDOW_ITEMS = 192 * 1_024
 export const MAX_WINDOW_BYTES = 24 * 1024 * 1024
 /** The least that the budget charges for an item, because small items take more memory than bytes on the wire. */

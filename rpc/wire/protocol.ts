@@ -45,7 +45,7 @@ export const PART_ARGUMENTS = 1
 export const PART_RESULT = 2
 export const PART_FIRST_ARGUMENT = 16
 
-/** Largest value sent whole; size of a piece. @limit Streams */
+/** Largest value sent whole; size of a piece. @limit Streams, with PIECE_BYTES */
 export const MAX_PIECE_BYTES = 128 * 1024
 export const PIECE_BYTES = 64 * 1024
 /** One encoded argument list, result or item. Stream larger data. @limit Values */

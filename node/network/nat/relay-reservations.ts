@@ -8,7 +8,10 @@ import { isExternalAddress } from '../connections/multiaddrs.ts'
 
 /** Relays that a root uses. Its descendants use one of them. @limit NAT */
 export const MAX_RELAYS = 2
-/** Milliseconds between reservation attempts, doubled up to {@link MAX_RELAY_RETRY_MS}, with jitter. @limit Internal */
+/**
+ * Milliseconds between reservation attempts, doubled up to {@link MAX_RELAY_RETRY_MS}, with jitter.
+ * @limit Internal, with MAX_RELAY_RETRY_MS
+ */
 export const RELAY_RETRY_MS = 1_000
 export const MAX_RELAY_RETRY_MS = 60_000
 /** Milliseconds after which a relay is asked again whether it can connect to an actor, with jitter. @limit Internal */
