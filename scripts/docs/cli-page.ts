@@ -1,20 +1,20 @@
 // The subcommand sections of docs/cli.md.
 import type { CommandUnknownOpts as Command, Option } from 'commander'
 import { greenroomCommand } from '../../cli/program.ts'
+import { replaceGenerated } from './markdown.ts'
 
 /** Options that the page describes once for all subcommands. */
 const COMMON_OPTIONS = ['--mesh', '--context', '--json']
 /** The usual help of `--timeout`, which the page also gives once. */
 const COMMON_TIMEOUT = 'how long to wait for replies, such as 500ms or 5s'
 
-/** Everything after the mark is generated. */
-const MARK = '<!-- written by npm run docs from here on -->'
-
 /** Rewrites the sections from the command's declarations. Without new `examples`, it keeps those of the page. */
 export function cliPage(page: string, examples = examplesIn(page)): string {
   const commands = greenroomCommand().commands.filter((one) => one.name() !== 'help')
-  const [before = ''] = page.split(MARK)
-  return `${before}${MARK}\n\n${commands.map((one) => section(one, examples.get(one.name()) ?? [])).join('\n\n')}\n`
+  return replaceGenerated(
+    page,
+    commands.map((one) => section(one, examples.get(one.name()) ?? [])),
+  )
 }
 
 function examplesIn(page: string): ReadonlyMap<string, readonly string[]> {

@@ -1,12 +1,16 @@
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
+import { apiPage } from './api-page.ts'
 import { withBuiltinTable } from './builtin-table.ts'
 import { cliPage } from './cli-page.ts'
+import { limitsPage } from './limits-page.ts'
 import { quoteExamples, quotingPages } from './quote-examples.ts'
 
 /** The generator of each page in docs/ that has one. It takes the page's text and returns the current text. */
 const GENERATORS: Record<string, (page: string) => string | Promise<string>> = {
+  'api.md': apiPage,
   'cli.md': cliPage,
+  'limits.md': limitsPage,
   'protocol.md': withBuiltinTable,
 }
 

@@ -1,31 +1,98 @@
 import { expect, test } from 'vitest'
-import { readProjectFile, readSources } from './sources.ts'
+import * as greenroom from '../../index.ts'
+import { apiPage } from '../../scripts/docs/api-page.ts'
+import { parseSource } from '../../scripts/docs/source.ts'
+import { MESH_OPTIONS } from '../../startup/root/mesh-options.ts'
+import * as testing from '../../testing/index.ts'
+import { readProjectFile } from './sources.ts'
 
-const ENTRIES = ['index.ts', 'testing/index.ts', 'web/index.ts']
-const page = readProjectFile('docs/api.md')
-const sources = readSources()
-
-function exportsOf(entry: string): string[] {
-  const lists = readProjectFile(entry).matchAll(/^export (?:type )?\{([^}]+)\}/gm)
-  return [...lists].flatMap(([, list = '']) => list.match(/\w+(?=\s*(?:,|$))/g) ?? [])
+/** The reference of a package with one entry file, which may import `./other.ts`. */
+function referenceOf(entry: string, other = ''): string {
+  parseSource('sample/other.ts', other)
+  return apiPage('', [parseSource('sample/index.ts', `// # Sample\n${entry}`)])
 }
 
-/** The names with which no code span of the text begins. */
-function missingIn(text: string, names: readonly string[]): string[] {
-  return names.filter((name) => !new RegExp(`\`(\\{ )?${name}\\b`).test(text))
-}
-
-test.each(ENTRIES)('docs/api.md covers every export of %s', (entry) => {
-  expect(exportsOf(entry).length).toBeGreaterThan(10)
-  expect(missingIn(page, exportsOf(entry))).toEqual([])
+test('docs/api.md names every value that the package exports, and every option that a root accepts', () => {
+  const page = readProjectFile('docs/api.md')
+  const roots = page.slice(page.indexOf('## Roots'), page.indexOf('## Nurseries'))
+  expect(Object.keys({ ...greenroom, ...testing }).filter((name) => !new RegExp(`\`${name}\\b`).test(page))).toEqual([])
+  expect(Object.keys(MESH_OPTIONS).filter((name) => !roots.includes(`\n|\`${name}\`|`))).toEqual([])
 })
 
-const optionTypes = ENTRIES.flatMap(exportsOf).filter((name) => /(Options|Limits)$/.test(name))
+test('a function has its signatures and its first sentence', () => {
+  const page = referenceOf(
+    "export { open as connect } from './other.ts'",
+    `/** Opens a {@link Door}. It creaks. */
+    export function open(name: string, options?: DoorOptions): Promise<Door>
+    export function open(...keys: number[]): Door
+    export function open(...hidden: unknown[]): unknown {}`,
+  )
+  expect(page).toContain('- `connect(name, DoorOptions?): Promise<Door>`, `connect(...keys): Door` Opens a `Door`.\n')
+})
 
-test.each(optionTypes)('docs/api.md lists the fields of %s', (name) => {
-  const [declaration = ''] = new RegExp(`^export interface ${name}\\b[^]*?^}`, 'm').exec(sources) ?? []
-  const fields = declaration.match(/(?<=^ {2}readonly )\w+/gm) ?? []
-  const paragraphs = page.split('\n\n').filter((paragraph) => paragraph.includes(`\`${name}\``))
-  expect(fields.length).toBeGreaterThan(0)
-  expect(missingIn(paragraphs.join('\n'), fields)).toEqual([])
+test('a class shows only its public members', () => {
+  const page = referenceOf(`/** A door. */
+    export class Door {
+      readonly name: string
+      #key = 1
+      /** Shuts it. */
+      shut(): void {}
+      /** @internal */
+      oil(): void {}
+    }`)
+  expect(page).toContain('**`Door`**: A door. Has `name: string`.\n\n- `shut()` Shuts it.\n\n## Deprecated')
+})
+
+test('options include inherited and intersected fields, without omitted ones', () => {
+  const page = referenceOf(
+    `import type { Feature } from './other.ts'
+    /** Options. */
+    export type DoorOptions = Omit<Feature, 'secret'> & {
+      /** Its name. */
+      readonly name: string
+    }`,
+    `interface Base {
+      /** The width; default 80. */
+      readonly width?: number | 'auto'
+      readonly secret?: string
+    }
+    export interface Feature extends Base {
+      /** Locks it. Keep the key. Default: \`false\`. */
+      readonly lock?: boolean
+    }`,
+  )
+  expect(page.split('\n').filter((line) => /^\|`[a-z]/.test(line))).toEqual([
+    '|`lock`|`boolean`|`false`|Locks it.|',
+    "|`width`|`number \\| 'auto'`|80|The width.|",
+    '|`name`|`string`|required|Its name.|',
+  ])
+})
+
+test('a deprecated name or field appears only beside its replacement', () => {
+  const page = referenceOf(`/** Options. */
+    export interface DoorOptions {
+      /** Why. */
+      readonly reason: string
+      /** @deprecated Use {@link reason}. */
+      readonly cause?: string
+    }
+    /** @deprecated Use {@link DoorOptions}. */
+    export type Hinges = DoorOptions`)
+  expect(page.split('\n').filter((line) => /cause|Hinges/.test(line))).toEqual([
+    '|`DoorOptions.cause`|`reason`|',
+    '|`Hinges`|`DoorOptions`|',
+  ])
+})
+
+test.each([
+  ['a name without a docstring', 'export function open(): void {}', 'open is public'],
+  ['an option without a docstring', '/** A. */ export interface AOptions { a?: 1 }', 'a is public'],
+  ['an option without a default', '/** A. */ export interface AOptions { /** B. */ a?: 1 }', 'Default: value'],
+  [
+    'options with an unreadable base',
+    '/** A. */ export interface AOptions extends Unknown {}',
+    'cannot find the fields',
+  ],
+])('generation fails for %s', (_, entry, message) => {
+  expect(() => referenceOf(entry)).toThrow(message)
 })

@@ -1,31 +1,30 @@
 import { expect, test } from 'vitest'
-import * as constants from './limit-constants.ts'
-import { readProjectFile, readSources } from './sources.ts'
+import { limitsPage } from '../../scripts/docs/limits-page.ts'
 
-const DAY_MS = 86_400_000
-const UNITS: Record<string, number> = { '': 1, ms: 1, day: DAY_MS, days: DAY_MS, KiB: 1024, MiB: 1024 * 1024 }
-const limits: Record<string, unknown> = { ...constants }
-
-const rows = [...readProjectFile('docs/limits.md').matchAll(/^\| (`[^|]+) \| ([^|]+) \|/gm)].map(
-  ([, names = '', values = '']) => ({ names: names.match(/[A-Z_]+/g) ?? [], values: values.split('<br>') }),
-)
-const listed: string[] = rows.flatMap(({ names }) => names)
-
-function parseValue(text: string): number {
-  const [digits = '', unit = ''] = text.split(' ')
-  return Number(digits.replaceAll(',', '')) * (UNITS[unit] ?? Number.NaN)
+function pageOf(text: string, path = 'rpc/sample.ts'): string {
+  return limitsPage('', new Map([[path, text]]))
 }
 
-test('docs/limits.md lists each limit once', () => {
-  expect(listed.toSorted()).toEqual(Object.keys(limits).toSorted())
+test('a tagged constant has a row with its value and docstring, in its section', () => {
+  const page = pageOf(`const core = { base: 2 ** 10 } as const
+/** Per peer. More wait. @limit Calls, with SAMPLE_MS */
+// This comment is for maintainers.
+const MAX_SAMPLE_BYTES = (3 * core.base) * 1024
+const SAMPLE_MS = 1_500
+const UNRELATED = 7
+/** A detail. @limit Internal */
+const MAX_DETAILS = 10_000`)
+  expect(page).toContain(
+    '## Calls\n\n|Limit|Value|Meaning|\n|-|-|-|\n|`MAX_SAMPLE_BYTES`<br>`SAMPLE_MS`|3 MiB<br>1,500 ms|Per peer. More wait.|\n\n',
+  )
+  expect(page).toContain('\n`MAX_DETAILS` 10,000.\n')
+  expect(page).not.toContain('UNRELATED')
 })
 
-test('docs/limits.md lists every limit that a LimitExceeded names', () => {
-  const thrown = readSources().match(/(?<=new LimitExceeded\(\s*')\w+/g) ?? []
-  expect(thrown.length).toBeGreaterThan(10)
-  expect(thrown.filter((name) => !listed.includes(name))).toEqual([])
-})
-
-test.each(rows)('docs/limits.md has the values of $names', ({ names, values }) => {
-  expect(values.map(parseValue)).toEqual(names.map((name) => limits[name]))
+test.each([
+  ['a LimitExceeded that names an untagged limit', "new LimitExceeded(\n'MAX_NEW', '')", 'rpc/sample.ts'],
+  ['an untagged number in a limits.ts', '/** New. */\nexport const MAX_NEW = 1', 'features/sample/limits.ts'],
+  ['a limit whose value is not constant', '/** New. @limit Calls */\nconst MAX_NEW = cores()', 'rpc/sample.ts'],
+])('generation fails for %s', (_, text, path) => {
+  expect(() => pageOf(text, path)).toThrow(`${path}: MAX_NEW`)
 })

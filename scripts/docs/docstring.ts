@@ -1,0 +1,55 @@
+import type { Declared } from './source.ts'
+
+export interface Docstring {
+  /** The description, as one line of Markdown. */
+  readonly text: string
+  /** The text of each tag, by its name. */
+  readonly tags: ReadonlyMap<string, string>
+}
+
+/** The docstring before a declaration. Line comments may stand between the two. */
+export function docstringOf({ source, start }: Pick<Declared, 'source' | 'start'>): Docstring | undefined {
+  let next = start
+  for (const comment of source.comments.filter(({ end }) => end <= start).toReversed()) {
+    if (source.text.slice(comment.end, next).trim() !== '') break
+    if (comment.type === 'Block' && comment.value.startsWith('*')) return parse(comment.value)
+    next = comment.start
+  }
+  return undefined
+}
+
+function parse(comment: string): Docstring {
+  const [description = '', ...tags] = comment.replaceAll(/^ *\* ?/gm, '').split(/(?:^|\s)@(?=[a-z]+(?:\s|$))/)
+  return {
+    text: toMarkdown(description),
+    tags: new Map(tags.map((tag) => [/^\w+/.exec(tag)![0], toMarkdown(tag.replace(/^\w+/, ''))])),
+  }
+}
+
+/** Joins lines, and turns `{@link name}` into code and a path such as docs/pools.md into a link. */
+export function toMarkdown(text: string): string {
+  return text
+    .replaceAll(/\s+/g, ' ')
+    .replaceAll(/\{@link ([^ }]+) ?([^}]*)\}/g, (_, name: string, label: string) => label || `\`${name}\``)
+    .replaceAll(/`?docs\/(([\w-]+)\.md(?:#([\w-]+))?)`?/g, (_, link: string, page: string, anchor?: string) => {
+      return `[${(anchor ?? page).replaceAll('-', ' ')}](${link})`
+    })
+    .trim()
+}
+
+/** A full stop ends a sentence if a space follows. */
+export function sentencesOf(text: string): string[] {
+  return text.split(/(?<=\.) /)
+}
+
+/** Drops a closing clause that only gives examples. */
+export function withoutExamples(sentence: string): string {
+  return sentence.replace(/, (?:for example|such as) .*/, '.')
+}
+
+/** The docstring of a public name or option, which must have one. */
+export function requireDocstring(declared: Declared): Docstring {
+  const docstring = docstringOf(declared)
+  if (!docstring?.text) throw new Error(`${declared.source.path}: ${declared.name} is public, so it needs a docstring`)
+  return docstring
+}

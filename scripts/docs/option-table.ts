@@ -1,0 +1,36 @@
+import { requireDocstring, sentencesOf, withoutExamples } from './docstring.ts'
+import { code, table } from './markdown.ts'
+import type { Member } from './members.ts'
+import { fieldType, signatureOf } from './signature.ts'
+import { resolve } from './source.ts'
+
+/** A sentence "Default 5." or "Default: none.", or a clause "; default 5." */
+const DEFAULT = /(?:^Default|; default):? (.+)\.$/
+/** The page states this range once. */
+const ANY_DURATION = /, [01] to 2\^31-1(?:,(?= that| in))?/
+
+export function optionTable(title: string, fields: readonly Member[], publicNames: ReadonlySet<string>): string {
+  return table(
+    [code(title), 'Type', 'Default', 'Meaning'],
+    fields.map((field) => optionRow(field, publicNames)),
+  )
+}
+
+function optionRow(field: Member, publicNames: ReadonlySet<string>): string[] {
+  const sentences = sentencesOf(requireDocstring(field).text)
+  const stated = sentences.map((sentence) => DEFAULT.exec(sentence)?.[1]).find(Boolean)
+  const fallback = 'optional' in field.node && field.node.optional ? stated : 'required'
+  const meaning = sentences[0]!.replace(DEFAULT, '.').replace(ANY_DURATION, '')
+  if (fallback === undefined || meaning === '.')
+    throw new Error(`${field.source.path}: the docstring of ${field.name} must read "Meaning. Default: value."`)
+  return [code(field.name), code(optionType(field, publicNames)), fallback, withoutExamples(meaning)]
+}
+
+/** A type that users cannot import is spelled out. */
+function optionType(field: Member, publicNames: ReadonlySet<string>): string {
+  const type = fieldType(field)
+    .replace(/ \| undefined$/, '')
+    .replace(/NonNullable<(.+)>/, '$1')
+  const [alias] = publicNames.has(type) ? [] : resolve(field.source, type)
+  return (alias && fieldType(alias)) || type || signatureOf(field)
+}

@@ -1,0 +1,69 @@
+import type { ESTree } from 'rolldown/utils'
+import { keysOf } from './members.ts'
+import { type Declared, type Source, textOf } from './source.ts'
+
+/** Longer types are abridged. The editor shows them in full. */
+const MAX_TYPE_LENGTH = 41
+
+/** A function or member on one line, without type parameters. Of the parameters, only options show their type. */
+export function signatureOf({ source, name, node }: Declared): string {
+  const callable = callableOf(node)
+  const type = callable ? showType(source, callable.returnType) : fieldType({ source, node })
+  const isGetter = 'kind' in node && node.kind === 'get'
+  const head = callable && !isGetter ? `${name}(${showParameters(source, callable.params)})` : name
+  return type === '' || type === 'void' ? head : `${head}: ${type.length > MAX_TYPE_LENGTH ? abridge(type) : type}`
+}
+
+export function callableOf(node: ESTree.Node): ESTree.Function | ESTree.TSMethodSignature | undefined {
+  if (node.type === 'MethodDefinition') return node.value
+  const isCallable =
+    node.type === 'FunctionDeclaration' || node.type === 'TSDeclareFunction' || node.type === 'TSMethodSignature'
+  return isCallable ? node : undefined
+}
+
+export function fieldType({ source, node }: Pick<Declared, 'source' | 'node'>): string {
+  if (node.type === 'TSTypeAliasDeclaration') {
+    const isListed = node.typeAnnotation.type === 'TSIndexedAccessType' && textOf(source, node).endsWith(')[number]')
+    return isListed ? `'${keysOf(source, node).join("' | '")}'` : oneLine(textOf(source, node.typeAnnotation))
+  }
+  return node.type === 'TSPropertySignature' || node.type === 'PropertyDefinition'
+    ? showType(source, node.typeAnnotation)
+    : ''
+}
+
+function showParameters(source: Source, parameters: readonly ESTree.ParamPattern[]): string {
+  return parameters
+    .map((one) => showParameter(source, one))
+    .filter((text) => text !== 'this')
+    .join(', ')
+}
+
+function showParameter(source: Source, parameter: ESTree.ParamPattern): string {
+  const [, name = 'options'] = /^((?:\.\.\.)?\w+)/.exec(textOf(source, parameter)) ?? []
+  const hasDefault = parameter.type === 'AssignmentPattern'
+  const target = hasDefault ? parameter.left : parameter
+  const type = 'typeAnnotation' in target ? showType(source, target.typeAnnotation) : ''
+  const optional = hasDefault || ('optional' in target && target.optional) ? '?' : ''
+  if (name !== 'options') return `${name}${optional}`
+  return `${type
+    .replace(/<\w+>$/, '')
+    .replaceAll(/\??: [^;}]+(?=[;}])/g, ' ')
+    .replaceAll(' ;', ',')}${optional}`
+}
+
+function showType(source: Source, annotation: ESTree.TSTypeAnnotation | null | undefined): string {
+  return annotation ? oneLine(textOf(source, annotation.typeAnnotation)) : ''
+}
+
+/** Keeps the outer type, which tells a promise from a stream. */
+function abridge(type: string): string {
+  return /^\w+</.test(type) ? type.replace(/<.*/, '<…>') : '…'
+}
+
+function oneLine(type: string): string {
+  return type
+    .replaceAll(/\/\*[^]*?\*\/|\breadonly /g, '')
+    .replaceAll(/(?<=[\w>\]'])\n\s*(?=\w+\??:)/g, '; ')
+    .replaceAll(/\s+/g, ' ')
+    .replaceAll(/^ ?\| |(?:, (?:void|undefined|never))+(?=>)/g, '')
+}
