@@ -1,3 +1,4 @@
+import { equalJitter, ExponentialBackoff } from '../node/async/backoff.ts'
 import { ActorDied, Cancelled, type GreenroomError, LimitExceeded } from '../node/errors/errors.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { MAX_CALLS_WAITING } from '../rpc/caller/call-queue.ts'
@@ -35,7 +36,7 @@ export class Session {
   #status: WebStatus = 'connected'
   /** Why the page is not connected. */
   #error: Error | undefined
-  #backoffMs = FIRST_BACKOFF_MS
+  readonly #backoff = new ExponentialBackoff(FIRST_BACKOFF_MS, PAGE_MAX_BACKOFF_MS)
   #retryTimer: ReturnType<typeof setTimeout> | undefined
 
   constructor(connection: Connection, options: SessionOptions) {
@@ -107,7 +108,7 @@ export class Session {
     this.#connection = connection
     connection.onClose = (error) => {
       // A gateway that keeps dropping the page gets growing pauses too.
-      if (performance.now() - since > this.#backoffMs) this.#backoffMs = FIRST_BACKOFF_MS
+      if (performance.now() - since > this.#backoff.ms) this.#backoff.reset()
       this.#retryLater()
       this.#setStatus('reconnecting', error)
     }
@@ -118,8 +119,7 @@ export class Session {
 
   #retryLater(): void {
     // The jitter spreads out the pages of a restarted gateway.
-    this.#retryTimer = setTimeout(this.#retry, this.#backoffMs * (0.5 + Math.random() / 2))
-    this.#backoffMs = Math.min(2 * this.#backoffMs, PAGE_MAX_BACKOFF_MS)
+    this.#retryTimer = setTimeout(this.#retry, equalJitter(this.#backoff.next()))
   }
 
   readonly #retry = (): void => {

@@ -1,4 +1,5 @@
 import { readHistory } from '../../index.ts'
+import { Ring } from '../../node/async/ring.ts'
 import { MAX_MODEL_EVENTS } from '../model/mesh-model.ts'
 import { showHistoryGap } from '../output/show-entry.ts'
 import type { Timeline, TimelineQuery, TimelineRow } from './messages.ts'
@@ -47,7 +48,7 @@ export async function readTimeline(
 class Collector {
   readonly #query: TimelineQuery
   readonly #words: readonly string[]
-  readonly #rows: TimelineRow[] = []
+  readonly #rows = new Ring<TimelineRow>({ maxItems: PAGE_ROWS })
   readonly #terms: Timeline['terms'][number][] = []
   readonly #bars = Array.from({ length: BARS }, () => ({ all: 0, bad: 0, last: '' }))
   readonly #to = Date.now()
@@ -75,10 +76,7 @@ class Collector {
     bar.last = row.id
     if (row.tone === 'bad') bar.bad += 1
     if (this.#query.before !== undefined && row.id >= this.#query.before) this.#newer += 1
-    else if (this.#rows.push(row) > PAGE_ROWS) {
-      this.#rows.shift()
-      this.#older += 1
-    }
+    else this.#older += this.#rows.push(row)
   }
 
   result(live: boolean, gaps: readonly string[]): Timeline {
@@ -86,7 +84,7 @@ class Collector {
       live,
       from: this.#from ?? this.#to - MIN_SPAN_MS,
       to: this.#to,
-      rows: this.#rows.toReversed(),
+      rows: this.#rows.toArray().reverse(),
       older: this.#older,
       newer: this.#newer,
       bars: this.#bars,

@@ -1,21 +1,20 @@
 import { moveOnAfter } from '../../index.ts'
-import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { AsyncQueue } from '../../node/async/async-queue.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
 
 /** Wakes one waiting loop. A wake-up between two waits is remembered. */
 export class Wakeup {
-  #isSet = false
-  #resolve: () => void = () => {}
+  readonly #wakeups = new AsyncQueue<void>({ maxItems: 1 }, 'drop-oldest')
 
   set(): void {
-    this.#isSet = true
-    this.#resolve()
+    this.#wakeups.push()
   }
 
   /** Waits for `set`, for at most `ms` if given. A cancel point. */
   async wait(ms?: number): Promise<void> {
     if (ms !== undefined) return void (await moveOnAfter(ms, async () => await this.wait()))
     currentScope().throwIfCancelled()
-    if (!this.#isSet) await untilCancelled(currentScope(), new Promise<void>((resolve) => (this.#resolve = resolve)))
-    this.#isSet = false
+    await this.#wakeups.wait()
+    this.#wakeups.take()
   }
 }

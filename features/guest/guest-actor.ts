@@ -1,5 +1,6 @@
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { equalJitter, ExponentialBackoff } from '../../node/async/backoff.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { sleep } from '../../node/scopes/timeouts.ts'
@@ -64,7 +65,8 @@ export async function bootGuest(
 
 /** Runs until it is cancelled or the invitation ends. During an outage, the directory keeps its last state. */
 async function followDirectory(link: GatewayLink, directory: GuestDirectory, onTried: () => void): Promise<void> {
-  for (let pauseMs = FIRST_RECONNECT_MS; ; pauseMs = Math.min(2 * pauseMs, GUEST_RECONNECT_MS)) {
+  const backoff = new ExponentialBackoff(FIRST_RECONNECT_MS, GUEST_RECONNECT_MS)
+  for (;;) {
     try {
       let isFirst = true
       const lists = link.rpc.portal(link.gateway).stream(GATEWAY_FUNCTIONS.directory)
@@ -72,7 +74,7 @@ async function followDirectory(link: GatewayLink, directory: GuestDirectory, onT
         if (isFirst) directory.replace(changes)
         else directory.apply(changes)
         isFirst = false
-        pauseMs = FIRST_RECONNECT_MS
+        backoff.reset()
         onTried()
       }
     } catch (error) {
@@ -80,6 +82,6 @@ async function followDirectory(link: GatewayLink, directory: GuestDirectory, onT
       areaLog('nursery')[isRefusal(error) ? 'warn' : 'debug'](`the gateway is not available: ${describeError(error)}`)
       if (isRefusal(error) && error.code === 'INVITATION_REFUSED') return
     }
-    await sleep(Math.ceil((pauseMs * (1 + Math.random())) / 2))
+    await sleep(Math.ceil(equalJitter(backoff.next())))
   }
 }
