@@ -30,7 +30,7 @@ export async function listContexts(options: SetupOptions['list']): Promise<void>
 export async function useContext(name: string, options: SetupOptions['use']): Promise<void> {
   const contexts = readContexts()
   const mesh = meshOf(contexts, name)
-  saveContexts({ ...contexts, current: name })
+  await saveContexts({ ...contexts, current: name })
   await printResult({ name, mesh, current: true }, `mesh '${mesh}' is looked at from now on`, options)
 }
 
@@ -47,7 +47,7 @@ export async function addContext(name: string, target: string, options: SetupOpt
       `'${mesh.slice(0, 64)}' is neither an invitation, which begins with 'greenroom:', nor the name of a mesh: 1 to 64 letters, digits, '.', '_' or '-'`,
     )
   const current = options.use === true || contexts.meshes.size === 0 ? name : contexts.current
-  saveContexts({ current, meshes: new Map([...contexts.meshes, [name, mesh]]) })
+  await saveContexts({ current, meshes: new Map([...contexts.meshes, [name, mesh]]) })
   const more = current === name ? ', which is in use' : `: 'greenroom context use ${name}' puts it in use`
   await printResult({ name, mesh, current: current === name }, `context '${name}' is mesh '${mesh}'${more}`, options)
 }
@@ -58,7 +58,7 @@ export async function removeContext(name: string, options: SetupOptions['remove'
   const mesh = meshOf(contexts, name)
   const meshes = new Map(contexts.meshes)
   meshes.delete(name)
-  saveContexts({ current: contexts.current === name ? undefined : contexts.current, meshes })
+  await saveContexts({ current: contexts.current === name ? undefined : contexts.current, meshes })
   await printResult(
     { name, mesh, current: false },
     `context '${name}' is forgotten; this machine is still in mesh '${mesh}' if it was`,

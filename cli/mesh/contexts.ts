@@ -1,9 +1,9 @@
-import { randomBytes } from 'node:crypto'
-import { mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { notWritten } from '../../node/files/private-files.ts'
+import { replacePrivateFile } from '../../node/files/private-files.ts'
 import { decodeText } from '../../node/input/decode-text.ts'
 import { configDirectory, isOwn, othersMay } from '../../node/system/platform.ts'
+import * as v from '../../node/input/shapes.ts'
 import { CommandError } from '../command-error.ts'
 import { EXIT } from '../exit-code.ts'
 import { parseJson } from '../input/parse-json.ts'
@@ -14,6 +14,9 @@ export const MAX_CONTEXTS = 256
 export const MAX_CONTEXTS_BYTES = 64 * 1024
 
 const NAME = /^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$/
+
+const fileShape = v.object({ current: v.lenient(v.string), contexts: v.entries(v.unchecked()) })
+const contextShape = v.object({ mesh: v.string })
 
 /** The user's named shortcuts for meshes, and the default among them. */
 export interface Contexts {
@@ -34,17 +37,16 @@ export function readContexts(): Contexts {
   if (bytes === undefined) return { current: undefined, meshes: new Map() }
   const { current, contexts } = parse(bytes, file)
   const meshes = new Map<string, string>()
-  for (const [name, context] of Object.entries(contexts)) {
-    const mesh = (context as { mesh?: unknown } | null)?.mesh
-    if (!NAME.test(name) || typeof mesh !== 'string')
-      throw unusable(file, `context '${name.slice(0, 64)}' names no mesh`)
+  for (const [name, context] of contexts) {
+    const mesh = v.tryRead(contextShape, context)?.mesh
+    if (!NAME.test(name) || mesh === undefined) throw unusable(file, `context '${name.slice(0, 64)}' names no mesh`)
     meshes.set(name, mesh)
   }
-  return { current: typeof current === 'string' && meshes.has(current) ? current : undefined, meshes }
+  return { current: current !== undefined && meshes.has(current) ? current : undefined, meshes }
 }
 
 /** Replaces the contexts file atomically. */
-export function saveContexts({ current, meshes }: Contexts): void {
+export async function saveContexts({ current, meshes }: Contexts): Promise<void> {
   if (meshes.size > MAX_CONTEXTS)
     throw new CommandError(
       'TOO_MANY_CONTEXTS',
@@ -54,17 +56,7 @@ export function saveContexts({ current, meshes }: Contexts): void {
   const file = contextsFile()
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
   const contexts = Object.fromEntries([...meshes].map(([name, mesh]) => [name, { mesh }]))
-  const aside = `${file}.${process.pid}-${randomBytes(4).toString('hex')}`
-  try {
-    writeFileSync(aside, `${JSON.stringify({ current: current ?? null, contexts }, null, 2)}\n`, {
-      mode: 0o600,
-      flag: 'wx',
-    })
-    renameSync(aside, file)
-  } catch (error) {
-    rmSync(aside, { force: true })
-    throw notWritten(file, error)
-  }
+  await replacePrivateFile(file, `${JSON.stringify({ current: current ?? null, contexts }, null, 2)}\n`)
 }
 
 /** @throws CommandError `BAD_NAME` */
@@ -105,17 +97,13 @@ function readOwn(file: string): Uint8Array | undefined {
   }
 }
 
-function parse(bytes: Uint8Array, file: string): { readonly current: unknown; readonly contexts: object } {
+function parse(bytes: Uint8Array, file: string): v.Infer<typeof fileShape> {
   try {
-    const { current, contexts } = (parseJson(decodeText(bytes, 'the file')) ?? {}) as {
-      current?: unknown
-      contexts?: unknown
-    }
-    if (typeof contexts === 'object' && contexts !== null) return { current, contexts }
+    const value = parseJson(decodeText(bytes, 'the file'))
+    return v.read(fileShape, value, () => new Error('it has no object "contexts"'))
   } catch (error) {
     throw unusable(file, `it cannot be read: ${(error as Error).message.split('\n')[0]}`)
   }
-  throw unusable(file, 'it cannot be read: it has no object "contexts"')
 }
 
 function unusable(file: string, why: string): CommandError {

@@ -89,6 +89,6 @@ describe('contexts', () => {
     expect((await greenroom('context', 'add', 'x', 'greenroom:nonsense')).stderr).toContain('truncated or altered')
     expect((await greenroom('context', 'use', 'x')).stderr).toContain("no context is called 'x'")
     const many = Array.from({ length: MAX_CONTEXTS + 1 }, (_, i) => [`c${i}`, 'mesh'] as const)
-    expect(() => saveContexts({ current: undefined, meshes: new Map(many) })).toThrow('256 contexts')
+    await expect(saveContexts({ current: undefined, meshes: new Map(many) })).rejects.toThrow('256 contexts')
   })
 })
