@@ -1,4 +1,5 @@
-import { type ProfileName, profiles } from '../records/profile.ts'
+import * as v from '../../node/input/shapes.ts'
+import { isProfileName, type ProfileName } from '../records/profile.ts'
 
 export const rendezvousLimits = {
   /** Maximum bytes in one root's file; larger ones are removed unread. */
@@ -25,7 +26,7 @@ export interface Announcement {
   /** Multiaddrs, best first; at most 16. */
   readonly addrs: readonly string[]
   readonly name: string
-  readonly hostPeer?: HostPeerOffer
+  readonly hostPeer?: HostPeerOffer | undefined
 }
 
 /** A running root of this mesh on this machine. */
@@ -35,41 +36,32 @@ export interface Entry extends Announcement {
   readonly startedAt: string | null
 }
 
-const peerIdText = /^[A-Za-z0-9]{1,128}$/
+const address = v.utf8(1, rendezvousLimits.addrBytes)
 const relayText = /^\/.+\/tcp\/\d+(\/.+)?\/p2p\/[A-Za-z0-9]+$/
+const offer = v.object({
+  profile: v.matching('a profile', isProfileName),
+  relay: v.optional(
+    v.pipe(
+      address,
+      v.check((relay) => relayText.test(relay)),
+    ),
+  ),
+})
+const entryShape = v.object({
+  peerId: v.pattern('a peer id', /^[A-Za-z0-9]{1,128}$/),
+  pid: v.integer(1),
+  startedAt: v.nullable(v.utf8(1, 64)),
+  addrs: v.list(address, rendezvousLimits.addrs),
+  name: v.utf8(1, rendezvousLimits.nameBytes),
+  hostPeer: v.lenient(offer),
+})
 
 /** Parses an entry file. Returns undefined if it is invalid or for another peer id. */
 export function readEntry(text: string, peerId: string): Entry | undefined {
-  let value: unknown
   try {
-    value = JSON.parse(text)
+    const entry = v.tryRead(entryShape, JSON.parse(text))
+    return entry?.peerId === peerId ? entry : undefined
   } catch {
     return undefined
   }
-  if (typeof value !== 'object' || value === null) return undefined
-  const { pid, startedAt, addrs, name, hostPeer, ...rest } = value as { [Field in keyof Entry]?: unknown }
-  const { nameBytes, addrBytes, addrs: most } = rendezvousLimits
-  if (rest.peerId !== peerId || !peerIdText.test(peerId)) return undefined
-  if (!Number.isSafeInteger(pid) || (pid as number) < 1) return undefined
-  if (startedAt !== null && !isText(startedAt, 64)) return undefined
-  if (!isText(name, nameBytes)) return undefined
-  if (!Array.isArray(addrs) || addrs.length > most || !addrs.every((addr) => isText(addr, addrBytes))) return undefined
-  return {
-    peerId,
-    pid: pid as number,
-    startedAt,
-    addrs: addrs as string[],
-    name,
-    ...(isOffer(hostPeer) && { hostPeer }),
-  }
-}
-
-function isOffer(value: unknown): value is HostPeerOffer {
-  const { profile, relay } = (value ?? {}) as { [Field in keyof HostPeerOffer]?: unknown }
-  if (typeof profile !== 'string' || !Object.hasOwn(profiles, profile)) return false
-  return relay === undefined || (isText(relay, rendezvousLimits.addrBytes) && relayText.test(relay))
-}
-
-function isText(value: unknown, most: number): value is string {
-  return typeof value === 'string' && value.length > 0 && Buffer.byteLength(value) <= most
 }

@@ -16,6 +16,7 @@ import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { decodeText } from '../../node/input/decode-text.ts'
 import { type Identity, openIdentity } from '../../node/network/security/identity.ts'
 import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
+import * as v from '../../node/input/shapes.ts'
 import type { Permit } from '../../rpc/access/decide.ts'
 import { isRights } from '../../rpc/access/rights.ts'
 import { isGuestId } from '../../rpc/guest/guest-invitation.ts'
@@ -44,6 +45,15 @@ const INVITATION_KEYS: ReadonlySet<string> = new Set<keyof StoredInvitation>([
   'maxCalls',
   'maxBytesPerSecond',
 ])
+
+const invitationShape = v.object({
+  can: v.matching('a list of rights', isRights),
+  expires: v.integer(),
+  maxConnections: v.integer(),
+  maxCalls: v.integer(),
+  maxBytesPerSecond: v.integer(),
+})
+const statusShape = v.object({ addresses: v.list(v.unchecked()) })
 
 /** What `invite` needs to know of the running gateway. */
 interface GatewayStatus {
@@ -103,11 +113,7 @@ export class GatewayFiles {
   /** Undefined unless the gateway is running. */
   async readStatus(): Promise<GatewayStatus | undefined> {
     if ((await lockHolder(this.#lock)) === undefined) return undefined
-    return await readJson<GatewayStatus>(
-      this.#status,
-      ({ addresses }) => Array.isArray(addresses),
-      'restart the gateway',
-    )
+    return await readJson<GatewayStatus>(this.#status, (status) => v.fits(statusShape, status), 'restart the gateway')
   }
 
   /** @throws GreenroomError `TOO_MANY_INVITATIONS` */
@@ -136,8 +142,7 @@ export class GatewayFiles {
         one.id === id &&
         // A damaged `ended` key must not undo a revocation.
         Object.keys(one).every((key) => INVITATION_KEYS.has(key)) &&
-        isRights(one.can) &&
-        [one.expires, one.maxConnections, one.maxCalls, one.maxBytesPerSecond].every(Number.isSafeInteger),
+        v.fits(invitationShape, one),
       'remove it, and invite the guest again',
     )
   }

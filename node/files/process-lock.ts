@@ -1,5 +1,6 @@
 import { link, stat, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import * as v from '../input/shapes.ts'
 import { isSameProcess, ownStartTime } from '../system/platform.ts'
 import { codeOf, notWritten, readPrivateFile, writeBeside } from './private-files.ts'
 
@@ -101,11 +102,12 @@ async function read(path: string): Promise<string | undefined> {
   return bytes === undefined ? undefined : new TextDecoder().decode(bytes)
 }
 
+const ownerShape = v.object({ pid: v.integer(1), startedAt: v.lenient(v.string) })
+
 function ownerOf(text: string | undefined): { pid: number; startedAt: string | null } | undefined {
   try {
-    const { pid, startedAt } = JSON.parse(text ?? '') as { pid?: unknown; startedAt?: unknown }
-    if (!Number.isSafeInteger(pid) || (pid as number) < 1) return undefined
-    return { pid: pid as number, startedAt: typeof startedAt === 'string' ? startedAt : null }
+    const owner = v.tryRead(ownerShape, JSON.parse(text ?? ''))
+    return owner && { pid: owner.pid, startedAt: owner.startedAt ?? null }
   } catch {
     return undefined
   }

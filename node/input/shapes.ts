@@ -1,6 +1,6 @@
 // Shapes check data that a program wrote: messages from peers, and stored files. Options that a user types are checked
-// by option-types.ts, whose errors explain the option. Only lane frames and the value codec are checked by hand, for
-// speed, and the few messages that `greenroom/web` reads, for its size.
+// by option-types.ts, whose errors explain the option. Hand-written checks remain only where a microsecond counts (lane
+// frames, the value codec, history entries), and in the messages that `greenroom/web` reads, to keep it small.
 //
 // Import valibot only through this file. Its own schemas visit all entries before they check a list's length, and turn
 // a wrong value into text, which takes seconds for a large bigint. A file that the public types import must not export
@@ -70,6 +70,11 @@ export const count = matching<number>('a non-negative integer', (value) => isInt
 /** A safe integer. The bounds are inclusive, as all bounds here. */
 export function integer(min = -Infinity, max = Infinity): Shape<number> {
   return matching(`an integer${range(min, max)}`, (value) => isInteger(value, min, max))
+}
+
+/** A number that may have a fraction. */
+export function between(min: number, max: number): Shape<number> {
+  return matching(`a number${range(min, max)}`, (value) => typeof value === 'number' && value >= min && value <= max)
 }
 
 /** A string of `min` to `max` characters. */

@@ -4,6 +4,7 @@ import { includesName } from '../../node/input/names.ts'
 import { LOG_LEVELS, type LogLevel } from '../../node/actor/log.ts'
 import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { type LogLine, MAX_LINE_TEXT } from '../../node/actor/log-buffer.ts'
+import * as v from '../../node/input/shapes.ts'
 import { decodeAct } from './wire-acts.ts'
 
 /** Selects the events and log lines that an observer receives. */
@@ -77,31 +78,31 @@ function namesOf(lists: readonly (readonly string[] | undefined)[]): string[] | 
   return named.size > MAX_NAMED_ACTORS || lists.includes(undefined) ? undefined : [...named].sort()
 }
 
-/** Validates an item from another process, which may run another version or be malicious. */
-export function readObserved(item: unknown): Observed | undefined {
-  if (typeof item !== 'object' || item === null) return undefined
-  const { event: sent, line, discovery, missed, silent } = item as Record<string, Record<string, unknown> | undefined>
-  if (hasHeader(sent)) {
-    const event = decodeAct(sent)
-    const { child, target, why, what } = event
-    const about = event['type'] === 'act' ? target : child
-    if (!isRef(about) || !isText(why, MAX_EVENT_TEXT) || !isText(what, MAX_EVENT_TEXT)) return undefined
-    return { event: event as unknown as ActorEvent }
-  }
-  if (hasHeader(line)) {
-    const isLine = typeof line['text'] === 'string' && isText(line['text'], MAX_LINE_TEXT)
-    return isLine && LOG_LEVELS.includes(line['level'] as LogLevel) ? { line: line as unknown as LogLine } : undefined
-  }
-  if (typeof discovery === 'object' && discovery !== null && typeof discovery['at'] === 'number')
-    return { discovery: discovery as unknown as DiscoveryEvent }
-  const { actor, why } = silent ?? {}
-  if (isRef(actor) && typeof why === 'string') return { silent: { actor: refOf(actor), why: eventText(why) } }
-  return Number.isSafeInteger(missed) && Number(missed) > 0 ? { missed: Number(missed) } : undefined
-}
+const ref = v.matching('an actor', isRef)
+const header = v.object({ at: v.number, seq: v.number, actor: ref })
+const shortText = v.optional(v.text(0, MAX_EVENT_TEXT))
+const actEvent = v.object({ target: ref, why: shortText, what: shortText })
+const childEvent = v.object({ child: ref, why: shortText, what: shortText })
+const logLine = v.object({ text: v.text(0, MAX_LINE_TEXT), level: v.oneOf(...LOG_LEVELS) })
+const discoveryEvent = v.object({ at: v.number })
+const silentActor = v.object({ actor: v.map(ref, refOf), why: v.map(v.string, eventText) })
+const missedCount = v.integer(1)
 
-function hasHeader(value: Record<string, unknown> | undefined): value is Record<string, unknown> {
-  if (typeof value !== 'object' || value === null) return false
-  return typeof value['at'] === 'number' && typeof value['seq'] === 'number' && isRef(value['actor'])
+/**
+ * Validates an item from another process, which may run another version or be malicious. Events and lines keep the
+ * fields that are not checked.
+ */
+export function readObserved(item: unknown): Observed | undefined {
+  const { event: sent, line, discovery, missed, silent } = (item ?? {}) as Record<string, unknown>
+  if (sent !== undefined && v.fits(header, sent)) {
+    const event = decodeAct(sent as Record<string, unknown>) as unknown as ActorEvent
+    return v.fits(event.type === 'act' ? actEvent : childEvent, event) ? { event } : undefined
+  }
+  if (v.fits(header, line)) return v.fits(logLine, line) ? { line: line as LogLine } : undefined
+  if (v.fits(discoveryEvent, discovery)) return { discovery: discovery as DiscoveryEvent }
+  const unheard = v.tryRead(silentActor, silent)
+  if (unheard !== undefined) return { silent: unheard }
+  return v.fits(missedCount, missed) ? { missed: missed as number } : undefined
 }
 
 /** Copies only the name and id. */
@@ -113,10 +114,6 @@ export function isRef(value: unknown): value is ActorRef {
   if (typeof value !== 'object' || value === null) return false
   const { name, id } = value as Record<string, unknown>
   return typeof name === 'string' && typeof id === 'string' && name.length + id.length <= MAX_EVENT_TEXT
-}
-
-function isText(value: unknown, most: number): boolean {
-  return value === undefined || (typeof value === 'string' && value.length <= most)
 }
 
 /** Whether an item passes a filter. A `missed` or `silent` item always does, because it may stand for any. */

@@ -1,6 +1,6 @@
 // What actors send each other for topics; see docs/protocol.md. A position counts one sender's messages on one topic.
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { isCount } from '../../rpc/wire/protocol.ts'
+import * as v from '../../node/input/shapes.ts'
 import { type Batch, isBatch } from './batch.ts'
 import { isTopicName } from './topic-name.ts'
 
@@ -40,43 +40,33 @@ export type Delivery = readonly [
 
 export type Gossiped = readonly [sender: string, epoch: number, position: number, batch: Batch, forward: boolean]
 
-type Check = (value: unknown) => boolean
-
-function tuple(...fields: Check[]): Check {
-  return (value) => Array.isArray(value) && fields.every((check, i) => check(value[i]))
-}
-
-function list(check: Check): Check {
-  return (value) => Array.isArray(value) && value.findIndex((entry) => !check(entry)) === -1
-}
-
-function reader<T>(what: string, check: Check): (value: unknown) => T {
+function reader<T>(what: string, shape: v.Shape<unknown>): (value: unknown) => T {
   return (value) => {
-    if (check(value)) return value as T
+    if (v.fits(shape, value)) return value as T
     throw new InvalidArgument(`received malformed topic ${what}`)
   }
 }
 
-const isStartKind: Check = (value) => START_KINDS.includes(value as StartKind)
-const isCountOrNull: Check = (value) => value === null || isCount(value)
+const { count } = v
+const topic = v.matching('a topic', isTopicName)
+const batch = v.matching('a batch', isBatch)
+const delivery = v.tuple({
+  topic,
+  interestId: count,
+  epoch: count,
+  start: count,
+  oldest: count,
+  end: count,
+  batches: v.list(v.tuple({ position: count, batch })),
+  startKind: v.oneOf(...START_KINDS),
+})
+const interest = v.tuple({ topic, id: count, ageMs: v.nullable(count) })
+const age = v.tuple({ ageMs: count })
+const receipt = v.nullable(v.lazy((value) => (Array.isArray(value) ? age : count)))
+const gossiped = v.tuple({ sender: v.string, epoch: count, position: count, batch, forward: v.boolean })
 
-export const readPublications = reader<readonly Publication[]>('publications', list(tuple(isTopicName, isBatch)))
-export const readInterests = reader<readonly Interest[]>('interests', list(tuple(isTopicName, isCount, isCountOrNull)))
-export const readDeliveries = reader<readonly Delivery[]>(
-  'deliveries',
-  list(tuple(isTopicName, isCount, isCount, isCount, isCount, isCount, list(tuple(isCount, isBatch)), isStartKind)),
-)
-export const readReceipts = reader<readonly Receipt[]>(
-  'receipts',
-  list((value) => isCountOrNull(value) || tuple(isCount)(value)),
-)
-export const readGossiped = reader<Gossiped>(
-  'gossip',
-  tuple(
-    (sender) => typeof sender === 'string',
-    isCount,
-    isCount,
-    isBatch,
-    (forward) => typeof forward === 'boolean',
-  ),
-)
+export const readPublications = reader<readonly Publication[]>('publications', v.list(v.tuple({ topic, batch })))
+export const readInterests = reader<readonly Interest[]>('interests', v.list(interest))
+export const readDeliveries = reader<readonly Delivery[]>('deliveries', v.list(delivery))
+export const readReceipts = reader<readonly Receipt[]>('receipts', v.list(receipt))
+export const readGossiped = reader<Gossiped>('gossip', gossiped)

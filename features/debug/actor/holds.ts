@@ -1,5 +1,6 @@
 import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
 import type { CancelScope } from '../../../node/scopes/cancel-scope.ts'
+import * as v from '../../../node/input/shapes.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { type RenewedHold, renewHold } from '../hold-sender.ts'
 import { HOLD_REPORT_MS, MAX_HOLDS } from '../limits.ts'
@@ -68,18 +69,19 @@ export class Holds {
   }
 }
 
-function isId(value: unknown): boolean {
-  return typeof value === 'string' && value.length <= 128
-}
+const id = v.text(0, 128)
+const roundShape = v.object({ stop: id, actor: id, round: v.integer(), waitMs: v.between(0, HOLD_REPORT_MS) })
+const orderShape = v.variant('type', [
+  v.object({ type: v.oneOf('calls'), callee: id, ids: v.list(v.unchecked()) }),
+  v.object({ type: v.oneOf('release') }),
+  v.object({ type: v.oneOf('child'), child: id }),
+  v.object({ type: v.oneOf('paused'), via: id }),
+])
 
 function isRound(value: unknown): value is HoldRound {
-  const { stop, actor, round, waitMs } = (value ?? {}) as Record<string, unknown>
-  const isWait = typeof waitMs === 'number' && waitMs >= 0 && waitMs <= HOLD_REPORT_MS
-  return isId(stop) && isId(actor) && Number.isSafeInteger(round) && isWait
+  return v.fits(roundShape, value)
 }
 
 function isOrder(value: unknown): value is HoldOrder {
-  const { type, callee, ids, child, via } = (value ?? {}) as Record<string, unknown>
-  if (type === 'calls') return isId(callee) && Array.isArray(ids)
-  return type === 'release' || (type === 'child' && isId(child)) || (type === 'paused' && isId(via))
+  return v.fits(orderShape, value)
 }

@@ -1,8 +1,8 @@
 // A grant is a chain of signed links, each from the holder of the one before. docs/grant-format.md has the bytes.
 import { createHash, randomBytes } from 'node:crypto'
-import { isPeerId } from '../../../discovery/records/signing.ts'
+import * as v from '../../../node/input/shapes.ts'
+import { peerIdShape } from '../../../discovery/records/signing.ts'
 import { isRights, isSubset, type Right } from '../../../rpc/access/rights.ts'
-import { isCount } from '../../../rpc/wire/protocol.ts'
 import { badGrant, checkSignature, readSigned, type Signed, type Signer, writeSigned } from './signed.ts'
 
 /** Size of one grant. @limit Grants */
@@ -99,25 +99,20 @@ function narrows(link: Terms, before: Terms): boolean {
   )
 }
 
+// An unknown field could be a restriction, so none is ignored.
+const linkShape = v.exactTuple({
+  mesh: v.string,
+  by: peerIdShape,
+  to: peerIdShape,
+  at: v.nullable(v.string),
+  can: v.matching('a list of rights', isRights),
+  expires: v.integer(0, LATEST_EXPIRY),
+  parent: v.nullable(v.string),
+  nonce: v.unchecked(),
+})
+
 function parseLink(signed: Signed): ChainLink {
-  const [mesh, by, to, at, can, expires, parent] = signed.fields
-  // An unknown field could be a restriction, so none is ignored.
-  if (
-    signed.fields.length !== 8 ||
-    typeof mesh !== 'string' ||
-    !isPeerId(by) ||
-    !isPeerId(to) ||
-    !isTextOrNull(at) ||
-    !isRights(can) ||
-    !isCount(expires) ||
-    expires > LATEST_EXPIRY ||
-    !isTextOrNull(parent)
-  )
-    throw badGrant('it is damaged')
+  const { mesh, by, to, at, can, expires, parent } = v.read(linkShape, signed.fields, () => badGrant('it is damaged'))
   const hash = createHash('sha256').update(signed.body).digest('hex')
   return { id: hash.slice(0, 24), mesh, by, to, at, can, expires, parent, hash, signed }
-}
-
-function isTextOrNull(value: unknown): value is string | null {
-  return value === null || typeof value === 'string'
 }

@@ -4,6 +4,7 @@ import { crc32 } from 'node:zlib'
 import { isSignedBy, signBytes } from '../../../discovery/records/signing.ts'
 import { STAMP_LENGTH } from '../../../node/history/hybrid-clock.ts'
 import type { Identity } from '../../../node/network/security/identity.ts'
+import * as v from '../../../node/input/shapes.ts'
 
 const NEWLINE = 0x0a
 const PREFIX = '{"seal":1,"crc":"'
@@ -110,13 +111,18 @@ function sealLineOf(bytes: Buffer): string {
   return bytes.toString('utf8', 0, bytes.indexOf(NEWLINE))
 }
 
+const sealShape: v.Shape<Seal> = v.object({
+  host: v.string,
+  first: v.integer(1),
+  prev: v.string,
+  // Each is compared with the hash of a line.
+  hashes: v.matching<string[]>('a list', Array.isArray),
+})
+
 function parseSeal(line: string): Seal | undefined {
   if (!line.startsWith(PREFIX)) return undefined
   try {
-    const seal = JSON.parse(line) as Seal
-    const { host, first, prev, hashes } = seal
-    const hasTexts = typeof host === 'string' && typeof prev === 'string'
-    return hasTexts && Number.isSafeInteger(first) && first > 0 && Array.isArray(hashes) ? seal : undefined
+    return v.tryRead(sealShape, JSON.parse(line))
   } catch {
     return undefined
   }

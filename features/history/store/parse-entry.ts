@@ -13,6 +13,7 @@ export function parseEntry(line: string, host: string, number: number | undefine
   }
 }
 
+/** Checked by hand: a query reads every entry, and a shape would double its time. */
 export function isEntry(value: unknown): value is HistoryEntry {
   if (typeof value !== 'object' || value === null) return false
   const { id, at, type, host, actor, subject, by, act, what, why, cause } = value as Record<string, unknown>
