@@ -6,9 +6,9 @@ import { HttpServer } from '../node/network/http-server.ts'
 
 /** HTTP connections. @limit Telemetry */
 // Further ones are closed.
-export const MAX_SCRAPERS = 16
+const MAX_SCRAPERS = 16
 /** Time to send a request. A client has twice as long to read the response. @limit Telemetry */
-export const SCRAPE_REQUEST_MS = 5_000
+const SCRAPE_REQUEST_MS = 5_000
 
 export interface EndpointAddress {
   readonly host: string

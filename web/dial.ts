@@ -5,7 +5,7 @@ import type { GuestInvitation } from '../rpc/guest/guest-invitation.ts'
 import { Connection } from './connection.ts'
 
 /** One attempt to connect. @limit Pages */
-export const PAGE_DIAL_MS = 20_000
+const PAGE_DIAL_MS = 20_000
 /** Milliseconds by which each address starts after the previous one (RFC 8305). */
 const STAGGER_MS = 250
 

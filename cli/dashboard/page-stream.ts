@@ -10,7 +10,7 @@ import type { PageFeed, Viewer } from './page-feed.ts'
 import { type ActorRow, type Focus, PAGE_HEARTBEAT_MS, type Update } from './messages.ts'
 
 /** Milliseconds after which a page that reads nothing is disconnected. @limit Internal */
-export const PAGE_STALL_MS = 60_000
+const PAGE_STALL_MS = 60_000
 /** The shortest time between two updates, in milliseconds. */
 const UPDATE_MS = 200
 /** Events beside the map. The timeline has the others, and the minor ones. */

@@ -8,7 +8,7 @@ import { HttpError } from './guard.ts'
 import { type ActRequest, ACTS, type Focus, MAX_VISIBLE_ACTORS, type TimelineQuery } from './messages.ts'
 
 /** Bytes in the body of a request. @limit Internal */
-export const MAX_DASHBOARD_BODY_BYTES = 64 * 1024
+const MAX_DASHBOARD_BODY_BYTES = 64 * 1024
 
 const text = option.string()
 

@@ -14,9 +14,9 @@ import { readTimeline } from './read-timeline.ts'
 /** Pages visible at once. @limit Dashboard */
 export const MAX_DASHBOARD_PAGES = 32
 /** Concurrent history queries and actions. @limit Dashboard */
-export const MAX_DASHBOARD_TASKS = 16
+const MAX_DASHBOARD_TASKS = 16
 /** Milliseconds that a history query may take. @limit Internal */
-export const DASHBOARD_QUERY_MS = 60_000
+const DASHBOARD_QUERY_MS = 60_000
 
 export interface DashboardOptions {
   readonly mesh: string

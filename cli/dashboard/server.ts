@@ -14,9 +14,9 @@ import { type DashboardOptions, Routes } from './routes.ts'
 
 /** HTTP connections. @limit Dashboard */
 // Further ones are closed.
-export const MAX_DASHBOARD_CONNECTIONS = 256
+const MAX_DASHBOARD_CONNECTIONS = 256
 /** Milliseconds that a request may take to arrive. @limit Internal */
-export const DASHBOARD_REQUEST_MS = 10_000
+const DASHBOARD_REQUEST_MS = 10_000
 
 export interface Dashboard extends AsyncDisposable {
   /** The address to open. Its fragment holds the token. */

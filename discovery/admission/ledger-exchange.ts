@@ -21,11 +21,11 @@ import { compareRotations, FutureRotation } from './rotation.ts'
 
 const LEDGER_PROTOCOL = '/greenroom/ledger/1'
 /** Maximum size of one message. @limit Internal */
-export const MAX_LEDGER_BYTES: number = 1024 * 1024
+const MAX_LEDGER_BYTES: number = 1024 * 1024
 /** Milliseconds for one exchange of ledgers. @limit Internal */
-export const EXCHANGE_TIMEOUT_MS = 5_000
+const EXCHANGE_TIMEOUT_MS = 5_000
 /** Maximum concurrent inbound exchanges. @limit Internal */
-export const MAX_EXCHANGES = 64
+const MAX_EXCHANGES = 64
 
 type Frames = ReturnType<typeof lpStream>
 

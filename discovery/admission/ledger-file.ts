@@ -9,7 +9,7 @@ import * as v from '../../node/input/shapes.ts'
 import { MAX_ROSTER, openRotation } from './rotation.ts'
 
 /** The ledger file. @limit Membership */
-export const MAX_LEDGER_FILE_BYTES: number = 12 * 1024 * 1024
+const MAX_LEDGER_FILE_BYTES: number = 12 * 1024 * 1024
 const VERSION = 1
 
 /** Reads the ledger of a mesh; undefined when there is none. @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE` */

@@ -24,15 +24,15 @@ import type { ActorRecord } from '../records/record.ts'
 import { FutureRotation, type Rotation } from './rotation.ts'
 
 /** Maximum concurrent outbound exchanges. @limit Internal */
-export const MAX_TELLING = 16
+const MAX_TELLING = 16
 /**
  * Initial and maximum backoff after a failed request for the newest secret.
  * @limit Internal, with MAX_RENEW_PAUSE_MS
  */
-export const RENEW_PAUSE_MS = 1_000
-export const MAX_RENEW_PAUSE_MS = 60_000
+const RENEW_PAUSE_MS = 1_000
+const MAX_RENEW_PAUSE_MS = 60_000
 /** How long a root waits for a withheld secret from other neighbours before it logs a warning. @limit Internal */
-export const TOLD_WITHIN_MS = 5_000
+const TOLD_WITHIN_MS = 5_000
 /** Changes are batched for this long before they are saved. */
 const KEEP_MS = 250
 

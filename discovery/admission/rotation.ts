@@ -10,7 +10,7 @@ import { peerIdShape } from '../records/signing.ts'
 /** Most recently seen members that a rotation includes. @limit Membership */
 export const MAX_ROSTER = 4_096
 /** Maximum size of an encoded rotation. @limit Internal */
-export const MAX_ROTATION_BYTES = 512 * 1024
+const MAX_ROTATION_BYTES = 512 * 1024
 /** Default `overlapMs`. @limit Membership */
 export const OVERLAP_MS = 60_000
 /** Range of `overlapMs`. @limit Membership, with MAX_OVERLAP_MS */

@@ -8,8 +8,8 @@ import { LOOK } from './builtins.ts'
  * Roots that a revocation, ban or rotation asks which roots they declared dead; the timeout.
  * @limit Observing, with ASK_LOST_MS
  */
-export const MAX_ASKED_FOR_LOST = 3
-export const ASK_LOST_MS = 2_000
+const MAX_ASKED_FOR_LOST = 3
+const ASK_LOST_MS = 2_000
 
 /**
  * Asks roots which others they have declared dead, although those may only be cut off. A root that has just started,

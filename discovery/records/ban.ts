@@ -9,7 +9,7 @@ export const MAX_BANS = 1_024
 /** Characters per reason. @limit Membership */
 export const MAX_BAN_REASON = 256
 /** An encoded ban. @limit Membership */
-export const MAX_BAN_BYTES = 2_048
+const MAX_BAN_BYTES = 2_048
 const MAX_NAME_BYTES = 256
 
 /** A ledger entry that bans or unbans a member. */

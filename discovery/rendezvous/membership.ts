@@ -17,7 +17,7 @@ import { secretIdOf } from '../records/secret-proof.ts'
 import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
 /** The membership file. @limit Membership */
-export const MAX_MEMBERSHIP_BYTES = 64 * 1024
+const MAX_MEMBERSHIP_BYTES = 64 * 1024
 const FOUNDED = 'founded:'
 
 /** The durable record that this machine is in a mesh. A founder's has the same fields, so the first release reads it. */

@@ -14,9 +14,9 @@ import type { Discovery } from '../shell/discovery.ts'
 import { openAnnouncement, sealAnnouncement, type LanAnnouncement } from './lan-announcement.ts'
 
 /** Interval between announcements, with 50% jitter. @limit Internal */
-export const LAN_ANNOUNCE_MS = 10_000
+const LAN_ANNOUNCE_MS = 10_000
 /** Maximum announcements decrypted per second. The rest are ignored. @limit Internal */
-export const MAX_LAN_READS = 64
+const MAX_LAN_READS = 64
 /** The mDNS service name, which other libp2p nodes use too. */
 const SERVICE = '_p2p._udp.local'
 /** Bytes of one string of a TXT record (RFC 1035). */

@@ -11,7 +11,7 @@ import type { Discovery } from './discovery.ts'
 
 /** Wait for a root of 0.1.0 or 0.2.0 to tell its profile. @limit Membership */
 // It is asked again on its next link.
-export const ASK_PROFILE_MS = 60_000
+const ASK_PROFILE_MS = 60_000
 
 /** Reads a root's profile from its snapshot, which every release serves to members. Undefined if that fails. */
 export async function askProfile({ rpc, scope }: Discovery, root: ActorRecord): Promise<ProfileName | undefined> {

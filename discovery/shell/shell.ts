@@ -48,7 +48,7 @@ export async function startDiscovery(options: DiscoveryOptions): Promise<Discove
 }
 
 /** For this long after an address change, each new link makes the actor republish its record. @limit Internal */
-export const RETELL_MS = 60_000
+const RETELL_MS = 60_000
 
 /** Performs the core's effects with libp2p, files and the rendezvous, and feeds the results back. */
 class Shell implements Discovery {

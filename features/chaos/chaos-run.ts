@@ -12,7 +12,7 @@ import type { ChaosReport, Fault, FaultResult } from './fault.ts'
 export const RECOVER_MS = 30_000
 /** A recovery must last for a quarter of the fault's time, up to this. @limit Tests and the command */
 // Actors that were given up during a long fault look healthy for a moment after it.
-export const MAX_STABLE_MS = 2_000
+const MAX_STABLE_MS = 2_000
 /** The shortest pause between two recovery checks. It grows to a twentieth of the time waited. */
 const POLL_MS = 20
 

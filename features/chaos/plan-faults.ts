@@ -4,7 +4,7 @@ import type { MeshSurvey } from './chaos-mesh.ts'
 import { type Fault, FAULT_KINDS, type FaultKind } from './fault.ts'
 
 /** Latency that a seeded delay adds each way. @limit Tests and the command */
-export const MAX_PLANNED_DELAY_MS = 500
+const MAX_PLANNED_DELAY_MS = 500
 
 interface PlanOptions {
   readonly seed: number

@@ -14,14 +14,14 @@ import { ByteLimiter } from './byte-limiter.ts'
 import type { StoredInvitation } from './gateway-files.ts'
 
 /** History entries of each kind per invitation. @limit Guests */
-export const GUEST_ENTRIES_PER_MINUTE = 20
+const GUEST_ENTRIES_PER_MINUTE = 20
 /** A cancelled call counts until its function stops, or for this long. @limit Guests */
-export const GUEST_CANCEL_MS = 60_000
+const GUEST_CANCEL_MS = 60_000
 /** The time from the end of an invitation until its connections are closed. @limit Internal */
-export const GUEST_DISCONNECT_MS = 5_000
+const GUEST_DISCONNECT_MS = 5_000
 /** Of the gateway's heap, for one invitation's values. @limit Guests */
 // It leaves some of the strangers' share to the others.
-export const INVITATION_HEAP_SHARE = 0.2
+const INVITATION_HEAP_SHARE = 0.2
 
 /** The rights and resources that all connections of one invitation share. */
 export class GuestAccount implements GuestLoad {

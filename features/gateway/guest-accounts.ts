@@ -10,7 +10,7 @@ import { GuestAccount } from './guest-account.ts'
  * How often expiry is checked for running calls. A single timer would miss a suspend or a change of the clock.
  * @limit Internal
  */
-export const GUEST_EXPIRY_CHECK_MS = 250
+const GUEST_EXPIRY_CHECK_MS = 250
 
 /** Checks, lists, expires and revokes a gateway's invitations. */
 export class GuestAccounts implements GuestList {

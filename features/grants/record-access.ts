@@ -4,7 +4,7 @@ import type { GrantInfo } from './grant-info.ts'
 
 /** Different refusals that an actor records. @limit Grants */
 // A peer must not be able to flush the history.
-export const REFUSALS_PER_MINUTE = 20
+const REFUSALS_PER_MINUTE = 20
 
 /** Records that a grant or a guest's invitation was issued or revoked. */
 export function recordGrant(

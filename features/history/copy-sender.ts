@@ -13,7 +13,7 @@ import { headOf, openBatch, splitBatches } from './store/batch.ts'
 import type { SegmentLog } from './store/segment-log.ts'
 
 /** Other hosts that copy each log. @limit History */
-export const HISTORY_COPIES = 2
+const HISTORY_COPIES = 2
 /** A request takes no more batches once it has this many bytes. */
 const REQUEST_BYTES = 128 * 1024
 const REQUEST_TIMEOUT_MS = 10_000

@@ -15,12 +15,12 @@ import { sealSpool } from './store/seal-spool.ts'
 import { SegmentLog } from './store/segment-log.ts'
 
 /** Between rounds of sealing and copying. @limit History */
-export const SEAL_INTERVAL_MS = 1_000
+const SEAL_INTERVAL_MS = 1_000
 /**
  * A stopping root's wait for sealing and copying; after a signal, at most a quarter of the time left.
  * @limit History
  */
-export const HISTORY_FLUSH_MS = 400
+const HISTORY_FLUSH_MS = 400
 
 /** A root's background work on its host's store. A failure is logged once, and the next round tries again. */
 export class HistoryKeeper {

@@ -15,7 +15,7 @@ import type {
 import type * as Syncing from './store/sync-spool.ts'
 
 /** JSON data of a program's entry. @limit History */
-export const MAX_ENTRY_DATA_BYTES = 64 * 1024
+const MAX_ENTRY_DATA_BYTES = 64 * 1024
 const MAX_NAME_LENGTH = 256
 
 /** Kept, because resolving an import takes longer than writing an entry. */

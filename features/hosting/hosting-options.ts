@@ -6,8 +6,8 @@ import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 
 /** Default `maxActors` and `maxActorsPerPeer`. @limit Placement, with MAX_PLACED_ACTORS_PER_PEER */
-export const MAX_PLACED_ACTORS = 64
-export const MAX_PLACED_ACTORS_PER_PEER = 32
+const MAX_PLACED_ACTORS = 64
+const MAX_PLACED_ACTORS_PER_PEER = 32
 /** Highest value of both. @limit Placement */
 export const PLACED_ACTORS_BOUND = 4_096
 

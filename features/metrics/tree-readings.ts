@@ -9,10 +9,10 @@ import { readVitalsOf } from '../../nursery/inspect/read-vitals.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 
 /** Per root, oldest first. The rest count as silent. @limit Telemetry */
-export const MAX_SCRAPED_ACTORS = 256
+const MAX_SCRAPED_ACTORS = 256
 /** Timeout per actor and per scrape. @limit Telemetry, with SCRAPE_MS */
-export const SCRAPE_ACTOR_MS = 1_000
-export const SCRAPE_MS = 5_000
+const SCRAPE_ACTOR_MS = 1_000
+const SCRAPE_MS = 5_000
 /** Maximum concurrent requests. */
 const ASKED_AT_ONCE = 16
 

@@ -4,9 +4,9 @@ import { type EndedSnapshot, type MemberSnapshot, SNAPSHOT_ENDED } from '../../d
 import type { ActorInfo } from '../../discovery/records/actor-info.ts'
 
 /** Two roots' reports of a change within this time count as one. @limit Observing */
-export const SAME_EVENT_MS = 5_000
+const SAME_EVENT_MS = 5_000
 /** Discovery events remembered, against duplicates after a failover. @limit Observing */
-export const MAX_COMPARED_EVENTS = 4_096
+const MAX_COMPARED_EVENTS = 4_096
 
 /** A gate's view of the mesh. Times are on the gate's clock. */
 export interface GateView {

@@ -28,9 +28,9 @@ export const RECALLED_MS = 1_500
 /** The part of that wait that a tree may use. The rest is for connecting and for the reply. */
 const TREE_SHARE = 2 / 3
 /** Roots that one observer follows. @limit Observing */
-export const MAX_FOLLOWED_ROOTS = 1_024
+const MAX_FOLLOWED_ROOTS = 1_024
 /** Number of oldest roots that are asked for the discovery history. @limit Internal */
-export const MAX_TELLERS = 3
+const MAX_TELLERS = 3
 
 /** An observed item with its source, or a gap. */
 export type Followed = { readonly from: ActorRef; readonly item: Observed } | { readonly gap: Gap }

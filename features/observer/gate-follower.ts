@@ -13,9 +13,9 @@ import type { ObserverConnection } from './observer-connection.ts'
 import { OBSERVE_AGAIN_MS } from './tree-follower.ts'
 
 /** Between a follower's pings to the actor whose view it reads. @limit Observing */
-export const GATE_PROBE_MS = 1_000
+const GATE_PROBE_MS = 1_000
 /** Silence before it looks for another. @limit Observing */
-export const GATE_SILENCE_MS = 3_000
+const GATE_SILENCE_MS = 3_000
 
 /** Selects a root's discovery events, with all that it has kept. */
 export const DISCOVERY_REQUEST: ObserveRequest = {

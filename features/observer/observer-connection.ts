@@ -17,7 +17,7 @@ import { withRootsTried } from './roots-tried.ts'
 /** How long to wait for the gate before switching to another root. @limit Internal */
 export const GATE_TIMEOUT_MS = 5_000
 /** Maximum fallback roots to remember. @limit Internal */
-export const MAX_OTHER_GATES = 16
+const MAX_OTHER_GATES = 16
 
 export interface ObserverConnectionOptions {
   readonly mesh: string

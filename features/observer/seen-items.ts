@@ -2,7 +2,7 @@ import type { Observed } from '../../nursery/events/observed.ts'
 
 /** Positions in logs and lifecycle events that a follower remembers. @limit Observing */
 // The longest idle one is forgotten first.
-export const MAX_SEEN_SOURCES = 32_768
+const MAX_SEEN_SOURCES = 32_768
 
 /** The last event and the last log line that a follower has had of each actor. */
 export class SeenItems {

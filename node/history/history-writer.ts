@@ -12,7 +12,7 @@ import { appendToSpool, LOST_FILE, SPOOL_FILE } from './spool.ts'
 
 /** Errors per actor that are recorded only because they cancelled a call. @limit History */
 // Those that stop an actor are always recorded.
-export const CALL_ERRORS_PER_MINUTE = 60
+const CALL_ERRORS_PER_MINUTE = 60
 /** How far to follow the `cause` properties of an error. */
 const MAX_ERROR_DEPTH = 16
 

@@ -2,9 +2,9 @@ import { inspect } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 
 /** `preload` modules. @limit Telemetry */
-export const MAX_PRELOADED = 16
+const MAX_PRELOADED = 16
 /** Characters per URL. @limit Telemetry */
-export const MAX_PRELOAD_URL = 4_096
+const MAX_PRELOAD_URL = 4_096
 
 /** @throws InvalidArgument unless `urls` is a short list of absolute URLs */
 export function checkPreload(urls: readonly string[]): readonly string[] {

@@ -13,7 +13,7 @@ import { isStream } from '../../rpc/streams/stream-sources.ts'
 
 /** Default `setupTimeoutMs`. @limit Actors */
 // Loading a model can take minutes.
-export const SETUP_TIMEOUT_MS = 600_000
+const SETUP_TIMEOUT_MS = 600_000
 
 // As for `AnyFunction`, only `any[]` accepts the parameters of every function.
 // oxlint-disable-next-line typescript/no-explicit-any

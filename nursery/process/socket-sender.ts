@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import type { ParentMessage } from './boot-message.ts'
 
 /** Maximum sockets that wait for one busy child. Further connections to it are relayed. @limit Internal */
-export const MAX_QUEUED_SOCKETS = 256
+const MAX_QUEUED_SOCKETS = 256
 
 /**
  * Sends a socket to a child, and closes this process's copy. Returns false if it did not take the socket.

@@ -4,7 +4,7 @@ import { shortageOf } from '../../node/system/shortage.ts'
 
 /** File descriptors that must be free to start an actor. @limit Actors */
 // A process takes up to 12 while it starts, and a thread 10.
-export const SPARE_FILES = 16
+const SPARE_FILES = 16
 
 /**
  * Fails a start before it runs out of descriptors halfway. Node then leaks a process's pipes and caches a failed import,

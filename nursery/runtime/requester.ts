@@ -4,7 +4,7 @@ import type { Discovery } from '../../discovery/shell/discovery.ts'
 
 /** Characters kept of a reason or name. @limit Observing, with MAX_OBSERVER_NAME */
 export const MAX_REASON = 1_000
-export const MAX_OBSERVER_NAME = 256
+const MAX_OBSERVER_NAME = 256
 /** Milliseconds by which a cancel or kill is delayed, so that observers receive its event first. */
 export const EVENT_FLUSH_MS = 10
 

@@ -9,7 +9,7 @@ import { debugHooks } from '../../rpc/debug-hooks.ts'
 /** Minimum time for a root to stop after a signal. @limit Actors */
 export const SIGNAL_GRACE_MS = 1_800
 /** Extra time before a blocked root is killed. @limit Actors */
-export const DEAF_ROOT_MS = 100
+const DEAF_ROOT_MS = 100
 /** Milliseconds that the root keeps for its own clean-up after the last grace period and its SIGKILL. */
 const ROOT_CLEANUP_MS = 550
 const CHECK_MS = 100

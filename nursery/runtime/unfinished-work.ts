@@ -5,7 +5,7 @@ import type { ActorRuntime, LiveNursery } from './actor-runtime.ts'
 import { isHeld, SHUTDOWN } from '../../node/scopes/holds.ts'
 
 /** Until a warning names code that ignores a cancel. @limit Actors */
-export const SLOW_STOP_MS = 3_000
+const SLOW_STOP_MS = 3_000
 /** Items that one log line names. The rest are counted. */
 const MAX_NAMED = 10
 

@@ -5,7 +5,7 @@ import { Collector } from './collector.ts'
 import { checkSource, type Source } from './open-source.ts'
 
 /** Items in one array of {@link batch}. @limit Streams */
-export const MAX_BATCH_SIZE = 1_000_000
+const MAX_BATCH_SIZE = 1_000_000
 
 /** Options for {@link batch}. Give at least one. */
 export interface BatchOptions {

@@ -13,7 +13,7 @@ import { join } from 'node:path'
  * Bytes of results in one batch. A result that does not fit ends the batch and travels in its reply.
  * @limit Internal
  */
-export const MAX_JOURNAL_BYTES = 256 * 1024
+const MAX_JOURNAL_BYTES = 256 * 1024
 
 const FLAG_BYTES = 1
 const LENGTH_BYTES = 4

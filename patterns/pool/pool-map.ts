@@ -12,7 +12,7 @@ import type { PoolMapOptions, PoolStream, PoolTaskOptions } from './pool-types.t
 import type { Scheduler } from './scheduler.ts'
 
 /** Default `readAhead`, unless the pool is very large. @limit Pools */
-export const POOL_READ_AHEAD = 1_024
+const POOL_READ_AHEAD = 1_024
 
 const MAP_OPTIONS: OptionTypes<PoolMapOptions> = {
   ordered: option.boolean,

@@ -10,9 +10,9 @@ import type { PoolOptions, PoolSize } from './pool-types.ts'
 /** Highest `size` and `concurrency`. @limit Pools */
 export const MAX_POOL_SIZE = 1_024
 /** Default `size.idleMs`. @limit Pools */
-export const POOL_IDLE_MS = 30_000
+const POOL_IDLE_MS = 30_000
 /** Default `waitMs`. @limit Pools */
-export const POOL_WAIT_MS = 30_000
+const POOL_WAIT_MS = 30_000
 
 /** Checked pool options with their defaults. */
 export interface PoolSettings {

@@ -20,9 +20,9 @@ import { type Demand, WorkerSet } from './worker-set.ts'
 import type { Worker } from './worker.ts'
 
 /** Tasks that wait for a worker. More are refused. @limit Pools */
-export const MAX_POOL_QUEUE = 2_000_000
+const MAX_POOL_QUEUE = 2_000_000
 /** Workers that may refuse one task, or die before they have started it. @limit Internal */
-export const MAX_POOL_SENDS = 64
+const MAX_POOL_SENDS = 64
 
 /** Keeps a pool's tasks in one queue, and hands them only to workers that are free. */
 export class Scheduler implements Demand, TaskHolder, TaskSink {

@@ -3,13 +3,13 @@ import { hashText, highestScore } from './rendezvous-hash.ts'
 import { meshTime } from '../../node/scopes/mesh-clock.ts'
 
 /** Errors in a row until a member is avoided. @limit Services */
-export const FAILURES_TO_AVOID = 5
+const FAILURES_TO_AVOID = 5
 /** First and longest time for which it is avoided. @limit Services, with MAX_AVOID_MS */
 // The time doubles while it keeps failing.
 export const AVOID_MS = 1_000
-export const MAX_AVOID_MS = 30_000
+const MAX_AVOID_MS = 30_000
 /** Functions that a caller remembers a member to lack, each for {@link MAX_AVOID_MS}. @limit Internal */
-export const MAX_LACKING = 256
+const MAX_LACKING = 256
 /** Latencies count only if they differ by this factor and these milliseconds. Smaller differences are noise. */
 const SLOW_FACTOR = 2
 const SLOW_MS = 1

@@ -8,7 +8,7 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { MemberLoad } from './balancer.ts'
 
 /** Milliseconds that calls wait for a member's first answer before they choose again. @limit Internal */
-export const REGISTER_MS = 1_000
+const REGISTER_MS = 1_000
 
 /** One incarnation of an actor in a group, as a caller sees it. */
 export class Member extends MemberLoad {

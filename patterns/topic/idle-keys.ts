@@ -2,7 +2,7 @@
  * Unused entries that a table keeps: the counters of topics without subscriptions, and roots that are gone.
  * @limit Internal
  */
-export const MAX_IDLE_TOPIC_ENTRIES = 1_024
+const MAX_IDLE_TOPIC_ENTRIES = 1_024
 
 /** The keys of a table's unused entries. Beyond the limit, those that have been unused longest are evicted. */
 export class IdleKeys {

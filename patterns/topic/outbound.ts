@@ -20,7 +20,7 @@ export const MAX_NUMBERED_TOPICS = 32_000
  * Batches per second above which a topic is busy. Gossipsub and calls cost several times as much as a stream.
  * @limit Internal
  */
-export const BUSY_TOPIC_BATCHES_PER_S = 32
+const BUSY_TOPIC_BATCHES_PER_S = 32
 
 interface SentTopic extends Sequence {
   /** A leaky bucket of recent batches: the time at which it is empty. */

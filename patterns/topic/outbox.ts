@@ -18,7 +18,7 @@ import type { Publication } from './messages.ts'
 import { TurnBudget } from './turn-budget.ts'
 
 /** Published by one actor without awaiting `publish()`. @limit Topics */
-export const MAX_UNSENT_TOPIC_BYTES = 64 * 1024 * 1024
+const MAX_UNSENT_TOPIC_BYTES = 64 * 1024 * 1024
 
 /** A publisher's unsent messages. It batches those of one event loop turn, and sends one group of batches at a time. */
 export class Outbox {

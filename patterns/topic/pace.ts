@@ -1,7 +1,7 @@
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 
 /** A peer with a backlog is slow unless it confirms this much in each period. @limit Topics */
-export const TOPIC_PACE_BYTES = 2 * 1024 * 1024
+const TOPIC_PACE_BYTES = 2 * 1024 * 1024
 
 /** Tells a peer that is merely outrun by a flood from one that is slow, frozen or behind a narrow link. */
 export class Pace {

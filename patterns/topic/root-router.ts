@@ -17,15 +17,15 @@ import { TopicGossip } from './topic-gossip.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 
 /** The period of `TOPIC_PACE_BYTES` for a child. @limit Topics */
-export const TOPIC_CHILD_PACE_MS = 500
+const TOPIC_CHILD_PACE_MS = 500
 /** The same for a root. @limit Topics */
 // It is longer, because that root may itself be waiting for a child.
-export const TOPIC_ROOT_PACE_MS = 1_500
+const TOPIC_ROOT_PACE_MS = 1_500
 /** Wait of `flush()` for its tree's children. @limit Topics */
 // Their root keeps the messages anyway.
-export const TOPIC_CHILD_STALL_MS = 1_000
+const TOPIC_CHILD_STALL_MS = 1_000
 /** Wait of `flush()` for a silent root. @limit Topics */
-export const TOPIC_ROOT_STALL_MS = 3_000
+const TOPIC_ROOT_STALL_MS = 3_000
 
 /** Routes the topics of a whole tree: to and from other roots, and down to the descendants that subscribe. */
 export class RootRouter implements Router {

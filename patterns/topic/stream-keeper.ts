@@ -5,7 +5,7 @@ import { openStream } from '../../rpc/caller/open-stream.ts'
 import { DeliveryStream, TOPIC_PROTOCOL } from './delivery-stream.ts'
 
 /** Milliseconds between checks that a stream is still in use, and still on the best connection. @limit Internal */
-export const TOPIC_STREAM_IDLE_MS = 5_000
+const TOPIC_STREAM_IDLE_MS = 5_000
 
 /** Keeps a delivery stream to one peer while it is wanted. Without one, deliveries travel in calls. */
 export class StreamKeeper {

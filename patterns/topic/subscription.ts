@@ -8,7 +8,7 @@ import { type Batch, decodeBatch, type Messages } from './batch.ts'
 import type { ReadTurns } from './read-turns.ts'
 
 /** Default and highest `buffer` of a subscription. @limit Topics, with MAX_TOPIC_BUFFER */
-export const TOPIC_BUFFER = 100_000
+const TOPIC_BUFFER = 100_000
 export const MAX_TOPIC_BUFFER = 4_000_000
 
 /** Options for `topic.subscribe`. */

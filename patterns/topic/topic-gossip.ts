@@ -7,11 +7,11 @@ import { type Gossiped, type NumberedBatch, readGossiped } from './messages.ts'
  * Bytes per second that a root publishes by gossipsub, which caches them for seconds and also carries discovery.
  * @limit Internal
  */
-export const TOPIC_GOSSIP_BYTES_PER_S = 1024 * 1024
+const TOPIC_GOSSIP_BYTES_PER_S = 1024 * 1024
 /** The least that a batch counts as, because gossipsub remembers each id for two minutes. */
 const MIN_BATCH_BYTES = 4 * 1024
 /** Topics that a root receives by gossipsub. Further ones arrive in calls. @limit Internal */
-export const MAX_GOSSIP_TOPICS = 256
+const MAX_GOSSIP_TOPICS = 256
 /** A publisher sends to this many roots itself. With more, the roots forward to each other. */
 export const DIRECT_ROOTS = 8
 /** Milliseconds before an unused topic is left. Gossipsub penalises quick rejoins, which would affect discovery. */

@@ -2,7 +2,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 
 /** A topic's name. @limit Topics */
-export const MAX_TOPIC_NAME_BYTES = 256
+const MAX_TOPIC_NAME_BYTES = 256
 
 export function isTopicName(name: unknown): name is string {
   return (

@@ -1,5 +1,5 @@
 /** Milliseconds that a loop may publish or read before the event loop has a turn. @limit Internal */
-export const TOPIC_TURN_MS = 20
+const TOPIC_TURN_MS = 20
 
 /** Tells a loop when to yield. Awaiting only settled promises would starve sockets and the failure detector. */
 export class TurnBudget {

@@ -4,7 +4,7 @@ import { unquote } from '../../node/input/unquote.ts'
 import { BUILTIN_NAMESPACE, MAX_FUNCTION_ID } from '../functions/exposed.ts'
 
 /** Rights in one grant. @limit Grants */
-export const MAX_RIGHTS = 256
+const MAX_RIGHTS = 256
 
 const PLAIN_VERBS = ['see', 'logs', 'level', 'end', 'spawn', 'debug', 'chaos'] as const
 const TARGET_VERBS = ['call', 'publish', 'subscribe'] as const

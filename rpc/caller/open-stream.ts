@@ -8,7 +8,7 @@ import { Semaphore } from '../../node/async/semaphore.ts'
 
 /** For a peer to accept a stream, unless it is known to be alive. @limit Connections */
 // libp2p gives the opener as long.
-export const NEGOTIATION_TIMEOUT_MS = 10_000
+const NEGOTIATION_TIMEOUT_MS = 10_000
 
 const negotiations = new WeakMap<Connection, Semaphore>()
 

@@ -7,7 +7,7 @@ import { startRealTimer } from '../../node/scopes/clock.ts'
 /** Attempts of a call with `retry`. @limit Calls */
 export const MAX_CALL_ATTEMPTS = 3
 /** Delay before the first retry, then doubled. @limit Calls */
-export const RETRY_BACKOFF_MS = 50
+const RETRY_BACKOFF_MS = 50
 
 /**
  * Retries a call that lost its connection, for at-least-once semantics (A. D. Birrell and B. J. Nelson, "Implementing

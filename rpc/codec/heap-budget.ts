@@ -8,13 +8,13 @@ import { heapRoom, heapSize } from '../../node/system/heap-size.ts'
  * then a lane is closed.
  * @limit Values
  */
-export const MAX_HEAP_SHARE = 0.5
+const MAX_HEAP_SHARE = 0.5
 /** Beyond its share, a member's value passes while the measured heap stays below this. @limit Values */
 // V8 may abort from 0.8.
-export const MAX_HEAP_FILL = 0.75
+const MAX_HEAP_FILL = 0.75
 /** The same for guests and nanomsg clients. @limit Values */
 // It is lower, because a gateway or bridge also encodes them again.
-export const STRANGERS_HEAP_SHARE = 0.25
+const STRANGERS_HEAP_SHARE = 0.25
 /** Heap of a value that always passes. @limit Values */
 export const SMALL_VALUE_BYTES = 1024
 /** Heap of a request that names its target in its arguments, or of a guest's built-in call. @limit Values */

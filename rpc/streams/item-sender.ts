@@ -12,7 +12,7 @@ import { WINDOW_BYTES, WINDOW_ITEMS, MAX_WINDOW_BYTES, MAX_WINDOW_ITEMS } from '
 import type { SendGate } from '../flow/send-gate.ts'
 
 /** Bytes sent before yielding to the event loop, so that calls and cancels can be sent in between. @limit Internal */
-export const SEND_BYTES = 64 * 1024
+const SEND_BYTES = 64 * 1024
 /** Small items per frame, and the longest string that counts as small. */
 const MAX_BATCH_ITEMS = 256
 const MAX_BATCH_TEXT = 256

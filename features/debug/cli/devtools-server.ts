@@ -9,9 +9,9 @@ import { EXIT } from '../../../cli/exit-code.ts'
 
 /** HTTP connections to `attach`. @limit Debugging */
 // Further ones are closed.
-export const MAX_DEVTOOLS_CONNECTIONS = 64
+const MAX_DEVTOOLS_CONNECTIONS = 64
 /** Time to send a request. @limit Debugging */
-export const DEVTOOLS_REQUEST_MS = 10_000
+const DEVTOOLS_REQUEST_MS = 10_000
 
 export interface DevToolsServer extends Disposable {
   readonly address: string

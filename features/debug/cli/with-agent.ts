@@ -17,7 +17,7 @@ import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
 /** Milliseconds of silence after which an actor counts as stuck, and is reached through its parent. @limit Internal */
 export const STUCK_AFTER_MS = 3_000
 /** Milliseconds that a remote root's agent has to dial this machine. @limit Internal */
-export const DIAL_VIEWER_MS = 5_000
+const DIAL_VIEWER_MS = 5_000
 
 /** Runs a function with a debug session of an actor. */
 export async function withAgent<T>(

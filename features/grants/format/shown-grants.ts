@@ -6,7 +6,7 @@ import { type Signer, unlessBad } from './signed.ts'
 
 /** Grants that a caller shows, live ones first. @limit Grants, with MAX_SHOWN_BYTES */
 export const MAX_SHOWN_GRANTS = 256
-export const MAX_SHOWN_BYTES = 512 * 1024
+const MAX_SHOWN_BYTES = 512 * 1024
 
 /** Returns the shown grants that are genuine, bound to this peer and meant for this tree. They may have ended. */
 export function verifyShown(shown: unknown, peer: string, mesh: string, authorities: readonly Authority[]): Chain[] {

@@ -4,7 +4,7 @@ import { isRef } from '../../../nursery/events/observed.ts'
 import type { EntryLookup } from './entry-lookup.ts'
 
 /** Entries in one explanation. @limit History */
-export const MAX_CHAIN_LENGTH = 256
+const MAX_CHAIN_LENGTH = 256
 /** Milliseconds after a root is back in which a peer may still report its loss. */
 const LATE_REPORT_MS = 60_000
 /** Milliseconds after a fault is over in which a peer's silence may still be blamed on it. */

@@ -5,7 +5,7 @@ import { mergeStores } from './merge-stores.ts'
 import type { Survey } from './mesh-stores.ts'
 
 /** Latest entries considered per actor or name. @limit History */
-export const MAX_EXPLAINED_ENTRIES = 20_000
+const MAX_EXPLAINED_ENTRIES = 20_000
 
 /** Finds single entries, and the entries about an actor, in the stores of one survey. */
 export class EntryLookup {

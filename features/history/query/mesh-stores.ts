@@ -20,7 +20,7 @@ import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
 import { guestInvitationOf, readJoinTarget } from '../../joining/find-seeds.ts'
 
 /** Default wait for each answer. @limit History */
-export const HISTORY_TIMEOUT_MS = 10_000
+const HISTORY_TIMEOUT_MS = 10_000
 const DEFAULT_MESH = 'default'
 
 export interface Store {

@@ -6,7 +6,7 @@ import { mergeStores } from './merge-stores.ts'
 import { MeshStores } from './mesh-stores.ts'
 
 /** Between polls of `follow`. @limit History */
-export const HISTORY_POLL_MS = 500
+const HISTORY_POLL_MS = 500
 /** Entries and gaps that a follower remembers, so that it yields each once. */
 const MAX_REMEMBERED = 100_000
 

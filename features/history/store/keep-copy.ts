@@ -7,9 +7,9 @@ import { withLogLock } from './log-lock.ts'
 import { SegmentLog, sizeOf } from './segment-log.ts'
 
 /** Its copies of other hosts' logs. @limit History */
-export const MAX_COPY_BYTES = 128 * 1024 * 1024
+const MAX_COPY_BYTES = 128 * 1024 * 1024
 /** Logs that one host copies. The longest unchanged is dropped. @limit History */
-export const MAX_COPIED_LOGS = 64
+const MAX_COPIED_LOGS = 64
 
 export interface CopyRequest {
   readonly log: string

@@ -14,7 +14,7 @@ export const OBSERVED_ADDRESS_PROTOCOL = '/greenroom/seen/1'
  */
 export const SETTLE_MS = 1_000
 /** Milliseconds that a peer has to answer a probe. Without an answer, both connections stay open. @limit Internal */
-export const ANSWER_MS = 60_000
+const ANSWER_MS = 60_000
 
 /**
  * An open stream of this protocol marks a connection as retired. It is needed when one side dialled both connections,

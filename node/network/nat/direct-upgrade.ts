@@ -14,9 +14,9 @@ import { isOfThisMachine, isRelayed, relayIn } from '../connections/multiaddrs.t
  * Attempts before a connection stays relayed. Hole punching fails if both sides start it, or one is busy.
  * @limit Internal
  */
-export const DIRECT_TRIES = 4
+const DIRECT_TRIES = 4
 /** Milliseconds between attempts, doubled each time, with jitter. @limit Internal */
-export const DIRECT_PAUSE_MS = 1_000
+const DIRECT_PAUSE_MS = 1_000
 
 /**
  * Upgrades relayed connections to direct ones, and retries when a direct connection breaks.

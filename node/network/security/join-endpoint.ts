@@ -17,13 +17,13 @@ export const JOIN_PROTOCOL = '/greenroom/door/1'
 /** Maximum bytes in a join request. @limit Internal */
 export const MAX_QUESTION_BYTES = 4 * 1024
 /** Maximum bytes in a join response. @limit Internal */
-export const MAX_ANSWER_BYTES = 1024 * 1024
+const MAX_ANSWER_BYTES = 1024 * 1024
 /** Milliseconds for one join request, from the handshake to the response. @limit Internal */
 export const VISIT_TIMEOUT_MS = 5_000
 /** Maximum concurrent join requests. Further ones are refused. @limit Internal */
 export const MAX_VISITS = 16
 /** Maximum keys that a join endpoint accepts. @limit Internal */
-export const MAX_DOOR_KEYS: number = MAX_SECRETS
+const MAX_DOOR_KEYS: number = MAX_SECRETS
 /** Milliseconds that a joiner has to read the response and disconnect. */
 const LEAVE_MS = 1_000
 

@@ -3,7 +3,7 @@ import { hkdfSync } from 'node:crypto'
 /** Maximum secrets valid at once: the newest, and older ones during a rotation's overlap. @limit Internal */
 export const MAX_SECRETS = 4
 /** Maximum peers whose last proven secret is remembered. The oldest entry is dropped first. @limit Internal */
-export const MAX_PROVED_PEERS = 8_192
+const MAX_PROVED_PEERS = 8_192
 
 /** A secret and its expiry time. */
 export interface TimedSecret {

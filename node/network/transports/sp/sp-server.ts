@@ -8,7 +8,7 @@ import { SpPipe, type SpPipeOptions } from './sp-pipe.ts'
 
 /** Connections to one nanomsg socket. @limit WebSocket and nanomsg */
 // Further ones are closed.
-export const MAX_SP_PIPES = 4_096
+const MAX_SP_PIPES = 4_096
 /** Node 22 silently truncates a longer socket path. */
 const MAX_PATH_BYTES = process.platform === 'linux' ? 107 : 103
 
