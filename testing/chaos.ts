@@ -99,8 +99,9 @@ export class ChaosFailed extends GreenroomError {
 }
 
 /**
- * Runs a seeded schedule of kills, freezes, partitions and delays, one at a time, and checks an invariant throughout. It
- * works in a test mesh, and on roots with `allowChaos: true`. The calling actor and its ancestors are never targets.
+ * Runs a seeded schedule of faults, and checks an invariant throughout. Kills, freezes, partitions and delays come one
+ * at a time. It works in a test mesh, and on roots with `allowChaos: true`. The calling actor and its ancestors are
+ * never targets.
  *
  * If the surrounding scope is cancelled, as when a kill fails the nursery, the seed and the schedule go to stderr.
  *

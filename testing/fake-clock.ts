@@ -20,8 +20,8 @@ const MAX_IO_MS = 5_000
 /** Options of {@link fakeClock}. */
 export interface FakeClockOptions {
   /**
-   * Makes `advance` also skip time for the leases, heartbeats, failure detection and backoffs of test meshes that are
-   * opened afterwards. Between advances these run in real time. Default false.
+   * Makes `advance` also skip the time of test meshes. That covers the leases, heartbeats, failure detection and
+   * backoffs of test meshes that are opened afterwards. Between advances these run in real time. Default false.
    */
   readonly mesh?: boolean
 }
@@ -43,10 +43,10 @@ export interface FakeClock extends Disposable {
 }
 
 /**
- * Replaces the clock of `sleep`, `failAfter`, `moveOnAfter`, `shield`, call timeouts, supervisors' backoffs and
- * windows, and a warm pool's refill in this process. Connections, elections and failure detection keep real time unless
- * `mesh` is set. Either way, skipping an hour declares no healthy test actor dead. `Date` and other timers are
- * unchanged: fake them with your test runner.
+ * Freezes sleeps, timeouts and backoffs. It replaces the clock of `sleep`, `failAfter`, `moveOnAfter`, `shield`, call
+ * timeouts, supervisors' backoffs and windows, and a warm pool's refill in this process. Connections, elections and
+ * failure detection keep real time unless `mesh` is set. Either way, skipping an hour declares no healthy test actor
+ * dead. `Date` and other timers are unchanged: fake them with your test runner.
  *
  * Modelled on Trio's `MockClock`.
  *

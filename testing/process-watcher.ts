@@ -37,7 +37,7 @@ const MARKER = 'GREENROOM_TEST_TREE'
 const mark = randomUUID()
 
 /**
- * Records the current descendants of this process, so that a test can check that it leaves no new ones.
+ * Records the current descendants of this process. A test can then check that it leaves no new ones.
  *
  * @example
  * ```ts

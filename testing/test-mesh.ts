@@ -55,7 +55,7 @@ export interface TestMesh extends AsyncDisposable {
 }
 
 /**
- * Opens a mesh inside this process, with real actors, elections, calls, streams and encryption over libp2p's memory
+ * Opens a mesh inside this process. It has real actors, elections, calls, streams and encryption over libp2p's memory
  * transport. It starts no process: actors that nurseries start also run in this one, so all actors share module state.
  * Disposing of the mesh stops them all.
  *

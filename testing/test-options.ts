@@ -27,7 +27,7 @@ const REFUSED = {
 /** The options of `joinMesh`, except those for the network and the debugger. */
 export interface TestMeshOptions extends Omit<MeshOptions, keyof typeof REFUSED | 'join' | 'gateway'> {
   /**
-   * The name of the mesh, which gateways, grants, invitations, bans, kept identities and declared electors need. Give it
+   * The name of the mesh. Gateways, grants, invitations, bans, kept identities and declared electors need one. Give it
    * to `openTestMesh`. It never meets a real mesh or another test mesh of that name. Default: a private mesh.
    */
   readonly mesh?: string

@@ -6,7 +6,7 @@ import type { Named } from './types.ts'
 type KindOf<F extends AnyFunction> = RunResult<F> extends AsyncIterable<unknown> ? [kind: 'stream'] : [kind?: 'value']
 
 /**
- * Refers to an exposed function by its id and its type, so that the page ships none of the actor's code.
+ * Refers to an exposed function by its id and its type. The page then ships none of the actor's code.
  *
  * @param id `namespace#name`; the compiler cannot check that it belongs to the type
  * @param kind `'stream'` for an `async function*`, which the compiler does check

@@ -21,7 +21,7 @@ export interface RotateResult extends Confirmations {
 }
 
 /**
- * Replaces the secret of a running named mesh, without interrupting connections, calls, streams or actors. All earlier
+ * Replaces the secret of a running named mesh. It interrupts no connections, calls, streams or actors. All earlier
  * invitations of members become invalid.
  *
  * The new secret spreads from root to root. An offline root can fetch it from another within seven days, if it kept its

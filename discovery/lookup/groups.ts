@@ -48,8 +48,8 @@ export function groupMembers(group: string, options?: FindOptions): Portal[] {
 }
 
 /**
- * Yields a group's current members, oldest first, then each member that joins (`up`), leaves (`down`) or changes
- * (`updated`). A cancel point.
+ * Like `watchActors`, for a group. It yields the current members, oldest first, then each member that joins (`up`),
+ * leaves (`down`) or changes (`updated`). A cancel point.
  *
  * @throws LimitExceeded when the consumer lags more than 10,000 changes behind
  * @throws InvalidArgument naming the invalid argument

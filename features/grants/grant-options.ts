@@ -9,7 +9,10 @@ export interface GrantMeshOptions {
 
 /** Options for `issueGrant`. */
 export interface GrantOptions extends GrantMeshOptions {
-  /** The holder: a machine's id, for all its programs and commands; a root's peer id, for its tree; or one actor's. */
+  /**
+   * The id of the machine, root or actor that holds it. A machine's serves all its programs and commands, and a root's
+   * its tree.
+   */
   readonly to: string
   /** Rights such as `'call shop#price'`, `'call shop#*'`, `'subscribe prices'` or `'see'`. */
   readonly can: string | readonly string[]

@@ -79,7 +79,8 @@ export async function* readHistory(options: HistoryOptions = {}): AsyncGenerator
 }
 
 /**
- * Follows recorded causes from an actor's end, across processes and hosts, to the first error, signal or act.
+ * Follows recorded causes from an actor's end to the first one. That is an error, signal or act, in any process or
+ * host.
  *
  * @param actor a name, a peer id or its last 6 or more characters. Of several actors, the last to end is explained.
  * @throws GreenroomError `NOT_IN_HISTORY` if neither the history nor the mesh has such an actor
@@ -95,7 +96,7 @@ export async function explainActor(actor: string, options: HistorySourceOptions 
 }
 
 /**
- * Checks the hashes and signatures of every reachable log, and compares each with its copies on other hosts.
+ * Checks the hashes and signatures of every reachable log. It also compares each with its copies on other hosts.
  *
  * @throws InvalidArgument if an option is invalid
  * @example

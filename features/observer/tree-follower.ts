@@ -8,7 +8,7 @@ import type { Gap } from './mesh-observer.ts'
 import type { ObserverConnection } from './observer-connection.ts'
 import type { SeenItems } from './seen-items.ts'
 
-/** Delay before it reconnects to a root. @limit Observing */
+/** A follower's delay before it reconnects to a root. @limit Observing */
 export const OBSERVE_AGAIN_MS = 1_000
 
 /** What the followers of all trees of a mesh share. */

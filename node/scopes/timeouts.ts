@@ -16,7 +16,7 @@ export type ScopeResult<T> = { cancelled: false; value: T } | { cancelled: true;
 export type CancelScopeHandle = Pick<CancelScope, 'cancel' | 'cancelled' | 'signal'>
 
 /**
- * Runs a function in a new scope, which can be cancelled through the handle that the function receives.
+ * Runs a function in a new scope, with a handle that cancels it.
  *
  * Cancellation is cooperative, so this always waits for the body to end. greenroom's sleeps, calls, streams and waits
  * are cancel points. Pass `currentSignal()` to other libraries.

@@ -28,7 +28,7 @@ export function placementTimes({ probe, suspicion }: Profile): PlacementTimes {
 /** Longest grace period once the owner is lost. @limit Placement */
 // The owner may have asked for days.
 export const LOST_GRACE_MS = 1_000
-/** Longest grace period on a stopping hosting root. @limit Placement */
+/** Longest grace period when the hosting root stops. @limit Placement */
 export const HOST_STOP_GRACE_MS = 60_000
 /** Margin after SIGKILL until the actor counts as gone. @limit Placement */
 export const LATE_END_MS = 500

@@ -14,8 +14,8 @@ export const MIN_MEMORY_MB = 64
 /** Resource limits for an actor. */
 export interface ActorLimits {
   /**
-   * Memory limit in MiB, at least 64: resident memory for a process, or live JavaScript heap for a thread. It is
-   * checked every 50 ms. An actor that exceeds it dies with an error that names the limit. Default: none.
+   * Memory limit in MiB, at least 64. It counts resident memory for a process, or live JavaScript heap for a thread. It
+   * is checked every 50 ms. An actor that exceeds it dies with an error that names the limit. Default: none.
    */
   readonly memoryMb?: number
   /** Total CPU time in seconds, above 0. An actor that exceeds it dies. Processes only. Default: none. */

@@ -110,7 +110,7 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
   }
 
   /**
-   * Adds a consumer that receives every item from now on, through a {@link fanOut} with the default buffer. The
+   * Adds a consumer that receives every item from now on. It uses a {@link fanOut} with the default buffer. The
    * producer is cancelled when the last subscriber leaves.
    *
    * @throws InvalidArgument if the last subscriber has already left

@@ -9,10 +9,10 @@ import { heapRoom, heapSize } from '../../node/system/heap-size.ts'
  * @limit Values
  */
 const MAX_HEAP_SHARE = 0.5
-/** Beyond its share, a member's value passes while the measured heap stays below this. @limit Values */
+/** Beyond that share, a member's value passes while the measured heap stays below this. @limit Values */
 // V8 may abort from 0.8.
 const MAX_HEAP_FILL = 0.75
-/** The same for guests and nanomsg clients. @limit Values */
+/** Of the heap, for the values of guests and nanomsg clients. @limit Values */
 // It is lower, because a gateway or bridge also encodes them again.
 const STRANGERS_HEAP_SHARE = 0.25
 /** Heap of a value that always passes. @limit Values */

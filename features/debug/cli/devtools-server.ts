@@ -10,7 +10,7 @@ import { EXIT } from '../../../cli/exit-code.ts'
 /** HTTP connections to `attach`. @limit Debugging */
 // Further ones are closed.
 const MAX_DEVTOOLS_CONNECTIONS = 64
-/** Time to send a request. @limit Debugging */
+/** Time to send a request to `attach`. @limit Debugging */
 const DEVTOOLS_REQUEST_MS = 10_000
 
 export interface DevToolsServer extends Disposable {

@@ -6,7 +6,7 @@ import { logsIn } from './history-files.ts'
 import { withLogLock } from './log-lock.ts'
 import { SegmentLog, sizeOf } from './segment-log.ts'
 
-/** Its copies of other hosts' logs. @limit History */
+/** A host's copies of other logs, per mesh. @limit History */
 const MAX_COPY_BYTES = 128 * 1024 * 1024
 /** Logs that one host copies. The longest unchanged is dropped. @limit History */
 const MAX_COPIED_LOGS = 64
