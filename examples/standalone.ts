@@ -1,6 +1,6 @@
 // Separately started programs find each other by the name of their mesh:
 //   node examples/standalone.ts my-mesh host     in one terminal
-//   node examples/standalone.ts my-mesh          in another; starts a host if none is running
+//   node examples/standalone.ts my-mesh          in another; starts the first one if it is not running
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { currentActor, expose, failAfter, findActor, run, sleep, waitForActor } from '../index.ts'

@@ -1,7 +1,7 @@
 // Counts words with actors on several hosts. Each free actor takes the next lines, and the root adds up the counts.
 //   node examples/word-count.ts host --listen /ip4/0.0.0.0/tcp/4001     on each host; omit --listen on one machine
 //   node examples/word-count.ts LICENSE --hosts 3                       anywhere in the mesh
-// A host is a program that starts actors for other members, as `greenroom up --allow-spawn` does.
+// The `host` command runs a hosting root: it starts actors for other members, as `greenroom up --allow-spawn` does.
 import { readFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
 import { expose, failAfter, groupMembers, openNursery, type Portal, run, sleep } from '../index.ts'
@@ -49,7 +49,7 @@ function sum(numbers: readonly number[]): number {
   return numbers.reduce((a, b) => a + b, 0)
 }
 
-/** Waits for enough hosts. Every root with `allowSpawn` is in the group 'greenroom:hosts'. */
+/** Waits for enough hosting roots. Every root with `allowSpawn` is in the group 'greenroom:hosts'. */
 async function enough(hosts: number): Promise<Portal[]> {
   while (groupMembers('greenroom:hosts').length < hosts) await sleep(50)
   return groupMembers('greenroom:hosts')

@@ -37,7 +37,7 @@ interface AddressRecord {
   readonly earlier: readonly string[]
 }
 
-export interface HostPeerSettings {
+export interface ResidentRootSettings {
   readonly mesh: string
   readonly name: string
   readonly listen: readonly string[]
@@ -45,7 +45,7 @@ export interface HostPeerSettings {
 }
 
 /** Gives a name without an identity that of the stopped peer which last had the same addresses. Logs a failure. */
-export async function inheritIdentity(peer: HostPeerSettings): Promise<void> {
+export async function inheritIdentity(peer: ResidentRootSettings): Promise<void> {
   await withKeyFile(peer, 'look for its earlier identity', async (keyFile, files) => {
     if ((await files.keyFor(peer.name).load()) !== undefined) return
     const addresses = addressesOf(peer)
@@ -63,7 +63,7 @@ export async function inheritIdentity(peer: HostPeerSettings): Promise<void> {
  *
  * @param isInheritable false for a name that the user chose, which keeps its identity
  */
-export async function recordAddress(peer: HostPeerSettings, isInheritable: boolean): Promise<void> {
+export async function recordAddress(peer: ResidentRootSettings, isInheritable: boolean): Promise<void> {
   await withKeyFile(peer, 'store its address', async (keyFile) => {
     const addresses = addressesOf(peer)
     const records = await readRecords(dirname(keyFile))
@@ -81,7 +81,7 @@ export async function recordAddress(peer: HostPeerSettings, isInheritable: boole
 
 /** The peer works without this, so a read-only or full disk must not stop it. */
 async function withKeyFile(
-  { mesh, name }: HostPeerSettings,
+  { mesh, name }: ResidentRootSettings,
   purpose: string,
   use: (keyFile: string, files: MeshFiles) => Promise<void>,
 ): Promise<void> {
@@ -96,7 +96,7 @@ async function withKeyFile(
 }
 
 /** The sorted addresses at which other machines dial a peer. A free port is no lasting address. */
-function addressesOf({ listen, announce }: HostPeerSettings): string[] {
+function addressesOf({ listen, announce }: ResidentRootSettings): string[] {
   const given = announce ? readAddresses(announce, 'announce', 'announce') : readAddresses(listen, 'listen', 'listen')
   const all = given.flatMap((address) => {
     const [, family, rest] = /^\/(ip4|ip6)\/(?:0\.0\.0\.0|::)(\/.+)$/.exec(address) ?? []

@@ -118,7 +118,7 @@ test('spawning and pools need the right spawn, and its end stops the actors', as
   await expectNothingLeft()
 })
 
-// Security: Reach a placed actor through its open host
+// Security: Reach a placed actor through its open hosting root
 test("actors on an open host keep their owner's policy, and expiry cancels their calls", async () => {
   await using host = await startMember(machine('c'), { name: 'host', allowSpawn })
   await using owner = await startMember(machine('a'), { name: 'shop', grants: 'required', join: [host.address] })

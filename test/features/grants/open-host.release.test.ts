@@ -9,7 +9,7 @@ const directory = useRuntimeDir()
 expectNothingLeft()
 vi.setConfig({ testTimeout: 180_000 })
 
-// Security: Read a placed actor's calls or variables through its open host
+// Security: Read a placed actor's calls or variables through its open hosting root
 test("an open host shows a guarded actor's stack only to its own user and to holders of the right, although it allows debugging", async () => {
   const [home, server, laptop] = ['a', 'b', 'c'].map((name) => machineIn(directory.path, name))
   const allowSpawn = { directory: join(import.meta.dirname, '../../..') }

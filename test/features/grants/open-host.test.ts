@@ -8,7 +8,7 @@ import { refusalOf } from './support/members.ts'
 
 expectNothingLeft()
 
-// Security: Read a placed actor's calls or variables through its open host
+// Security: Read a placed actor's calls or variables through its open hosting root
 test("an open host shows nobody a guarded actor's calls, which its owner still sees", async () => {
   await using mesh = await openTestMesh({ mesh: 'market', profile: 'lan' })
   await mesh.startActor('host', { allowSpawn: true })

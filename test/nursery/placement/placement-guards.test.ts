@@ -10,7 +10,7 @@ expectNothingLeft()
 
 const modules = [placed]
 
-// Security: Fill a host with actors
+// Security: Fill a hosting root with actors
 test('a host limits its actors across owners', async () => {
   await using mesh = await openTestMesh()
   await mesh.startActor('host', { allowSpawn: { maxActors: 2, maxActorsPerPeer: 2 } })
@@ -27,7 +27,7 @@ test('a host limits its actors across owners', async () => {
   ofOther.cancel()
 })
 
-// Security: Read a host's stacks through a hosted actor
+// Security: Read a hosting root's stacks through a hosted actor
 test("a hosted actor gets no stack from its host's tree", async () => {
   await using mesh = await openTestMesh()
   const host = await mesh.startActor('host', { allowSpawn: true, modules })

@@ -45,7 +45,7 @@ describe('a host', () => {
     expect(currentRuntime().nurseries()).toEqual([])
   })
 
-  // Security: Fill a host with actors
+  // Security: Fill a hosting root with actors
   test('refuses a priority above its own', async () => {
     // A test cannot take back a real change of priority.
     const priority = vi.spyOn(os, 'getPriority').mockReturnValue(10)
@@ -61,7 +61,7 @@ describe('a host', () => {
     expect(frames[0]?.[2]).toMatch('limits.nice must be at least 10')
   })
 
-  // Security: Spawn on a host without `allowSpawn`
+  // Security: Spawn under a root without `allowSpawn`
   test('without allowSpawn does not support the spawn protocol', async () => {
     await rejoin()
     await expect(open()).rejects.toMatchObject({ name: 'UnsupportedProtocolError' })

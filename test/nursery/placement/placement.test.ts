@@ -154,7 +154,7 @@ describe('a host', () => {
     })
   })
 
-  // Security: Fill a host with actors
+  // Security: Fill a hosting root with actors
   test('limits its actors per owner, and the next host takes the excess', async () => {
     await using mesh = await openTestMesh()
     const small = await mesh.startActor('small', { allowSpawn: { maxActors: 3, maxActorsPerPeer: 1 } })

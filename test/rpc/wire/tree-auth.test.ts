@@ -64,7 +64,7 @@ describe('a tree proof', () => {
     expect(peer.sameTree).toBe(true)
   })
 
-  // Security: Read a host's stacks through a hosted actor
+  // Security: Read a hosting root's stacks through a hosted actor
   test('with a hosted actor’s own key admits that actor, and no other from its tree', () => {
     const own = key()
     const walter = new TreeAuth('walter', own, 'tree')
