@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { enterOffice, type Leadership } from '../discovery/arbiter/office.ts'
+import { waitForLeadership, type Leadership } from '../discovery/arbiter/office.ts'
 import { checkActorName } from '../node/input/actor-name.ts'
 import { currentActor } from '../node/actor/current-actor.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
@@ -54,7 +54,7 @@ export async function runOnArbiter<T>(
   const checked = readOptions('runOnArbiter', options, RUN_ON_ARBITER_OPTIONS)
   const body = typeof work === 'function' ? work : serve<T>(work, checked)
   for (;;) {
-    const leadership = await enterOffice()
+    const leadership = await waitForLeadership()
     try {
       const { cancelled, value } = await cancelScope(async (scope) => {
         const stop = (): void => scope.cancel("the arbiter's leadership was lost")

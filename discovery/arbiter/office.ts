@@ -2,7 +2,7 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { FencedOut, InvalidArgument } from '../../node/errors/errors.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
-import type { GrantTable } from '../core/state/claim-state.ts'
+import type { ClaimTable } from '../core/state/claim-state.ts'
 import { compareTokens } from '../core/state/token.ts'
 import type { Token } from '../core/state/token.ts'
 import { SHORTEST_PROFILE } from '../records/profile.ts'
@@ -35,21 +35,21 @@ const RECHECK_MS = SHORTEST_PROFILE.heartbeat
  *
  * @throws InvalidArgument in an actor that has a parent
  */
-export async function enterOffice(): Promise<HeldOffice> {
+export async function waitForLeadership(): Promise<HeldLeadership> {
   const discovery = memberDiscovery()
   if (discovery.state.own?.record.parent !== undefined)
     throw new InvalidArgument(
       `'${discovery.self.name}' has a parent, and only roots become arbiter: ask the root to do it`,
     )
   const scope = currentScope()
-  const wait = beginWait("waiting for the arbiter's office")
+  const wait = beginWait('waiting to become the arbiter')
   try {
     for (;;) {
       scope.throwIfCancelled()
-      const table = grantTableOf(discovery)
+      const table = claimTableOf(discovery)
       const left = table === undefined ? Infinity : table.clearAt - discovery.now()
       if (table !== undefined && left <= 0 && until(discovery, table.token) > discovery.now())
-        return new HeldOffice(discovery, table.token)
+        return new HeldLeadership(discovery, table.token)
       await nextChange(discovery, left)
     }
   } finally {
@@ -58,7 +58,7 @@ export async function enterOffice(): Promise<HeldOffice> {
 }
 
 /** Tracks the arbiter's lease. The caller must call `leave()` when its work is done. */
-export class HeldOffice implements Leadership {
+export class HeldLeadership implements Leadership {
   readonly term: number
   readonly token: FencingToken
   readonly #discovery: Discovery
@@ -112,8 +112,8 @@ function until({ state }: Discovery, token: Token): number {
   return leadership.leaseUntil - leadership.shortest.lease * STOPPING
 }
 
-/** The grant table of the current term, if this root is the arbiter. */
-function grantTableOf({ state }: Discovery): GrantTable | undefined {
+/** The claim table of the current term, if this root is the arbiter. */
+function claimTableOf({ state }: Discovery): ClaimTable | undefined {
   const { leadership } = state.election
   const { table } = state.claims
   return leadership === undefined || table === undefined || compareTokens(table.token, leadership.token) !== 0

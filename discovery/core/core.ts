@@ -7,7 +7,7 @@ import * as election from './election/election.ts'
 import type { VerifiedRecord } from './registry/fact.ts'
 import { noteHeard, noteLag } from './swim/health.ts'
 import type { Input, TimerName } from './state/input.ts'
-import { onGrantHandover, reviewGracePeriod } from './leases/grants.ts'
+import { onClaimHandover, reviewGracePeriod } from './leases/grants.ts'
 import * as links from './swim/links.ts'
 import type { Message } from './state/messages.ts'
 import { flush, flushToChildren } from './state/outbox.ts'
@@ -229,10 +229,10 @@ function onMessage(turn: Turn, from: string, via: 'stream' | 'gossip', message: 
       claims.onClaims(turn, from, message)
       return
     case 'granted':
-      claims.onGranted(turn, message)
+      claims.onClaimAnswers(turn, message)
       return
     case 'books':
-      onGrantHandover(turn, from, message)
+      onClaimHandover(turn, from, message)
   }
 }
 

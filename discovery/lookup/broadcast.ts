@@ -156,7 +156,7 @@ async function perform(
     const reason = late ? new DeadlineExceeded(timeoutMs, `calling ${call.functionId} through ${root.name}`) : error
     for (const id of ids) outcomes.set(id, { status: 'rejected', reason })
   }
-  // A placed actor honours its owner's grants, which its host does not know.
+  // A placed actor honours its owner's grants, which its hosting root does not know.
   await callDirectly(actors.filter(({ peerId }) => lacksGrant(outcomes.get(peerId))))
 }
 

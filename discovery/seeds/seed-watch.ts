@@ -79,7 +79,7 @@ export class SeedWatch {
       this.#found.set(address, peerId)
       if (peerId !== host.peerId) discovery.hint([{ peerId, addrs: [address], eager: true }])
     } catch (error) {
-      // libp2p does not connect a host with itself.
+      // libp2p does not connect a node with itself.
       if (error instanceof Error && /dial self/i.test(error.message)) this.#found.set(address, host.peerId)
       else this.#log.debug(`no root of the mesh answered at ${address}: ${describeError(error)}`)
     }

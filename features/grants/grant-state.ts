@@ -7,7 +7,7 @@ export interface Authority {
 /** A revoked grant. `expires` is the grant's own expiry, in epoch milliseconds. */
 export type RevokedGrant = readonly [id: string, why: string, expires: number]
 
-/** Whom an actor answers. A placed actor has its owner's policy as well as its host's. */
+/** Whom an actor answers. A placed actor has its owner's policy as well as its hosting root's. */
 export interface GrantPolicy {
   /** Empty in an open tree. */
   readonly authorities: readonly Authority[]
@@ -18,7 +18,10 @@ export interface GrantPolicy {
 export interface GrantState extends GrantPolicy {
   /** The tree's grants, each passed on to the tree's signing key. */
   readonly held: readonly Uint8Array[]
-  /** Whether the root requires grants. An open host relays anybody's calls, so its actors cannot trust it. */
+  /**
+   * Whether the root requires grants. A hosting root with open grants relays anybody's calls, so its actors cannot
+   * trust it.
+   */
   readonly trustsRoot: boolean
 }
 
@@ -31,7 +34,7 @@ export interface GrantSettings {
 
 export const NO_GRANTS: GrantState = { authorities: [], revoked: [], held: [], trustsRoot: false }
 
-/** Adds an owner's policy to a host's. The host's own grants stay with it. */
+/** Adds an owner's policy to a hosting root's. The hosting root's own grants stay with it. */
 export function hostedState(host: GrantState | undefined, owner: GrantPolicy | undefined): GrantState | undefined {
   const policies = [host ?? NO_GRANTS, owner ?? NO_GRANTS]
   const authorities = policies.flatMap((policy) => policy.authorities)

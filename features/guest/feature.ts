@@ -24,7 +24,7 @@ export const guest: Feature<object, GuestSettings> = {
       if (links.has(runtime))
         throw new GreenroomError(
           'ONLY_A_GUEST',
-          "a guest cannot start actors on the mesh's hosts: leave out 'on', or ask for a member's invitation",
+          "a guest cannot start actors on other hosts: leave out 'on', or ask for a member's invitation",
         )
     },
   },

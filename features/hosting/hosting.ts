@@ -34,7 +34,9 @@ export const SPAWN_WAIT_MS = 5_000
 /** Maximum streams, across all peers, that have not sent a first frame. Further streams are refused. @limit Internal */
 export const MAX_SILENT_SPAWNS = 256
 
-/** Joins the group of hosts, so that no peer finds this root without it. Requests wait for {@link openHosting}. */
+/**
+ * Joins the group of hosting roots, so that no peer finds this root without it. Requests wait for {@link openHosting}.
+ */
 export async function offerHosting(host: Host, metadata: OwnMetadata): Promise<void> {
   await host.expect(SPAWN_PROTOCOL)
   metadata.join(HOSTS_GROUP)
@@ -106,7 +108,7 @@ class Hosting {
 
   accept(wire: Wire, peer: string): void {
     if (this.#idleStreams >= MAX_SILENT_SPAWNS)
-      return wire.abort(new Error('too many spawn streams have not sent a request'))
+      return wire.abort(new Error('this root has too many idle spawn streams; try again'))
     let hosted: HostedActor | undefined
     let hasRequest = false
     this.#idleStreams += 1
@@ -142,7 +144,7 @@ class Hosting {
       }
     }
     // END for an unknown placement needs no refusal: the actor is already gone.
-    if (frame.type !== END) refuse(stream, 'unknown', 'this host has no such placement for this owner')
+    if (frame.type !== END) refuse(stream, 'unknown', 'this root has no such placement for this owner')
     return undefined
   }
 

@@ -37,7 +37,7 @@ export function checkOrder(wire: unknown, runtime: ActorRuntime): SpawnOrder {
   checkActorName(owner.name as string)
   checkLogLevel(logLevel as SpawnOrder['logLevel'])
   const checkedLimits = option.nested<SpawnOrder['limits']>(LIMIT_OPTIONS)(limits, 'limits')
-  // A privileged host could start an actor with a higher priority than its own.
+  // A privileged hosting root could start an actor with a higher priority than its own.
   const minNice = Math.max(0, getPriority())
   if ((checkedLimits.nice ?? minNice) < minNice)
     throw new InvalidArgument(`limits.nice must be at least ${minNice} on this host`)

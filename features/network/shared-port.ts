@@ -7,13 +7,13 @@ import { CurrentRelay } from '../../node/network/nat/current-relay.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 
-/** The settings that a root's options leave to this machine's host peer. */
+/** The settings that a root's options leave to this machine's resident root. */
 export interface FromHostPeer {
   readonly port: boolean
   readonly profile: boolean
 }
 
-/** For the host peer: tells this machine's programs its profile, and the relay that its own children use. */
+/** For the resident root: tells this machine's programs its profile, and the relay that its own children use. */
 export function sharePort(rendezvous: Rendezvous): FeatureHooks {
   let runtime: ActorRuntime | undefined
   const publish = async (): Promise<void> => {
@@ -34,12 +34,13 @@ export function sharePort(rendezvous: Rendezvous): FeatureHooks {
   }
 }
 
-/** For other programs: takes the settings that they leave open from the host peer, whenever one runs. */
+/** For other programs: takes the settings that they leave open from the resident root, whenever one runs. */
 export async function useSharedPort(rendezvous: Rendezvous, inherits: FromHostPeer): Promise<FeatureHooks> {
   let offer = offerIn(await rendezvous.entries())
   const relay = (): string | undefined => (inherits.port ? offer?.relay : undefined)
   return {
-    // Listening from the start puts the relayed address into the first record, so whoever finds the root can call it.
+    // Listening from the start puts the relayed address into the first record, so the root can be called as soon as it
+    // is found.
     network: { relay: relay() },
     profile: inherits.profile ? offer?.profile : undefined,
     relayForChildren: relay,
@@ -53,7 +54,7 @@ export async function useSharedPort(rendezvous: Rendezvous, inherits: FromHostPe
         // Leases that were granted under one profile would be unsafe under another.
         if (inherits.profile && now !== undefined && now.profile !== profile && now.profile !== offer?.profile)
           areaLog('nursery').warn(
-            `this program keeps profile '${profile}', but the host peer has since started with '${now.profile}': restart the program, or give it profile: '${now.profile}'`,
+            `this program keeps profile '${profile}', but the resident root has since started with '${now.profile}': restart the program, or give it profile: '${now.profile}'`,
           )
         offer = now
         current.use(relay())

@@ -43,7 +43,7 @@ export interface ChildReport {
   /** Peer id of the latest incarnation. Empty for a task, and before the actor is ready. */
   readonly id: string
   readonly pid: number | undefined
-  /** The host peer of an actor started with `on`. */
+  /** The hosting root of an actor started with `on`. */
   readonly host: ActorRef | undefined
   /** Missing for tasks. */
   readonly startMethod: StartMethod | undefined

@@ -40,19 +40,19 @@ import { type MeshTimer, meshTime, startMeshInterval, startMeshTimer } from '../
  * @limit Internal
  */
 export const HOST_REFUSALS = 3
-/** Time from a host's exit until its actors have stopped as orphans. */
+/** Time from a hosting root's exit until its actors have stopped as orphans. */
 const ORPHANS_GONE_MS = ORPHAN_GRACE_MS + LATE_END_MS
 /** First delay between redials. It doubles up to the heartbeat interval. */
 const FIRST_PAUSE_MS = 50
 
 export interface LinkEvents {
   onAccepted(pid: number): void
-  /** The host did not start the actor. `unreachable` means that it gave no definite answer. */
+  /** The hosting root did not start the actor. `unreachable` means that it gave no definite answer. */
   onRefused(code: RefusalCode | 'unreachable', why: string): void
   onEvent(event: PlacementEvent): void
   onPassed(message: RelayedReply): void
   onOutput(fd: 1 | 2, bytes: Uint8Array): void
-  /** The host is lost. @param goneInMs time until the actor is certain to have exited */
+  /** The hosting root is lost. @param goneInMs time until the actor is certain to have exited */
   onLost(how: string, goneInMs: number): void
 }
 
@@ -61,16 +61,16 @@ export interface LinkOptions {
   readonly placement: string
   readonly order: SpawnOrder
   readonly dialMs: number
-  /** Opens a stream to the host. */
+  /** Opens a stream to the hosting root. */
   openWire(signal: AbortSignal): Promise<Wire>
-  /** Whether the host is alive, and connections reach it. */
+  /** Whether the hosting root is alive, and connections reach it. */
   isBusy(): boolean
-  /** Whether this machine has seen the host's process exit. */
+  /** Whether this machine has seen the hosting root's process exit. */
   hasExited(): boolean
   abortUnresponsive(withinMs: number): Promise<void>
 }
 
-/** Opens a spawn protocol stream to a host. */
+/** Opens a spawn protocol stream to a hosting root. */
 export async function openSpawnWire(
   host: Host,
   { id, addresses }: Target,
@@ -89,9 +89,9 @@ export async function openSpawnWire(
  * The owner's side of a placement. It requests the actor, answers heartbeats, redials when the stream is lost, and
  * gives up after a long silence.
  *
- * The host counts from when it sent the last answered heartbeat, and the owner from when it last received a frame.
- * Whichever direction is cut, both give up independently, and the owner waits until the host has certainly stopped the
- * actor. A refused dial or a reset does not shorten that wait, because a firewall causes both.
+ * The hosting root counts from when it sent the last answered heartbeat, and the owner from when it last received a
+ * frame. Whichever direction is cut, both give up independently, and the owner waits until the hosting root has
+ * certainly stopped the actor. A refused dial or a reset does not shorten that wait, because a firewall causes both.
  */
 export class HostLink {
   readonly #options: LinkOptions
@@ -115,7 +115,7 @@ export class HostLink {
     void outsideScopes(async () => await this.#requestSpawn())
   }
 
-  /** Asks the host to end the actor, now or as soon as it is reached again. */
+  /** Asks the hosting root to end the actor, now or as soon as it is reached again. */
   end(by: string, why: string, isNormal: boolean, cause?: string): void {
     if (this.#end !== undefined || this.#state === 'over') return
     this.#end = cause === undefined ? [END, by, why, isNormal] : [END, by, why, isNormal, cause]
@@ -123,7 +123,7 @@ export class HostLink {
     else this.#send(this.#end)
   }
 
-  /** Drops the message while the host is unreachable. Every requester has its own timeout. */
+  /** Drops the message while the hosting root is unreachable. Every requester has its own timeout. */
   pass(message: ParentRequest): void {
     this.#send([PASS, message])
   }
@@ -150,7 +150,7 @@ export class HostLink {
     const options = this.#options
     return await withLoopTimeout(options.dialMs, async (signal) => await options.openWire(signal), {
       signal: this.#dialling.signal,
-      // After a lost connection, fresh dials find the host sooner.
+      // After a lost connection, fresh dials find the hosting root sooner.
       keepWaiting: () => this.#state === 'dialling' && options.isBusy(),
     })
   }
@@ -188,7 +188,7 @@ export class HostLink {
         return
       case REFUSED:
         if (this.#state === 'asked') this.#refuse(frame.code, frame.why)
-        else this.#lose(`its host ${this.#options.host.name} no longer has a record of it`, ORPHANS_GONE_MS)
+        else this.#lose(`its hosting root ${this.#options.host.name} no longer has a record of it`, ORPHANS_GONE_MS)
         return
       case BEAT:
         this.#send([BEAT_BACK, frame.beat])
@@ -207,7 +207,7 @@ export class HostLink {
     }
   }
 
-  /** Probes or gives up on a host that has been silent for too long. */
+  /** Probes or gives up on a hosting root that has been silent for too long. */
   #checkSilence(): void {
     const { order, host } = this.#options
     const now = meshTime()
@@ -223,7 +223,7 @@ export class HostLink {
         : SILENCE_CAUSES
     if (silentMs > order.lostAfterMs)
       this.#lose(
-        `nothing was received from its host ${host.name} for ${order.lostAfterMs} ms (${causes})`,
+        `nothing was received from its hosting root ${host.name} for ${order.lostAfterMs} ms (${causes})`,
         Math.max(0, goneAfterMs(order, order.graceMs) - silentMs),
       )
     else if (silentMs > order.lostAfterMs / 2 && !this.#probing) void outsideScopes(async () => await this.#probe())
@@ -244,7 +244,7 @@ export class HostLink {
     this.#reconnecting = true
     const { host, order, placement } = this.#options
     for (let failures = 0; this.#state !== 'over'; failures++) {
-      if (this.#options.hasExited()) return this.#lose(`its host ${host.name} has ended`, ORPHANS_GONE_MS)
+      if (this.#options.hasExited()) return this.#lose(`its hosting root ${host.name} has ended`, ORPHANS_GONE_MS)
       try {
         const wire = await this.#open()
         if (this.#isOver) return wire.abort(new Error('the placement was abandoned'))
@@ -278,7 +278,7 @@ export class HostLink {
     this.#events.onRefused(code === 'unknown' ? 'unreachable' : code, why)
   }
 
-  /** A host that never answered the request may have started the actor all the same. */
+  /** A hosting root that never answered the request may have started the actor all the same. */
   #lose(how: string, goneInMs: number): void {
     if (this.#isOver) return
     this.#finish()

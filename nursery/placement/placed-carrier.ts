@@ -32,21 +32,23 @@ export interface PlacedCarrierOptions {
   readonly runtime: ActorRuntime
   readonly spec: ActorSpec
   readonly on: HostSelection
-  /** Peer id of a host that was just lost. */
+  /** Peer id of a hosting root that was just lost. */
   readonly avoid: string | undefined
 }
 
-/** The result of trying one host. `settled`: the actor started or exited there. `final`: do not try other hosts. */
+/**
+ * The result of trying one hosting root. `settled`: the actor started or exited there. `final`: try no other root.
+ */
 type Attempt = 'settled' | { readonly failed: string; readonly final: boolean }
 
 /** Opens an in-memory stream to a root's own hosting, because libp2p cannot dial its own node. */
 export const ownHostings = new WeakMap<ActorRuntime, () => Wire>()
 
-/** Each actor's placements by host id, so that ranking can count actors that are not yet in the registry. */
+/** Each actor's placements by hosting root id, so that ranking can count actors that are not yet in the registry. */
 const placedOn = new WeakMap<ActorRuntime, Map<string, Set<PlacedCarrier>>>()
 
 /**
- * The carrier of an actor on another host. Requests and events go over a stream to the host peer. That peer is the
+ * The carrier of an actor on another host. Requests and events go over a stream to the hosting root. That root is the
  * parent process, so it runs the shutdown escalation.
  */
 export class PlacedCarrier implements Carrier, Shutdown {
@@ -80,7 +82,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
     return this.#gone
   }
 
-  /** Set once a host has accepted the actor. Unset again if no host has started it. */
+  /** Set once a hosting root has accepted the actor. Unset again if no hosting root has started it. */
   get host(): ActorRef | undefined {
     return this.#host
   }
@@ -96,11 +98,11 @@ export class PlacedCarrier implements Carrier, Shutdown {
       this.#started = true
       void this.#place(this.#order)
     } else if (isParentRequest(message))
-      // Other messages, such as changes of secrets and bans, come from the actor's host.
+      // Other messages, such as changes of secrets and bans, come from the actor's hosting root.
       this.#link?.pass(message)
   }
 
-  /** Asks the host to stop the actor. The host kills it at once if it is still booting. */
+  /** Asks the hosting root to stop the actor. The hosting root kills it at once if it is still booting. */
   kill(why: string): boolean {
     if (this.#started) this.#end(this.#options.runtime.self.name, why)
     else queueMicrotask(() => this.#exit('it was not started', null))
@@ -117,7 +119,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
 
   startGracePeriod(): void {}
 
-  /** The host has both grace periods from the order, and is told which one applies. */
+  /** The hosting root has both grace periods from the order, and is told which one applies. */
   shortenGracePeriod(): void {
     this.#isHurried = true
   }
@@ -131,7 +133,9 @@ export class PlacedCarrier implements Carrier, Shutdown {
     this.#link?.end(by, why, isNormal, cause)
   }
 
-  /** Tries hosts in rank order until the actor starts. A host may refuse, or be lost during the start. */
+  /**
+   * Tries hosting roots in rank order until the actor starts. A hosting root may refuse, or be lost during the start.
+   */
   async #place(order: SpawnOrder): Promise<void> {
     const { runtime, on, avoid } = this.#options
     const { registry } = runtime.discovery.state
@@ -144,7 +148,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
       tried.push(`${showActor({ name: host.name, id: host.peerId })}: ${attempt.failed}`)
       if (attempt.final) break
     }
-    const why = tried.length === 0 ? noHost(registry, on) : `no host accepted it: ${tried.join('; ')}`
+    const why = tried.length === 0 ? noHost(registry, on) : `no hosting root accepted it: ${tried.join('; ')}`
     this.#events.onLost?.(why)
     this.#host = undefined
     this.#exit('it was not started', null)
@@ -208,7 +212,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
             void runtime.host.abortUnresponsive(this.#peer.id, profiles[runtime.options.profile].dialTimeout)
           const moves = mayMove()
           if (!moves) this.#events.onLost?.(how)
-          // Do not start the actor elsewhere while it may still be running on the lost host.
+          // Do not start the actor elsewhere while it may still be running on the lost hosting root.
           const onGone = (): void => (moves ? outcome.resolve({ failed: how, final: false }) : this.#exit(how, null))
           void disown(runtime, placement, host.id).then((sinceVouchedMs) => {
             const ms = Math.max(goneInMs, goneAfterMs(order, order.graceMs) - sinceVouchedMs)
@@ -227,7 +231,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
         this.#events.onStep?.(event.step, `${event.why} (on ${host})`)
         return
       case 'givenUp': {
-        const how = `its host ${host} is stopping it: ${event.why}`
+        const how = `its hosting root ${host} is stopping it: ${event.why}`
         if (isHostLeaving(event.why)) this.#events.onPlanned?.(how)
         this.#events.onLost?.(how)
         return
@@ -249,7 +253,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
   #onReady(name: string, id: string): void {
     const { runtime, spec } = this.#options
     if (name !== spec.name || id === runtime.self.id)
-      throw new ProtocolError('the host started a different actor from the one requested')
+      throw new ProtocolError('the hosting root started a different actor from the one requested')
     const { treeKey } = this.#order!
     this.#peer = { id, treeKey }
     runtime.rpc.addPeerKey(id, treeKey)
@@ -314,7 +318,7 @@ function wireToOwnHosting(runtime: ActorRuntime): Wire {
   return open()
 }
 
-/** Counts a host's actors: those in the registry, plus this actor's placements that are not registered yet. */
+/** Counts a hosting root's actors: those in the registry, plus this actor's placements that are not registered yet. */
 function actorsOn(runtime: ActorRuntime): (host: string) => number {
   const { registry } = runtime.discovery.state
   const known = new Map<string, number>()

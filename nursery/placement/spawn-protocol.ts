@@ -19,7 +19,7 @@ export const RESUME = 2
 export const END = 3
 export const BEAT_BACK = 4
 export const PASS = 5
-/** Frame types from the host. */
+/** Frame types from the hosting root. */
 export const ACCEPTED = 16
 export const REFUSED = 17
 export const BEAT = 18
@@ -38,14 +38,14 @@ export const MAX_PLACED_ADDRESSES = 8
 /** Maximum bytes in one OUTPUT frame. @limit Internal */
 export const MAX_OUTPUT_PIECE = 64 * 1024
 
-/** A module named by package (`some-package/worker.js`) or relative to the host's directory (`./worker.js`). */
+/** A module named by package (`some-package/worker.js`) or relative to the hosting root's directory (`./worker.js`). */
 export interface ModuleName {
   readonly name: string
-  /** The namespace that it exposes. Missing if only the host has the module. */
+  /** The namespace that it exposes. Missing if only the hosting root has the module. */
   readonly namespace: string | undefined
 }
 
-/** A request to a host to start an actor. */
+/** A request to a hosting root to start an actor. */
 export interface SpawnOrder {
   /** The actor whose nursery owns the new one. Its peer id comes from the stream. */
   readonly owner: { readonly name: string; readonly addresses: readonly string[] }
@@ -68,15 +68,17 @@ export interface SpawnOrder {
   readonly warmActors: number
   /** Trace context of the spawn. */
   readonly trace: string | undefined
-  /** Whether the owner will run a set-up function. An older host ignores this, and its actor lacks the built-in. */
+  /**
+   * Whether the owner will run a set-up function. An older hosting root ignores this, and its actor lacks the built-in.
+   */
   readonly hasSetup?: boolean | undefined
   readonly beatMs: number
   readonly lostAfterMs: number
 }
 
 /**
- * Why a host refuses. After `full`, `leaving`, `denied` or `module`, try another host. `invalid` is a fault in the
- * request. `unknown` means that the host has no such placement.
+ * Why a hosting root refuses. After `full`, `leaving`, `denied` or `module`, try another root. `invalid` is a fault in
+ * the request. `unknown` means that the hosting root has no such placement.
  */
 export type RefusalCode = 'full' | 'leaving' | 'denied' | 'module' | 'invalid' | 'unknown'
 const REFUSAL_CODES: readonly string[] = [
@@ -92,9 +94,9 @@ const REFUSAL_CODES: readonly string[] = [
 export type PlacementEvent =
   | Extract<ChildMessage, { type: 'ready' | 'bootFailed' | 'crashed' | 'cancelled' }>
   | { readonly type: 'step'; readonly step: StepName; readonly why: string }
-  /** The host is stopping the actor on its own initiative. */
+  /** The hosting root is stopping the actor on its own initiative. */
   | { readonly type: 'givenUp'; readonly why: string }
-  /** `planned` says why, if the end was planned. Older hosts omit it. */
+  /** `planned` says why, if the end was planned. Older hosting roots omit it. */
   | {
       readonly type: 'exited'
       readonly how: string
@@ -103,7 +105,7 @@ export type PlacementEvent =
     }
 
 export type OwnerFrame =
-  /** The host validates the order later, so that it can refuse with a reason. */
+  /** The hosting root validates the order later, so that it can refuse with a reason. */
   | { readonly type: typeof SPAWN; readonly placement: string; readonly order: unknown }
   /** Resumes after a lost connection. `heard` is the number of the last event received. */
   | { readonly type: typeof RESUME; readonly placement: string; readonly heard: number }
@@ -125,7 +127,7 @@ export type HostFrame =
   | { readonly type: typeof PASSED; readonly message: RelayedReply }
   | { readonly type: typeof OUTPUT; readonly fd: 1 | 2; readonly bytes: Uint8Array }
 
-/** The actor's IPC messages that a host relays to the owner. It handles all others itself. */
+/** The actor's IPC messages that a hosting root relays to the owner. It handles all others itself. */
 export type RelayedReply = Extract<ChildMessage, { type: 'described' | 'recalled' | 'observed' | 'heard' }>
 
 /** @throws ProtocolError if the frame is malformed */

@@ -66,7 +66,9 @@ export interface ActorExit {
   readonly kind: ExitKind
   /** The error for the child's callers and nursery. Missing if the child exited on request. */
   readonly death: ActorDied | undefined
-  /** Says why, if the child was drained or its host has left. That is no failure, even if callers get a `death`. */
+  /**
+   * Says why, if the child was drained or its hosting root has left. That is no failure, even if callers get a `death`.
+   */
   readonly planned: string | undefined
 }
 
@@ -374,7 +376,7 @@ export class ActorProcess implements Describable, Observable {
     this.#shutdown.startGracePeriod()
   }
 
-  /** The remote host is unreachable or has abandoned the actor, and stops it without the owner's request. */
+  /** The hosting root is unreachable or has abandoned the actor, and stops it without the owner's request. */
   #lose(how: string, cause: unknown): void {
     if (this.#planned === undefined) this.history?.lost(how, this.host)
     else this.history?.abandoned(how, this.host)

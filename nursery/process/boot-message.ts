@@ -35,7 +35,7 @@ export interface BootMessage {
   /** A key known only to the root and its descendants. */
   readonly treeKey: Uint8Array
   readonly parent: Target
-  /** For an actor placed on a host: the actor whose nursery owns it, and which will call it soon. */
+  /** For a placed actor: the actor whose nursery owns it, and which will call it soon. */
   readonly owner: Target | undefined
   /** Incarnation of the parent. */
   readonly parentInc: number

@@ -35,7 +35,7 @@ export async function loadPlacement(runtime: ActorRuntime): Promise<void> {
 /**
  * Starts an actor locally or on another host. For another host, await {@link loadPlacement} first.
  *
- * @param avoid peer id of a host that was just lost
+ * @param avoid peer id of a hosting root that was just lost
  * @throws InvalidArgument if the tree would be too deep
  */
 export function spawnActor(
@@ -102,7 +102,7 @@ function spawnLocal(
   return process
 }
 
-/** The remote actor gets a new tree key, so that its host cannot read this tree's error stacks. */
+/** The remote actor gets a new tree key, so that its hosting root cannot read this tree's error stacks. */
 function spawnRemote(
   runtime: ActorRuntime,
   spec: ActorSpec,
@@ -124,7 +124,7 @@ function spawnRemote(
 
 function eventsOf(runtime: ActorRuntime, recorder: ChildRecorder): ProcessEvents {
   return {
-    // A remote actor's host announces its exit to the mesh.
+    // A remote actor's hosting root announces its exit to the mesh.
     onGone: () => {},
     isOwnerStopping: () => runtime.scope.cancelled || runtime.drain.hasBegun,
     onStep: (step, why) => recorder.step(step, why),

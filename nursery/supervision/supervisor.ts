@@ -26,7 +26,7 @@ export interface ChildExit {
   readonly kind: ExitKind
   /** The thrown value, for an abnormal exit. */
   readonly error?: unknown
-  /** Says why, if the child was drained or its host has left. `kind` still decides whether it is restarted. */
+  /** Says why, if the child was drained or its hosting root has left. `kind` still decides whether it is restarted. */
   readonly planned?: string | undefined
 }
 
@@ -43,7 +43,7 @@ export interface Supervised {
   start(onExit: (exit: ChildExit) => void): Promise<void>
   /** Settles when the process of the latest `start` has booted. Its set-up comes afterwards. */
   readonly booted?: Promise<unknown> | undefined
-  /** Whether `start` threw this error because no host took the child. */
+  /** Whether `start` threw this error because no hosting root took the child. */
   foundNoHost?(error: unknown): boolean
   /** Lets a running child finish its calls. `stop` must follow. */
   drain?(): Promise<void>
@@ -197,7 +197,7 @@ export class Supervisor {
         if (isFailure(how)) log.warn(`${slot.child.name} is not restarted: ${describeError(how.error)}`)
         return this.#finish(slot, how)
       }
-      // A host that has left as planned is usually back soon.
+      // A hosting root that has left as planned is usually back soon.
       const awaitsHost = now() < hostDeadline && slot.child.foundNoHost?.(how.error) === true
       const isPlanned = how.planned !== undefined || awaitsHost
       const delayMs = isPlanned ? this.#plannedDelay(slot) : this.#countFailure(slot)
@@ -214,11 +214,11 @@ export class Supervisor {
         settings.strategy === 'one-for-one' ? [slot] : [...this.#slots].filter(({ state }) => state !== 'new')
       const group = affected(settings.strategy, known, slot)
       const reason = new Cancelled(actor, `it is restarted with ${slot.child.name}`)
-      // The siblings have done nothing wrong while a host is awaited, and keep serving.
+      // The siblings have done nothing wrong while a hosting root is awaited, and keep serving.
       const stop = awaitsHost ? [] : group.stop
       await this.#stopForRestart(stop, because(reason, causeOfExit(slot.child, how)), delayMs, isPlanned)
       await this.#pause(delayMs, slot.child.givenUp)
-      // Many boots at once would starve the next host, until it counts as dead with its healthy actors.
+      // Many boots at once would starve the next hosting root, until it counts as dead with its healthy actors.
       if (isPlanned) await this.#plannedBoots.acquire(new CancelScope())
       const starting = this.#startInOrder(group.start)
       const release = (): void => this.#plannedBoots.release()

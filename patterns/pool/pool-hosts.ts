@@ -11,7 +11,7 @@ import type { PoolSettings } from './pool-settings.ts'
 import type { Worker } from './worker.ts'
 
 /**
- * Milliseconds before a host is tried again after a failed start or a crash. It doubles with each one in a row.
+ * Milliseconds before a hosting root is tried again after a failed start or a crash. It doubles with each one in a row.
  * @limit Internal, with POOL_BACKOFF_MAX_MS
  */
 export const POOL_BACKOFF_MS = 250
@@ -22,7 +22,7 @@ export const POOL_BACKOFF_MAX_MS = 30_000
  */
 export const POOL_LAST_WORKER_BACKOFF_MS = 4_000
 
-/** A place for workers: a host peer, or this actor's own machine. */
+/** A place for workers: a hosting root, or this actor's own machine. */
 export class PoolHost {
   /** `undefined` for this actor's machine. */
   readonly id: string | undefined
@@ -51,7 +51,7 @@ export class PoolHost {
     return this.workers.values().some(({ state }) => state === 'starting')
   }
 
-  /** After a failure, a host starts one worker at a time until one succeeds. */
+  /** After a failure, a hosting root starts one worker at a time until one succeeds. */
   get acceptsWorker(): boolean {
     return this.#pause === undefined && (this.failures + this.crashes === 0 || !this.isStarting)
   }
@@ -83,9 +83,9 @@ export class PoolHost {
   }
 }
 
-/** Tracks the hosts that match a pool's `on`, until the scope is cancelled. */
+/** Tracks the hosting roots that match a pool's `on`, until the scope is cancelled. */
 export class PoolHosts {
-  /** Hosts with fewer actors come first. */
+  /** Hosting roots with fewer actors come first. */
   all: readonly PoolHost[] = []
   readonly #runtime: ActorRuntime
   readonly #settings: PoolSettings
@@ -116,16 +116,16 @@ export class PoolHosts {
     scope.onCancel(unlisten)
   }
 
-  /** The host that should get the next worker. */
+  /** The hosting root that should get the next worker. */
   emptiest(): PoolHost | undefined {
     const fill = ({ workers, weight }: PoolHost): number => workers.size / weight
     const open = this.all.filter((host) => host.acceptsWorker)
-    // A host that fails does not push the others beyond their cores, unless `min` asks for that.
+    // A hosting root that fails does not push the others beyond their cores, unless `min` asks for that.
     const isCapped = this.#settings.max === undefined && this.#count() >= (this.#settings.min ?? 0)
     return open.filter((host) => !isCapped || fill(host) < 1).sort((a, b) => fill(a) - fill(b))[0]
   }
 
-  /** A host that should hand one worker over to `target`, so that both have their share. */
+  /** A hosting root that should hand one worker over to `target`, so that both have their share. */
   donorFor(target: PoolHost): PoolHost | undefined {
     const fillAfter = ({ workers, weight }: PoolHost): number => (workers.size - 1) / weight
     const [fullest] = this.all.toSorted((a, b) => fillAfter(b) - fillAfter(a))
@@ -162,7 +162,7 @@ export class PoolHosts {
       async () => await readVitals(this.#runtime.rpc.portal(targetOf(record)), { brief: true }),
     )
     const vitals = await untilCancelled(this.#scope, asking).catch(() => undefined)
-    // A host of the first release does not report its cores.
+    // A hosting root of the first release does not report its cores.
     host.weight = Math.max(1, vitals?.cores ?? availableParallelism())
     host.isAsked = false
     this.#onChange()

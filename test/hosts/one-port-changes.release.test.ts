@@ -86,7 +86,7 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
       await up.waitForExit()
       await untilRelayed(false)
     }
-    await program.program.waitForLine("keeps profile 'loopback', but the host peer has since started with 'lan'")
+    await program.program.waitForLine("keeps profile 'loopback', but the resident root has since started with 'lan'")
     await program.stop()
   }, 120_000)
 
@@ -115,7 +115,10 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     await client.call('program', 'pid')
     await eventually('it is direct', async () => (await routes(client, 'program')).includes('direct'), 25_000)
     up.kill()
-    await eventually('the host peer is gone', async () => !(await client.call('client', 'knows', `up${one.number}`)))
+    await eventually(
+      'the resident root is gone',
+      async () => !(await client.call('client', 'knows', `up${one.number}`)),
+    )
     expect(await client.call('client', 'knows', 'program')).toBe(true)
     expect(await client.call('program', 'pid')).toBe(program.program.pid)
     await using _ = await startUp(machines, one)

@@ -4,9 +4,9 @@ import type { CoreState, Turn } from '../state/state.ts'
 import { incarnationKey } from '../state/claim-state.ts'
 import type { ClaimState, OwnClaim } from '../state/claim-state.ts'
 import type { ClaimLoss } from '../state/effect.ts'
-import { sweepGrants, reviewGrantTable, handleRenewal } from './grants.ts'
+import { sweepClaims, reviewClaimTable, handleRenewal } from './grants.ts'
 import type { Reply } from './grants.ts'
-import type { Answer, Claims, Granted } from '../state/claim-messages.ts'
+import type { Answer, Claims, ClaimAnswers } from '../state/claim-messages.ts'
 import { setTimer, clearTimer, emit, ownRecord, send } from '../state/state.ts'
 import { evictOldest } from '../registry/limits.ts'
 
@@ -64,10 +64,10 @@ export function onClaimsTimer(turn: Turn): void {
   else armRenewal(turn)
 }
 
-/** Reviews the grant table, and sends this actor's claims to a new arbiter. */
+/** Reviews the claim table, and sends this actor's claims to a new arbiter. */
 export function reviewClaims(turn: Turn, newArbiter: boolean): void {
   const { own } = turn.state.claims
-  reviewGrantTable(turn)
+  reviewClaimTable(turn)
   if (!newArbiter) return
   // Their senders will renew with the new arbiter too.
   turn.state.claims.undelivered.clear()
@@ -92,7 +92,7 @@ export function onClaims(turn: Turn, from: string, message: Claims): void {
 }
 
 /** Applies the arbiter's reply, or forwards it to the claimant. */
-export function onGranted(turn: Turn, message: Granted): void {
+export function onClaimAnswers(turn: Turn, message: ClaimAnswers): void {
   const { state } = turn
   const { claims } = state
   // An older arbiter counts with its own profile. The claimant's root knows that, and adds it for its children.
@@ -141,7 +141,7 @@ export function sendLastRenewal(turn: Turn, actor: string, life: number): void {
 }
 
 export function onGrantsTimer(turn: Turn): void {
-  deliver(turn, sweepGrants(turn))
+  deliver(turn, sweepClaims(turn))
 }
 
 /** Sends a renewal with all names that this actor wants or holds. */
@@ -171,7 +171,7 @@ function forward(turn: Turn, from: string, message: Claims, ahead: boolean): voi
   if (parent !== undefined) {
     send(turn, parent, message)
   } else if (state.election.leadership !== undefined) {
-    reviewGrantTable(turn)
+    reviewClaimTable(turn)
     deliver(turn, handleRenewal(turn, from, message))
   } else if (ahead) {
     const { arbiter } = state
@@ -209,7 +209,7 @@ function maySpeakFor({ state: { registry, own } }: Turn, from: string, { actor, 
 function deliver(turn: Turn, replies: readonly Reply[]): void {
   const { peerId } = ownRecord(turn.state)
   for (const { via, message } of replies) {
-    if (via === peerId) onGranted(turn, message)
+    if (via === peerId) onClaimAnswers(turn, message)
     else send(turn, via, message)
   }
 }

@@ -2,15 +2,15 @@ import { LONGEST_PROFILE } from '../../records/profile.ts'
 import type { Profile, ProfileName } from '../../records/profile.ts'
 import { longestProfileWithOlder, profileNamed, profileOf } from '../state/peer-profiles.ts'
 import { incarnationKey } from '../state/claim-state.ts'
-import type { Claimant, Entry, GrantTable, Party } from '../state/claim-state.ts'
+import type { Claimant, Entry, ClaimTable, Party } from '../state/claim-state.ts'
 import { compareFences, compareTokens } from '../state/token.ts'
 import type { Fence, Token } from '../state/token.ts'
-import type { Answer, GrantHandover, Claims, Grant, Granted, ClaimRequest } from '../state/claim-messages.ts'
+import type { Answer, ClaimHandover, Claims, ClaimHolder, ClaimAnswers, ClaimRequest } from '../state/claim-messages.ts'
 import { setTimer, clearTimer, send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 
 /*
- * The arbiter's side of claims. The grant table is soft state, which a new arbiter rebuilds from renewals. It grants no
+ * The arbiter's side of claims. The claim table is soft state, which a new arbiter rebuilds from renewals. It grants no
  * free name until all leases from earlier arbiters have expired (the grace period of NFSv4, RFC 8881 section 8.4.2,
  * with the leases of Gray and Cheriton, SOSP 1989). By then every holder has renewed or dropped its claim. So nothing
  * is replicated, and successive arbiters cannot grant a name twice, however many committee members fail.
@@ -22,18 +22,18 @@ import type { Turn } from '../state/state.ts'
 /** A reply to a claimant. `via` is the next hop, which may be this actor. */
 export interface Reply {
   readonly via: string
-  readonly message: Granted
+  readonly message: ClaimAnswers
 }
 
 /** Sends the grants to the successor, unless there are too many or the grace period is still running. */
-export function sendGrantHandover(
+export function sendClaimHandover(
   turn: Turn,
   { peerId, token }: { readonly peerId: string; readonly token: Token },
 ): void {
   const { claims, limits } = turn.state
   const { table } = claims
   if (table === undefined || compareTokens(table.token, token) !== 0 || turn.now < table.openAt) return
-  const grants: Grant[] = []
+  const grants: ClaimHolder[] = []
   for (const { holder } of table.names.values()) {
     if (holder?.fence === undefined) continue
     const { party, id, name, fence } = holder
@@ -43,15 +43,15 @@ export function sendGrantHandover(
 }
 
 /** Stores a leaving arbiter's grants, in case this actor succeeds it. */
-export function onGrantHandover(turn: Turn, from: string, handover: GrantHandover): void {
+export function onClaimHandover(turn: Turn, from: string, handover: ClaimHandover): void {
   const { claims, election } = turn.state
   const { claim } = election
   if (handover.token.peerId !== from || claim === undefined || compareTokens(claim.token, handover.token) !== 0) return
   claims.inherited = handover
 }
 
-/** Opens a new grant table when this actor has become the arbiter. */
-export function reviewGrantTable(turn: Turn): void {
+/** Opens a new claim table when this actor has become the arbiter. */
+export function reviewClaimTable(turn: Turn): void {
   const { claims, election } = turn.state
   const { table } = claims
   const { leadership, claim } = election
@@ -95,7 +95,7 @@ export function handleRenewal(turn: Turn, via: string, message: Claims): Reply[]
   for (const want of message.wants) {
     const claimant = party.claims.get(want.id) ?? add(turn, table, party, want)
     if (want.fence !== undefined && claimant.fence === undefined && claimant.over === undefined) {
-      restoreGrant(turn, table, claimant, want.fence, toNotify)
+      restoreClaimHolder(turn, table, claimant, want.fence, toNotify)
     }
     grantNext(turn, table, claimant.name, toNotify)
   }
@@ -104,7 +104,7 @@ export function handleRenewal(turn: Turn, via: string, message: Claims): Reply[]
 }
 
 /** Expires leases, and grants the names that waited for the grace period. */
-export function sweepGrants(turn: Turn): Reply[] {
+export function sweepClaims(turn: Turn): Reply[] {
   const { state, now } = turn
   const { table } = state.claims
   const { leadership } = state.election
@@ -133,7 +133,7 @@ function open(turn: Turn): void {
   const { inherited } = state.claims
   state.claims.inherited = undefined
   const complete = inherited !== undefined && inherited.token.term + 1 === token.term
-  const table: GrantTable = {
+  const table: ClaimTable = {
     token,
     began: { at: now, knowing: first ? 'no predecessor' : complete ? 'all holders' : 'nothing' },
     openAt: now,
@@ -150,7 +150,7 @@ function open(turn: Turn): void {
 }
 
 /** A predecessor that was wrongly declared dead may lead for another lease, and renew claims until its end. */
-function measureGracePeriod(turn: Turn, table: GrantTable): void {
+function measureGracePeriod(turn: Turn, table: ClaimTable): void {
   const { leadership } = turn.state.election
   const { at, knowing } = table.began
   if (leadership === undefined || knowing === 'no predecessor') return
@@ -160,14 +160,14 @@ function measureGracePeriod(turn: Turn, table: GrantTable): void {
 }
 
 /** Adds an inherited grant as if it were renewed now, which outlasts the holder's own lease. */
-function inherit(turn: Turn, table: GrantTable, { actor, life, id, name, fence }: Grant, longest: Profile): void {
+function inherit(turn: Turn, table: ClaimTable, { actor, life, id, name, fence }: ClaimHolder, longest: Profile): void {
   // The holder's root may have left. Its lease is then bounded as in a grace period.
   const profile = profileOf(turn.state, actor) ?? longestProfileWithOlder(turn, longest)
   const party = partyOf(turn, table, actor, { actor, life, profile: profile.name })
   if (party === undefined) return
   const claimant = add(turn, table, party, { id, name, waited: 0 })
   if (claimant.over !== undefined) return
-  restoreGrant(turn, table, claimant, fence, new Set())
+  restoreClaimHolder(turn, table, claimant, fence, new Set())
   armExpiry(turn, party)
 }
 
@@ -178,7 +178,7 @@ function close(turn: Turn): void {
 
 function partyOf(
   turn: Turn,
-  table: GrantTable,
+  table: ClaimTable,
   via: string,
   claimant: Pick<Claims, 'actor' | 'life' | 'profile'>,
 ): Party | undefined {
@@ -202,7 +202,7 @@ function partyOf(
 
 function add(
   { state, now }: Turn,
-  table: GrantTable,
+  table: ClaimTable,
   party: Party,
   { id, name, waited }: Omit<ClaimRequest, 'fence'>,
 ): Claimant {
@@ -220,7 +220,13 @@ function add(
 }
 
 /** Restores a grant from another arbiter. In a conflict the higher fence wins. */
-function restoreGrant(turn: Turn, table: GrantTable, claimant: Claimant, fence: Fence, toNotify: Set<Party>): void {
+function restoreClaimHolder(
+  turn: Turn,
+  table: ClaimTable,
+  claimant: Claimant,
+  fence: Fence,
+  toNotify: Set<Party>,
+): void {
   const entry = table.names.get(keyOf(claimant.name))
   if (entry === undefined) return
   const { holder } = entry
@@ -238,7 +244,7 @@ function restoreGrant(turn: Turn, table: GrantTable, claimant: Claimant, fence: 
 }
 
 /** Grants a free name to the longest waiting claim. */
-function grantNext({ now }: Turn, table: GrantTable, name: string, toNotify: Set<Party>): void {
+function grantNext({ now }: Turn, table: ClaimTable, name: string, toNotify: Set<Party>): void {
   const entry = table.names.get(keyOf(name))
   if (entry === undefined || entry.holder !== undefined) return
   const [next] = entry.queue
@@ -255,26 +261,26 @@ function grantNext({ now }: Turn, table: GrantTable, name: string, toNotify: Set
 }
 
 /** A lost claim no longer counts towards limits. It is reported until its actor stops listing it. */
-function lose(table: GrantTable, claimant: Claimant): void {
+function lose(table: ClaimTable, claimant: Claimant): void {
   vacate(table, claimant)
   claimant.over = 'lost'
   claimant.fence = undefined
 }
 
-function drop(turn: Turn, table: GrantTable, claimant: Claimant, toNotify: Set<Party>): void {
+function drop(turn: Turn, table: ClaimTable, claimant: Claimant, toNotify: Set<Party>): void {
   claimant.party.claims.delete(claimant.id)
   if (claimant.over !== undefined) return
   vacate(table, claimant)
   grantNext(turn, table, claimant.name, toNotify)
 }
 
-function remove(turn: Turn, table: GrantTable, party: Party, toNotify: Set<Party>): void {
+function remove(turn: Turn, table: ClaimTable, party: Party, toNotify: Set<Party>): void {
   table.parties.delete(party.key)
   for (const claimant of party.claims.values()) drop(turn, table, claimant, toNotify)
   toNotify.delete(party)
 }
 
-function vacate(table: GrantTable, claimant: Claimant): void {
+function vacate(table: ClaimTable, claimant: Claimant): void {
   table.size--
   const entry = table.names.get(keyOf(claimant.name))
   if (entry === undefined) return
@@ -287,7 +293,7 @@ function dequeue({ queue }: Entry, claimant: Claimant): void {
   if (at !== -1) queue.splice(at, 1)
 }
 
-function answer(table: GrantTable, party: Party, profile: ProfileName): Reply {
+function answer(table: ClaimTable, party: Party, profile: ProfileName): Reply {
   const answers = [...party.claims.values()].map((claimant): Answer => {
     const { id, fence, over } = claimant
     const holder = table.names.get(keyOf(claimant.name))?.holder?.party.actor ?? null
@@ -317,7 +323,7 @@ function armExpiry(turn: Turn, { expiresAt }: Party): void {
   if (expiresAt < (turn.state.timers.get('office') ?? Infinity)) setTimer(turn, 'office', expiresAt)
 }
 
-function armNext(turn: Turn, table: GrantTable): void {
+function armNext(turn: Turn, table: ClaimTable): void {
   let next = turn.now < table.openAt ? table.openAt : Infinity
   for (const party of table.parties.values()) next = Math.min(next, party.expiresAt)
   if (next < Infinity) setTimer(turn, 'office', next)

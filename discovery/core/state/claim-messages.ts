@@ -42,7 +42,7 @@ export type Answer =
 export type ClaimLimit = 'claims' | 'claimLine'
 
 /** The arbiter's reply to an actor's latest renewal, returned along the same route. */
-export interface Granted {
+export interface ClaimAnswers {
   readonly type: 'granted'
   readonly actor: string
   readonly life: number
@@ -54,7 +54,7 @@ export interface Granted {
 }
 
 /** A granted name. */
-export interface Grant {
+export interface ClaimHolder {
   readonly actor: string
   readonly life: number
   readonly id: number
@@ -63,13 +63,13 @@ export interface Grant {
 }
 
 /** All grants of a leaving arbiter, sent to its successor before `handover`. */
-export interface GrantHandover {
+export interface ClaimHandover {
   readonly type: 'books'
   readonly token: Token
-  readonly grants: readonly Grant[]
+  readonly grants: readonly ClaimHolder[]
 }
 
-export function encodeGrantHandover({ type, token, grants }: GrantHandover): unknown {
+export function encodeClaimHandover({ type, token, grants }: ClaimHandover): unknown {
   return {
     type,
     token: encodeToken(token),
@@ -81,7 +81,7 @@ export function encodeClaims({ wants, ...rest }: Claims): unknown {
   return { ...rest, wants: wants.map(({ id, name, fence, waited }) => [id, name, encodeFence(fence), waited]) }
 }
 
-export function encodeGranted({ arbiter, answers, ...rest }: Granted): unknown {
+export function encodeClaimAnswers({ arbiter, answers, ...rest }: ClaimAnswers): unknown {
   return { ...rest, arbiter: encodeToken(arbiter), answers: answers.map(encodeAnswer) }
 }
 

@@ -1,5 +1,5 @@
 import type { Profile } from '../../records/profile.ts'
-import type { GrantHandover, Claims } from './claim-messages.ts'
+import type { ClaimHandover, Claims } from './claim-messages.ts'
 import type { Fence, Token } from './token.ts'
 
 /** A name that this actor wants or holds. */
@@ -33,9 +33,9 @@ export interface ClaimState {
   readonly undelivered: Map<string, Claims>
   /** When a renewal was last sent or queued for a remote arbiter. */
   passedAt: number
-  table: GrantTable | undefined
+  table: ClaimTable | undefined
   /** The grants that a leaving arbiter handed over. */
-  inherited: GrantHandover | undefined
+  inherited: ClaimHandover | undefined
   /** Seeds did not answer, so there may be an arbiter that this actor does not know of. */
   cautious: boolean
 }
@@ -80,7 +80,7 @@ export interface Entry {
 }
 
 /** The arbiter's table of claims. */
-export interface GrantTable {
+export interface ClaimTable {
   token: Token
   /** When this arbiter took over, and whether it knew all holders then. */
   readonly began: { readonly at: number; readonly knowing: 'no predecessor' | 'all holders' | 'nothing' }

@@ -1,6 +1,6 @@
 import type { Digest, Fact } from '../registry/fact.ts'
-import { encodeClaims, encodeGranted, encodeGrantHandover } from './claim-messages.ts'
-import type { GrantHandover, Claims, Granted } from './claim-messages.ts'
+import { encodeClaims, encodeClaimAnswers, encodeClaimHandover } from './claim-messages.ts'
+import type { ClaimHandover, Claims, ClaimAnswers } from './claim-messages.ts'
 import { type ElectionMessage, encodeElection, encodeLeaderClaim } from './election-messages.ts'
 import type { LeaderClaim } from './token.ts'
 
@@ -49,7 +49,16 @@ export interface State {
 }
 
 /** Every message between the cores of two actors. */
-export type Message = Facts | Sync | Buckets | State | ElectionMessage | ProbeMessage | Claims | Granted | GrantHandover
+export type Message =
+  | Facts
+  | Sync
+  | Buckets
+  | State
+  | ElectionMessage
+  | ProbeMessage
+  | Claims
+  | ClaimAnswers
+  | ClaimHandover
 
 /** Converts a message to its wire value. The inverse of `parseMessage`. */
 export function encodeMessage(message: Message): unknown {
@@ -71,11 +80,11 @@ export function encodeMessage(message: Message): unknown {
     case 'ack':
       return { ...message, digest: encodeDigest(message.digest) }
     case 'books':
-      return encodeGrantHandover(message)
+      return encodeClaimHandover(message)
     case 'claims':
       return encodeClaims(message)
     case 'granted':
-      return encodeGranted(message)
+      return encodeClaimAnswers(message)
     default:
       return encodeElection(message)
   }

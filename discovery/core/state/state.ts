@@ -31,7 +31,7 @@ export interface CoreOptions {
 }
 
 /** A neighbour whose discovery stream is up. */
-export interface Link {
+export interface NeighbourLink {
   /** The seed addresses at which it was found, for redialling until its record is known. */
   readonly seed: readonly string[] | undefined
   /** The mismatch at the last digest comparison. */
@@ -65,7 +65,7 @@ export interface FactVersion extends Version {
 
 /** A pull in progress. */
 export interface Pull {
-  readonly link: Link
+  readonly link: NeighbourLink
   /** The neighbour's last known digest. */
   readonly digest: Digest
   /** Everything before it has been compared. */
@@ -105,7 +105,7 @@ interface OlderRoot {
   /** Undefined until it has answered. */
   profile: ProfileName | undefined
   /** The link on which it was last asked. */
-  askedOn: Link | undefined
+  askedOn: NeighbourLink | undefined
   /** When none of its leases can be left; Infinity while it lives. */
   readonly until: number
 }
@@ -139,7 +139,7 @@ export interface CoreState {
   parentAddrs: readonly string[]
   /** How often the parent's stream has come up. */
   parentLinks: number
-  readonly links: Map<string, Link>
+  readonly links: Map<string, NeighbourLink>
   /** By neighbour. */
   readonly pulls: Map<string, Pull>
   /** Where the next pull resumes after a busy neighbour cut one short. */
@@ -236,7 +236,7 @@ export function ownRecord(state: CoreState): ActorRecord {
   return state.own.record
 }
 
-export function newLink(seed: Link['seed']): Link {
+export function newLink(seed: NeighbourLink['seed']): NeighbourLink {
   return {
     seed,
     differs: undefined,

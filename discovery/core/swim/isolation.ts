@@ -1,7 +1,7 @@
 import type { Digest } from '../registry/fact.ts'
 import type { DialOutcome } from '../state/input.ts'
 import { enqueue } from '../state/outbox.ts'
-import type { CoreState, Link, Turn } from '../state/state.ts'
+import type { CoreState, NeighbourLink, Turn } from '../state/state.ts'
 
 /*
  * A root that has lost most of its mesh was probably cut off, and has declared live roots dead. If it spread those
@@ -16,7 +16,7 @@ const mostOfAMesh = 2
  * Whether to postpone syncing with a neighbour that sees more actors, because this root has lost most of its mesh. The
  * neighbour's view proves nothing: it may be cut off too and not have noticed yet.
  */
-export function shouldDeferSync(turn: Turn, link: Link, digest: Digest): boolean {
+export function shouldDeferSync(turn: Turn, link: NeighbourLink, digest: Digest): boolean {
   const { state, now } = turn
   if (!hasLostMostRoots(state) || digest.count <= state.registry.digest.count) {
     link.ahead = undefined

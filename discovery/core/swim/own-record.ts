@@ -1,7 +1,7 @@
 import type { ActorStatus } from '../../records/record.ts'
 import { electorateOfClaims } from '../state/electorate.ts'
 import type { Fact, VerifiedRecord } from '../registry/fact.ts'
-import { sendGrantHandover } from '../leases/grants.ts'
+import { sendClaimHandover } from '../leases/grants.ts'
 import { flush, enqueue } from '../state/outbox.ts'
 import type { Change } from '../registry/change.ts'
 import { emit, ownRecord, send } from '../state/state.ts'
@@ -56,7 +56,7 @@ export function announceLeave(turn: Turn, own: VerifiedRecord): void {
   }
   const { successor } = state.election
   if (successor !== undefined) {
-    sendGrantHandover(turn, successor)
+    sendClaimHandover(turn, successor)
     send(turn, successor.peerId, { type: 'handover', token: successor.token, ...electorateOfClaims(state) })
   }
   flush(turn)

@@ -8,7 +8,7 @@ import type { Fact } from '../registry/fact.ts'
 import type { Buckets, State } from '../state/messages.ts'
 import { pages } from '../state/outbox.ts'
 import { ownRecord, send } from '../state/state.ts'
-import type { CoreState, Link, Pull, FactVersion, Turn } from '../state/state.ts'
+import type { CoreState, NeighbourLink, Pull, FactVersion, Turn } from '../state/state.ts'
 import { compareVersions } from '../registry/version.ts'
 
 /*
@@ -238,11 +238,11 @@ function isOver({ state, now }: Turn, peerId: string, pull: Pull): boolean {
 }
 
 /** Whether the per-neighbour or total rate limit is exceeded. */
-function isBusy({ state, now }: Turn, link: Link): boolean {
+function isBusy({ state, now }: Turn, link: NeighbourLink): boolean {
   return Math.max(link.drainedAt, state.drainedAt) > now + burst
 }
 
-function spend({ state, now }: Turn, link: Link, bytes: number): void {
+function spend({ state, now }: Turn, link: NeighbourLink, bytes: number): void {
   const { neighbourBytes, answerBytes } = state.limits
   link.drainedAt = Math.max(now, link.drainedAt) + (bytes / neighbourBytes) * 1_000
   state.drainedAt = Math.max(now, state.drainedAt) + (bytes / answerBytes) * 1_000

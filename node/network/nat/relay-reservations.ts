@@ -25,7 +25,7 @@ export interface Relay {
   readonly addrs: readonly string[]
 }
 
-/** The part of a host that reservations need. */
+/** The part of a libp2p node that reservations need. */
 interface RelayedHost {
   readonly peerId: string
   readonly ends: ConnectionEnds

@@ -188,7 +188,7 @@ describe('a host', () => {
       await eventually('it is restarted', () => nursery.report.children[0]?.restartCount === 1)
       expect(performance.now() - killedAt).toBeLessThan(deadline(3_000))
       expect((await within('a call', whileItIsDown, 10_000)).parent).toBe(second.pid)
-      expect(nursery.report.children[0]?.restarts[0]?.why).toMatch(/its host \w+ has ended/)
+      expect(nursery.report.children[0]?.restarts[0]?.why).toMatch(/its hosting root \w+ has ended/)
       nursery.cancel()
     }, swift)
   })

@@ -102,7 +102,7 @@ describe('a host', () => {
       }),
     )) as ActorDied
     expect(error).toBeInstanceOf(ActorDied)
-    expect(error.message).toContain(`nothing was received from its host alpha for ${lostAfterMs} ms`)
+    expect(error.message).toContain(`nothing was received from its hosting root alpha for ${lostAfterMs} ms`)
     expect(isAlive(pid)).toBe(false)
     expect(performance.now() - begun).toBeLessThan(deadline(lostAfterMs + lostEndMs(1_000) + 2_000))
   })

@@ -222,7 +222,7 @@ describe('the lease of a placement', () => {
     expect(await failure).toBeInstanceOf(ActorDied)
     expect(await failure).toHaveProperty(
       'message',
-      expect.stringContaining(`nothing was received from its host alpha for ${lostAfterMs} ms`),
+      expect.stringContaining(`nothing was received from its hosting root alpha for ${lostAfterMs} ms`),
     )
   })
 })
