@@ -39,7 +39,7 @@ test('the README links to every page', () => {
   expect(pages.filter((page) => !linked.has(page))).toEqual([])
 })
 
-test.each(['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...pages])(
+test.each([...globSync(['*.md', '{bench,test}/**/*.md'], { cwd: root }), ...pages])(
   'the links in %s lead to existing files and headings',
   (file) => {
     const page = new URL(file, root)
