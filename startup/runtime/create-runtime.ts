@@ -17,7 +17,7 @@ import { runningTime } from '../../node/scopes/clock.ts'
 import { heldMs, SHUTDOWN } from '../../node/scopes/holds.ts'
 import { debugHooks } from '../../rpc/debug-hooks.ts'
 import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
-import { coreBuiltins } from '../../nursery/inspect/builtins.ts'
+import { coreBuiltins } from '../../nursery/inspect/core-builtins.ts'
 import { fromFeatures, setFeatures } from '../../nursery/runtime/feature.ts'
 import { FEATURES } from '../features.ts'
 
