@@ -4,7 +4,7 @@ import type { ActorStats } from '../node/actor/actor-stats.ts'
 import type { ActorDied, ActorRef, Cancelled, ProtocolError } from '../node/errors/errors.ts'
 import type { CallingHost } from '../node/network/host.ts'
 import { type Outcome, BroadcastRelay, type RelayedCall } from './callee/broadcast-relay.ts'
-import { Builtins, type BuiltinTable } from './functions/builtins.ts'
+import { Builtins } from './functions/builtins.ts'
 import type { Guard } from './access/guard.ts'
 import type { Borrowing } from './access/loans.ts'
 import type { Task } from './callee/task.ts'
@@ -37,6 +37,8 @@ export interface RpcOptions {
   readonly serves?: boolean
   /** Default: every peer is served. */
   readonly guard?: Guard | undefined
+  /** Default: only `ping` is served. */
+  readonly builtins?: Builtins
   /** Default: new counters. */
   readonly stats?: Stats
   /** Default: a caller that dials each actor. */
@@ -61,8 +63,7 @@ export interface Rpc {
   wire(stream: Stream, peer: string): Wire
   /** Enables forwarding of broadcasts to this actor's descendants. */
   serveRelays(find: (peerId: string) => Target | undefined): void
-  /** Installs the implementations of the built-in functions. */
-  serveBuiltins(table: BuiltinTable): void
+  readonly builtins: Builtins
   /** Runs an exposed function for the `call` or `stream` built-in. @throws NotExposed, InvalidArgument */
   perform(peer: string, functionId: string, kind: FunctionKind, args: readonly unknown[]): unknown
   /** Sets the handler that stops an actor which did not acknowledge its cancel. The handler must not reject. */
@@ -133,7 +134,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     },
     refused: () => void (stats.callsRefused += 1),
   })
-  const builtins = new Builtins()
+  const builtins = options.builtins ?? new Builtins()
   const borrow = (id: string, loan: Borrowing): Portal =>
     new Portal(caller, { name: `the lender of ${loan.name}`, id, addresses: [] }, undefined, undefined, undefined, {
       can: ['call *'],
@@ -168,7 +169,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     callThrottled: async (target, call) => await caller.callThrottled(target, call),
     wire: (stream, peer) => libp2pWire(stream, owners.of(peer)),
     serveRelays: (find) => void (findBelow = find),
-    serveBuiltins: (table) => builtins.serve(table),
+    builtins,
     perform: (peer, functionId, kind, args) => callee.perform(peer, functionId, kind, args),
     onUnacknowledgedCancel: (listener) => void (caller.onUnacknowledgedCancel = listener),
     hasCancelled: (id) => caller.hasCancelled(id),

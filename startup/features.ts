@@ -9,6 +9,7 @@ import { hosting, type HostingFeatureOptions } from '../features/hosting/feature
 import { meters, type MetricsFeatureOptions, prometheus } from '../features/metrics/feature.ts'
 import * as network from '../features/network/feature.ts'
 import type { MdnsFeatureOptions, RelayFeatureOptions } from '../features/network/feature.ts'
+import { core } from '../nursery/inspect/core-builtins.ts'
 import type { Feature } from '../nursery/runtime/feature.ts'
 import { batchBuiltins } from '../patterns/pool/serve-batches.ts'
 import { topicBuiltins } from '../patterns/topic/load-endpoint.ts'
@@ -28,6 +29,7 @@ export interface FeatureOptions
 
 /** In the order in which their hooks run. */
 export const FEATURES: readonly Feature[] = [
+  core,
   grants,
   guest,
   prometheus,
@@ -46,3 +48,5 @@ export const FEATURES: readonly Feature[] = [
   { builtins: topicBuiltins },
   { builtins: batchBuiltins },
 ]
+
+export const BUILTINS = FEATURES.flatMap(({ builtins = [] }) => builtins)

@@ -1,5 +1,6 @@
 import { GreenroomError } from '../../node/errors/errors.ts'
-import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
+import { serve, serveWith, type ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
+import { CHAOS_FAULT, CHAOS_LINKS, CHAOS_STATUS } from './builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { FaultInjector } from './fault-injector.ts'
 import type { LinkRule } from './fault.ts'
@@ -14,14 +15,11 @@ export interface ChaosSettings {
 
 export const injectors = new LazyState<FaultInjector>(async () => (await import('./fault-injector.ts')).FaultInjector)
 
-/** The built-in functions that inject faults. */
-export function chaosBuiltins(runtime: ActorRuntime): Pick<BuiltinTable, 'chaosStatus' | 'chaosFault' | 'chaosLinks'> {
-  return {
-    chaosStatus: () => settingsOf<ChaosSettings>(runtime).allowChaos === true,
-    chaosFault: async (peer, ...args) => await (await injectorOf(runtime)).inject(peer, args),
-    chaosLinks: async (peer, ...args) => await (await injectorOf(runtime)).disturbLinks(peer, args),
-  }
-}
+export const chaosBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
+  serve(CHAOS_STATUS, (runtime) => settingsOf<ChaosSettings>(runtime).allowChaos === true),
+  serveWith(injectorOf, CHAOS_FAULT, (injector, ...call) => injector.inject(...call)),
+  serveWith(injectorOf, CHAOS_LINKS, (injector, ...call) => injector.disturbLinks(...call)),
+]
 
 /** Loads the code at an actor's first fault. @throws GreenroomError `CHAOS_NOT_ALLOWED` */
 export async function injectorOf(runtime: ActorRuntime): Promise<FaultInjector> {

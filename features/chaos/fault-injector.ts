@@ -4,12 +4,11 @@ import * as option from '../../node/input/option-types.ts'
 import { MAX_CONNECTIONS } from '../../node/network/libp2p-node.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { EVENT_FLUSH_MS, readReason, requesterOf, showRequester } from '../../nursery/runtime/requester.ts'
-import { FAULT_KINDS, type LinkRule, MAX_FAULT_MS } from './fault.ts'
+import { EVENT_FLUSH_MS, requesterOf, showRequester } from '../../nursery/runtime/requester.ts'
+import type { FaultKind, LinkRule } from './fault.ts'
 import { LinkFault, machineTime } from './link-fault.ts'
 
-const duration = option.milliseconds(0, MAX_FAULT_MS)
-const peerId = option.string(128)
+const rootsType = option.list(option.string(128), MAX_CONNECTIONS)
 
 /** Carries out faults in one actor. Each ends by this actor's own clock, whatever happens to the requester. */
 export class FaultInjector {
@@ -30,13 +29,16 @@ export class FaultInjector {
    *
    * @returns whether the requester must go on to send the fault to the roots as a link rule
    */
-  async inject(peer: string, [givenKind, givenId, givenMs, reason, as]: readonly unknown[]): Promise<boolean> {
+  async inject(
+    peer: string,
+    what: FaultKind,
+    target: string,
+    forMs: number,
+    why: string,
+    as: unknown,
+  ): Promise<boolean> {
     const { self, root, options, children, events, discovery, history } = this.#runtime
-    const what = option.oneOf(FAULT_KINDS)(givenKind, 'kind')
-    const target = peerId(givenId, 'target')
-    const forMs = duration(givenMs, 'forMs')
     const by = requesterOf(discovery, peer, as)
-    const why = readReason(reason)
     const record = ({ name, id }: ActorRef): void =>
       void events.emit({ type: 'act', act: 'fault', what, target: { name, id }, by, why, forMs })
     // A busy actor may read the request after the requester has given up.
@@ -63,18 +65,19 @@ export class FaultInjector {
     return false
   }
 
-  /** Checks and applies a link rule from a peer. */
-  async disturbLinks(peer: string, [kind, target, roots, delayMs, forMs, until]: readonly unknown[]): Promise<void> {
+  /** Applies a link rule from a peer. */
+  async disturbLinks(
+    peer: string,
+    kind: LinkRule['kind'],
+    target: string,
+    roots: unknown,
+    delayMs: number,
+    forMs: number,
+    sentUntil: number | undefined,
+  ): Promise<void> {
     await currentScope().checkpoint()
-    const isForwarded = peer === this.#runtime.root && typeof until === 'number'
-    const rule: LinkRule = {
-      kind: option.oneOf(['freeze', 'partition', 'delay'])(kind, 'kind'),
-      target: peerId(target, 'target'),
-      roots: option.list(peerId, MAX_CONNECTIONS)(roots, 'roots'),
-      delayMs: duration(delayMs, 'delayMs'),
-      until: isForwarded ? until : machineTime() + duration(forMs, 'forMs'),
-    }
-    await this.apply(rule)
+    const until = (peer === this.#runtime.root ? sentUntil : undefined) ?? machineTime() + forMs
+    await this.apply({ kind, target, roots: rootsType(roots, 'roots'), delayMs, until })
   }
 
   /** Applies a link rule in place of the previous one. A root passes it to its descendants. */

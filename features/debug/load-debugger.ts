@@ -1,4 +1,5 @@
-import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
+import { serveWith } from '../../rpc/functions/define-builtin.ts'
+import { DEBUG, DEBUG_CHILD, DEBUG_ENROL, DEBUG_HOLD } from './builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { ActorDebugger } from './actor/actor-debugger.ts'
 import { LazyState } from '../../nursery/runtime/feature.ts'
@@ -7,14 +8,11 @@ export const debuggers = new LazyState<ActorDebugger>(
   async () => (await import('./actor/actor-debugger.ts')).ActorDebugger,
 )
 
-export function debugBuiltins(
-  runtime: ActorRuntime,
-): Pick<BuiltinTable, 'debug' | 'debugChild' | 'debugEnrol' | 'debugHold'> {
-  return {
-    debug: async (peer, request) => await (await debuggers.load(runtime)).admit(peer, request),
-    debugChild: async (peer, request, child) =>
-      await (await debuggers.load(runtime)).admitToChild(peer, request, child),
-    debugEnrol: async (peer, agent) => await (await debuggers.load(runtime)).enrolFor(peer, agent),
-    debugHold: async (_peer, round, order) => await (await debuggers.load(runtime)).holds.receive(round, order),
-  }
-}
+const load = (runtime: ActorRuntime): Promise<ActorDebugger> => debuggers.load(runtime)
+
+export const debugBuiltins = [
+  serveWith(load, DEBUG, (loaded, ...call) => loaded.admit(...call)),
+  serveWith(load, DEBUG_CHILD, (loaded, ...call) => loaded.admitToChild(...call)),
+  serveWith(load, DEBUG_ENROL, (loaded, ...call) => loaded.enrolFor(...call)),
+  serveWith(load, DEBUG_HOLD, (loaded, _peer, round, order) => loaded.holds.receive(round, order)),
+]

@@ -1,11 +1,14 @@
 import type { SnapshotOptions } from '../../discovery/lookup/snapshot.ts'
 import { ActorDied, type ActorRef, InvalidArgument } from '../../node/errors/errors.ts'
-import { FRAME_NEEDS, isInvoke, type Need, needsArguments, needsOfCall } from '../../rpc/access/needs.ts'
+import { FRAME_NEEDS, type Need } from '../../rpc/access/needs.ts'
 import { CALL_BY_ID, OPEN_CONTEXT, type Portal } from '../../rpc/caller/portal.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { type HeapMeter, MAX_UNCHECKED_BYTES } from '../../rpc/codec/heap-budget.ts'
 import { splitList } from '../../rpc/codec/skip-value.ts'
-import { builtinId, isBuiltin } from '../../rpc/functions/builtins.ts'
+import { isBuiltin } from '../../rpc/functions/define-builtin.ts'
+import { isInvoke, PING } from '../../rpc/builtins.ts'
+import { LOOK } from '../../discovery/lookup/builtins.ts'
+import { USE_SERVICE } from '../../nursery/runtime/builtins.ts'
 import { GATEWAY_FUNCTIONS, type Route } from '../../rpc/guest/guest-protocol.ts'
 import type { Context } from '../../rpc/streams/context.ts'
 import { type CallKind, CANCEL_ACTOR, DESCRIBE, STATS } from '../../rpc/wire/protocol.ts'
@@ -45,6 +48,9 @@ export interface Plan {
   readonly run: (args: unknown[]) => unknown
 }
 
+/** The built-ins that the gateway's root serves for a guest. Their declarations are in the layer above. */
+const TOPICS = { publish: 'greenroom#publish', subscribe: 'greenroom#subscribe' } as const
+
 /** Rights that change the mesh, so their use is recorded. */
 const ACTS: ReadonlySet<Need> = new Set(['end', 'level', 'chaos'])
 
@@ -58,9 +64,10 @@ const GATEWAY_NEEDS: Readonly<Record<(typeof GATEWAY_FUNCTIONS)[keyof typeof GAT
 }
 
 /** Checks what can be checked without the arguments, and returns the heap bytes that they may take. @throws NotGranted */
-export function screenRequest({ account, guest }: GuestSession, functionId: string): number {
+export function screenRequest({ runtime, account, guest }: GuestSession, functionId: string): number {
   refusePortals(functionId)
-  if (!needsArguments(functionId)) for (const need of needsOf(functionId, [])) account.require(need, guest)
+  if (!runtime.rpc.builtins.needsArguments(functionId))
+    for (const need of needsOf(runtime, functionId, [])) account.require(need, guest)
   const callsActor = !isBuiltin(functionId) || (isInvoke(functionId) && account.allows('any call'))
   return callsActor ? Infinity : MAX_UNCHECKED_BYTES
 }
@@ -72,7 +79,7 @@ export function planRequest(session: GuestSession, request: GuestRequest, args: 
   refusePortals(functionId)
   // A context's arguments are shifted by one, so the wrong ones would be checked.
   if (kind === 'context' && isBuiltin(functionId)) throw new InvalidArgument('a built-in function is not a context')
-  const needs = needsOf(functionId, args)
+  const needs = needsOf(runtime, functionId, args)
   for (const need of needs) account.require(need, guest)
   if (isInvoke(functionId)) return planInvoke(session, request, args)
   const local = localAnswer(session, request)
@@ -82,7 +89,7 @@ export function planRequest(session: GuestSession, request: GuestRequest, args: 
   const record = view.find(to ?? { id: runtime.self.id })
   const upstream = upstreams.of(record)
   if (needs.some((need) => ACTS.has(need))) account.record(guest, functionId, { name: record.name, id: record.peerId })
-  if (functionId === builtinId('useService')) session.services.add(upstream)
+  if (functionId === USE_SERVICE.id) session.services.add(upstream)
   const isBrief = needs.every((need) => need === 'nothing' || need === 'any call')
   return { upstream, isBuiltin: isBuiltin(functionId) && !isBrief, run: forwarded(session, request, upstream) }
 }
@@ -92,11 +99,11 @@ function refusePortals(functionId: string): void {
   if (functionId.split('#', 3).length > 2) throw new InvalidArgument('a guest cannot pass portals: send a name instead')
 }
 
-function needsOf(functionId: string, args: readonly unknown[]): Need[] {
+function needsOf({ rpc }: ActorRuntime, functionId: string, args: readonly unknown[]): Need[] {
   if (Object.hasOwn(GATEWAY_NEEDS, functionId)) return [GATEWAY_NEEDS[functionId as keyof typeof GATEWAY_NEEDS]]
   // Without `see`, the gateway answers `look` from the guest's view. Publishing nothing only flushes.
-  const isFlush = functionId === builtinId('publish') && Array.isArray(args[0]) && args[0].length === 0
-  return isFlush || functionId === builtinId('look') ? ['nothing'] : needsOfCall(functionId, args)
+  const isFlush = functionId === TOPICS.publish && Array.isArray(args[0]) && args[0].length === 0
+  return isFlush || functionId === LOOK.id ? ['nothing'] : rpc.builtins.needsOf(functionId, args)
 }
 
 /** `portal.invoke` becomes a plain call. The actor's event would name the gateway, so the gateway records the guest. */
@@ -113,18 +120,18 @@ function localAnswer(session: GuestSession, { functionId, kind, to }: GuestReque
   switch (functionId) {
     case GATEWAY_FUNCTIONS.directory:
       return ofKind(kind, 'stream', () => view.directory())
-    case builtinId('subscribe'):
-      return ofKind(kind, 'stream', ([topic]) => runtime.builtins.subscribe(runtime.self.id, topic))
-    case builtinId('publish'):
+    case TOPICS.subscribe:
+      return ofKind(kind, 'stream', (args) => runtime.rpc.builtins.runStream(functionId, runtime.self.id, args))
+    case TOPICS.publish:
       return ofKind(kind, 'value', async ([publications, flush]) => {
         // Roots pass batches on unread, and a malformed or huge one would fail in the subscribers.
         for (const [, batch] of publications as [string, Uint8Array][]) checkBatch(batch, account.heap.meter())
-        await runtime.builtins.publish(runtime.self.id, publications, flush)
+        await runtime.rpc.builtins.run(functionId, runtime.self.id, [publications, flush])
       })
-    case builtinId('look'):
+    case LOOK.id:
       if (account.allows('see')) return undefined
       return ofKind(kind, 'value', async ([options]) => view.snapshot(gateway, (options ?? {}) as SnapshotOptions))
-    case builtinId('ping'):
+    case PING.id:
     case GATEWAY_FUNCTIONS.reach:
       return to === undefined ? ofKind(kind, 'value', async () => {}) : undefined
     default:
@@ -152,7 +159,7 @@ function forwarded(session: GuestSession, { functionId, kind }: GuestRequest, up
       return ofKind(kind, 'value', () => portal.stats())
     case GATEWAY_FUNCTIONS.cancelActor:
       return ofKind(kind, 'value', ([why]) => portal.cancelActor({ reason: `${guest.name}: ${readReason(why)}` }))
-    case builtinId('useService'):
+    case USE_SERVICE.id:
       return ofKind(kind, 'value', () => upstream.useService())
     default:
       return plainCall(portal, functionId, kind)

@@ -4,7 +4,9 @@ import { pollUntil } from '../../node/async/poll-until.ts'
 import { ActorDied, LimitExceeded } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { builtinId, MAX_BUILTIN_CALLS } from '../../rpc/functions/builtins.ts'
+import { MAX_BUILTIN_CALLS } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { USE_SERVICE } from '../../nursery/runtime/builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 
 /** Inspections of one actor by all guests at a time. @limit Guests */
@@ -41,7 +43,7 @@ export class Upstream {
   /** Registers the gateway as a service caller. All guests ask when a member appears, so they share one request. */
   async useService(): Promise<unknown> {
     this.#registering ??= CancelScope.beside(currentScope())
-      .run(async () => await this.portal.call(builtinId('useService')))
+      .run(async () => await ask(this.portal, USE_SERVICE))
       .finally(() => (this.#registering = undefined))
     return await untilCancelled(currentScope(), this.#registering)
   }

@@ -2,7 +2,8 @@ import { hkdfSync } from 'node:crypto'
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { GRANT_UPDATE } from './builtins.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { ActorProcess } from '../../nursery/process/actor-process.ts'
@@ -152,7 +153,7 @@ export class ActorGrants {
     const send = async (): Promise<void> => {
       const portal = rpc.portal(await child.ready)
       for (let state = this.#state; update.state !== state; state = this.#state) {
-        await portal.call(builtinId('grantUpdate'), state.revoked, sharesKey ? state.held : null)
+        await ask(portal, GRANT_UPDATE, state.revoked, sharesKey ? state.held : null)
         update.state = state
       }
     }

@@ -2,7 +2,8 @@ import { NotExposed } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { PING } from '../../rpc/builtins.ts'
+import { GRANT_REVOCATIONS } from './builtins.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 import { grantBuiltins } from './grant-builtins.ts'
@@ -49,9 +50,9 @@ export const grants: Feature<GrantFeatureOptions, GrantSettings, { readonly gran
 async function exchangeGrants(runtime: ActorRuntime, host: Target, signal: AbortSignal): Promise<void> {
   const { loaded, isRequired } = grantsOfActor(runtime)
   if (loaded === undefined) return
-  const probe = builtinId(isRequired ? 'grantRevocations' : 'ping')
+  const probe = isRequired ? GRANT_REVOCATIONS : PING
   try {
-    await CancelScope.beside(runtime.scope).run(() => runtime.rpc.portal(host).with({ signal }).call(probe))
+    await CancelScope.beside(runtime.scope).run(() => runtime.rpc.portal(host).with({ signal }).call(probe.id))
   } catch (cause) {
     if (!((cause as Error).cause instanceof NotExposed)) throw cause
     throw new Error('its build cannot require grants: upgrade greenroom there', { cause })

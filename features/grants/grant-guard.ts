@@ -1,7 +1,7 @@
 import { Cancelled, type NotGranted } from '../../node/errors/errors.ts'
 import { decide, type Decision, type Permit, type Principal, refusal, shellQuote } from '../../rpc/access/decide.ts'
 import type { Guard } from '../../rpc/access/guard.ts'
-import { type Need, needsOfCall } from '../../rpc/access/needs.ts'
+import type { Need } from '../../rpc/access/needs.ts'
 import { isSubset, type Right } from '../../rpc/access/rights.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import { exposedAs } from '../../rpc/functions/exposed.ts'
@@ -16,6 +16,7 @@ import { EXPIRED_GRANT_MS } from './grant-store.ts'
 import { hostedOwners } from '../../nursery/process/hosted-owners.ts'
 import { recordRefusal } from './record-access.ts'
 import type { DebugSettings } from '../debug/settings.ts'
+import type { Builtins } from '../../rpc/functions/builtins.ts'
 
 interface KnownPeer {
   readonly isOwnTree: boolean
@@ -69,11 +70,11 @@ export class GrantGuard implements Guard {
     if (chains.length + (before?.chains.length ?? 0) > 0) this.review()
   }
 
-  admit(task: Pick<Task, 'peer' | 'needs'>, functionId: string, args: readonly unknown[]): void {
+  admit(task: Pick<Task, 'peer' | 'needs'>, functionId: string, args: readonly unknown[], builtins: Builtins): void {
     const calls = this.#peers.get(task.peer)?.calls
     let call = calls?.get(functionId)
     if (call === undefined || (call.expires !== Infinity && call.expires <= Date.now())) {
-      const needs = [...new Set(needsOfCall(functionId, args))]
+      const needs = [...new Set(builtins.needsOf(functionId, args))]
       const expires = needs.reduce((first, need) => Math.min(first, this.require(task.peer, need)), Infinity)
       call = { needs, expires }
       if (exposedAs(functionId) !== undefined) calls?.set(functionId, call)
@@ -81,8 +82,8 @@ export class GrantGuard implements Guard {
     task.needs = call.needs
   }
 
-  admitRelay(task: Task, functionId: string): void {
-    this.admit(task, functionId, [])
+  admitRelay(task: Task, functionId: string, builtins: Builtins): void {
+    this.admit(task, functionId, [], builtins)
     const need: Right = `call ${functionId}`
     // Of an open root's descendants, only hosted ones can require grants.
     if (this.isRequired || !this.#isHost() || !isSubset([need], this.heldRights)) return

@@ -3,7 +3,7 @@ import { type ActorRecord, isRoot } from '../../discovery/records/record.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError, LimitExceeded } from '../../node/errors/errors.ts'
 import type { Right } from '../../rpc/access/rights.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { GRANT_REVOCATIONS } from './builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
 import { type Chain, LATEST_EXPIRY, passOn, readChain } from './format/chain.ts'
@@ -154,7 +154,7 @@ export class GrantKeeper {
     if (root === undefined || root.peerId === self.id) return
     const known = this.#revocations().flatMap(({ chain }) => (this.#isOwn(chain) ? [chain.id] : []))
     const call = {
-      functionId: builtinId('grantRevocations'),
+      functionId: GRANT_REVOCATIONS.id,
       args: [this.store.machine.peerId, known],
       timeoutMs: REVOCATION_SYNC_MS,
     }

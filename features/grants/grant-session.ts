@@ -9,7 +9,7 @@ import { HistoryWriter } from '../../node/history/history-writer.ts'
 import { readEnv } from '../../node/input/environment.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
+import { type ArgumentsOf, ask, type ValueBuiltin } from '../../rpc/functions/define-builtin.ts'
 import { historyIn } from '../history/store/history-files.ts'
 import { guestInvitationOf, readJoinTarget } from '../joining/find-seeds.ts'
 import { type Answer, askAll, reasonOf, unanswered } from '../observer/ask-all.ts'
@@ -70,10 +70,10 @@ export type RootAnswer = Answer<ActorRef, unknown>
  *
  * @param options `withLost`: whether the roots that were declared dead count as failed
  */
-export async function askRoots(
+export async function askRoots<B extends ValueBuiltin>(
   { store, files, runtime }: GrantSession,
-  name: BuiltinName,
-  calls: readonly (readonly unknown[])[],
+  builtin: B,
+  calls: readonly ArgumentsOf<B>[],
   { also, withLost = false }: { readonly also?: string; readonly withLost?: boolean } = {},
 ): Promise<RootAnswer[]> {
   try {
@@ -87,7 +87,7 @@ export async function askRoots(
     let answered: Answer<Target, unknown>[] = []
     const failed: RootAnswer[] = []
     for (const args of calls) {
-      const answers = await askAll(asked, (root) => observer.portal(root).call(builtinId(name), ...args), GRANT_TELL_MS)
+      const answers = await askAll(asked, (root) => ask(observer.portal(root), builtin, ...args), GRANT_TELL_MS)
       failed.push(...unanswered(answers))
       answered = answers.filter(({ silent }) => silent === undefined)
       asked = answered.map(({ actor }) => actor)

@@ -25,6 +25,8 @@ import type { GrantInfo } from './grant-info.ts'
 import type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokeOptions, RevokeResult } from './grant-options.ts'
 import { askRoots, type GrantSession, openSession, type RootAnswer } from './grant-session.ts'
 import { recordGrant } from './record-access.ts'
+import { type ArgumentsOf } from '../../rpc/functions/define-builtin.ts'
+import { GRANT_LIST, GRANT_OFFER, GRANT_REVOKE_GUEST } from './builtins.ts'
 
 /** Default and longest lifetime. @limit Grants */
 export const GRANT_MS = 30 * 24 * 3_600_000
@@ -97,11 +99,11 @@ export async function revoke(given: string, options: RevokeOptions): Promise<Rev
     await store.addRevocation(revocation)
     recordGrant(session.history, 'revoked', store.infoOf(revocation.chain), by, reason)
   }
-  const offers = revocations.map(({ bytes }) => ['revocation', bytes])
+  const offers = revocations.map(({ bytes }): ArgumentsOf<typeof GRANT_OFFER> => ['revocation', bytes])
   let answers: RootAnswer[] = []
   if (chains.length === 0)
-    answers = await askRoots(session, 'grantRevokeGuest', [[wanted, reason, by.name]], { withLost: true })
-  else if (offers.length > 0) answers = await askRoots(session, 'grantOffer', offers, { withLost: true })
+    answers = await askRoots(session, GRANT_REVOKE_GUEST, [[wanted, reason, by.name]], { withLost: true })
+  else if (offers.length > 0) answers = await askRoots(session, GRANT_OFFER, offers, { withLost: true })
   const revoked = [...revocations.map(({ chain }) => store.infoOf(chain)), ...infosIn(answers)]
   const failed = failuresIn(answers)
   if (revoked.length === 0)
@@ -118,7 +120,7 @@ export async function revoke(given: string, options: RevokeOptions): Promise<Rev
 export async function list(options: GrantMeshOptions): Promise<GrantInfo[]> {
   const session = await openSession(readOptions('listGrants', options, { mesh: text }).mesh)
   const { store } = session
-  const answers = await askRoots(session, 'grantList', [[]])
+  const answers = await askRoots(session, GRANT_LIST, [[]])
   const silent = failuresIn(answers).filter(({ isRefused }) => !isRefused)
   if (silent.length > 0) areaLog('nursery').warn(`the list of grants may be incomplete: ${showFailed(silent)}`)
   const all = [...store.grants.values().map((chain) => store.infoOf(chain)), ...infosIn(answers)]
@@ -158,7 +160,7 @@ function checkLive({ store }: GrantSession, chain: Chain): void {
 }
 
 async function deliver(session: GrantSession, { bytes, to }: Chain): Promise<boolean> {
-  const answers = await askRoots(session, 'grantOffer', [['grant', bytes, to]], { also: to })
+  const answers = await askRoots(session, GRANT_OFFER, [['grant', bytes, to]], { also: to })
   return answers.some(({ value }) => value === true)
 }
 

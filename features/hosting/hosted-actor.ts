@@ -2,7 +2,8 @@ import { targetOf } from '../../discovery/records/actor-info.ts'
 import { Cancelled, describeError, NotExposed } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { VOUCH } from '../../nursery/placement/builtins.ts'
 import type { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { ActorProcess, whyNotStarted } from '../../nursery/process/actor-process.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -312,7 +313,7 @@ export class HostedActor {
     const portal = runtime.rpc.portal(targetOf(root))
     const isVouched = await failAfter(order.lostAfterMs, async () => {
       try {
-        return await portal.call(builtinId('vouch'), this.placement)
+        return await ask(portal, VOUCH, this.placement)
       } catch (error) {
         // A root of an older release only shows that it is there.
         if ((error as Error).cause instanceof NotExposed) return true

@@ -4,9 +4,8 @@ import { targetOf } from '../../discovery/records/actor-info.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { meshTime } from '../../node/scopes/mesh-clock.ts'
-import { type BuiltinTable } from '../../rpc/functions/builtins.ts'
-import { ask } from '../../rpc/functions/define-builtin.ts'
-import { DISOWN } from './builtins.ts'
+import { DISOWN, VOUCH } from './builtins.ts'
+import { ask, serve, type ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { MAX_LOST_AFTER_MS } from './placement-times.ts'
 import { PLACEMENT_ID_LENGTH } from './spawn-protocol.ts'
@@ -17,33 +16,41 @@ import { PLACEMENT_ID_LENGTH } from './spawn-protocol.ts'
  */
 export const MAX_DISOWNED = 16_384
 
-/** The root's side. */
-export function vouchingBuiltins({ self, discovery }: ActorRuntime): Pick<BuiltinTable, 'vouch' | 'disown'> {
+/** What a root remembers. */
+interface Vouching {
   /** By placement id, oldest first. */
-  const disowned = new Set<unknown>()
+  readonly disowned: Set<unknown>
   /** By hosting root: when this root last vouched for any of its placements. */
-  const vouchedAt = new Map<string, number>()
-  const { registry } = discovery.state
-  return {
-    vouch: (host, placement) => {
-      if (disowned.has(placement) || registry.get(host) === undefined) return false
-      for (const [other, at] of vouchedAt) if (meshTime() - at > MAX_LOST_AFTER_MS) vouchedAt.delete(other)
-      vouchedAt.set(host, meshTime())
-      return true
-    },
-    disown: (owner, placement, host) => {
-      if (
-        registry.get(owner)?.root !== self.id ||
-        typeof placement !== 'string' ||
-        placement.length !== PLACEMENT_ID_LENGTH
-      )
-        throw new InvalidArgument(`only an actor below ${self.name} may disown a placement`)
-      if (disowned.add(placement).size > MAX_DISOWNED) disowned.delete(disowned.values().next().value)
-      const at = vouchedAt.get(host as string)
-      return at === undefined ? null : meshTime() - at
-    },
-  }
+  readonly vouchedAt: Map<unknown, number>
 }
+
+const roots = new WeakMap<ActorRuntime, Vouching>()
+
+function vouchingOf(runtime: ActorRuntime): Vouching {
+  if (!roots.has(runtime)) roots.set(runtime, { disowned: new Set(), vouchedAt: new Map() })
+  return roots.get(runtime)!
+}
+
+/** The root's side. */
+export const vouchingBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
+  serve(VOUCH, (runtime, host, placement) => {
+    const { disowned, vouchedAt } = vouchingOf(runtime)
+    if (disowned.has(placement) || runtime.discovery.state.registry.get(host) === undefined) return false
+    for (const [other, at] of vouchedAt) if (meshTime() - at > MAX_LOST_AFTER_MS) vouchedAt.delete(other)
+    vouchedAt.set(host, meshTime())
+    return true
+  }),
+  serve(DISOWN, (runtime, owner, placement, host) => {
+    const { self, discovery } = runtime
+    const isPlacement = typeof placement === 'string' && placement.length === PLACEMENT_ID_LENGTH
+    if (discovery.state.registry.get(owner)?.root !== self.id || !isPlacement)
+      throw new InvalidArgument(`only an actor below ${self.name} may disown a placement`)
+    const { disowned, vouchedAt } = vouchingOf(runtime)
+    if (disowned.add(placement).size > MAX_DISOWNED) disowned.delete(disowned.values().next().value)
+    const at = vouchedAt.get(host)
+    return at === undefined ? null : meshTime() - at
+  }),
+]
 
 /** Stops the owner's root from vouching. Returns the milliseconds since it last did, or Infinity. */
 export async function disown(runtime: ActorRuntime, placement: string, host: string): Promise<number> {

@@ -17,7 +17,6 @@ import type { NurseryRecorder } from '../events/report.ts'
 import type { Drain } from './drain.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
-import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
 
 /** An open nursery. */
 export interface LiveNursery {
@@ -41,8 +40,6 @@ export interface ActorRuntime {
   readonly scope: CancelScope
   readonly host: Host
   readonly rpc: Rpc
-  /** The implementations of its built-in functions, for calls that need no check. */
-  readonly builtins: BuiltinTable
   readonly discovery: Discovery
   readonly carriers: CarrierStarter
   readonly children: Children

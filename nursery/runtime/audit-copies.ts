@@ -3,7 +3,8 @@ import type { ActorEvent } from '../../node/actor/actor-events.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { WITNESS } from './builtins.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import { isRef, readObserved } from '../events/observed.ts'
 import { encodeAct } from '../events/wire-acts.ts'
@@ -23,7 +24,7 @@ export async function sendAuditCopies(rpc: Rpc, discovery: Discovery, act: Actor
         .slice(0, MAX_WITNESSES)
         .map(
           async ({ name, peerId: id, addrs: addresses }) =>
-            await rpc.portal({ name, id, addresses }).call(builtinId('witness'), encodeAct({ event: act }).event),
+            await ask(rpc.portal({ name, id, addresses }), WITNESS, encodeAct({ event: act }).event),
         ),
     )
   // The actor's own scope is about to be cancelled.

@@ -10,7 +10,8 @@ import { now } from '../../node/scopes/clock.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { DRAIN_TREE, MEMBER_DRAINING, USE_SERVICE } from './builtins.ts'
 import type { Refused } from '../../rpc/callee/callee.ts'
 import { untilDelivered } from '../../rpc/callee/delivery.ts'
 import type { Task } from '../../rpc/callee/task.ts'
@@ -233,7 +234,7 @@ export class Drain {
   async #notify(id: string, isLast: boolean): Promise<void> {
     const { name = '', addrs: addresses = [] } = this.#discovery.state.registry.get(id) ?? {}
     const portal = this.#rpc.portal({ name, id, addresses })
-    await portal.call(builtinId('memberDraining'), isLast).catch(() => currentScope().throwIfCancelled())
+    await ask(portal, MEMBER_DRAINING, isLast).catch(() => currentScope().throwIfCancelled())
   }
 
   async #askChildren(isLast: boolean): Promise<boolean> {
@@ -250,7 +251,7 @@ export class Drain {
     const leftMs = Math.max(0, Math.min(ms, deadline - drainClock()))
     const hasAnswered = await this.#within(leftMs, `draining ${child.name}`, async () => {
       const portal = this.#rpc.portal(await child.ready)
-      isComplete = (await portal.call(builtinId('drainTree'), ms, isLast)) === true
+      isComplete = (await ask(portal, DRAIN_TREE, ms, isLast)) === true
     })
     if (!hasAnswered) this.#warn(ms, `${child.name} has not finished its calls`)
     if (!hasAnswered || !isComplete) this.#overdue.add(child)
@@ -334,7 +335,7 @@ function drainClock(): number {
 /** Asks an actor to tell this one when it drains. Returns false if it drains already. @throws if it cannot be reached */
 export async function registerCaller(portal: Portal): Promise<boolean> {
   try {
-    return (await portal.call(builtinId('useService'))) === true
+    return (await ask(portal, USE_SERVICE)) === true
   } catch (error) {
     // An older build lacks the built-in, and never drains. Without a grant, the call itself names the missing right.
     if ((error instanceof RemoteActorError && error.cause instanceof NotExposed) || isNotGranted(error)) return true

@@ -9,13 +9,13 @@ import type { Host } from '../../node/network/host.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { Guard } from '../../rpc/access/guard.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { Stats } from '../../rpc/stats/stats.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import type { NetworkSettings, RuntimeOptions } from './runtime-options.ts'
 import type { Teardown } from './teardown.ts'
 import type { ActorProcess } from '../process/actor-process.ts'
+import type { ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
 
 /**
  * An optional part of an actor, root or child. `startup/features.ts` lists them all.
@@ -56,8 +56,8 @@ export interface Feature<
     /** Checks those fields in an order, which is untrusted. */
     read?(order: Readonly<Record<string, unknown>>): Sent
   }
-  /** Its built-in functions, which every actor serves. */
-  builtins?(runtime: ActorRuntime): Partial<BuiltinTable>
+  /** Its built-in functions, which every actor serves. See `defineBuiltin`. */
+  readonly builtins?: readonly ServedBuiltin<ActorRuntime>[]
   /** Runs before the actor's libp2p node starts. Returns hooks if the feature takes part in this actor's life. */
   start?(
     settings: Settings,

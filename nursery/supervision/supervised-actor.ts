@@ -4,7 +4,6 @@ import { copyValue } from '../../rpc/codec/codec.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import { ActorDied, BootFailed, Cancelled, describeDeath } from '../../node/errors/errors.ts'
 import type { RestartState, Target } from '../../rpc/caller/target.ts'
-import { runsUserCode } from '../../rpc/callee/task.ts'
 import type { ActorExit, ActorProcess } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
@@ -127,7 +126,8 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   readonly #onDraining = async (peer: string, isLast = false): Promise<void> => {
     if (!isLast || peer !== this.id) return
     this.#stopCalling(peer)
-    await pollUntil(() => !this.#runtime.rpc.callsTo(peer).some(({ functionId }) => runsUserCode(functionId)))
+    const { rpc } = this.#runtime
+    await pollUntil(() => !rpc.callsTo(peer).some(({ functionId }) => rpc.builtins.runsUserCode(functionId)))
   }
 
   /** A remote actor's exit is certain only when its host reports it or has timed out. */

@@ -1,4 +1,4 @@
-import type { BatchEntry } from './serve-batches.ts'
+import type { BatchEntry } from './builtins.ts'
 import { transferableArguments } from '../../rpc/caller/request.ts'
 import { encode } from '../../rpc/codec/codec.ts'
 import { isPlain } from '../../rpc/codec/transferable.ts'

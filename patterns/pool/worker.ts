@@ -9,7 +9,8 @@ import { JournalReader } from './batch-journal.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { registerCaller } from '../../nursery/runtime/drain.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { builtinId } from '../../rpc/functions/builtins.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { OPEN_JOURNAL } from './builtins.ts'
 import type { PoolSettings } from './pool-settings.ts'
 
 /** Callbacks to a worker's owner. After `onBootFailed`, `onLost` or `onDrained` there are no more. */
@@ -190,7 +191,7 @@ export class Worker {
 
   async #openJournal(): Promise<void> {
     try {
-      this.journal = await JournalReader.create(async (path) => await this.portal.call(builtinId('openJournal'), path))
+      this.journal = await JournalReader.create(async (path) => await ask(this.portal, OPEN_JOURNAL, path))
     } catch (error) {
       areaLog('nursery').debug(`a worker of ${this.#settings.name} takes no batches: ${describeError(error)}`)
     }

@@ -6,6 +6,7 @@ import { type Publication, readDeliveries, type Receipt } from './messages.ts'
 import { Peer } from './peer.ts'
 import { Refusals } from './refusals.ts'
 import type { Deliver, Router } from './router.ts'
+import { PUBLISH, TOPIC_INTEREST } from './builtins.ts'
 
 /** Publishes and subscribes through the tree's root. It skips the actors in between, which may be busy. */
 export class ChildRouter implements Router {
@@ -30,21 +31,21 @@ export class ChildRouter implements Router {
       (topic, id) => announcer.withdraw(topic, id),
     )
     const announcer: Announcer = new Announcer(this.#root, this.#inbound, (interests) =>
-      this.#root.call('topicInterest', 'child', interests),
+      this.#root.ask(TOPIC_INTEREST, 'child', interests),
     )
     // The root answers once it is ready. If it fails, so does the next call.
     this.ready = this.publish([]).catch(() => {})
   }
 
   async publish(publications: readonly Publication[]): Promise<void> {
-    await this.#root.call('publish', publications)
+    await this.#root.ask(PUBLISH, publications)
   }
 
   /** Concurrent flushes share a call, because a peer may make only a few built-in calls at a time. */
   async flush(): Promise<void> {
     this.#nextFlush ??= this.#flushing.then(() => {
       this.#nextFlush = undefined
-      const call = this.#root.call('publish', [], true)
+      const call = this.#root.ask(PUBLISH, [], true)
       this.#flushing = call.catch(() => {})
       return call
     })

@@ -112,9 +112,9 @@ export class Endpoint {
   }
 
   /** Serves the built-in `publish`, for descendants and the command. */
-  async publishForPeer(peer: string, publications: unknown, flush: unknown): Promise<void> {
+  async publishForPeer(peer: string, publications: unknown, flush: boolean): Promise<void> {
     await untilCancelled(currentScope(), this.router.publish(readPublications(publications), peer))
-    if (flush === true) await untilCancelled(currentScope(), this.router.flush(peer))
+    if (flush) await untilCancelled(currentScope(), this.router.flush(peer))
   }
 
   /** Serves the built-in `subscribe`. Yields 0 once subscribed, then each encoded `[message]` or number of lost messages. */

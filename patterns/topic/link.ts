@@ -7,6 +7,7 @@ import { type Delivery, type NumberedBatch, readReceipts, type StartKind } from 
 import { Pace } from './pace.ts'
 import { isStopping, type Peer } from './peer.ts'
 import type { Timeline } from './timeline.ts'
+import { TOPIC_DELIVER } from './builtins.ts'
 
 /** Unconfirmed by one peer before the oldest messages of the busiest topics are dropped and counted. @limit Topics */
 export const MAX_TOPIC_LINK_BYTES = 16 * 1024 * 1024
@@ -182,7 +183,7 @@ export class TopicLink {
       return [sequence.topic, interestId, sequence.epoch, confirmed, confirmed, sequence.end, [], startKind]
     })
     // The actor warns of unconfirmed messages when it ends.
-    while (ends.length > 0) this.peer.call('topicDeliver', ends.splice(-ENDS_PER_CALL)).catch(() => {})
+    while (ends.length > 0) this.peer.ask(TOPIC_DELIVER, ends.splice(-ENDS_PER_CALL)).catch(() => {})
   }
 
   /** Sends a batch at once, unless it could overtake an earlier one: the peer would count that one as lost. */
@@ -259,7 +260,7 @@ export class TopicLink {
     const list = [...deliveries.values()]
     const stream = fitsStream(list) ? this.peer.stream.current : undefined
     for (const [feed, delivery] of deliveries) if (delivery[6].length > 0) feed.carrier = stream
-    const receipts = readReceipts(await (stream?.request(list) ?? this.peer.call('topicDeliver', list)))
+    const receipts = readReceipts(await (stream?.request(list) ?? this.peer.ask(TOPIC_DELIVER, list)))
     this.#window.record(performance.now() - sentAt, load)
     for (const [i, [feed, delivery]] of [...deliveries].entries()) {
       if (!this.#pending.delete(feed)) continue

@@ -4,7 +4,8 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Endpoint } from './endpoint.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { gatewayLinkOf } from '../../features/guest/feature.ts'
-import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
+import { type ResultOf, serve, type ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
+import { PUBLISH, SUBSCRIBE, TOPIC_DELIVER, TOPIC_INTEREST, TOPIC_REFUSED } from './builtins.ts'
 
 /** An actor's endpoint, whose code is imported at the first use of a topic. */
 interface LazyEndpoint<E = Endpoint> {
@@ -76,25 +77,27 @@ function start<E extends OwnEndpoint>(
   return lazy
 }
 
-export function topicBuiltins(runtime: ActorRuntime): Partial<BuiltinTable> {
-  return {
-    publish: async (peer, batches, flush) =>
-      await (await loadEndpoint(runtime).ready).publishForPeer(peer, batches, flush),
-    async *subscribe(peer, name) {
-      for await (const item of (await loadEndpoint(runtime).ready).subscribeForPeer(name)) {
-        // An open root may have received its first grant since the call began.
-        grantsOfActor(runtime).loaded?.guard.require(peer, `subscribe ${String(name).normalize()}`)
-        yield item
-      }
-    },
-    topicInterest: async (peer, role, interests) => {
-      // A root whose tree uses no topic loads nothing. It greets the other roots when that changes.
-      if (role !== 'child' && !endpoints.has(runtime)) return null
-      return await (await loadEndpoint(runtime).created).router.onInterest(peer, role, interests)
-    },
-    topicDeliver: async (peer, deliveries) =>
-      await (await loadEndpoint(runtime).created).router.onDeliver(peer, deliveries),
-    topicRefused: async (peer, right, message) =>
-      (await endpoints.get(runtime)?.created)?.router.onRefused(peer, right, message),
-  }
-}
+export const topicBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
+  serve(PUBLISH, async (runtime, peer, publications, flush) => {
+    await (await loadEndpoint(runtime).ready).publishForPeer(peer, publications, flush)
+  }),
+  serve(SUBSCRIBE, async function* (runtime, peer, name) {
+    for await (const item of (await loadEndpoint(runtime).ready).subscribeForPeer(name)) {
+      // An open root may have received its first grant since the call began.
+      grantsOfActor(runtime).loaded?.guard.require(peer, `subscribe ${String(name).normalize()}`)
+      yield item as ResultOf<typeof SUBSCRIBE>
+    }
+  }),
+  serve(TOPIC_INTEREST, async (runtime, peer, role, interests) => {
+    // A root whose tree uses no topic loads nothing. It greets the other roots when that changes.
+    if (role !== 'child' && !endpoints.has(runtime)) return null
+    return await (await loadEndpoint(runtime).created).router.onInterest(peer, role, interests)
+  }),
+  serve(TOPIC_DELIVER, async (runtime, peer, deliveries) => {
+    return await (await loadEndpoint(runtime).created).router.onDeliver(peer, deliveries)
+  }),
+  serve(TOPIC_REFUSED, async (runtime, peer, right, message) => {
+    const endpoint = await endpoints.get(runtime)?.created
+    endpoint?.router.onRefused(peer, right, message)
+  }),
+]

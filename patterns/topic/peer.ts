@@ -3,7 +3,7 @@ import { pause } from '../../node/async/wait-at-most.ts'
 import { Cancelled, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { builtinId, type BuiltinName } from '../../rpc/functions/builtins.ts'
+import { type ArgumentsOf, type ResultOf, type ValueBuiltin } from '../../rpc/functions/define-builtin.ts'
 import { StreamKeeper } from './stream-keeper.ts'
 import { startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
@@ -38,13 +38,13 @@ export class Peer {
     return this.#scope.cancelled
   }
 
-  async call(builtin: BuiltinName, ...args: unknown[]): Promise<unknown> {
+  async ask<B extends ValueBuiltin>(builtin: B, ...args: ArgumentsOf<B>): Promise<ResultOf<B>> {
     // The host looks up the latest addresses.
     const target = { name: this.name, id: this.id, addresses: [] }
-    const call = { functionId: builtinId(builtin), args, timeoutMs: 0 }
+    const call = { functionId: builtin.id, args, timeoutMs: 0 }
     const reply = await this.#scope.run(() => this.#runtime.rpc.callThrottled(target, call))
     this.#backoff.reset()
-    return reply
+    return reply as ResultOf<B>
   }
 
   /** Waits after a failed call, twice as long each time. Returns early if the peer is closed. */

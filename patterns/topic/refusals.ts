@@ -4,6 +4,7 @@ import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
 import { lacksTopics, Peer } from './peer.ts'
+import { TOPIC_REFUSED } from './builtins.ts'
 
 /** Refused rights that are reported to one peer, and logged for one peer. @limit Internal */
 export const MAX_TOPIC_REFUSALS = 16
@@ -29,7 +30,7 @@ export class Refusals {
     if (!addRight(this.#sent, peerId, right)) return
     const peer = new Peer(this.#runtime, this.#scope, peerId)
     void peer
-      .call('topicRefused', right, message)
+      .ask(TOPIC_REFUSED, right, message)
       .catch((error: unknown) => {
         // The next refusal tries again.
         if (!lacksTopics(error)) this.#sent.get(peerId)?.delete(right)

@@ -4,6 +4,7 @@ import { Announcer } from './announcer.ts'
 import type { Inbound } from './inbound.ts'
 import { type Interest, readInterests } from './messages.ts'
 import { isStopping, lacksTopics, type Peer } from './peer.ts'
+import { TOPIC_INTEREST } from './builtins.ts'
 
 /** Wait of `subscribe()`, and of a tree's first `publish()`, for a silent root. @limit Topics */
 export const TOPIC_ANNOUNCE_MS = 5_000
@@ -43,7 +44,7 @@ export class RootDirectory {
     const known = this.#roots.get(peerId)
     if (known !== undefined) return known
     const peer = this.#connect(peerId)
-    let role = 'greeting'
+    let role: 'greeting' | 'root' = 'greeting'
     const announcer = new Announcer(peer, this.#inbound, async (changes) => {
       const interests = role === 'greeting' ? [...changes, ...this.#inbound.interests()] : changes
       if (await this.#call(root, role, interests)) role = 'root'
@@ -106,9 +107,9 @@ export class RootDirectory {
   }
 
   /** Returns whether the root answered as one that uses topics. */
-  async #call(root: Root, role: string, interests: readonly Interest[]): Promise<boolean> {
+  async #call(root: Root, role: 'greeting' | 'root', interests: readonly Interest[]): Promise<boolean> {
     const { peer } = root.announcer
-    const reply = await peer.call('topicInterest', role, interests).catch((error: unknown) => {
+    const reply = await peer.ask(TOPIC_INTEREST, role, interests).catch((error: unknown) => {
       if (lacksTopics(error)) return null
       if (!peer.isMember || isStopping(error)) peer.close()
       throw error

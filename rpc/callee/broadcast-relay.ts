@@ -14,7 +14,7 @@ import { MAX_VALUE_DEPTH, transferable } from '../codec/transferable.ts'
 import { LENDS_PORTALS, readBorrowedId } from '../access/loan-ids.ts'
 import { noteRefusal, wasRefused } from '../caller/refusals.ts'
 import { checkFunctionId } from '../functions/exposed.ts'
-import { isBuiltin } from '../functions/builtins.ts'
+import { isBuiltin } from '../functions/define-builtin.ts'
 
 /** Recipients per broadcast message to a root. @limit Calls */
 // A larger tree needs several requests.

@@ -12,11 +12,12 @@ import {
 import { describeLookalike } from '../../node/input/names.ts'
 import type { Guard } from '../access/guard.ts'
 import { findLent } from '../access/loans.ts'
-import { isInvoke, needsArguments } from '../access/needs.ts'
+import { isInvoke } from '../builtins.ts'
 import { MAX_UNCHECKED_BYTES, valueBudget } from '../codec/heap-budget.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { BroadcastRelay } from './broadcast-relay.ts'
-import { type Builtins, isBuiltin } from '../functions/builtins.ts'
+import { type Builtins } from '../functions/builtins.ts'
+import { isBuiltin } from '../functions/define-builtin.ts'
 import {
   type AnyFunction,
   type ExposedFunction,
@@ -30,7 +31,7 @@ import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import { ServedLane } from './served-lane.ts'
 import type { Dispatcher, GuestLoad } from './dispatcher.ts'
 import { heldUntil } from './held-call.ts'
-import { runsUserCode, Task } from './task.ts'
+import { Task } from './task.ts'
 import type { CallServed, CallCounter, CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
 import { StreamArrivals } from '../streams/stream-arrivals.ts'
 import { LatestCalls } from './time-slice.ts'
@@ -66,6 +67,7 @@ export interface CalleeOptions {
 
 /** Serves calls. Each runs as a task in its own scope, which is cancelled if the caller cancels or disconnects. */
 export class Callee {
+  readonly builtins: Builtins
   readonly #options: CalleeOptions
   readonly #allowed = new Set<string>()
   readonly #arrivals: StreamArrivals
@@ -82,12 +84,14 @@ export class Callee {
 
   constructor(options: CalleeOptions) {
     this.#options = options
+    this.builtins = options.builtins
     this.#arrivals = new StreamArrivals((peer) => options.violations.streamRefused(peer), options.isAlive)
     this.#dispatcher = {
       self: options.self,
       scope: options.scope,
       arrivals: this.#arrivals,
       relays: options.relays,
+      builtins: options.builtins,
       guard: undefined,
       borrow: options.borrow,
       guests: options.guests?.load,
@@ -188,7 +192,8 @@ export class Callee {
   /** The calls that run user code and have not sent their whole reply. */
   *userCalls(): Generator<Task> {
     for (const lanes of this.#lanes.values())
-      for (const lane of lanes) for (const task of lane.tasks()) if (runsUserCode(task.functionId)) yield task
+      for (const lane of lanes)
+        for (const task of lane.tasks()) if (this.builtins.runsUserCode(task.functionId)) yield task
   }
 
   /** Whether a connected peer has made such a call. */
@@ -291,14 +296,14 @@ export class Callee {
   #screen(functionId: string, peer: string): number {
     const { guard } = this.#dispatcher
     if (guard === undefined) return Infinity
-    if (needsArguments(functionId))
+    if (this.builtins.needsArguments(functionId))
       return isInvoke(functionId) && guard.allows(peer, 'any call') ? Infinity : MAX_UNCHECKED_BYTES
-    guard.admit({ peer, needs: undefined }, functionId, [])
+    guard.admit({ peer, needs: undefined }, functionId, [], this.builtins)
     return Infinity
   }
 
   #admit(functionId: string, kind: CallKind, peer: string): ExposedFunction {
-    const exposed = this.#exposed(functionId) ?? this.#options.builtins.find(functionId, peer, kind)
+    const exposed = this.#exposed(functionId) ?? this.builtins.find(functionId, peer, kind)
     if (exposed === undefined) {
       const lent = findLent(functionId, kind, peer)
       if (lent === undefined) throw this.#notExposedError(functionId, peer)

@@ -11,6 +11,7 @@ import type { CallOutcome, BatchTime } from '../stats/stats.ts'
 import type { StreamArrivals } from '../streams/stream-arrivals.ts'
 import type { Task } from './task.ts'
 import type { LatestCalls } from './time-slice.ts'
+import type { Builtins } from '../functions/builtins.ts'
 
 /** What the connections of one invitation share. */
 export interface GuestLoad {
@@ -30,6 +31,7 @@ export interface Dispatcher {
   readonly arrivals: StreamArrivals
   /** Forwards broadcasts to this actor's descendants. */
   readonly relays: BroadcastRelay
+  readonly builtins: Builtins
   guard?: Guard | undefined
   /** Opens a portal that a peer has lent. */
   readonly borrow?: ((lender: string, loan: Borrowing) => unknown) | undefined

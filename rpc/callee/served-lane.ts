@@ -7,7 +7,7 @@ import { encodeFailure } from '../codec/error-codec.ts'
 import { HeapAccount, type HeapMeter, SMALL_VALUE_BYTES, tooLarge } from '../codec/heap-budget.ts'
 import { type CallFrame, decodeCallFrame, isCallFrame, MAX_FIELDS_BYTES } from '../wire/call-frame.ts'
 import { withArguments } from '../streams/argument-streams.ts'
-import { builtinId, isBuiltin, isDebugBuiltin } from '../functions/builtins.ts'
+import { isBuiltin } from '../functions/define-builtin.ts'
 import { servedSpan } from '../tracing/call-span.ts'
 import type { ExposedFunction } from '../functions/exposed.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
@@ -33,7 +33,7 @@ import {
 import { Replies } from './replies.ts'
 import type { Dispatcher } from './dispatcher.ts'
 import { performStreaming, refuseStreaming } from './streaming-task.ts'
-import { runsUserCode, Task } from './task.ts'
+import { Task } from './task.ts'
 import { TimeSlice } from './time-slice.ts'
 import type { CallServed } from '../stats/stats.ts'
 import { Fifo } from '../../node/async/fifo.ts'
@@ -259,16 +259,13 @@ export class ServedLane {
     if (id > this.#lastId) this.#lastId = id
     if (this.#traffic !== undefined) this.#traffic.calls += 1
     let { scope } = this.#dispatcher
-    // An actor that is shutting down still serves the debugger, and takes the last topic messages of its children.
-    if (
-      scope.cancelled &&
-      (isDebugBuiltin(functionId) || (functionId === builtinId('publish') && this.#peerAuth.sameTree))
-    )
-      scope = CancelScope.beside(scope)
+    const { builtins } = this.#dispatcher
+    const served = scope.cancelled ? builtins.declarationOf(functionId)?.whileStopping : undefined
+    if (served === 'everyone' || (served === 'own tree' && this.#peerAuth.sameTree)) scope = CancelScope.beside(scope)
     const span = tracing === undefined && trace === undefined ? undefined : this.#spanOf(functionId, kind, trace)
     const task = new Task(scope, id, functionId, this.#peer, span)
     if (timeoutMs > 0) task.arm(timeoutMs, this.#dispatcher.self)
-    this.hasUserCalls ||= runsUserCode(functionId)
+    this.hasUserCalls ||= builtins.runsUserCode(functionId)
     this.#dispatcher.began(task)
     return task
   }
@@ -309,7 +306,7 @@ export class ServedLane {
     let later: boolean
     try {
       this.#assertStartable(task)
-      this.#dispatcher.guard?.admit(task, task.functionId, args)
+      this.#dispatcher.guard?.admit(task, task.functionId, args, this.#dispatcher.builtins)
       const { call } = this.#dispatcher.admit(task.functionId, 'value', this.#peer)
       task.started = true
       value = task.run(call, ...args)
@@ -374,14 +371,14 @@ export class ServedLane {
     if (request.kind === 'relay') {
       task.throwIfCancelled()
       // The targets see this root as their caller.
-      dispatcher.guard?.admitRelay(task, request.functionId)
+      dispatcher.guard?.admitRelay(task, request.functionId, dispatcher.builtins)
       task.started = true
       return await dispatcher.relays.perform(this.#peer, request, task, this.#peerAuth.seesStacks)
     }
     const admit = ({ functionId, kind }: CallRequest): ExposedFunction => {
       // The caller may have been told by now that this call will not start.
       task.throwIfCancelled()
-      dispatcher.guard?.admit(task, functionId, request.args)
+      dispatcher.guard?.admit(task, functionId, request.args, dispatcher.builtins)
       const exposed = dispatcher.admit(functionId, kind, this.#peer)
       task.started = true
       return exposed

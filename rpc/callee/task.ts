@@ -4,15 +4,9 @@ import { type ActorRef, Cancelled, DeadlineExceeded } from '../../node/errors/er
 import type { TraceSpan } from '../../node/scopes/tracing.ts'
 import type { CallCounter, BatchTime } from '../stats/stats.ts'
 import type { HeapAccount } from '../codec/heap-budget.ts'
-import { isInvoke, type Need } from '../access/needs.ts'
-import { builtinId, isBuiltin } from '../functions/builtins.ts'
+import type { Need } from '../access/needs.ts'
 import { postpone } from '../../node/scopes/holds.ts'
 import type { TransientMap } from '../../node/async/transient-map.ts'
-
-/** Whether a call runs an exposed function, by itself or inside a built-in. A guest's id may end in `@` and an actor. */
-export function runsUserCode(functionId: string): boolean {
-  return !isBuiltin(functionId) || functionId === builtinId('batch') || isInvoke(functionId.split('@', 1)[0]!)
-}
 
 /** An incoming call, and the cancel scope that it runs in. */
 export class Task extends CancelScope {

@@ -17,7 +17,7 @@ import {
   relayArguments,
   type RelayedCall,
 } from '../callee/broadcast-relay.ts'
-import { builtinId } from '../functions/builtins.ts'
+import { PING } from '../builtins.ts'
 import { MAX_CALLS_WAITING } from './call-queue.ts'
 import type { Callee } from '../callee/callee.ts'
 import type { TreeAuth } from '../wire/tree-auth.ts'
@@ -34,6 +34,7 @@ import { PreopenedWires } from './preopened-wires.ts'
 import type { WireOwners } from '../wire/wire-owners.ts'
 import { libp2pWire, memoryWires, type Wire } from '../wire/wire.ts'
 import { debugHooks } from '../debug-hooks.ts'
+import type { Builtins } from '../functions/builtins.ts'
 
 /** Attempts to open a stream when connections close during negotiation. */
 const MAX_OPENING_ATTEMPTS = 3
@@ -74,6 +75,7 @@ export class Caller {
     this.#lanes = new Lanes({
       treeAuth,
       stats,
+      builtins: callee.builtins,
       exitReports: this.#exitReports,
       openWire: async (target, protocol) => await this.openWire(target, protocol),
       openPart: async (target, scope) => await this.openPart(target, scope),
@@ -83,6 +85,10 @@ export class Caller {
       void outsideScopes(async () => await Promise.all([this.#preopened.move(peer), this.#lanes.move(peer)]))
     host.ends.onDirect(move)
     host.duplicates.moveBy([LANE_PROTOCOL], ({ remotePeer }) => move(remotePeer.toString()))
+  }
+
+  get builtins(): Builtins {
+    return this.#callee.builtins
   }
 
   /** The function id to send. A guest adds the actor to it, because its one lane leads to a gateway. */
@@ -210,7 +216,7 @@ export class Caller {
     const pings = peers.slice(0, MAX_PINGED).map(async ({ name, id }) => {
       const lane = await this.laneTo({ name, id, addresses: [] }, scope)
       const sent = performance.now()
-      const call = await lane.start(builtinId('ping'), [], 'value', scope)
+      const call = await lane.start(PING.id, [], 'value', scope)
       void late.promise.then(() => call.cancel(new Cancelled(this.self.name, 'the ping timed out')))
       await call.outcome
       found.set(id, performance.now() - sent)

@@ -24,7 +24,7 @@ import { CallsInFlight } from './calls-in-flight.ts'
 import { type CallLane, PendingCall } from './pending-call.ts'
 import { fetchLargeOutcome, type OpenPart, sendLargeArguments, type Upload } from '../streams/large-values.ts'
 import { cutError, reportsCut } from '../streams/stream-cut.ts'
-import { builtinId, isDebugBuiltin } from '../functions/builtins.ts'
+import { PING } from '../builtins.ts'
 import { Semaphore } from '../../node/async/semaphore.ts'
 import {
   CALL,
@@ -51,6 +51,7 @@ import { sendRequest, transferableArguments } from './request.ts'
 import type { CallMade, Stats } from '../stats/stats.ts'
 import type { PeerTraffic, Wire } from '../wire/wire.ts'
 import { causeToSend } from '../../node/history/history-writer.ts'
+import type { Builtins } from '../functions/builtins.ts'
 
 /**
  * Streams being opened at a time; more are queued. This is a quarter of `MAX_UNCLAIMED_STREAMS`, because each round
@@ -67,6 +68,7 @@ export interface LaneOptions {
   readonly nextId: () => number
   readonly peerAuth: PeerAuth
   readonly stats: Stats
+  readonly builtins?: Builtins
   /** Called once. Returns the peer's exit report, if any, to reject pending calls with. */
   readonly onClose: () => Promise<ActorDied | undefined>
   /** Opens a stream for a part of a call that is too large for the lane. */
@@ -90,6 +92,7 @@ export class Lane implements CallLane {
   /** Replaces the errors that the peer sends. */
   mapFailure: ((error: RemoteActorError) => unknown) | undefined
   readonly #peerAuth: PeerAuth
+  readonly #builtins: Builtins | undefined
   readonly stats: Stats
   readonly #nextId: () => number
   readonly #onClose: () => Promise<ActorDied | undefined>
@@ -117,6 +120,7 @@ export class Lane implements CallLane {
     before,
     peerAuth: acquaintance,
     stats,
+    builtins,
     nextId,
     onClose,
     openPart,
@@ -127,6 +131,7 @@ export class Lane implements CallLane {
     this.#explainLoss = explainLoss
     this.peer = peer
     this.#peerAuth = acquaintance
+    this.#builtins = builtins
     this.stats = stats
     this.#nextId = nextId
     this.#onClose = onClose
@@ -398,7 +403,7 @@ export class Lane implements CallLane {
 
   /** A dying actor answers control requests, but no calls. So this is a call, which bypasses the queue. */
   async #roundTrip(): Promise<void> {
-    await this.#request('ping', (id) => [CALL, id, builtinId('ping'), [], 0, 'value']).outcome
+    await this.#request('ping', (id) => [CALL, id, PING.id, [], 0, 'value']).outcome
   }
 
   /** Returns true if the call cannot have started, because a part of its arguments has not left and now never will. */
@@ -406,9 +411,10 @@ export class Lane implements CallLane {
     return this.#uploads.get(call)?.withhold() === true
   }
 
-  /** A stopping actor still serves control requests and the debugger. */
+  /** A stopping actor still serves control requests and some built-ins. */
   #cameTooLate({ id, kind, functionId }: PendingCall): boolean {
-    if (this.#stopping === undefined || kind === undefined || isDebugBuiltin(functionId)) return false
+    if (this.#stopping === undefined || kind === undefined) return false
+    if (this.#builtins?.declarationOf(functionId)?.whileStopping === 'everyone') return false
     return id > this.#stopping.lastId || this.#stopping.unstarted.has(id)
   }
 

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
-import { builtinId } from '../functions/builtins.ts'
+import { PING } from '../builtins.ts'
 import type { PartWire } from '../streams/argument-pumps.ts'
 import type { Target } from './target.ts'
 import type { TreeAuth } from '../wire/tree-auth.ts'
@@ -10,10 +10,12 @@ import { LANE_PROTOCOL } from '../wire/protocol.ts'
 import type { CallMade, Stats } from '../stats/stats.ts'
 import type { Wire } from '../wire/wire.ts'
 import type { PendingCall } from './pending-call.ts'
+import type { Builtins } from '../functions/builtins.ts'
 
 export interface LanesOptions {
   readonly treeAuth: TreeAuth
   readonly stats: Stats
+  readonly builtins: Builtins
   readonly exitReports: ExitReports
   /** Opens a stream. @throws ActorDied if the actor is unreachable */
   readonly openWire: (target: Target, protocol: string) => Promise<Wire>
@@ -105,13 +107,14 @@ export class Lanes {
 
   #add(target: Target, before?: Lane): Lane {
     const { name, id } = target
-    const { treeAuth, stats, exitReports, openPart, explainLoss } = this.#options
+    const { treeAuth, stats, builtins, exitReports, openPart, explainLoss } = this.#options
     const lane = new Lane({
       peer: { name, id },
       before,
       nextId: this.#nextId,
       peerAuth: treeAuth.forPeer(id),
       stats,
+      builtins,
       onClose: async () => {
         this.#forget(lane)
         return await exitReports.of(id)
@@ -152,7 +155,7 @@ async function hasArrived(lane: Lane): Promise<void> {
   // The actor's scope may be cancelled, but clean-up calls must stay ordered too.
   const scope = new CancelScope()
   try {
-    const last = await lane.start(builtinId('ping'), [], 'value', scope)
+    const last = await lane.start(PING.id, [], 'value', scope)
     await last.outcome
   } catch {
     // The connection is gone.

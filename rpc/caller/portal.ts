@@ -19,9 +19,10 @@ import {
   portalAllows,
   requireOfPortal,
 } from '../access/loans.ts'
-import { type Need, needsOfCall } from '../access/needs.ts'
+import type { Need } from '../access/needs.ts'
 import { parseRights, type Right } from '../access/rights.ts'
-import { builtinId, isBuiltin } from '../functions/builtins.ts'
+import { ask, isBuiltin } from '../functions/define-builtin.ts'
+import { CHECK_CALL, DRAIN, INVOKE, INVOKE_STREAM, PING } from '../builtins.ts'
 import { CallGroup } from './call-group.ts'
 import {
   assertNoRetry,
@@ -281,7 +282,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
   async ping(): Promise<number> {
     await this.#caller.reach(this.#target)
     const sent = performance.now()
-    await this.#call(builtinId('ping'), [])
+    await ask(this, PING)
     return performance.now() - sent
   }
 
@@ -308,15 +309,14 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     const [found] = filterByName(known, functionId, ({ id }) => id)
     if (found === undefined) {
       // The list leaves out what was not granted.
-      await this.#call(builtinId('checkCall'), [functionId]).catch((error: unknown) => {
+      await ask(this, CHECK_CALL, functionId).catch((error: unknown) => {
         if (isNotGranted(error)) throw error
       })
       throw unknownFunction(this.name, functionId, known)
     }
     const as = this.#caller.self.name
-    if (found.kind === 'stream')
-      return { kind: 'stream', items: this.stream(builtinId('stream'), found.id, as, ...args) }
-    return { kind: 'value', value: await this.#call(builtinId('call'), [found.id, as, ...args]) }
+    if (found.kind === 'stream') return { kind: 'stream', items: this.stream(INVOKE_STREAM.id, found.id, as, ...args) }
+    return { kind: 'value', value: await ask(this, INVOKE, found.id, as, ...args) }
   }
 
   /**
@@ -347,7 +347,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     await this.#caller.reach(this.#target)
     const { id } = this
     try {
-      const complete = await this.#call(builtinId('drain'), [drainMs, reason, this.#caller.self.name])
+      const complete = await ask(this, DRAIN, drainMs, reason, this.#caller.self.name)
       this.#target.restartState?.willEnd(id)
       return { complete: complete === true }
     } catch (cause) {
@@ -426,7 +426,7 @@ export class Portal<Result = unknown> implements AsyncDisposable {
     if (this.#restriction === undefined) return functionId
     const { loan } = this.#restriction
     if (loan?.life.cancelled === true) throw loanOverError()
-    for (const need of needsOfCall(functionId, args)) this.#require(need)
+    for (const need of this.#caller.builtins.needsOf(functionId, args)) this.#require(need)
     return loan === undefined ? functionId : borrowedId(functionId, loan.token)
   }
 

@@ -1,122 +1,97 @@
 import { LimitExceeded } from '../../node/errors/errors.ts'
-import { BUILTIN_NAMESPACE, type ExposedFunction, type FunctionKind } from './exposed.ts'
+import { readBorrowedId } from '../access/loan-ids.ts'
+import type { Need } from '../access/needs.ts'
+import { CHECK_CALL, DRAIN, INVOKE, INVOKE_STREAM, PING } from '../builtins.ts'
 import type { CallKind } from '../wire/protocol.ts'
+import { type Builtin, isBuiltin, type ServedBuiltin } from './define-builtin.ts'
+import { BUILTIN_NAMESPACE, type ExposedFunction } from './exposed.ts'
 
 /** Running built-in calls and streams per peer. More throw. @limit Calls */
 export const MAX_BUILTIN_CALLS = 64
 
-const PREFIX = `${BUILTIN_NAMESPACE}#`
 const MODULE = { namespace: BUILTIN_NAMESPACE, url: 'greenroom:' } as const
 
-/** The built-in functions, with their kinds. */
-export const BUILTINS = {
-  ping: 'value',
-  tree: 'value',
-  vitals: 'value',
-  look: 'value',
-  bans: 'value',
-  observe: 'stream',
-  setUp: 'value',
-  openJournal: 'value',
-  batch: 'value',
-  setLogLevel: 'value',
-  endChild: 'value',
-  kill: 'value',
-  drain: 'value',
-  drainTree: 'value',
-  useService: 'value',
-  memberDraining: 'value',
-  witness: 'value',
-  vouch: 'value',
-  disown: 'value',
-  debug: 'value',
-  debugChild: 'value',
-  debugEnrol: 'value',
-  debugHold: 'value',
-  historyList: 'value',
-  historyRead: 'value',
-  historyBytes: 'value',
-  historyCopy: 'value',
-  chaosStatus: 'value',
-  chaosFault: 'value',
-  chaosLinks: 'value',
-  topicInterest: 'value',
-  topicDeliver: 'value',
-  topicRefused: 'value',
-  publish: 'value',
-  subscribe: 'stream',
-  grantOffer: 'value',
-  grantRevocations: 'value',
-  grantUpdate: 'value',
-  grantList: 'value',
-  grantRevokeGuest: 'value',
-  checkCall: 'value',
-  call: 'value',
-  stream: 'stream',
-} as const satisfies Record<string, FunctionKind>
-
-export type BuiltinName = keyof typeof BUILTINS
-
-/** The implementation of a built-in. `peer` is authenticated, but `args` are not validated. */
-type Builtin = (peer: string, ...args: unknown[]) => unknown
-
-/** Implementations of all built-ins except `ping`, which needs none. */
-export type BuiltinTable = Readonly<Record<Exclude<BuiltinName, 'ping'>, Builtin>>
-
-/** Returns the function id, `greenroom#name`. */
-export function builtinId(name: BuiltinName): string {
-  return PREFIX + name
-}
-
-export function isBuiltin(functionId: string): boolean {
-  return functionId.startsWith(PREFIX)
-}
-
-export function isDebugBuiltin(functionId: string): boolean {
-  return functionId.startsWith(`${PREFIX}debug`)
-}
-
 /**
- * The inspection and control functions that every actor serves regardless of its allow-list. They are called like any
- * function and under the same limits, but are left out of the served-call statistics.
+ * The built-in functions of one actor. They are called like any function and under the same limits, but are left out of
+ * the served-call statistics. A client serves only `ping`, and knows only those behind a portal's methods.
  */
 export class Builtins {
-  readonly #table = Promise.withResolvers<BuiltinTable>()
+  readonly #declared = new Map<string, Builtin>(
+    [PING, DRAIN, CHECK_CALL, INVOKE, INVOKE_STREAM].map((builtin) => [builtin.id, builtin]),
+  )
+  readonly #handlers = new Map<string, (peer: string, args: readonly unknown[]) => Promise<unknown>>()
   readonly #running = new Map<string, number>()
 
-  /** Installs the implementations. Earlier calls wait for this. */
-  serve(table: BuiltinTable): void {
-    this.#table.resolve(table)
+  /** Their rights hold at once, but calls wait for `context`. */
+  static serving<Context>(served: readonly ServedBuiltin<Context>[], context: Promise<Context>): Builtins {
+    const builtins = new Builtins()
+    for (const builtin of served) {
+      if (builtins.#handlers.has(builtin.id)) throw new Error(`the built-in ${builtin.name} is served twice`)
+      builtins.#declared.set(builtin.id, builtin)
+      builtins.#handlers.set(builtin.id, async (peer, args) => builtin.run(await context, peer, args))
+    }
+    return builtins
+  }
+
+  declarationOf(functionId: string): Builtin | undefined {
+    return this.#declared.get(functionId)
+  }
+
+  /** Everything that a CALL of any function needs. It does not depend on whether an exposed function exists. */
+  needsOf(functionId: string, args: readonly unknown[]): Need[] {
+    // The lent portal makes its own decision.
+    if (readBorrowedId(functionId) !== undefined) return ['membership']
+    if (!isBuiltin(functionId)) return [`call ${functionId}`]
+    const needs = this.#declared.get(functionId)?.needs ?? 'own tree'
+    return typeof needs === 'function' ? needs(args, (...call) => this.needsOf(...call)) : [needs]
+  }
+
+  /** Whether {@link needsOf} reads the arguments. Any other call can be refused before they are decoded. */
+  needsArguments(functionId: string): boolean {
+    return typeof this.#declared.get(functionId)?.needs === 'function'
+  }
+
+  /** Whether a call runs an exposed function, by itself or inside a built-in. A guest's id may end in `@` and an actor. */
+  runsUserCode(functionId: string): boolean {
+    return !isBuiltin(functionId) || this.#declared.get(functionId.split('@', 1)[0]!)?.runsUserCode === true
   }
 
   /** Looks up a built-in and binds it to the calling peer. */
-  find(functionId: string, peer: string, _calledAs?: CallKind): ExposedFunction | undefined {
-    if (!isBuiltin(functionId)) return undefined
-    const name = functionId.slice(PREFIX.length)
-    if (!isName(name)) return undefined
-    const kind = BUILTINS[name]
+  find(id: string, peer: string, _calledAs?: CallKind): ExposedFunction | undefined {
+    if (id !== PING.id && !this.#handlers.has(id)) return undefined
+    const { kind } = this.#declared.get(id)!
     const call =
-      name === 'ping'
+      id === PING.id
         ? nothing
         : kind === 'stream'
-          ? (...args: unknown[]) => this.#stream(name, peer, args)
-          : async (...args: unknown[]) => await this.#value(name, peer, args)
-    return { id: functionId, kind, namespace: BUILTIN_NAMESPACE, module: MODULE, call }
+          ? (...args: unknown[]) => this.#stream(id, peer, args)
+          : async (...args: unknown[]) => await this.#value(id, peer, args)
+    return { id, kind, namespace: BUILTIN_NAMESPACE, module: MODULE, call }
   }
 
-  async #value(name: Exclude<BuiltinName, 'ping'>, peer: string, args: unknown[]): Promise<unknown> {
+  /** Runs a served built-in for this actor itself, without a check of rights or a limit. */
+  async run(id: string, peer: string, args: readonly unknown[]): Promise<unknown> {
+    return await this.#handlers.get(id)!(peer, args)
+  }
+
+  /** Like {@link run}, for a stream. */
+  async *runStream(id: string, peer: string, args: readonly unknown[]): AsyncGenerator<unknown> {
+    yield* (await this.run(id, peer, args)) as AsyncIterable<unknown>
+  }
+
+  async #value(id: string, peer: string, args: unknown[]): Promise<unknown> {
     this.#enter(peer)
     try {
-      return await (await this.#table.promise)[name](peer, ...args)
+      return await this.run(id, peer, args)
     } finally {
       this.#leave(peer)
     }
   }
 
-  async *#stream(name: Exclude<BuiltinName, 'ping'>, peer: string, args: unknown[]): AsyncGenerator<unknown> {
+  async *#stream(id: string, peer: string, args: unknown[]): AsyncGenerator<unknown> {
     this.#enter(peer)
     try {
-      yield* (await this.#table.promise)[name](peer, ...args) as AsyncIterable<unknown>
+      yield* (await this.run(id, peer, args)) as AsyncIterable<unknown>
     } finally {
       this.#leave(peer)
     }
@@ -137,10 +112,6 @@ export class Builtins {
     if (left > 0) this.#running.set(peer, left)
     else this.#running.delete(peer)
   }
-}
-
-function isName(name: string): name is BuiltinName {
-  return Object.hasOwn(BUILTINS, name)
 }
 
 function nothing(): void {}

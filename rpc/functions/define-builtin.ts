@@ -107,7 +107,7 @@ export function unchecked<Sent>(): Unchecked<Sent> {
 }
 
 /** Checks an argument unless it was left out. Unlike in options, `null` does not count as left out. */
-export function orElse<T, Default = undefined>(type: OptionType<T>, value?: Default): OptionType<T | Default> {
+export function orElse<T, Default = undefined>(type: OptionType<T>, value?: Default): OptionType<T | NoInfer<Default>> {
   return (given, path) => (given === undefined ? (value as Default) : type(given, path))
 }
 

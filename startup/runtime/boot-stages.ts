@@ -24,11 +24,13 @@ import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
 import type { Teardown } from '../../nursery/runtime/teardown.ts'
 import { findTracing, watchElections } from '../../nursery/runtime/telemetry.ts'
+import type { Builtins } from '../../rpc/functions/builtins.ts'
 
 /** The context that all stages share. `start-runtime.ts` runs them in order. */
 export interface Boot {
   readonly options: RuntimeOptions
   readonly hooks: readonly FeatureHooks[]
+  readonly builtins: Builtins
   /** The actor's top cancel scope. */
   readonly scope: CancelScope
   readonly teardown: Teardown
@@ -133,6 +135,7 @@ export async function serveCalls(boot: Boot, local: LocalActor): Promise<Calls> 
     treeKey,
     stacks,
     stats,
+    builtins: boot.builtins,
     onCancelActor: (request, peer) => cancels.receive(rpc, request, peer),
   })
   teardown.add(() => rpc.close())

@@ -16,9 +16,7 @@ import { listWork, unfinishedCalls } from '../../nursery/runtime/unfinished-work
 import { runningTime } from '../../node/scopes/clock.ts'
 import { heldMs, SHUTDOWN } from '../../node/scopes/holds.ts'
 import { debugHooks } from '../../rpc/debug-hooks.ts'
-import type { BuiltinTable } from '../../rpc/functions/builtins.ts'
-import { coreBuiltins } from '../../nursery/inspect/core-builtins.ts'
-import { fromFeatures, setFeatures } from '../../nursery/runtime/feature.ts'
+import { setFeatures } from '../../nursery/runtime/feature.ts'
 import { FEATURES } from '../features.ts'
 
 /** Milliseconds of the grace period that are reserved for `onExit` handlers, but at most a quarter of it. */
@@ -52,7 +50,6 @@ export function createRuntime(
   teardown.add(() => carriers.close())
 
   let { banned } = options
-  let builtins: BuiltinTable | undefined
   let stopping: Promise<void> | undefined
   const nurseries = new Map<LiveNursery, Promise<void>>()
   const children = new Children(observation)
@@ -76,12 +73,6 @@ export function createRuntime(
     startedAt: stats.since,
     get relay() {
       return relayForChildren()
-    },
-    get builtins() {
-      return (builtins ??= {
-        ...coreBuiltins(runtime),
-        ...fromFeatures(runtime, (feature) => feature.builtins?.(runtime)),
-      } as BuiltinTable)
     },
     get banned() {
       return banned

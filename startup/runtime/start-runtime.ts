@@ -18,7 +18,8 @@ import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
 import { Teardown } from '../../nursery/runtime/teardown.ts'
 import { findTracing, recordJoin } from '../../nursery/runtime/telemetry.ts'
-import { FEATURES } from '../features.ts'
+import { BUILTINS, FEATURES } from '../features.ts'
+import { Builtins } from '../../rpc/functions/builtins.ts'
 
 /** Boots a root or a child, with its features. Resolves after its first sync with the mesh. */
 export async function startRuntime(options: RuntimeOptions): Promise<ActorRuntime> {
@@ -28,11 +29,13 @@ export async function startRuntime(options: RuntimeOptions): Promise<ActorRuntim
     const hooks: FeatureHooks[] = []
     for (const feature of FEATURES) hooks.push((await feature.start?.(options, { options, teardown })) || {})
     const profile = hooks.find((hook) => hook.profile !== undefined)?.profile ?? options.profile
-    runtime = await traceJoin({ options: { ...options, profile }, hooks, teardown })
-    runtime.rpc.serveBuiltins(runtime.builtins)
+    const joined = Promise.withResolvers<ActorRuntime>()
+    const builtins = Builtins.serving(BUILTINS, joined.promise)
+    runtime = await traceJoin({ options: { ...options, profile }, hooks, builtins, teardown })
+    joined.resolve(runtime)
     // Among actors that share a process, only the scope tells which one is current.
     const scope = options.sharesProcess === true ? runtime.scope : currentScope()
-    for (const hook of hooks) await scope.run((joined) => hook.afterJoin?.(joined), runtime)
+    for (const hook of hooks) await scope.run((actor) => hook.afterJoin?.(actor), runtime)
     return runtime
   } catch (error) {
     await (runtime?.stop('the actor did not start') ?? teardown.run())

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { needsArguments, needsOfCall } from '../../rpc/access/needs.ts'
-import { BUILTINS } from '../../rpc/functions/builtins.ts'
+import { PING } from '../../rpc/builtins.ts'
+import { Builtins } from '../../rpc/functions/builtins.ts'
+import { declaredBuiltins } from '../../scripts/docs/builtin-table.ts'
+import { BUILTINS } from '../../startup/features.ts'
 
-const builtins = {
-  needsArguments,
-  needsOf: needsOfCall,
-  kindOf: (id: string) => BUILTINS[id.slice(10) as keyof typeof BUILTINS],
-}
+/** As in an actor that is still booting. */
+const builtins = Builtins.serving(BUILTINS, new Promise(() => {}))
+const kindOf = (id: string): string | undefined => builtins.find(id, 'a peer')?.kind
 
 /** Other builds rely on these, so no entry may change. A new built-in needs no entry. */
 const FIXED_NEEDS = {
@@ -50,20 +50,25 @@ const COMPUTED_NEEDS: [name: string, kind: string, args: unknown[], needs: strin
 test('released built-ins with a fixed right keep it, and are refused before their arguments are decoded', () => {
   for (const [need, names] of Object.entries(FIXED_NEEDS))
     for (const id of names.split(' ').map((name) => `greenroom#${name}`)) {
-      const found = [id, builtins.kindOf(id), builtins.needsOf(id, []), builtins.needsArguments(id)]
+      const found = [id, kindOf(id), builtins.needsOf(id, []), builtins.needsArguments(id)]
       expect(found).toEqual([id, 'value', [need], false])
     }
 })
 
 test.each(COMPUTED_NEEDS)('the released built-in %s is a %s, and with %j needs %j', (name, kind, args, needs) => {
   const id = `greenroom#${name}`
-  expect([builtins.kindOf(id), builtins.needsOf(id, args), builtins.needsArguments(id)]).toEqual([kind, needs, true])
+  expect([kindOf(id), builtins.needsOf(id, args), builtins.needsArguments(id)]).toEqual([kind, needs, true])
 })
 
-test.each(['nothing', '__proto__', 'debugMore', 'ping@x'])(
+test.each(['nothing', 'constructor', '__proto__', 'debugMore', 'ping@x'])(
   "the unknown built-in %s is for the actor's own tree",
   (name) => {
     expect(builtins.needsOf(`greenroom#${name}`, [])).toEqual(['own tree'])
     expect(builtins.needsArguments(`greenroom#${name}`)).toBe(false)
   },
 )
+
+test('an actor serves exactly the built-ins that are declared in a builtins.ts', async () => {
+  const declared = (await declaredBuiltins()).map(({ builtin }) => builtin.name)
+  expect([PING, ...BUILTINS].map(({ name }) => name).sort()).toEqual(declared.sort())
+})

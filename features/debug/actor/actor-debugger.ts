@@ -9,7 +9,8 @@ import { failAfter } from '../../../node/scopes/timeouts.ts'
 import type { PendingCall } from '../../../rpc/caller/pending-call.ts'
 import type { Target } from '../../../rpc/caller/target.ts'
 import { type DebugHooks, setDebugHooks } from '../../../rpc/debug-hooks.ts'
-import { builtinId, isBuiltin } from '../../../rpc/functions/builtins.ts'
+import { ask, isBuiltin } from '../../../rpc/functions/define-builtin.ts'
+import { DEBUG, DEBUG_ENROL } from '../builtins.ts'
 import type { ExposedFunction } from '../../../rpc/functions/exposed.ts'
 import type { ActorProcess } from '../../../nursery/process/actor-process.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
@@ -23,7 +24,6 @@ import { AgentThread } from './agent-thread.ts'
 import { catchFailures } from './catch-failures.ts'
 import { Holds } from './holds.ts'
 import { startChildAgent } from './start-agent.ts'
-import { isUserCall } from './stop-hold.ts'
 import { stackOf, TaskStops } from './task-stops.ts'
 import { grantsOfActor } from '../../grants/lazy-grants.ts'
 
@@ -91,7 +91,7 @@ export class ActorDebugger implements DebugHooks {
     const proof = isHosted ? await proveSameUser(options.mesh, self.id) : undefined
     const request: DebugRequest = { purpose: 'prompt', terminal: this.#terminal.id, proof }
     try {
-      await scope.run(failAfter, AGENT_START_MS, () => rpc.portal(child).call(builtinId('debug'), request))
+      await scope.run(failAfter, AGENT_START_MS, () => ask(rpc.portal(child), DEBUG, request))
     } catch (error) {
       if (process.endedFor === undefined)
         areaLog('nursery').warn(`${child.name} runs without the debugger: ${describeError(unwrapped(error))}`)
@@ -153,7 +153,8 @@ export class ActorDebugger implements DebugHooks {
   }
 
   onCall(peer: string, functionId: string, scope: CancelScope, call: object): void {
-    if (!isUserCall(functionId)) return
+    // The timeouts of other calls, such as pings, go on during a stop.
+    if (!this.#runtime.rpc.builtins.runsUserCode(functionId)) return
     if (this.#agent?.viewer === 'prompt' && this.#runtime.options.stacks !== 'none')
       this.#callSites.set(call, new Error())
     this.holds.onCall(peer, scope, call)
@@ -192,8 +193,7 @@ export class ActorDebugger implements DebugHooks {
     if (!this.hasTerminal) return
     const via = this.#terminal?.via
     if (via === undefined) await this.#agent?.calls.call('showInTerminal', agent)
-    else
-      await this.#runtime.rpc.portal({ name: 'its owner', id: via, addresses: [] }).call(builtinId('debugEnrol'), agent)
+    else await ask(this.#runtime.rpc.portal({ name: 'its owner', id: via, addresses: [] }), DEBUG_ENROL, agent)
   }
 
   /** A stream, or a call that first had to connect, is known by its scope. */

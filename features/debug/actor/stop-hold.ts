@@ -6,7 +6,6 @@ import { hold, SHUTDOWN } from '../../../node/scopes/holds.ts'
 import { LoopTimer } from '../../../node/scopes/loop-timer.ts'
 import { Task } from '../../../rpc/callee/task.ts'
 import { PendingCall } from '../../../rpc/caller/pending-call.ts'
-import { builtinId, isBuiltin } from '../../../rpc/functions/builtins.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { HoldSender, mergeReports, NOTHING_HELD } from '../hold-sender.ts'
 import { DEBUG_LEASE_MS } from '../limits.ts'
@@ -25,11 +24,6 @@ interface StopHoldOptions {
 interface Work {
   readonly scope: CancelScope | undefined
   readonly call?: object
-}
-
-/** Whether a call runs the user's code. The timeouts of other calls, such as pings, go on during a stop. */
-export function isUserCall(functionId: string): boolean {
-  return !isBuiltin(functionId) || (['call', 'stream', 'batch'] as const).some((name) => functionId === builtinId(name))
 }
 
 /**
@@ -134,7 +128,10 @@ export class StopHold {
     const { rpc, self } = this.#runtime
     const calls = rpc
       .callsTo(callee)
-      .filter(({ id, functionId, settled }) => !settled && (ids?.has(id) ?? isUserCall(functionId)))
+      .filter(
+        ({ id, functionId, settled }) =>
+          !settled && (ids?.has(id) ?? this.#runtime.rpc.builtins.runsUserCode(functionId)),
+      )
       .sort((a, b) => Number(b.id === chained) - Number(a.id === chained))
     const [first] = calls
     if (first === undefined) return NOTHING_HELD

@@ -21,7 +21,7 @@ import {
   waitForActor,
 } from '../../../index.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
-import { BUILTIN_NEEDS } from '../../../rpc/access/needs.ts'
+import { BUILTINS } from '../../../startup/features.ts'
 import { encodeGuestInvitation, readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { makeRuntimeDir, type RuntimeDir } from '../../support/runtime-dir.ts'
@@ -100,7 +100,7 @@ test('a guest sees only what it may call', async () => {
 test('streams, contexts, services, topics, broadcasts and built-ins all need a right', async () => {
   await using _guest = await office.joinAsGuest('call shop#price')
   const shop = await waitForActor('shop')
-  const builtins = Object.keys(BUILTIN_NEEDS).filter((name) => !['ping', 'look', 'useService'].includes(name))
+  const builtins = BUILTINS.map(({ name }) => name).filter((name) => !['look', 'useService'].includes(name))
   const attempts: [string, () => Promise<unknown>][] = [
     ['stream', () => shop.run(count).next()],
     ['context', () => shop.openContext(doubler, '')],

@@ -16,7 +16,7 @@ import {
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { MAX_TOPIC_REFUSALS } from '../../../patterns/topic/refusals.ts'
-import { BUILTIN_NEEDS } from '../../../rpc/access/needs.ts'
+import { BUILTINS } from '../../../startup/features.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
@@ -102,7 +102,7 @@ test('without a grant, every kind of request is refused, and the own tree is ser
       expect((await refusalOf(portal.cancelActor())).right).toBe('end')
       expect(await portal.describe()).toEqual([])
     }
-    for (const [name, need] of Object.entries(BUILTIN_NEEDS))
+    for (const { name, needs: need } of BUILTINS)
       if (typeof need === 'string' && !/^(?:nothing|membership)/.test(need))
         await refusalOf(root.call(`greenroom#${name}`))
     expect(await owner.act(() => priceAt('till'))).toBe('9 at till')

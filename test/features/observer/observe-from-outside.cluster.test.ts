@@ -12,7 +12,6 @@ import {
   readVitals,
   setLogLevel,
 } from '../../../index.ts'
-import { builtinId } from '../../../rpc/functions/builtins.ts'
 import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
 import { type Program, startProgram } from '../../support/program.ts'
@@ -69,7 +68,7 @@ async function streamsOf(id: string): Promise<number> {
 }
 
 async function isObserved(name: string): Promise<boolean> {
-  return (await vitalsOf(name)).streams.some(({ functionId }) => functionId === builtinId('observe'))
+  return (await vitalsOf(name)).streams.some(({ functionId }) => functionId === 'greenroom#observe')
 }
 
 describe('an observer from outside', () => {
@@ -232,7 +231,7 @@ describe('an observer from outside', () => {
     const after = await vitalsOf('frank')
     // 40 MB were written
     expect(after.memory.heapUsedBytes - before.memory.heapUsedBytes).toBeLessThan(15 * 2 ** 20)
-    expect(after.streams.find(({ functionId }) => functionId === builtinId('observe'))).toBeDefined()
+    expect(after.streams.find(({ functionId }) => functionId === 'greenroom#observe')).toBeDefined()
     program.kill('SIGCONT')
     await program.waitForLine(/^missed \d+/)
   })

@@ -9,7 +9,7 @@ import {
   waitForActor,
 } from '../../../index.ts'
 import { MAX_OBSERVERS } from '../../../nursery/events/observation.ts'
-import { builtinId, MAX_BUILTIN_CALLS } from '../../../rpc/functions/builtins.ts'
+import { MAX_BUILTIN_CALLS } from '../../../rpc/functions/builtins.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { deadline } from '../../support/headroom.ts'
@@ -43,10 +43,10 @@ describe('an observer from outside', () => {
     const rita = await member('rita')
     await ritasRoot.act(() => waitForActor('mallory'))
     const request = { events: true, level: 'silent', below: false, recent: 0 }
-    await using events = observer.portal(rita).stream(builtinId('observe'), request)
+    await using events = observer.portal(rita).stream('greenroom#observe', request)
     await events.next()
     const callAsRita = async (portal: Portal): Promise<unknown> => {
-      await portal.call(builtinId('call'), 'observed#hello', 'rita')
+      await portal.call('greenroom#call', 'observed#hello', 'rita')
       return (await events.next()).value
     }
     expect(await callAsRita(observer.portal(rita))).toMatchObject([
@@ -63,11 +63,11 @@ describe('an observer from outside', () => {
     const request = { events: true, level: 'trace', below: true, recent: 0, discovery: true }
     const portal = observer.portal(root)
     const streams = Array.from({ length: MAX_OBSERVERS + MAX_BUILTIN_CALLS }, () =>
-      portal.stream(builtinId('observe'), request),
+      portal.stream('greenroom#observe', request),
     )
     const firsts = await Promise.allSettled(streams.map(async (stream) => await stream.next()))
     await mesh.act(async () => {
-      await using other = (await waitForActor('rita')).stream(builtinId('observe'), request)
+      await using other = (await waitForActor('rita')).stream('greenroom#observe', request)
       expect((await other.next()).done).toBe(false)
     })
     await Promise.all(streams.map(async (stream) => await stream.return().catch(() => {})))
@@ -113,7 +113,9 @@ describe('an observer from outside', () => {
   ] as const)('gets an error for %s with the invalid arguments %j', async (name, args) => {
     const portal = observer.portal(await member('rita'))
     const asked =
-      name === 'observe' ? portal.stream(builtinId(name), ...args).next() : portal.call(builtinId(name), ...args)
+      name === 'observe'
+        ? portal.stream(`greenroom#${name}`, ...args).next()
+        : portal.call(`greenroom#${name}`, ...args)
     const failure = await failureOf(asked)
     expect(failure).toBeInstanceOf(RemoteActorError)
     expect((failure as RemoteActorError).cause).toMatchObject({

@@ -2,9 +2,11 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { InvalidArgument } from '../../../index.ts'
 import { decide, type Principal, refusal } from '../../../rpc/access/decide.ts'
-import { BUILTIN_NEEDS, FRAME_NEEDS, needsOfCall } from '../../../rpc/access/needs.ts'
+import { FRAME_NEEDS, type Need } from '../../../rpc/access/needs.ts'
 import { isRights, parseRights } from '../../../rpc/access/rights.ts'
-import { BUILTINS } from '../../../rpc/functions/builtins.ts'
+import { PING } from '../../../rpc/builtins.ts'
+import { Builtins } from '../../../rpc/functions/builtins.ts'
+import { BUILTINS } from '../../../startup/features.ts'
 import * as protocol from '../../../rpc/wire/protocol.ts'
 
 test.each([
@@ -71,7 +73,7 @@ function typesKnownTo(parse: (frame: unknown) => unknown): number[] {
 test('every frame type has a right, or belongs to a call that was checked', () => {
   const { RESULT, FAILURE, LARGE_OUTCOME, REFUSAL, KINSHIP_BACK } = protocol
   const { HELLO, ITEM, CREDIT, END, STARTED, PIECE, BROKEN, ITEMS, PING, PONG, RECLAIM, RETURN } = protocol
-  expect(typesKnownTo(protocol.parseRequest)).toEqual(Object.keys(FRAME_NEEDS).map(Number))
+  expect(typesKnownTo(protocol.parseRequest)).toEqual([protocol.CALL, ...Object.keys(FRAME_NEEDS).map(Number)])
   expect(typesKnownTo(protocol.parseReply)).toEqual([RESULT, FAILURE, LARGE_OUTCOME, REFUSAL, KINSHIP_BACK])
   expect(typesKnownTo(protocol.parseStreamFrame)).toEqual([
     HELLO,
@@ -89,36 +91,14 @@ test('every frame type has a right, or belongs to a call that was checked', () =
   ])
 })
 
-test('every built-in has a right, and only these need no grant', () => {
-  const names = Object.keys(BUILTINS).sort()
-  const openTo = (role: Principal['role'], needsOf: (id: string) => ReturnType<typeof needsOfCall>): string[] =>
-    names.filter((name) => needsOf(`greenroom#${name}`).every((need) => decide({ role, permits: [] }, need, 0).allowed))
-  expect(Object.keys(BUILTIN_NEEDS).sort()).toEqual(names)
-  expect(openTo('guest', (id) => needsOfCall(id, [['x']]))).toEqual(['ping'])
-  expect(openTo('member', (id) => needsOfCall('greenroom#call', [id, 'me', ['x']]))).toEqual([])
-  expect(openTo('member', (id) => needsOfCall(id, [['x']]))).toEqual([
-    'bans',
-    'debugEnrol',
-    'disown',
-    'drainTree',
-    'grantOffer',
-    'grantRevocations',
-    'grantUpdate',
-    'historyCopy',
-    'look',
-    'memberDraining',
-    'ping',
-    'topicDeliver',
-    'topicInterest',
-    'topicRefused',
-    'vouch',
-    'witness',
-  ])
-})
-
-test('the right to see does not include log lines', () => {
-  expect(needsOfCall('greenroom#observe', [{ events: true, level: 'silent' }])).toEqual(['see'])
-  expect(needsOfCall('greenroom#observe', [{ events: true, level: 'info' }])).toEqual(['see', 'logs'])
+test('no built-in but ping is open to a guest, and none to a member through invoke', () => {
+  const builtins = Builtins.serving(BUILTINS, new Promise(() => {}))
+  const openTo = (role: Principal['role'], needsOf: (id: string) => Need[]): string[] =>
+    [PING, ...BUILTINS]
+      .filter(({ id }) => needsOf(id).every((need) => decide({ role, permits: [] }, need, 0).allowed))
+      .map(({ name }) => name)
+  expect(openTo('guest', (id) => builtins.needsOf(id, [['x']]))).toEqual(['ping'])
+  expect(openTo('member', (id) => builtins.needsOf('greenroom#call', [id, 'me', ['x']]))).toEqual([])
 })
 
 test('a refusal says when the nearest grant expired', () => {

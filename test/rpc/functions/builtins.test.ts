@@ -1,14 +1,39 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, expectTypeOf, test } from 'vitest'
 import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { InvalidArgument, NotExposed, RemoteActorError } from '../../../node/errors/errors.ts'
-import { Builtins, type BuiltinTable, MAX_BUILTIN_CALLS } from '../../../rpc/functions/builtins.ts'
-import { BUILTIN_NAMESPACE, expose } from '../../../rpc/functions/exposed.ts'
+import * as option from '../../../node/input/option-types.ts'
+import { INVOKE, INVOKE_STREAM } from '../../../rpc/builtins.ts'
+import { Builtins, MAX_BUILTIN_CALLS } from '../../../rpc/functions/builtins.ts'
+import {
+  type ArgumentsOf,
+  ask,
+  defineBuiltin,
+  isTrue,
+  orElse,
+  returns,
+  serve,
+  serveWith,
+} from '../../../rpc/functions/define-builtin.ts'
+import { BUILTIN_NAMESPACE, expose, type FunctionKind } from '../../../rpc/functions/exposed.ts'
 import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { deadline } from '../../support/headroom.ts'
-import { type InProcessActor, type InProcessMesh, meshInProcess } from '../../support/mesh-in-process.ts'
+import { type InProcessActor, type InProcessMesh, meshInProcess, newTree } from '../../support/mesh-in-process.ts'
 import { within } from '../../support/within.ts'
 import { add, gate, resetStage, stage } from '../fixtures/stage.ts'
+
+const WAIT = defineBuiltin({ name: 'wait', needs: 'see', args: [] })
+const GREET = defineBuiltin({
+  name: 'greet',
+  needs: 'see',
+  args: [
+    ['word', option.string()],
+    ['times?', orElse(option.integer(1, 9), 1)],
+    ['isLoud?', isTrue],
+  ],
+  result: returns<unknown[]>(),
+})
+const greet = (...call: [context: string, ...unknown[]]): unknown[] => call
 
 let mesh: InProcessMesh
 let a: InProcessActor
@@ -17,21 +42,23 @@ let b: InProcessActor
 const acts: unknown[] = []
 
 beforeAll(async () => {
-  mesh = await meshInProcess([stage])
+  const invoke =
+    <Result>(kind: FunctionKind) =>
+    ({ rpc }: InProcessActor, peer: string, functionId: string, as: unknown, ...args: unknown[]): Result => {
+      acts.push([peer, functionId, as])
+      return rpc.perform(peer, functionId, kind, args) as Result
+    }
+  const served = [
+    serve(INVOKE, invoke('value')),
+    serve(INVOKE_STREAM, invoke<AsyncIterable<unknown>>('stream')),
+    serve(WAIT, async () => await gate.promise),
+  ]
+  const started = Promise.withResolvers<InProcessActor>()
+  const tree = newTree()
+  const serving = { ...tree, builtins: Builtins.serving(served, started.promise) }
+  mesh = await meshInProcess([stage], 2, [tree, serving])
   ;[a, b] = mesh.actors as [InProcessActor, InProcessActor]
-  const note = (peer: string, functionId: unknown, as: unknown): void => void acts.push([peer, functionId, as])
-  const table = {
-    call: (peer, functionId, as, ...args) => {
-      note(peer, functionId, as)
-      return b.rpc.perform(peer, String(functionId), 'value', args)
-    },
-    stream: (peer, functionId, as, ...args) => {
-      note(peer, functionId, as)
-      return b.rpc.perform(peer, String(functionId), 'stream', args)
-    },
-    vitals: async () => await gate.promise,
-  } as Partial<BuiltinTable> as BuiltinTable
-  b.rpc.serveBuiltins(table)
+  started.resolve(b)
 })
 afterAll(async () => {
   resetStage()
@@ -68,7 +95,7 @@ describe('built-in functions', () => {
 
   test('calls above MAX_BUILTIN_CALLS are refused for that peer only', async () => {
     const portal = a.portalTo(b)
-    const asked = Array.from({ length: MAX_BUILTIN_CALLS + 3 }, async () => await portal.call('greenroom#vitals'))
+    const asked = Array.from({ length: MAX_BUILTIN_CALLS + 3 }, async () => await ask(portal, WAIT))
     const settling = Promise.allSettled(asked)
     // Calls start in order, over several turns. None may end before the last one is refused.
     await failureOf(asked.at(-1)!)
@@ -77,15 +104,48 @@ describe('built-in functions', () => {
     const refused = outcomes.filter(({ status }) => status === 'rejected')
     expect(refused).toHaveLength(3)
     expect(refused[0]).toMatchObject({ reason: { cause: { limit: 'MAX_BUILTIN_CALLS' } } })
-    expect(await portal.call('greenroom#vitals')).toBeUndefined()
+    expect(await ask(portal, WAIT)).toBeUndefined()
   })
 
-  test('a call that arrives before its handler is installed is answered afterwards', async () => {
-    const builtins = new Builtins()
-    const scope = new CancelScope()
-    const asked = scope.run(() => builtins.find('greenroom#tree', 'walter')!.call(5)) as Promise<unknown>
-    builtins.serve({ tree: (peer: string, ms: unknown) => [peer, ms] } as Partial<BuiltinTable> as BuiltinTable)
-    expect(await asked).toEqual(['walter', 5])
+  test('a call that arrives during the boot is answered afterwards', async () => {
+    const booted = Promise.withResolvers<string>()
+    const builtins = Builtins.serving([serve(GREET, greet)], booted.promise)
+    const asked = builtins.find(GREET.id, 'walter')!.call('hello') as Promise<unknown>
+    booted.resolve('donny')
+    expect(await asked).toEqual(['donny', 'walter', 'hello', 1, false])
+  })
+
+  test('two features cannot serve one name', () => {
+    const twice = [serve(GREET, greet), serve(GREET, greet)]
+    expect(() => Builtins.serving(twice, Promise.resolve(''))).toThrow('greet is served twice')
+  })
+})
+
+describe('a declaration', () => {
+  const run = (...args: unknown[]): unknown => serve(GREET, greet).run('donny', 'walter', args)
+
+  test('fills in missing arguments, and drops those that a later release adds', () => {
+    expect(run('hi', undefined, null)).toEqual(['donny', 'walter', 'hi', 1, false])
+    expect(run('hi', 2, true, 'more')).toEqual(['donny', 'walter', 'hi', 2, true])
+  })
+
+  test('refuses a malformed argument by its name', () => {
+    expect(() => run()).toThrow('word must be a string')
+    expect(() => run('hi', null)).toThrow('times must be a number')
+  })
+
+  test('lets a feature that is off refuse before the arguments are checked', async () => {
+    const off = (): string => {
+      throw new Error('the feature is off')
+    }
+    await expect(serveWith(off, GREET, greet).run('donny', 'walter', [])).rejects.toThrow('the feature is off')
+  })
+
+  test('types its calls', async () => {
+    const portal = { call: async (...sent: unknown[]) => sent }
+    expect(await ask(portal, GREET, 'hi', undefined, true)).toEqual(['greenroom#greet', 'hi', undefined, true])
+    expectTypeOf<ArgumentsOf<typeof GREET>>().toEqualTypeOf<[string, (number | undefined)?, (boolean | undefined)?]>()
+    expectTypeOf(ask(portal, GREET, 'hi')).toEqualTypeOf<Promise<unknown[]>>()
   })
 })
 
