@@ -4,14 +4,12 @@ import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
 import type { InitialSync } from '../../discovery/shell/initial-sync.ts'
 import type { Access } from '../../discovery/admission/ledger-keeper.ts'
 import type { Metadata } from '../../discovery/records/metadata.ts'
-import type { ProfileName } from '../../discovery/records/profile.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { EncodedFailure } from '../../rpc/codec/error-codec.ts'
-import type { StartMethod } from '../events/start-method.ts'
 import type { ActorTree, TreeBounds } from '../events/actor-tree.ts'
 import type { ActorLimits } from './limits.ts'
-import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
 import type { EnvironmentMessage } from './environment.ts'
+import type { TreeSettings } from './tree-settings.ts'
 
 /** A module that a child imports. */
 export interface BootModule {
@@ -24,7 +22,7 @@ export interface BootModule {
  * Everything a child needs to boot. Features add their settings as further fields. It holds secrets, so it goes over
  * IPC, never in arguments or the environment.
  */
-export interface BootMessage {
+export interface BootMessage extends TreeSettings {
   readonly type: 'boot'
   readonly name: string
   readonly mesh: string
@@ -57,17 +55,9 @@ export interface BootMessage {
   /** Whether the owner will run a set-up function. Calls wait for that. */
   readonly hasSetup?: boolean | undefined
   readonly logLevel: LogLevel
-  readonly profile: ProfileName
-  /** The declared electorate of the mesh. */
-  readonly quorum: readonly string[] | number | undefined
-  readonly stacks: StackPolicy
   /** Whether another actor placed this one, or one of its ancestors, on this host. */
   readonly isHosted?: boolean | undefined
-  readonly startMethod: StartMethod
-  readonly warmActors: number
   readonly limits: ActorLimits
-  /** Modules to import before booting. */
-  readonly preload: readonly string[]
   /** Trace context of the spawn. */
   readonly trace: string | undefined
   /** The answer to a warm process's first discovery request, sent ahead to save a round trip. */

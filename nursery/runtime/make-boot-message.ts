@@ -3,6 +3,7 @@ import { transferable } from '../../rpc/codec/transferable.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import type { BootMessage } from '../process/boot-message.ts'
 import { fromFeatures } from './feature.ts'
+import { type OwnerSettings, treeSettingsOf } from '../process/tree-settings.ts'
 
 /** The settings of one child. The rest of its boot message comes from the parent. */
 export type BootRequest = Pick<
@@ -10,7 +11,7 @@ export type BootRequest = Pick<
   'name' | 'modules' | 'metadata' | 'hasSetup' | 'logLevel' | 'graceMs' | 'drainMs' | 'limits'
 > & {
   readonly statespace: Record<string, unknown>
-} & Partial<Pick<BootMessage, 'treeKey' | 'stacks' | 'startMethod' | 'warmActors' | 'owner' | 'trace' | 'answer'>>
+} & Partial<OwnerSettings & Pick<BootMessage, 'treeKey' | 'owner' | 'trace' | 'answer'>>
 
 /** The features' settings for a new child. @param order the checked order, if another actor places the child here */
 export function inheritedSettings(runtime: ActorRuntime, order?: object): object {
@@ -22,6 +23,7 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest, set
   const { name, modules, statespace, metadata, logLevel, graceMs, limits } = request
   return {
     ...settings,
+    ...treeSettingsOf(own, request),
     type: 'boot',
     name,
     mesh: own.mesh,
@@ -42,13 +44,7 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest, set
     metadata,
     hasSetup: request.hasSetup,
     logLevel,
-    profile: own.profile,
-    quorum: own.quorum,
-    stacks: request.stacks ?? own.stacks,
-    startMethod: request.startMethod ?? own.startMethod,
-    warmActors: request.warmActors ?? own.warmActors,
     limits,
-    preload: own.preload ?? [],
     isHosted: request.owner !== undefined || own.isHosted,
     trace: request.trace,
     answer: request.answer,

@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import type { PeerHint } from '../../discovery/core/state/input.ts'
 import type { Metadata } from '../../discovery/records/metadata.ts'
-import type { ProfileName } from '../../discovery/records/profile.ts'
 import type { InitialSync } from '../../discovery/shell/initial-sync.ts'
 import type { EarlyStream } from '../../discovery/shell/neighbours.ts'
 import type { VoteFile } from '../../discovery/shell/vote-file.ts'
@@ -11,14 +10,13 @@ import type { Host } from '../../node/network/host.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
-import type { StartMethod } from '../events/start-method.ts'
 import type { CarrierStarter } from '../process/carriers.ts'
+import type { TreeSettings } from '../process/tree-settings.ts'
 
 export type NetworkSettings = Omit<HostOptions, 'identity' | 'secret'>
 
 /** The input of `startRuntime`, for roots and children, already validated. It also holds the features' settings. */
-export interface RuntimeOptions {
+export interface RuntimeOptions extends TreeSettings {
   readonly name: string
   readonly identity: Identity
   /** The mesh name. Every record's signature covers it. */
@@ -50,12 +48,8 @@ export interface RuntimeOptions {
   readonly metadata: Metadata
   /** Whether calls wait until the actor has been set up. */
   readonly hasSetup?: boolean | undefined
-  readonly profile: ProfileName
-  readonly stacks: StackPolicy
   /** Whether another actor placed this one, or one of its ancestors, on this host. */
   readonly isHosted?: boolean | undefined
-  /** The default start method of children. */
-  readonly startMethod: StartMethod
   /** Whether several actors run in this process, distinguished by their scopes. */
   readonly sharesProcess?: boolean | undefined
   /** Starts the carriers of children; default processes and threads. */
@@ -65,7 +59,6 @@ export interface RuntimeOptions {
   readonly isThread?: boolean | undefined
   /** Set in a warm process: the relay at which it has listened since it was prepared. */
   readonly warm?: { readonly relay: string | undefined } | undefined
-  readonly warmActors: number
   /** A child's parent and root; a root has neither. */
   readonly parent?: Target | undefined
   readonly root?: string | undefined
@@ -79,12 +72,9 @@ export interface RuntimeOptions {
   readonly drainMs?: number | undefined
   /** Set for the root of a named mesh. */
   readonly files?: MeshFiles | undefined
-  /** The declared electors of the mesh. A root that can be one of them also has `votes`. */
-  readonly quorum?: readonly string[] | number | undefined
+  /** Set in a root that can be one of the declared electors. */
   readonly votes?: VoteFile | undefined
   readonly join?: readonly PeerHint[] | undefined
-  /** URLs of modules that this actor imported before it started. Its children import them too. */
-  readonly preload?: readonly string[] | undefined
   /** The parent of the actor's `join` span; default the caller's trace. */
   readonly trace?: string | undefined
   /** Whether this is the throwaway actor of a warm-up, which is not traced. */

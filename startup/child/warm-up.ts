@@ -25,6 +25,7 @@ export async function warmUp(): Promise<void> {
     stacks: 'none',
     startMethod: 'process',
     warmActors: WARM_ACTORS,
+    preload: [],
     depth: 0,
     isWarmUp: true,
   })

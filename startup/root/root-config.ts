@@ -12,26 +12,15 @@ import { onlyAGuest } from '../../discovery/admission/stored-mesh.ts'
 import type { GuestSettings } from '../../features/guest/feature.ts'
 import type { Feature, RootFacts } from '../../nursery/runtime/feature.ts'
 import { FEATURES } from '../features.ts'
+import type { TreeSettings } from '../../nursery/process/tree-settings.ts'
 
 /** The settings of a root: checked, with defaults and environment variables filled in. See {@link MeshOptions}. */
 export interface RootConfig extends JoinTarget {
-  readonly actor: Pick<
-    RuntimeOptions,
-    | 'name'
-    | 'modules'
-    | 'statespace'
-    | 'metadata'
-    | 'hasSetup'
-    | 'profile'
-    | 'stacks'
-    | 'startMethod'
-    | 'warmActors'
-    | 'preload'
-    | 'quorum'
-    | 'drainMs'
-    | 'sharesProcess'
-    | 'carriers'
-  >
+  readonly actor: TreeSettings &
+    Pick<
+      RuntimeOptions,
+      'name' | 'modules' | 'statespace' | 'metadata' | 'hasSetup' | 'drainMs' | 'sharesProcess' | 'carriers'
+    >
   /** The settings of all features. */
   readonly features: GuestSettings
   /** The private mesh to join if there is no `mesh`; default a new one. */
