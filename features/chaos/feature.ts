@@ -4,8 +4,8 @@ import { chaosBuiltins, type ChaosSettings, injectorOf, injectors } from './chao
 
 export interface ChaosFeatureOptions {
   /**
-   * Lets `greenroom chaos` and `runChaos` kill, freeze, cut off and slow this root and its descendants on this machine;
-   * default false. A freeze or kill of the root hits its whole process.
+   * Lets members inject faults; default false. `greenroom chaos` and `runChaos` may then kill, freeze, cut off and slow
+   * this root and its descendants on this machine. A freeze or kill of the root hits its whole process.
    */
   readonly allowChaos?: boolean
 }

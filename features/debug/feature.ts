@@ -6,8 +6,9 @@ import type { DebugSettings } from './settings.ts'
 
 export interface DebugFeatureOptions {
   /**
-   * Opens a debugger prompt in this program's terminal when an exposed function of this tree fails, or reaches
-   * `breakpoint()` or `debugger`. Actors start and run more slowly. Default `GREENROOM_DEBUG`, or else false.
+   * Opens a debugger prompt at errors and breakpoints. It appears in this program's terminal when an exposed function
+   * of this tree fails, or reaches `breakpoint()` or `debugger`. Actors start and run more slowly. Default
+   * `GREENROOM_DEBUG`, or else false.
    */
   readonly debug?: boolean
   /**

@@ -13,8 +13,9 @@ import { readPolicy } from './read-policy.ts'
 
 export interface GrantFeatureOptions {
   /**
-   * With `'required'`, this root and its descendants answer only each other, this user's commands on this machine, and
-   * peers that show a grant from `issueGrant` or `greenroom grant`. It needs a named mesh. Default `'open'`.
+   * Whether other trees need a grant. With `'required'`, this root and its descendants answer only each other, this
+   * user's commands on this machine, and peers that show a grant from `issueGrant` or `greenroom grant`. It needs a
+   * named mesh. Default `'open'`.
    */
   readonly grants?: 'open' | 'required'
 }

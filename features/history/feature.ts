@@ -4,8 +4,8 @@ import { historyBuiltins } from './history-builtins.ts'
 
 export interface HistoryFeatureOptions {
   /**
-   * Records the starts, ends and their causes in this tree on disk, for `greenroom history` and `greenroom why`; default
-   * false. The root also keeps copies for other hosts.
+   * Records this tree's history on disk; default false. It holds starts, ends and their causes, for `greenroom history`
+   * and `greenroom why`. The root also keeps copies for other hosts.
    */
   readonly history?: boolean
 }
