@@ -9,6 +9,7 @@ import type { ActorLimits } from '../process/limits.ts'
 import type { StepName } from '../events/report.ts'
 import type { StartMethod } from '../events/start-method.ts'
 import { readCause } from '../../node/history/causes.ts'
+import * as v from '../../node/input/shapes.ts'
 
 /** A peer refuses this protocol if it has another version or does not host actors. */
 export const SPAWN_PROTOCOL = '/greenroom/spawn/1'
@@ -80,15 +81,8 @@ export interface SpawnOrder {
  * Why a hosting root refuses. After `full`, `leaving`, `denied` or `module`, try another root. `invalid` is a fault in
  * the request. `unknown` means that the hosting root has no such placement.
  */
-export type RefusalCode = 'full' | 'leaving' | 'denied' | 'module' | 'invalid' | 'unknown'
-const REFUSAL_CODES: readonly string[] = [
-  'full',
-  'leaving',
-  'denied',
-  'module',
-  'invalid',
-  'unknown',
-] satisfies RefusalCode[]
+export type RefusalCode = v.Infer<typeof refusalCode>
+const refusalCode = v.oneOf('full', 'leaving', 'denied', 'module', 'invalid', 'unknown')
 
 /** A hosted actor's lifecycle event. Events are numbered, and replayed after a reconnect. */
 export type PlacementEvent =
@@ -104,148 +98,81 @@ export type PlacementEvent =
       readonly planned?: string | undefined
     }
 
-export type OwnerFrame =
-  /** The hosting root validates the order later, so that it can refuse with a reason. */
-  | { readonly type: typeof SPAWN; readonly placement: string; readonly order: unknown }
-  /** Resumes after a lost connection. `heard` is the number of the last event received. */
-  | { readonly type: typeof RESUME; readonly placement: string; readonly heard: number }
-  | {
-      readonly type: typeof END
-      readonly by: string
-      readonly why: string
-      readonly isNormal: boolean
-      readonly cause?: string | undefined
-    }
-  | { readonly type: typeof BEAT_BACK; readonly beat: number }
-  | { readonly type: typeof PASS; readonly message: ParentRequest }
-
-export type HostFrame =
-  | { readonly type: typeof ACCEPTED; readonly pid: number }
-  | { readonly type: typeof REFUSED; readonly code: RefusalCode; readonly why: string }
-  | { readonly type: typeof BEAT; readonly beat: number }
-  | { readonly type: typeof TOLD; readonly number: number; readonly event: PlacementEvent }
-  | { readonly type: typeof PASSED; readonly message: RelayedReply }
-  | { readonly type: typeof OUTPUT; readonly fd: 1 | 2; readonly bytes: Uint8Array }
-
 /** The actor's IPC messages that a hosting root relays to the owner. It handles all others itself. */
 export type RelayedReply = Extract<ChildMessage, { type: 'described' | 'recalled' | 'observed' | 'heard' }>
 
+const { count } = v
+const text = v.map(v.string, (whole) => whole.slice(0, MAX_REASON_CHARS))
+const placement = v.text(PLACEMENT_ID_LENGTH, PLACEMENT_ID_LENGTH)
+const failure = v.unchecked<EncodedFailure>()
+
+const event: v.Shape<PlacementEvent> = v.variant('type', [
+  v.object({
+    type: v.oneOf('ready'),
+    target: v.object({ name: text, id: text, addresses: v.list(text, MAX_PLACED_ADDRESSES) }),
+  }),
+  v.map(v.object({ type: v.oneOf('bootFailed'), failure, module: v.optional(text) }), (read) => ({
+    ...read,
+    module: read.module,
+  })),
+  v.object({ type: v.oneOf('crashed'), failure }),
+  v.object({ type: v.oneOf('cancelled'), by: text, why: text }),
+  v.object({ type: v.oneOf('step'), step: v.oneOf('cancel', 'SIGTERM', 'SIGKILL'), why: text }),
+  v.object({ type: v.oneOf('givenUp'), why: text }),
+  v.object({ type: v.oneOf('exited'), how: text, code: v.nullable(v.number), planned: v.lenient(text) }),
+])
+
+// Requests and replies are relayed whole. Their receiver checks the other fields.
+const requestHead = v.object({ request: v.optional(count) })
+const request = v.matching<ParentRequest>(
+  'a known request',
+  (value) => v.fits(requestHead, value) && isParentRequest(value as ParentRequest),
+)
+const items = v.list(v.object({}))
+const replyHead = v.variant('type', [
+  v.object({ type: v.oneOf('heard'), what: v.oneOf('observe', 'logLevel') }),
+  v.object({ type: v.oneOf('described'), request: count, tree: v.object({ pid: v.number }) }),
+  v.object({ type: v.oneOf('recalled'), request: count, items }),
+  v.object({ type: v.oneOf('observed'), items }),
+])
+const reply = v.matching<RelayedReply>('a known reply', (value) => v.fits(replyHead, value))
+
+export type OwnerFrame = Readonly<v.Infer<typeof ownerFrame>>
+const ownerFrame = v.variant('type', [
+  // The host validates the order later, so that it can refuse with a reason.
+  v.tuple({ type: v.oneOf(SPAWN), placement, order: v.unchecked() }),
+  // Resumes after a lost connection. `heard` is the number of the last event received.
+  v.tuple({ type: v.oneOf(RESUME), placement, heard: count }),
+  v.tuple({
+    type: v.oneOf(END),
+    by: text,
+    why: text,
+    isNormal: v.map(v.unchecked(), (value) => value === true),
+    cause: v.map(v.unchecked(), readCause),
+  }),
+  v.tuple({ type: v.oneOf(BEAT_BACK), beat: count }),
+  v.tuple({ type: v.oneOf(PASS), message: request }),
+])
+
+const hostFrame = v.variant('type', [
+  v.tuple({ type: v.oneOf(ACCEPTED), pid: count }),
+  v.tuple({ type: v.oneOf(REFUSED), code: v.map(v.lenient(refusalCode), (code) => code ?? 'invalid'), why: text }),
+  v.tuple({ type: v.oneOf(BEAT), beat: count }),
+  v.tuple({ type: v.oneOf(TOLD), number: count, event }),
+  v.tuple({ type: v.oneOf(PASSED), message: reply }),
+  v.tuple({ type: v.oneOf(OUTPUT), fd: v.oneOf(1, 2), bytes: v.bytes(0, MAX_OUTPUT_PIECE) }),
+])
+
 /** @throws ProtocolError if the frame is malformed */
 export function parseOwnerFrame(frame: unknown): OwnerFrame {
-  const [type, a, b, c, d] = fields(frame)
-  switch (type) {
-    case SPAWN:
-      return { type, placement: placementId(a), order: b }
-    case RESUME:
-      return { type, placement: placementId(a), heard: count(b) }
-    case END:
-      return { type, by: text(a), why: text(b), isNormal: c === true, cause: readCause(d) }
-    case BEAT_BACK:
-      return { type, beat: count(a) }
-    case PASS:
-      return { type, message: parseRequest(a) }
-    default:
-      throw new ProtocolError(`spawn frames of type ${typeof type === 'number' ? type : typeof type} are unknown`)
-  }
+  return v.read(ownerFrame, frame, malformed)
 }
 
 /** @throws ProtocolError if the frame is malformed */
-export function parseHostFrame(frame: unknown): HostFrame {
-  const [type, a, b] = fields(frame)
-  switch (type) {
-    case ACCEPTED:
-      return { type, pid: count(a) }
-    case REFUSED:
-      return { type, code: REFUSAL_CODES.includes(String(a)) ? (a as RefusalCode) : 'invalid', why: text(b) }
-    case BEAT:
-      return { type, beat: count(a) }
-    case TOLD:
-      return { type, number: count(a), event: parseEvent(b) }
-    case PASSED:
-      return { type, message: parseReply(a) }
-    case OUTPUT:
-      if ((a === 1 || a === 2) && b instanceof Uint8Array && b.byteLength <= MAX_OUTPUT_PIECE)
-        return { type, fd: a, bytes: b }
-      throw new ProtocolError('an OUTPUT frame has the wrong shape')
-    default:
-      throw new ProtocolError(`spawn replies of type ${typeof type === 'number' ? type : typeof type} are unknown`)
-  }
+export function parseHostFrame(frame: unknown): Readonly<v.Infer<typeof hostFrame>> {
+  return v.read(hostFrame, frame, malformed)
 }
 
-function parseEvent(value: unknown): PlacementEvent {
-  const event = object(value)
-  const { type } = event
-  switch (type) {
-    case 'ready': {
-      const { name, id, addresses } = object(event['target'])
-      if (!Array.isArray(addresses) || addresses.length > MAX_PLACED_ADDRESSES)
-        throw new ProtocolError('the address list of an actor is missing or too long')
-      return { type, target: { name: text(name), id: text(id), addresses: addresses.map(text) } }
-    }
-    case 'bootFailed': {
-      const module = event['module'] === undefined ? undefined : text(event['module'])
-      return { type, failure: event['failure'] as EncodedFailure, module }
-    }
-    case 'crashed':
-      return { type, failure: event['failure'] as EncodedFailure }
-    case 'cancelled':
-      return { type, by: text(event['by']), why: text(event['why']) }
-    case 'step': {
-      const { step } = event
-      if (step === 'cancel' || step === 'SIGTERM' || step === 'SIGKILL') return { type, step, why: text(event['why']) }
-      break
-    }
-    case 'givenUp':
-      return { type, why: text(event['why']) }
-    case 'exited': {
-      const { code } = event
-      const planned = typeof event['planned'] === 'string' ? text(event['planned']) : undefined
-      if (code === null || typeof code === 'number') return { type, how: text(event['how']), code, planned }
-    }
-  }
-  throw new ProtocolError('a TOLD frame has the wrong shape')
-}
-
-function parseRequest(value: unknown): ParentRequest {
-  const { request } = object(value)
-  if (!isParentRequest(value as ParentRequest)) throw new ProtocolError('a PASS frame has an unknown request type')
-  if (request !== undefined) count(request)
-  return value as ParentRequest
-}
-
-function parseReply(value: unknown): RelayedReply {
-  const { type, request, tree, items, what } = object(value)
-  if (type === 'heard' && (what === 'observe' || what === 'logLevel')) return value as RelayedReply
-  if (type === 'described' && typeof object(tree)['pid'] === 'number' && count(request) >= 0)
-    return value as RelayedReply
-  if (!Array.isArray(items) || (type !== 'observed' && type !== 'recalled'))
-    throw new ProtocolError('a PASSED frame has the wrong shape')
-  for (const item of items) object(item)
-  if (type === 'recalled') count(request)
-  return value as RelayedReply
-}
-
-function fields(frame: unknown): readonly unknown[] {
-  if (Array.isArray(frame)) return frame
-  throw new ProtocolError('a frame is not an array')
-}
-
-function object(value: unknown): Readonly<Record<string, unknown>> {
-  if (typeof value === 'object' && value !== null) return value as Record<string, unknown>
-  throw new ProtocolError('a frame field must be an object')
-}
-
-function count(value: unknown): number {
-  if (Number.isSafeInteger(value) && (value as number) >= 0) return value as number
-  throw new ProtocolError('a frame field must be a non-negative integer')
-}
-
-function placementId(value: unknown): string {
-  if (typeof value === 'string' && value.length === PLACEMENT_ID_LENGTH) return value
-  throw new ProtocolError('a placement id is missing or invalid')
-}
-
-function text(value: unknown): string {
-  if (typeof value === 'string') return value.slice(0, MAX_REASON_CHARS)
-  throw new ProtocolError('a frame field must be a string')
+function malformed(why: string): ProtocolError {
+  return new ProtocolError(`a spawn frame is malformed: ${why}`)
 }

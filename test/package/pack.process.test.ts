@@ -144,5 +144,10 @@ describe('the package', () => {
     const types = ['--typeRoots', join(root, 'node_modules', '@types'), '--types', 'node']
     const complaints = await execute(join(tools, 'tsc'), [...strict, ...types, '--ignoreConfig', 'typed.ts'], project)
     expect(complaints).toBe('')
+    // The schema library's types are over 600 kB, and no public type needs them.
+    const listing = [...strict, ...types, '--ignoreConfig', '--listFilesOnly', 'typed.ts']
+    const loaded = await execute(join(tools, 'tsc'), listing, project)
+    expect(loaded).toContain('greenroom/dist/index.d.ts')
+    expect(loaded).not.toContain('valibot')
   })
 })

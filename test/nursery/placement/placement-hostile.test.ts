@@ -23,8 +23,8 @@ describe('a host', () => {
       [{ modules: [{ name: '/etc/hosts' }] }, 'by package and path'],
       [{ modules: [{ name: 'file:///etc/hosts' }] }, 'by package and path'],
       [{ modules: [{ name: 'nobody/there.js' }] }, 'looked for'],
-      [{ modules: Array.from({ length: 65 }, () => ({ name: 'a/b' })) }, 'at most 64'],
-      [{ statespace: 7 }, 'statespace must be an object'],
+      [{ modules: Array.from({ length: 65 }, () => ({ name: 'a/b' })) }, 'modules has 65 entries, not 0 to 64'],
+      [{ statespace: 7 }, 'statespace is 7, not an object'],
       [{ logLevel: 'loud' }, 'log level'],
       [{ graceMs: -1 }, 'graceMs'],
       [{ limits: { nice: -5 } }, 'limits.nice must be at least'],
@@ -33,7 +33,7 @@ describe('a host', () => {
       [{ stacks: 'all' }, 'stacks'],
       [{ beatMs: 1 }, 'beatMs'],
       [{ lostAfterMs: 1e9 }, 'lostAfterMs'],
-      [{ owner: null }, 'owner must be an object'],
+      [{ owner: null }, 'owner is null, not an object'],
     ]
     for (const [part, why] of bad) {
       const { frames, stream } = await open()
