@@ -46,7 +46,10 @@ async function kindOf(path: string): Promise<'missing' | 'own' | 'mounted'> {
   return info.isSymbolicLink() || isReadOnly ? 'mounted' : 'own'
 }
 
-/** Kubernetes and Docker mount secrets through symbolic links, owned by root and readable by the whole container. */
+/**
+ * Kubernetes and Docker mount secrets through symbolic links, owned by the superuser and readable by the whole
+ * container.
+ */
 async function readMounted(path: string): Promise<Uint8Array> {
   const unreadable = (cause: unknown): never => {
     throw new GreenroomError(

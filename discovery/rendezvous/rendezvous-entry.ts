@@ -14,7 +14,7 @@ export const rendezvousLimits = {
 } as const
 
 /** The settings that a resident root offers to the other programs on its machine. */
-export interface HostPeerOffer {
+export interface ResidentRootOffer {
   readonly profile: ProfileName
   /** The address, with peer id, of the relay to listen at. Missing if other machines cannot reach the resident root. */
   readonly relay?: string | undefined
@@ -26,7 +26,7 @@ export interface Announcement {
   /** Multiaddrs, best first; at most 16. */
   readonly addrs: readonly string[]
   readonly name: string
-  readonly hostPeer?: HostPeerOffer | undefined
+  readonly hostPeer?: ResidentRootOffer | undefined
 }
 
 /** A running root of this mesh on this machine. */

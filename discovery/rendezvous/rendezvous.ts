@@ -3,7 +3,7 @@ import { describeError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { isDenied } from '../../node/files/private-files.ts'
 import { openRendezvousFolder, RendezvousDirectory } from './rendezvous-directory.ts'
-import type { Announcement, Entry, HostPeerOffer } from './rendezvous-entry.ts'
+import type { Announcement, Entry, ResidentRootOffer } from './rendezvous-entry.ts'
 import { watchEntries } from './watch-entries.ts'
 
 export type { Entry } from './rendezvous-entry.ts'
@@ -60,7 +60,7 @@ export class Rendezvous {
   }
 
   /** Adds a resident root's offer to this root's entry. */
-  async offer(hostPeer: HostPeerOffer): Promise<void> {
+  async offer(hostPeer: ResidentRootOffer): Promise<void> {
     this.#offer = { hostPeer }
     if (this.#announced !== undefined) await this.announce(this.#announced)
   }

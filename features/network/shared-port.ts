@@ -1,5 +1,5 @@
 import type { Entry, Rendezvous } from '../../discovery/rendezvous/rendezvous.ts'
-import type { HostPeerOffer } from '../../discovery/rendezvous/rendezvous-entry.ts'
+import type { ResidentRootOffer } from '../../discovery/rendezvous/rendezvous-entry.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
@@ -64,6 +64,6 @@ export async function useSharedPort(rendezvous: Rendezvous, inherits: FromHostPe
   }
 }
 
-function offerIn(entries: readonly Entry[]): HostPeerOffer | undefined {
+function offerIn(entries: readonly Entry[]): ResidentRootOffer | undefined {
   return entries.find(({ hostPeer }) => hostPeer !== undefined)?.hostPeer
 }

@@ -94,7 +94,7 @@ export type PoolResult<F extends AnyFunction> = [ReturnType<F>] extends [never]
 
 /** Runs exposed functions on a set of workers. */
 export interface Pool {
-  /** The workers that accept tasks now. `host` is set for those that were started with `on`. */
+  /** The workers that accept tasks now. `host` is the hosting root of one that was started with `on`. */
   readonly workers: readonly (ActorRef & { readonly host: ActorRef | undefined })[]
   /**
    * Runs a function on the next free worker, as `portal.run` does on one actor. The arguments are copied when the task
