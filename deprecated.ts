@@ -12,7 +12,7 @@ import type { PendingWait } from './nursery/events/actor-tree.ts'
 import type { RestartRecord, ShutdownStep } from './nursery/events/report.ts'
 import type { PlacementTarget } from './nursery/placement/host-choice.ts'
 import type { RestartPolicy } from './nursery/supervision/restart-policy.ts'
-import { type ResidentRoot, residentRootOf, runResidentRoot } from './startup/root/host-peer.ts'
+import { type ResidentRoot, residentRootOf, runResidentRoot } from './startup/root/resident-root.ts'
 import type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-figures.ts'
 
 /** @deprecated Use {@link joinGroup}. */

@@ -118,7 +118,7 @@ export { runOnArbiter, type RunOnArbiterOptions } from './nursery/run-on-arbiter
 export { acceptInvitation } from './features/invitations/accept-invitation.ts'
 export { invite, type InviteOptions } from './features/invitations/invite.ts'
 export { leaveMesh } from './startup/root/leave-mesh.ts'
-export { residentRootOf, runResidentRoot, type ResidentRoot } from './startup/root/host-peer.ts'
+export { residentRootOf, runResidentRoot, type ResidentRoot } from './startup/root/resident-root.ts'
 export { bannedMembers, banMember, unbanMember, type BanOptions } from './discovery/admission/ban-member.ts'
 export type { BannedMember } from './discovery/admission/banned-member.ts'
 export type { Confirmations } from './discovery/admission/confirmations.ts'

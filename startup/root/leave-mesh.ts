@@ -6,7 +6,7 @@ import { openRendezvousFolder } from '../../discovery/rendezvous/rendezvous-dire
 import { type Entry, Rendezvous } from '../../discovery/rendezvous/rendezvous.ts'
 import { rendezvousFolders } from '../../discovery/admission/stored-mesh.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
-import { endResidentRoot, residentRootIn } from './host-peer-lock.ts'
+import { endResidentRoot, residentRootIn } from './resident-root-lock.ts'
 
 /**
  * Stops the resident root of a named mesh and deletes the mesh from this machine: its secret, kept identities, bans and

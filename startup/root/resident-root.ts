@@ -4,7 +4,7 @@ import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
 import { openRendezvousFolder } from '../../discovery/rendezvous/rendezvous-directory.ts'
 import { rendezvousFolders, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { readOptions } from '../../node/input/read-options.ts'
-import { residentRootIn, lockResidentRoot } from './host-peer-lock.ts'
+import { residentRootIn, lockResidentRoot } from './resident-root-lock.ts'
 import { RUN_OPTIONS, runChecked, type RunOptions } from './run.ts'
 
 /** The resident root of a mesh: a long-running program that keeps this machine in the mesh. */
