@@ -2,7 +2,7 @@
 // Renamed options and fields are beside their new names.
 import type { Confirmations } from './discovery/admission/confirmations.ts'
 import type { RotateResult } from './discovery/admission/rotate-secret.ts'
-import type { Leadership } from './discovery/arbiter/office.ts'
+import type { Leadership } from './discovery/arbiter/leadership.ts'
 import { groupMembers, type GroupMembership, joinGroup, watchGroup } from './discovery/lookup/groups.ts'
 import type { LeadershipSnapshot } from './discovery/shell/leadership-history.ts'
 import type { RevokeResult } from './features/grants/grant-options.ts'

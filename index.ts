@@ -110,7 +110,7 @@ export { broadcast, type BroadcastOutcome, type BroadcastTo } from './discovery/
 export { getArbiter, watchArbiter, type Arbiter, type ArbiterChange } from './discovery/arbiter/arbiter.ts'
 export { claim, type Claim, type ClaimOptions } from './discovery/arbiter/claim.ts'
 export { compareFencingTokens, type FencingToken } from './discovery/arbiter/fencing-token.ts'
-export type { Leadership } from './discovery/arbiter/office.ts'
+export type { Leadership } from './discovery/arbiter/leadership.ts'
 export { runOnArbiter, type RunOnArbiterOptions } from './nursery/run-on-arbiter.ts'
 
 // # Managing a mesh

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { waitForLeadership, type Leadership } from '../discovery/arbiter/office.ts'
+import { waitForLeadership, type Leadership } from '../discovery/arbiter/leadership.ts'
 import { checkActorName } from '../node/input/actor-name.ts'
 import { currentActor } from '../node/actor/current-actor.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
