@@ -1,7 +1,7 @@
 import type { ActorStatus } from '../../records/record.ts'
 import { electorateOfClaims } from '../state/electorate.ts'
 import type { Fact, VerifiedRecord } from '../registry/fact.ts'
-import { sendClaimHandover } from '../leases/grants.ts'
+import { sendClaimHandover } from '../leases/claim-table.ts'
 import { flush, enqueue } from '../state/outbox.ts'
 import type { Change } from '../registry/change.ts'
 import { emit, ownRecord, send } from '../state/state.ts'

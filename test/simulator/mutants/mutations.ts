@@ -387,7 +387,7 @@ export const mutations: readonly KnownMutation[] = [
   // claims
   {
     rule: 'a new arbiter grants free names after the leases of the one before',
-    file: 'leases/grants.ts',
+    file: 'leases/claim-table.ts',
     find: "if (knowing === 'nothing') table.openAt = at + lease + claimLease",
     replace: '',
     plan: { electorate: 'quorum', mode: 'safety', nodes: 5, faults: ['crashArbiter', 'restart', 'pauses'] },
@@ -395,7 +395,7 @@ export const mutations: readonly KnownMutation[] = [
   },
   {
     rule: 'a name is free when the lease of its silent holder is over',
-    file: 'leases/grants.ts',
+    file: 'leases/claim-table.ts',
     find: 'return now + profile.claimLease + profile.lease / 3',
     replace: 'return now + profile.claimLease / 2',
     seed: 48,
@@ -409,7 +409,7 @@ export const mutations: readonly KnownMutation[] = [
   },
   {
     rule: 'a telling of claims that was overtaken by a later one is left out',
-    file: 'leases/grants.ts',
+    file: 'leases/claim-table.ts',
     find: 'party === undefined || message.round <= party.round',
     replace: 'party === undefined',
     plan: { mode: 'liveness', faults: ['weather'] },
@@ -417,7 +417,7 @@ export const mutations: readonly KnownMutation[] = [
   },
   {
     rule: 'a leaving arbiter hands over who holds what',
-    file: 'leases/grants.ts',
+    file: 'leases/claim-table.ts',
     find: 'grants.push({ actor: party.actor, life: party.life, id, name, fence })',
     replace: '',
     plan: { mode: 'safety', faults: ['arbiterLeaves', 'newRoot'] },
@@ -425,7 +425,7 @@ export const mutations: readonly KnownMutation[] = [
   },
   {
     rule: 'a leaving arbiter that may not know all holders hands nothing over',
-    file: 'leases/grants.ts',
+    file: 'leases/claim-table.ts',
     find: ' || turn.now < table.openAt',
     replace: '',
     scenario: briefArbiter,
@@ -484,7 +484,7 @@ export const mutations: readonly KnownMutation[] = [
   },
   {
     rule: "the grace period uses the voters' longest profile",
-    file: 'leases/grants.ts',
+    file: 'leases/claim-table.ts',
     find: 'longestProfileWithOlder(turn, leadership.longest)',
     replace: 'longestProfileWithOlder(turn, turn.state.profile)',
     scenario: shorterSuccessor,
