@@ -56,9 +56,9 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
   /** At most 8 addresses to advertise instead of the listen addresses, behind a NAT or a proxy. Default none. */
   readonly announce?: readonly string[]
   /**
-   * Asks the local router to forward a port to this root (UPnP IGD 2), and advertises the public address; default
-   * false. Pass `true` to search for routers, or at most 4 description URLs of routers that do not answer searches. If
-   * no router has opened a port after 20 s, the root logs a warning and carries on.
+   * Opens a port in the local router by UPnP; default false. It uses IGD 2, and advertises the public address. Pass
+   * `true` to search for routers, or at most 4 description URLs of routers that do not answer searches. If no router
+   * has opened a port after 20 s, the root logs a warning and carries on.
    */
   readonly portMapping?: boolean | readonly string[]
   /** Modules from `expose` that other actors may call here; default none. */
