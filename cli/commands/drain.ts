@@ -7,8 +7,6 @@ import { showRef } from '../output/text.ts'
 import type { EndReport } from './end.ts'
 import type { ControlOptions } from '../declare/control.ts'
 
-export { DRAIN_WAIT_MS }
-
 /** Drains an actor, which then stops. The mesh events record the operator. Returns the exit code. */
 export async function drain(given: string, options: ControlOptions['drain']): Promise<number> {
   const { reason, within, timeout = DRAIN_WAIT_MS } = options

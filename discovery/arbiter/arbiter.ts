@@ -1,7 +1,6 @@
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { beginWait, endWait } from '../../node/scopes/waits.ts'
+import { withNamedWait } from '../../node/scopes/waits.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { type ActorInfo, infoOf, targetOf } from '../records/actor-info.ts'
 import { changesOf } from '../lookup/changes.ts'
@@ -42,8 +41,7 @@ export interface ArbiterChange {
 export async function getArbiter(): Promise<Arbiter> {
   const scope = currentScope()
   const discovery = memberDiscovery()
-  const wait = beginWait('waiting for an arbiter')
-  try {
+  return await withNamedWait('waiting for an arbiter', async () => {
     for (;;) {
       scope.throwIfCancelled()
       const { arbiter: token, provisional, registry } = discovery.state
@@ -52,12 +50,7 @@ export async function getArbiter(): Promise<Arbiter> {
         return { portal: discovery.rpc.portal(targetOf(record)), term: token.term, provisional }
       await nextEvent(discovery)
     }
-  } catch (error) {
-    noteInterrupted(error, wait.what)
-    throw error
-  } finally {
-    endWait(wait)
-  }
+  })
 }
 
 /**

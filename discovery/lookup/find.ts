@@ -1,10 +1,9 @@
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
-import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { ActorDied, InvalidArgument } from '../../node/errors/errors.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
-import { beginWait, endWait } from '../../node/scopes/waits.ts'
+import { withNamedWait } from '../../node/scopes/waits.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { targetOf } from '../records/actor-info.ts'
@@ -77,18 +76,12 @@ export async function waitForActor(nameOrOptions: string | FindOptions, options?
   const selection = requireSelection(nameOrOptions, options)
   const scope = currentScope()
   const discovery = currentDiscovery()
-  const wait = beginWait(`waiting for ${selection.description}`)
-  try {
+  return await withNamedWait(`waiting for ${selection.description}`, async () => {
     for (;;) {
       const portal = await lookUpOrWait(discovery, scope, selection)
       if (portal !== undefined) return portal
     }
-  } catch (error) {
-    noteInterrupted(error, wait.what)
-    throw error
-  } finally {
-    endWait(wait)
-  }
+  })
 }
 
 /** Returns undefined when the look-up should be repeated. */

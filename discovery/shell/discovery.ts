@@ -125,13 +125,7 @@ const discoveries = new PerActor<Discovery>()
 
 /** @throws GreenroomError `NO_ACTOR` when no actor is running in this process */
 export function currentDiscovery(): Discovery {
-  const { current } = discoveries
-  if (current === undefined)
-    throw new GreenroomError(
-      'NO_ACTOR',
-      'no actor is running in this process: call it inside run() or after joinMesh()',
-    )
-  return current
+  return discoveries.require()
 }
 
 /**

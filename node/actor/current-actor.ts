@@ -73,13 +73,7 @@ const actors = new PerActor<Actor>()
  * ```
  */
 export function currentActor(): Actor {
-  const { current } = actors
-  if (current === undefined)
-    throw new GreenroomError(
-      'NO_ACTOR',
-      'no actor is running in this process: call it inside run() or after joinMesh()',
-    )
-  return current
+  return actors.require()
 }
 
 /**

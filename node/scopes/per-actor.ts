@@ -1,3 +1,4 @@
+import { GreenroomError } from '../errors/errors.ts'
 import { type CancelScope, type Tenant, tenantOf } from './cancel-scope.ts'
 
 /**
@@ -12,6 +13,16 @@ export class PerActor<T> {
   get current(): T | undefined {
     const tenant = tenantOf()
     return tenant === undefined ? this.#ofProcess : this.#ofTenants.get(tenant)
+  }
+
+  /** The current actor's value. @throws GreenroomError `NO_ACTOR` if there is none */
+  require(): T {
+    const { current } = this
+    if (current !== undefined) return current
+    throw new GreenroomError(
+      'NO_ACTOR',
+      'no actor is running in this process: call it inside run() or after joinMesh()',
+    )
   }
 
   /** The value of the actor that owns a scope. */

@@ -1,4 +1,5 @@
 import { type Tenant, tenantOf } from './cancel-scope.ts'
+import { noteInterrupted } from './cancellation-errors.ts'
 
 /** A wait in progress, for display in actor trees. Pending calls are tracked by their lanes instead. */
 export interface NamedWait {
@@ -21,6 +22,19 @@ export function beginWait(what: string): NamedWait {
 
 export function endWait(wait: NamedWait): void {
   waitsHere().delete(wait)
+}
+
+/** Shows `what` as a wait while `body` runs, and names it in the cancel that interrupts it. */
+export async function withNamedWait<T>(what: string, body: () => Promise<T>): Promise<T> {
+  const wait = beginWait(what)
+  try {
+    return await body()
+  } catch (error) {
+    noteInterrupted(error, what)
+    throw error
+  } finally {
+    endWait(wait)
+  }
 }
 
 /** The current actor's waits, oldest first. */

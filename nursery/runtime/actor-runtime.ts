@@ -3,7 +3,7 @@ import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { ActorEvents } from '../../node/actor/actor-events.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { Actor } from '../../node/actor/current-actor.ts'
-import { type Cancelled, GreenroomError } from '../../node/errors/errors.ts'
+import type { Cancelled } from '../../node/errors/errors.ts'
 import type { Host } from '../../node/network/host.ts'
 import { PerActor } from '../../node/scopes/per-actor.ts'
 import type { ProcessMeter } from '../../node/actor/process-meter.ts'
@@ -82,11 +82,5 @@ export function setCurrentRuntime(runtime: ActorRuntime): () => void {
 
 /** @throws GreenroomError `NO_ACTOR` when no actor is running */
 export function currentRuntime(): ActorRuntime {
-  const runtime = runtimes.current
-  if (runtime === undefined)
-    throw new GreenroomError(
-      'NO_ACTOR',
-      'no actor is running in this process: call it inside run() or after joinMesh()',
-    )
-  return runtime
+  return runtimes.require()
 }
