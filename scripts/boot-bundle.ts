@@ -54,11 +54,11 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   const testing = join(sources, 'testing', sep)
   // Only the files that index.ts imports statically join the library's chunk.
   const patterns = join(sources, 'patterns', sep)
-  const debug = join(sources, 'features', 'debug', sep)
-  const history = join(sources, 'features', 'history', sep)
-  const chaos = [join(sources, 'features', 'chaos', sep), join(sources, 'node/network/libp2p-internals/delay-input')]
-  const guests = ['gateway', 'guest'].map((folder) => join(sources, 'features', folder, sep))
-  const apart = [...guests, ...chaos, history, debug, telemetry, testing, patterns]
+  const features = [join(sources, 'features', sep), join(sources, 'node/network/libp2p-internals/delay-input')]
+  const apart = [...features, telemetry, testing, patterns]
+  // Nearly every command observes, and nearly every named root uses the network's features.
+  const common = ['observer', 'network'].map((folder) => join(sources, 'features', folder, sep))
+  const isApart = (id: string): boolean => apart.some(contains(id)) && !common.some(contains(id))
   const ofCommand = (id: string): boolean =>
     (id.startsWith(sources) && OF_COMMAND.test(id.slice(sources.length))) || COMMAND_PACKAGES.test(id)
   const bundle = await rolldown({
@@ -88,7 +88,7 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
               !OF_GOSSIP.test(id) &&
               !USES_NETWORKS.test(id) &&
               !OF_TRANSPORTS.test(id) &&
-              !apart.some((folder) => id.startsWith(folder)),
+              !isApart(id),
           },
         ],
       },
@@ -103,6 +103,10 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
   writeFileSync(join(to, 'bundled.mjs'), bundledFile(root, extension))
   writeFileSync(join(to, 'bundled.d.mts'), 'export {}\n')
   writeFileSync(join(to, 'boot.mjs'), BOOT)
+}
+
+function contains(file: string): (folder: string) => boolean {
+  return (folder) => file.startsWith(folder)
 }
 
 /** The entry of a child. Its root has compared the versions already. */

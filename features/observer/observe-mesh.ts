@@ -1,32 +1,9 @@
-import { isSecretRefused } from '../../discovery/shell/dial-outcome.ts'
-import { newInvitationAdvice } from '../../discovery/admission/join-requests.ts'
-import { readAddressBook } from '../../discovery/seeds/address-book.ts'
-import { identifyRoots } from '../../discovery/seeds/identify-roots.ts'
-import { type MeshFiles, openMesh } from '../../discovery/admission/mesh-files.ts'
-import { secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
-import { CancelScope, currentScope, currentSignal, outsideScopes } from '../../node/scopes/cancel-scope.ts'
-import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { type ActorRef, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
-import { type CallingHost, startCallingHost } from '../../node/network/host.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
-import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
-import { operatorName } from '../../node/actor/operator-name.ts'
-import type { Target } from '../../rpc/caller/target.ts'
-import { openClient } from '../../rpc/open-client.ts'
-import type { Rpc } from '../../rpc/rpc.ts'
 import { type ActorRuntime, currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { followGrants } from '../grants/follow-grants.ts'
-import { findSeeds, guestInvitationOf, JOIN_OPTIONS, readJoinTarget } from '../joining/find-seeds.ts'
+import { JOIN_OPTIONS } from '../joining/find-seeds.ts'
 import type { MeshObserver } from './mesh-observer.ts'
-import { ObserverConnection } from './observer-connection.ts'
-import { firstToAnswer, MAX_GATES_TRIED } from './first-to-answer.ts'
-import { withRootsTried } from './roots-tried.ts'
-import { ConnectedObserver } from './connected-observer.ts'
-import type { GatewayLink } from '../guest/gateway-link.ts'
-import type { Portal } from '../../rpc/caller/portal.ts'
-import { gatewayLinkOf } from '../guest/feature.ts'
 
 /** Options for `observeMesh`. */
 export interface ObserveOptions {
@@ -56,28 +33,8 @@ const OBSERVE_OPTIONS: OptionTypes<ObserveOptions> = { name: option.checkedBy(ch
  */
 export async function observeMesh(options: ObserveOptions = {}): Promise<MeshObserver> {
   options = readOptions('observeMesh', options, OBSERVE_OPTIONS)
-  const { name = operatorName() } = options
   const runtime = options.mesh === undefined && options.join === undefined ? runtimeHere() : undefined
-  const gateway = runtime && gatewayLinkOf(runtime)
-  if (gateway !== undefined) return guestObserver(gateway, async () => {})
-  if (runtime !== undefined) return new ConnectedObserver(new ObserverConnection(connectionOptionsOf(runtime)))
-  const caller = currentScope()
-  await caller.checkpoint()
-  // The connections outlive the caller's scope, so only the attempt is cancelled with it.
-  return await outsideScopes(async () => {
-    const attempt = CancelScope.beside(currentScope())
-    const unlink = caller.onCancel((reason) => {
-      noteInterrupted(reason, `connecting to ${options.mesh === undefined ? 'the mesh' : `mesh '${options.mesh}'`}`)
-      attempt.cancel(reason)
-    })
-    try {
-      return await attempt.run(async () => await observeFromOutside(options, name))
-    } catch (error) {
-      throw attempt.reason ?? error
-    } finally {
-      unlink()
-    }
-  })
+  return await (await import('./open-observer.ts')).openObserver(options, runtime)
 }
 
 export function runtimeHere(): ActorRuntime | undefined {
@@ -86,134 +43,4 @@ export function runtimeHere(): ActorRuntime | undefined {
   } catch {
     return undefined
   }
-}
-
-function connectionOptionsOf({
-  options,
-  self,
-  rpc,
-}: ActorRuntime): ConstructorParameters<typeof ObserverConnection>[0] {
-  return {
-    mesh: options.mesh,
-    self,
-    gate: self,
-    portal: (target) => rpc.portal(target),
-    close: async () => {},
-  }
-}
-
-async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: string): Promise<MeshObserver> {
-  const joinTarget = readJoinTarget(named, join)
-  const invitation = await guestInvitationOf(joinTarget)
-  if (invitation !== undefined) return await observeAsGuest(invitation, name)
-  const { mesh, hints, places } = await findSeeds(joinTarget)
-  if (mesh === undefined)
-    throw new InvalidArgument("no mesh to observe: pass 'mesh' to observeMesh(), or set GREENROOM_MESH")
-  // Opening an unknown mesh would create it, and this machine could then not join the real one.
-  if (hints.length === 0 && (await secretHere(mesh)) === undefined) throw unreachable(mesh, [])
-  const files = await openMesh(mesh)
-  const { rendezvous, ledger } = files
-  let entries: Target[]
-  try {
-    entries = (await rendezvous.entries())
-      // The oldest root has the longest history.
-      .toSorted((a, b) => Number(a.startedAt) - Number(b.startedAt))
-      .map(({ peerId, addrs, name: of }) => ({ name: of, id: peerId, addresses: addrs }))
-  } finally {
-    await rendezvous.close()
-  }
-  const secrets = new MeshSecrets(ledger.secrets)
-  // Addresses without peer ids cost a handshake each, so they are the last resort.
-  const remote = entries.length + hints.length > 0 ? hints : await identifyRoots(places, secrets, currentSignal())
-  if (entries.length + remote.length === 0)
-    throw unreachable(
-      mesh,
-      places.map((place) => ({ name: place, id: '' })),
-    )
-  // The inviter may be retired.
-  const remembered = join === undefined && hints.length > 0 ? await readAddressBook(files.addresses) : []
-  const spare = remembered.filter(({ peerId }) => !remote.some((hint) => hint.peerId === peerId))
-  const elsewhere = [...remote, ...spare.slice(0, MAX_GATES_TRIED)]
-    .filter(({ peerId }) => ledger.banOf(peerId) === undefined)
-    .map(({ peerId, addrs }) => ({ name: 'a root', id: peerId, addresses: addrs }))
-  const client = await openClient(name, async (identity) =>
-    withSecretRenewal(await startCallingHost({ identity, secret: secrets }), secrets, files),
-  )
-  const { host, rpc, close } = client
-  try {
-    await followGrants(mesh, files, client)
-    const others = [...entries, ...elsewhere]
-    const gate = await findGate(rpc, others, mesh)
-    const connection = new ObserverConnection({
-      mesh,
-      self: client.target(),
-      gate,
-      others,
-      portal: (target) => rpc.portal(target),
-      close,
-    })
-    host.liveness.follow(connection)
-    return new ConnectedObserver(connection)
-  } catch (error) {
-    await close()
-    throw error
-  }
-}
-
-async function observeAsGuest(invitation: string, name: string): Promise<MeshObserver> {
-  const link = await (await import('../guest/gateway-link.ts')).openGatewayLink(invitation, name)
-  try {
-    await link.connect()
-    return guestObserver(link, () => link.close())
-  } catch (error) {
-    await link.close()
-    throw error
-  }
-}
-
-function guestObserver(
-  { invitation: { mesh }, self, gateway, rpc }: GatewayLink,
-  close: () => Promise<void>,
-): MeshObserver {
-  const portal = (target: Target): Portal => rpc.portal(target)
-  return new ConnectedObserver(new ObserverConnection({ mesh, self, gate: gateway, isGuest: true, portal, close }))
-}
-
-/** Observers are not notified of a secret rotation, so reread the stored secrets when a dial fails or a member asks. */
-function withSecretRenewal(host: CallingHost, secrets: MeshSecrets, files: MeshFiles): CallingHost {
-  // Keep the current secrets if the file cannot be read.
-  const renew = async (): Promise<void> => secrets.set(await files.readSecrets().catch(() => secrets.valid()))
-  void host.expiredSecrets.renewBy(renew)
-  const withNewest =
-    <A extends unknown[], T>(dial: (...to: A) => Promise<T>) =>
-    async (...to: A): Promise<T> => {
-      const tried = secrets.newest
-      try {
-        return await dial(...to)
-      } catch (error) {
-        await renew()
-        if (Buffer.from(tried).equals(secrets.newest)) throw error
-        return await dial(...to)
-      }
-    }
-  return {
-    ...host,
-    connect: withNewest(async (...to: Parameters<CallingHost['connect']>) => await host.connect(...to)),
-    reach: withNewest(async (...to: Parameters<CallingHost['reach']>) => await host.reach(...to)),
-  }
-}
-
-/** Prefers roots earlier in the list. @throws GreenroomError `MESH_UNREACHABLE`, `SECRET_CHANGED` */
-async function findGate(rpc: Rpc, roots: readonly Target[], mesh: string): Promise<Target> {
-  const { root, failures } = await firstToAnswer(roots, async (tried) => await rpc.reach(tried))
-  if (root !== undefined) return root
-  if (!failures.some(isSecretRefused)) throw unreachable(mesh, roots, failures[0])
-  const message = `mesh '${mesh}' cannot be reached from here: the mesh secret has changed and this machine has an old one: ${newInvitationAdvice(mesh)}`
-  throw withRootsTried(new GreenroomError('SECRET_CHANGED', message, { cause: failures.find(isSecretRefused) }), roots)
-}
-
-function unreachable(mesh: string, roots: readonly ActorRef[], cause?: unknown): GreenroomError {
-  const what = roots.length === 0 ? 'this machine knows of no running member' : `none of ${roots.length} roots answers`
-  const message = `mesh '${mesh}' cannot be reached from here: ${what}`
-  return withRootsTried(new GreenroomError('MESH_UNREACHABLE', message, { cause }), roots)
 }
