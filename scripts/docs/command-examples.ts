@@ -22,7 +22,7 @@ const TREES = [
 ]
 
 /** Run in this order, and split at spaces. test/cli compares the JSON shapes with real output. */
-const EXAMPLES = [
+export const EXAMPLES = [
   'members',
   'members --json',
   'actors --where name=tenor --json',

@@ -1,34 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { greenroomCommand } from '../../cli/program.ts'
+import { EXAMPLES } from '../../scripts/docs/command-examples.ts'
 
 const page = readFileSync(new URL('../../docs/cli.md', import.meta.url), 'utf8')
 const commands = greenroomCommand().commands.filter((one) => one.name() !== 'help')
 /** The section of one subcommand. */
 const sectionOf = (name: string): string =>
   page.split(/^(?=## greenroom )/m).find((section) => section.startsWith(`## greenroom ${name}\n`)) ?? ''
-
-/** Subcommands that are shown in a guide, are interactive, keep running, write a file, or need other machines. */
-const WITHOUT_EXAMPLE = new Set([
-  'tree',
-  'why',
-  'watch',
-  'up',
-  'join',
-  'leave',
-  'debug',
-  'attach',
-  'profile',
-  'heap',
-  'run',
-  'completion',
-  'rotate',
-  'ban',
-  'unban',
-  'nng',
-  'bans',
-  'banned',
-])
 
 const HIDDEN = ['--mesh', '--context', '--json']
 
@@ -38,8 +17,12 @@ describe('docs/cli.md', () => {
     const options = one.options.map(({ long }) => long ?? '').filter((long) => !HIDDEN.includes(long))
     const parts = one.commands.map((part) => part.name()).filter((part) => part !== 'help')
     const wanted = [`greenroom ${name}`, ...options, ...parts.map((part) => `greenroom ${name} ${part}`)]
-    const example = WITHOUT_EXAMPLE.has(name) ? [] : ['```console\n$ greenroom ']
-    expect([...wanted, ...example].filter((text) => !section.includes(text))).toEqual([])
+    expect(wanted.filter((text) => !section.includes(text))).toEqual([])
+  })
+
+  test('shows an example of every subcommand that the docs script runs', () => {
+    const names = [...EXAMPLES.map((line) => line.split(' ')[0]!), 'publish', 'subscribe']
+    expect(names.filter((name) => !sectionOf(name).includes('```console\n$ greenroom '))).toEqual([])
   })
 
   test('lists exactly the subcommands that exist', () => {
